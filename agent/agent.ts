@@ -16,7 +16,6 @@ import { reloadActionFor } from "./config-change.js";
 import { RefusedWriteLog } from "./consul/refused-writes.js";
 import { CoordinatorStreams } from "./stream/coordinators.js";
 import { KnownServices } from "./discovery/known-services.js";
-import type { StoredServices } from "./discovery/known-services.js";
 import { Fencers } from "./fencing/fencers.js";
 import { agentIdentity, buildHello } from "./identity.js";
 import { LocalProxies } from "./proxies/local-proxies.js";
@@ -30,7 +29,7 @@ import type { NodeDeclaration } from "./sources/declaration.js";
 import { NodeSources } from "./sources/node-sources.js";
 import { reportProcesses } from "./sources/process-reports.js";
 import { StateSaver } from "./state-saver.js";
-import type { AgentState, StateStore } from "./state-store.js";
+import type { AgentState, StateStore, StoredDiscovery } from "./state-store.js";
 import type { AgentStatus, ConsulApiStatus } from "./status.js";
 import type { StreamSession } from "./stream/stream-session.js";
 import { CoordinatorStream } from "./stream/stream.js";
@@ -64,7 +63,7 @@ export class Agent {
   /** The nodes that this agent checks. */
   #nodes: readonly ScheduledNode[];
 
-  constructor(options: AgentDeps, store: StateStore, state: AgentState, services: StoredServices | null) {
+  constructor(options: AgentDeps, store: StateStore, state: AgentState, services: StoredDiscovery | null) {
     const { config, clock, random, logger, connect } = options;
     const broadcast = (send: (session: StreamSession) => void): void => {
       for (const { session } of this.#coordinators.streams()) if (session !== null) send(session);
@@ -77,13 +76,14 @@ export class Agent {
     this.#primaries = new PrimariesCache(state.primaries, clock);
     this.#startedMs = clock.monotonicMs();
     this.#identity = agentIdentity(config, VERSION);
-    this.services = new KnownServices(this.#identity.networkIdentity, services);
+    const catalog = config.consulApi === null ? null : (services?.catalog ?? null);
+    this.services = new KnownServices(this.#identity.networkIdentity, services, catalog);
     this.refusedWrites = new RefusedWriteLog(clock, logger);
     this.#saver = new StateSaver({
       store,
       clock,
       logger,
-      services: () => this.services.stored,
+      services: () => this.services.stored && { ...this.services.stored, catalog: this.services.catalog.stored },
       state: () => ({
         clusterId: this.#clusterId,
         nodes: this.#nodes,
@@ -288,7 +288,14 @@ export class Agent {
         if (this.#primaries.update(primaries)) this.#saver.saveState();
       },
       onServices: (services) => {
-        if (this.services.update(services)) this.#saver.saveServices();
+        if (!this.services.update(services)) return;
+        // Only older coordinators are connected. The catalog would miss this change, and list a dead node as healthy.
+        if (!this.#coordinators.streams().some(({ offersCatalog }) => offersCatalog)) this.services.catalog.discard();
+        this.#saver.saveServices();
+      },
+      catalog: () => this.services.catalog.stored?.catalog ?? null,
+      onCatalog: (catalog) => {
+        if (this.services.catalog.update(catalog)) this.#saver.saveServices();
       },
       onPoolOrders: (orders) => this.#pool.applyOrders(orders),
       onAssignment: () => this.#applyAssignments(),
@@ -313,7 +320,7 @@ export class Agent {
   }
 
   #buildDeclaration(): NodeDeclaration {
-    return buildDeclaration([...this.#config.nodes, ...this.#hostServers.nodes()], this.#sources.listings);
+    return buildDeclaration([...this.#config.nodes, ...this.#hostServers.nodes(this.#config.commands)], this.#sources.listings);
   }
 
   #updateDeclaration(): void {

@@ -9,6 +9,8 @@ const LISTENER_KEYS = [
   "consulApi",
   "dns",
   "http",
+  "datacenter",
+  "dnsConsulDomain",
   "recursors",
   "dnsTrustedClients",
 ] as const;

@@ -44,9 +44,10 @@ export function buildHello(
     zone: config.zone,
     labels: { ...config.labels },
     version: identity.version,
-    nodes: declaration.nodes.map(({ cluster, addr, attributes }) => ({
+    nodes: declaration.nodes.map(({ cluster, addr, attributes, tags = [] }) => ({
       node: { cluster, addr },
       attributes,
+      tags: [...tags],
     })),
     hasPartialNodes: declaration.isPartial,
     sourceProblems: [...declaration.problems],
@@ -64,6 +65,7 @@ export function buildHello(
     serverCommands: Object.entries(config.commands).flatMap(([name, { ports }]) =>
       ports === null ? [] : name,
     ),
-    answersDiscovery: config.dns !== null || config.http !== null,
+    answersDiscovery: config.dns !== null || config.http !== null || config.consulApi !== null,
+    wantsCatalog: config.consulApi !== null,
   };
 }

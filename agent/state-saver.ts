@@ -1,8 +1,7 @@
 import type { Clock } from "../common/async/clock.js";
 import { messageOf } from "../common/errors.js";
 import type { Logger } from "../common/logging/logger.js";
-import type { StoredServices } from "./discovery/known-services.js";
-import type { AgentState, StateStore } from "./state-store.js";
+import type { AgentState, StateStore, StoredDiscovery } from "./state-store.js";
 
 /** The delay from a change of the services to their write. A killed agent loses the changes of this period. */
 const SERVICES_DELAY_MS = 2_000;
@@ -11,7 +10,7 @@ type StateSaverOptions = {
   readonly store: Pick<StateStore, "save" | "saveServices">;
   /** `state` and `services` are called when a write starts. */
   readonly state: () => AgentState;
-  readonly services: () => StoredServices | null;
+  readonly services: () => StoredDiscovery | null;
   readonly clock: Clock;
   readonly logger: Logger;
 };

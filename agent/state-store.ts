@@ -5,6 +5,7 @@ import * as z from "zod";
 import type { ScheduledNode } from "../checks/schedule.js";
 import { ClusterduckError } from "../common/errors.js";
 import type { AddressHistory } from "./address-history.js";
+import type { StoredCatalog } from "./discovery/known-catalog.js";
 import type { StoredServices } from "./discovery/known-services.js";
 import { CONFIG_DEFAULTS } from "../common/config/defaults.js";
 import type { CheckType, ClusterType } from "../common/config/model.js";
@@ -26,6 +27,9 @@ export type AgentState = {
   readonly primaries: StoredPrimaries;
   readonly addresses: AddressHistory;
 };
+
+/** One file holds both, so an older agent that rewrites it leaves no outdated catalog behind. */
+export type StoredDiscovery = StoredServices & { readonly catalog?: StoredCatalog | null };
 
 /** The file format version. Raise it only for a change that older agents must not ignore: they skip unknown fields. */
 const FORMAT = 1;
@@ -110,9 +114,34 @@ const stateSchema = z.object({
     )
     .default({}),
 });
+const positionSchema = z.object({ term: z.int(), index: z.int() });
+const catalogNodeSchema = z.object({
+  addr: z.string(),
+  ip: z.string(),
+  agent: z.string(),
+  weight: z.number(),
+  isBackup: z.boolean(),
+  isInRotation: z.boolean(),
+  isInMaintenance: z.boolean(),
+  role: z.enum(["primary", "replica"]).nullable(),
+  isServingRole: z.boolean(),
+  tags: z.array(z.string()),
+  attributes: z.record(z.string(), z.string()),
+  networkIdentity: z.string(),
+});
+const catalogSchema = z
+  .object({
+    position: positionSchema,
+    clusters: z.array(z.object({ name: z.string(), tags: z.array(z.string()), nodes: z.array(catalogNodeSchema) })),
+  })
+  .transform(({ position, clusters }): StoredCatalog => ({
+    position,
+    catalog: new Map(clusters.map(({ name, tags, nodes }) => [name, { tags, nodes: byAddr(nodes) }])),
+  }));
 const servicesSchema = z.object({
   version: z.literal(FORMAT),
-  position: z.object({ term: z.int(), index: z.int() }),
+  position: positionSchema,
+  catalog: catalogSchema.optional(),
   clusters: z.array(
     z.object({
       name: z.string(),
@@ -127,6 +156,7 @@ const servicesSchema = z.object({
           isActive: z.boolean(),
           isPrimary: z.boolean(),
           isReplica: z.boolean(),
+          tags: z.array(z.string()).exactOptional(),
         }),
       ),
     }),
@@ -176,27 +206,28 @@ export class StateStore {
   }
 
   /** Reads the discovery cache. An unusable file gives null, not an error: the coordinators resend the services. */
-  async loadServices(): Promise<StoredServices | null> {
+  async loadServices(): Promise<StoredDiscovery | null> {
     const saved = await this.#read(SERVICES_FILE, servicesSchema).catch(() => null);
     if (saved === null) return null;
-    const { position, clusters } = saved;
+    const { position, clusters, catalog } = saved;
     return {
       position,
       services: new Map(
-        clusters.map(({ name, nodes }) => [name, new Map(nodes.map((node) => [node.addr, node]))]),
+        clusters.map(({ name, nodes }) => [name, byAddr(nodes)]),
       ),
       indexes: new Map(clusters.map(({ name, index }) => [name, index])),
+      ...(catalog === undefined ? {} : { catalog }),
     };
   }
 
   /** @throws ClusterduckError DISK_FAILED */
-  saveServices({ position, services, indexes }: StoredServices): Promise<void> {
+  saveServices({ position, services, indexes, catalog }: StoredDiscovery): Promise<void> {
     const clusters = [...services].map(([name, nodes]) => ({
       name,
       index: indexes.get(name) ?? 0,
       nodes: [...nodes.values()],
     }));
-    return this.#write(SERVICES_FILE, { version: FORMAT, position, clusters });
+    return this.#write(SERVICES_FILE, { version: FORMAT, position, clusters, catalog: catalog ? catalogForm(catalog) : undefined });
   }
 
   async #read<T>(name: string, schema: z.ZodType<T>): Promise<T | null> {
@@ -245,4 +276,12 @@ export class StateStore {
     this.#lastWrite = written.catch(() => undefined);
     return written;
   }
+}
+
+function catalogForm({ position, catalog }: StoredCatalog): unknown {
+  return { position, clusters: [...catalog].map(([name, { tags, nodes }]) => ({ name, tags, nodes: [...nodes.values()] })) };
+}
+
+function byAddr<Node extends { readonly addr: string }>(nodes: readonly Node[]): ReadonlyMap<string, Node> {
+  return new Map(nodes.map((node) => [node.addr, node]));
 }

@@ -290,7 +290,7 @@ function agentWith(services: Services | null, dnsTrustedClients: readonly string
   const clock = new VirtualClock();
   const responder = new DnsResponder({
     zone,
-    config: { recursors: [], dnsTrustedClients },
+    config: { recursors: [], dnsTrustedClients, datacenter: "dc1", dnsConsulDomain: false },
     clock,
     logger: silentLogger,
   });

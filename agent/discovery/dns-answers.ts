@@ -8,8 +8,8 @@ import type { Random } from "../../common/async/random.js";
 import type { DnsReply } from "./dns-message.js";
 import { preferredNodes } from "./known-services.js";
 import type { KnownServices } from "./known-services.js";
-import { NAME_SERVER, ZONE, isServiceName, parseZoneName, nameOfAddress } from "./service-names.js";
-import type { NameTarget } from "./service-names.js";
+import { parseZoneName, nameOfAddress } from "./service-names.js";
+import type { Domain, NameTarget } from "./service-names.js";
 
 /** Seconds. A query to the local agent is cheap, and a cached answer would send clients to a dead node. */
 const TTL_S = 0;
@@ -30,23 +30,27 @@ export type DnsZone = {
 
 type Records = { readonly answers: readonly Answer[]; readonly additionals?: readonly Answer[] };
 
+/** The zone of a question, and the datacenter label that its name may have. */
+type Origin = { readonly domain: Domain; readonly datacenter: string };
+
 /**
  * Answers a question for a name in the zone.
  * @param bytesMax The size limit of the response. For a large cluster, only enough records to exceed it are built.
  */
-export async function replyTo(question: Question, zone: DnsZone, bytesMax: number): Promise<DnsReply> {
+export async function replyTo(question: Question, { domain, datacenter }: Origin, zone: DnsZone, bytesMax: number): Promise<DnsReply> {
   const { services } = zone;
-  // No services have been received yet. A resolver would treat NXDOMAIN as final.
-  if (!services.hasData && isServiceName(question.name)) return { rcode: "SERVFAIL" };
-  const target = parseZoneName(question.name, services.all);
-  const records = await buildRecords(target, question, zone, Math.ceil(bytesMax / RECORD_BYTES_MIN));
+  const target = parseZoneName(question.name, datacenter, services.hasData ? services.all : null);
+  // A resolver would treat NXDOMAIN as final.
+  if (target.kind === "unknown") return { rcode: "SERVFAIL" };
+  const records = await buildRecords(target, question, domain, zone, Math.ceil(bytesMax / RECORD_BYTES_MIN));
   if (records.answers.length > 0) return { rcode: "NOERROR", ...records };
-  return { rcode: target.kind === "nothing" ? "NXDOMAIN" : "NOERROR", authorities: [soaRecord(services)] };
+  return { rcode: target.kind === "nothing" ? "NXDOMAIN" : "NOERROR", authorities: [soaRecord(services, domain)] };
 }
 
 async function buildRecords(
-  target: NameTarget,
+  target: Exclude<NameTarget, { kind: "unknown" }>,
   { name, type }: Question,
+  domain: Domain,
   zone: DnsZone,
   recordsMax: number,
 ): Promise<Records> {
@@ -57,16 +61,19 @@ async function buildRecords(
   };
   switch (target.kind) {
     case "apex": {
-      const nameServer: Answer = { name, type: "NS", ttl: TTL_S, data: NAME_SERVER };
-      return { answers: [soaRecord(zone.services), nameServer].filter(matchesType) };
+      const nameServer: Answer = { name, type: "NS", ttl: TTL_S, data: `ns.${domain}` };
+      return { answers: [soaRecord(zone.services, domain), nameServer].filter(matchesType) };
     }
     case "nameServer":
       return addresses(zone.ownIps);
     case "address":
       return addresses([target.ip]);
     case "service": {
-      const nodes = weightedShuffle(zone.services.nodesOf(target.cluster, target.role), zone.random);
-      if (type === "SRV") return serviceRecords(name, nodes, recordsMax);
+      const { cluster, role, tag } = target;
+      const usable = zone.services.nodesOf(cluster, role);
+      const tagged = tag === null ? usable : usable.filter(({ tags }) => tags?.includes(tag));
+      const nodes = weightedShuffle(tagged, zone.random);
+      if (type === "SRV") return serviceRecords(name, domain, nodes, recordsMax);
       const wantsAddresses = type === "A" || type === "AAAA" || type === ANY;
       return addresses(wantsAddresses ? await resolveNodeIps(preferredNodes(nodes), zone) : []);
     }
@@ -78,7 +85,7 @@ async function buildRecords(
   }
 }
 
-function serviceRecords(name: string, nodes: readonly ServiceNode[], recordsMax: number): Records {
+function serviceRecords(name: string, domain: Domain, nodes: readonly ServiceNode[], recordsMax: number): Records {
   const answers: Answer[] = [];
   const additionals = new Map<string, Answer>();
   for (const { addr, ip, weight, isBackup } of nodes) {
@@ -89,7 +96,7 @@ function serviceRecords(name: string, nodes: readonly ServiceNode[], recordsMax:
     const isName = isIP(host) === 0;
     const known = isName ? ip : host;
     if (isName ? !isEncodable(host) : host.includes("%")) continue;
-    const target = isName ? host : nameOfAddress(host);
+    const target = isName ? host : nameOfAddress(host, domain);
     answers.push({
       name,
       type: "SRV",
@@ -135,17 +142,17 @@ function addressTypeOf(ip: string): "A" | "AAAA" {
 }
 
 /** In a negative answer, its TTL and `minimum` say how long resolvers may cache that answer. */
-function soaRecord(services: KnownServices): Answer {
+function soaRecord(services: KnownServices, domain: Domain): Answer {
   const data = {
-    mname: NAME_SERVER,
-    rname: `hostmaster.${ZONE}`,
+    mname: `ns.${domain}`,
+    rname: `hostmaster.${domain}`,
     serial: (services.stored?.position.index ?? 0) % 2 ** 32,
     refresh: 60,
     retry: 10,
     expire: 3_600,
     minimum: TTL_S,
   };
-  return { name: ZONE, type: "SOA", ttl: TTL_S, data };
+  return { name: domain, type: "SOA", ttl: TTL_S, data };
 }
 
 /**

@@ -10,11 +10,11 @@ import type { DnsClientKind } from "./dns-clients.js";
 import { DnsForwarder } from "./dns-forwarder.js";
 import { TCP_BYTES_MAX, UDP_BYTES_MIN, readQuery, writeResponse } from "./dns-message.js";
 import type { DnsQuery, DnsReply } from "./dns-message.js";
-import { isInZone } from "./service-names.js";
+import { domainOf } from "./service-names.js";
 
 export type DnsResponderOptions = {
   readonly zone: DnsZone;
-  readonly config: Pick<AgentConfig, "recursors" | "dnsTrustedClients">;
+  readonly config: Pick<AgentConfig, "recursors" | "dnsTrustedClients" | "datacenter" | "dnsConsulDomain">;
   readonly clock: Clock;
   readonly logger: Logger;
 };
@@ -28,6 +28,7 @@ export type DnsClient = {
 
 export class DnsResponder {
   readonly #zone: DnsZone;
+  readonly #config: DnsResponderOptions["config"];
   readonly #clients: DnsClients;
   readonly #forwarder: DnsForwarder | null;
   readonly #log: RefusalLog;
@@ -35,6 +36,7 @@ export class DnsResponder {
 
   constructor({ zone, config, clock, logger }: DnsResponderOptions) {
     this.#zone = zone;
+    this.#config = config;
     this.#clients = new DnsClients(config.dnsTrustedClients, clock);
     this.#log = new RefusalLog(logger, () => clock.monotonicMs());
     this.#forwarder =
@@ -84,7 +86,9 @@ export class DnsResponder {
     if (error !== null || question === null) return { rcode: error ?? "FORMERR" };
     const isTransfer = question.type === "AXFR" || question.type === "IXFR";
     if (isTransfer || (question.class !== "IN" && question.class !== "ANY")) return { rcode: "REFUSED" };
-    if (isInZone(question.name)) return replyTo(question, this.#zone, bytesMax);
+    const { datacenter, dnsConsulDomain } = this.#config;
+    const domain = domainOf(question.name, dnsConsulDomain);
+    if (domain !== null) return replyTo(question, { domain, datacenter }, this.#zone, bytesMax);
     if (this.#forwarder === null) {
       this.#logFirstRefusal(client.address);
       return { rcode: "REFUSED" };

@@ -1,4 +1,5 @@
 import { isOlderToken } from "../../appliers/file/apply-queue.js";
+import { reuseUnchanged } from "../../common/model/catalog.js";
 import type { Catalog, CatalogCluster } from "../../common/model/catalog.js";
 import type { FencingToken } from "../../common/model/delivery.js";
 
@@ -25,7 +26,8 @@ export class KnownCatalog {
 
   /**
    * The catalog without the loopback nodes of other hosts. The same object until the catalog changes.
-   * Null if no coordinator has sent a catalog. Coordinators older than 1.0.0-alpha.18 never send one.
+   * Null if no coordinator has sent a catalog. Coordinators older than 1.0.0-alpha.18 never send one, and
+   * the agent discards its catalog when it learns of a change while only such coordinators are connected.
    */
   get current(): Catalog | null {
     if (this.#stored === null) return null;
@@ -36,20 +38,32 @@ export class KnownCatalog {
   }
 
   /** Returns whether anything changed. Ignores a stale catalog, so clients never see an older state. */
-  update({ position, catalog }: StoredCatalog): boolean {
+  update({ position, catalog: received }: StoredCatalog): boolean {
     const before = this.#stored;
     if (before !== null && isOlderToken(position, before.position)) return false;
+    const catalog = reuseUnchanged(before?.catalog ?? null, received);
     this.#stored = { position, catalog };
     if (catalog === before?.catalog) return false;
-    this.#visible = null;
-    for (const listener of this.#listeners) listener();
+    this.#onChanged();
     return true;
+  }
+
+  /** Forgets a catalog that is known to be out of date. */
+  discard(): void {
+    if (this.#stored === null) return;
+    this.#stored = null;
+    this.#onChanged();
   }
 
   /** The change may concern only nodes that `current` hides. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
+  }
+
+  #onChanged(): void {
+    this.#visible = null;
+    for (const listener of this.#listeners) listener();
   }
 
   #visiblePart(cluster: CatalogCluster): CatalogCluster {

@@ -105,6 +105,7 @@ async function serve(t: TestContext, weight = 1) {
     http: { host: HOST, port: http },
     recursors: [],
     dnsTrustedClients: [],
+    datacenter: "dc1", dnsConsulDomain: false,
   };
   const served = await serveDiscovery({
     config,

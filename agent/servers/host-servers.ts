@@ -7,6 +7,7 @@ import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { PROCESS_CHECK } from "../../common/model/assignment.js";
 import type { ObservationReport } from "../../common/model/observation.js";
+import { tagsField } from "../../common/model/tags.js";
 import { processReport } from "./process-report.js";
 import type { ServerNote } from "./server-notes.js";
 import { ServerNotes } from "./server-notes.js";
@@ -35,11 +36,12 @@ export class HostServers {
     this.#serving = this.#readServing();
   }
 
-  nodes(): AgentConfig["nodes"] {
-    return this.#serving.map(({ cluster, addr, order }) => ({
+  nodes(commands: AgentConfig["commands"]): AgentConfig["nodes"] {
+    return this.#serving.map(({ cluster, addr, order, tags }) => ({
       cluster,
       addr,
       attributes: {},
+      ...tagsField(order === undefined ? tags : commands[order.command]?.tags),
       isDisabled: false,
       isSpare: order?.isSpare === true,
     }));
@@ -72,7 +74,7 @@ export class HostServers {
 
   #poll(): void {
     const serving = this.#readServing();
-    const nodesOf = (notes: readonly ServerNote[]) => notes.map(({ cluster, addr }) => [cluster, addr]);
+    const nodesOf = (notes: readonly ServerNote[]) => notes.map(({ cluster, addr, tags }) => [cluster, addr, tags]);
     const hasChanged = !isDeepStrictEqual(nodesOf(serving), nodesOf(this.#serving));
     this.#serving = serving;
     if (hasChanged) this.#options.onChange();

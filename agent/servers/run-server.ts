@@ -3,6 +3,7 @@ import { systemClock } from "../../common/async/clock.js";
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import { readFileConfig } from "../../common/config/load.js";
 import type { AgentCommandConfig, AgentConfig, FileConfig, PortRange } from "../../common/config/model.js";
+import { validateTags } from "../../common/config/schema/tags.js";
 import { portRange } from "../../common/config/schema/values.js";
 import type { PidFile } from "../../common/daemon/pid-file.js";
 import { isRunning, warnIfInit } from "../../common/process/processes.js";
@@ -11,6 +12,7 @@ import { createServiceManager } from "../../common/daemon/systemd.js";
 import { formatDuration, parseDuration } from "../../common/text/duration.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
+import { tagsField } from "../../common/model/tags.js";
 import { readStatus } from "../status.js";
 import { sourceAddressFor } from "../../common/net/source-address.js";
 import { SupervisedServer } from "./supervised-server.js";
@@ -24,6 +26,7 @@ type RunServerOptions = {
   readonly ports?: string;
   readonly host?: string;
   readonly user?: string;
+  readonly tag?: readonly string[];
   readonly drain?: string;
   readonly stopTimeout?: string;
 };
@@ -65,6 +68,7 @@ export async function runServer(argv: readonly string[], request: RunServerReque
     stop: { ms: stopTimeoutMs, setting: settingOf("--stop-timeout", "stop_timeout") },
   };
   const cluster = options.cluster ?? onlyCluster(config);
+  const tags = validateTags([...(command.tags ?? []), ...(options.tag ?? [])]);
   const notes = new ServerNotes(stateDir);
   notes.makeFolder();
   const { name, claim } = claimServerName(notes, {
@@ -96,6 +100,7 @@ export async function runServer(argv: readonly string[], request: RunServerReque
     const server = await SupervisedServer.open({
       name,
       cluster,
+      ...tagsField(tags),
       notes,
       logger,
       clock: systemClock,

@@ -26,6 +26,8 @@ export type ServerNote = {
   readonly signalled?: readonly ProcessId[] | undefined;
   /** The server is a node while `serving` or `restarting` (exited, not yet listening). `leaving` means stopping. */
   readonly phase: "starting" | "serving" | "restarting" | "leaving";
+  /** From `duck-agent run`. A pool server has the tags of its command in the agent's current configuration. */
+  readonly tags?: readonly string[] | undefined;
   /** Set for a pool server. Absent if `duck-agent run` started the server. */
   readonly order?: PoolOrder;
   /** The agent that received `order`. */

@@ -31,6 +31,7 @@ export type SupervisedServerOptions = {
   /** The caller must have claimed this name. */
   readonly name: string;
   readonly cluster: string;
+  readonly tags?: readonly string[];
   /** Set for a pool server: the coordinators' order, and the agent that received it. */
   readonly pooled?: { readonly order: PoolOrder; readonly agentId: string };
   /** Whether the server may be started or restarted. Default: always. */
@@ -77,7 +78,7 @@ export class SupervisedServer {
 
   private constructor(options: SupervisedServerOptions, note: ServerNote, claim: PidFile | null) {
     this.#options = options;
-    this.#note = note;
+    this.#note = { ...note, tags: options.tags };
     this.#claim = claim;
     this.#processes = note.server === null ? null : this.#track(note.server, note.listener);
     this.#hasServed = note.server !== null || note.phase !== "starting";

@@ -8,7 +8,8 @@ import type { SourceProblem } from "../../common/model/source-problem.js";
 import { isLocalAddress } from "../../common/net/loopback.js";
 import { containerAddress } from "./container-address.js";
 import type { ContainerDetails } from "./docker-api.js";
-import { attributesFromLabels, labelsUnder, parseLabel } from "./labels.js";
+import { tagsField } from "../../common/model/tags.js";
+import { attributesFromLabels, labelsUnder, parseLabel, tagsFromLabels } from "./labels.js";
 import type { LabelValues } from "./labels.js";
 import { withoutProcessState } from "./source.js";
 import type { ListedNode, NodeListing } from "./source.js";
@@ -117,6 +118,7 @@ function candidateOf(
     network,
     host,
     instance,
+    tag_labels: tagPrefixes,
     ...rest
   } = labelsUnder("clusterduck.", container.labels);
   parseLabel(CLUSTER_LABEL, cluster, clusterName);
@@ -130,6 +132,7 @@ function candidateOf(
     container: container.name,
     instance: instanceOf(container),
   });
+  const tags = tagsField(tagsFromLabels(tagPrefixes, container.labels));
   let addr: string;
   try {
     addr = containerAddress(details, labels, ownHost);
@@ -143,7 +146,7 @@ function candidateOf(
     }
     addr = before.addr;
   }
-  return { node: { cluster, addr, attributes, isRunning: isLive && status !== "paused" }, isLive, startedMs };
+  return { node: { cluster, addr, attributes, ...tags, isRunning: isLive && status !== "paused" }, isLive, startedMs };
 }
 
 /**

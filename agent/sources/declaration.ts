@@ -4,6 +4,7 @@ import type { AgentConfig } from "../../common/config/model.js";
 import { nodeKey } from "../../common/model/node.js";
 import { DECLARATION_LIMITS } from "../../common/model/source-problem.js";
 import type { SourceProblem } from "../../common/model/source-problem.js";
+import { tagsField } from "../../common/model/tags.js";
 import { counted } from "../../common/text/plural.js";
 import { truncate } from "../../common/text/truncate.js";
 import { withoutProcessState } from "./source.js";
@@ -23,6 +24,8 @@ export type NodeDeclaration = NodeListing & {
 
 /** Keeps the declaration within a coordinator's message size limit. A larger one would disconnect the agent. */
 const SOURCE_CHARS_MAX = 2 ** 20;
+/** A coordinator also limits the number of fields in a message, so even a short tag counts this much. */
+const TAG_CHARS_MIN = 32;
 const TEXT_MAX_CHARS = 500;
 
 /** Of several entries for one node, the first counts: `own`, then the sources in their order. */
@@ -32,9 +35,9 @@ export function buildDeclaration(
 ): NodeDeclaration {
   const nodes = new Map<string, ListedNode>();
   const origins = new Map<string, string>();
-  for (const { cluster, addr, attributes, isDisabled, isSpare } of own) {
+  for (const { cluster, addr, attributes, tags, isDisabled, isSpare } of own) {
     const flags = { ...(isDisabled ? { disabled: true } : {}), ...(isSpare ? { spare: true } : {}) };
-    nodes.set(nodeKey({ cluster, addr }), { cluster, addr, attributes: { ...attributes, ...flags } });
+    nodes.set(nodeKey({ cluster, addr }), { cluster, addr, attributes: { ...attributes, ...flags }, ...tagsField(tags) });
   }
   const problems = sources.flatMap((source) => source.problems);
   let chars = 0;
@@ -48,7 +51,7 @@ export function buildDeclaration(
         problems.push({ cluster: node.cluster, message, hint: "Remove one of the two entries" });
         continue;
       }
-      if (chars <= SOURCE_CHARS_MAX) chars += key.length + JSON.stringify(node.attributes).length;
+      if (chars <= SOURCE_CHARS_MAX) chars += key.length + charsOf(node);
       if (nodes.size >= DECLARATION_LIMITS.nodes || chars > SOURCE_CHARS_MAX) {
         omitted += 1;
         continue;
@@ -58,7 +61,7 @@ export function buildDeclaration(
     }
   }
   if (omitted > 0) {
-    const message = `The sources list ${counted(omitted, "node")} too many: an agent declares at most ${DECLARATION_LIMITS.nodes} nodes, with 1 MiB of attributes`;
+    const message = `The sources list ${counted(omitted, "node")} too many: an agent declares at most ${DECLARATION_LIMITS.nodes} nodes, with 1 MiB of attributes and tags`;
     problems.push({ cluster: "", message, hint: "Distribute the nodes over several agents" });
   }
   return {
@@ -66,6 +69,10 @@ export function buildDeclaration(
     problems: limited(problems),
     isPartial: sources.some((source) => source.nodes === null),
   };
+}
+
+function charsOf({ attributes, tags = [] }: ListedNode): number {
+  return tags.reduce((sum, tag) => sum + Math.max(tag.length, TAG_CHARS_MIN), JSON.stringify(attributes).length);
 }
 
 /** Ignores whether processes run. Coordinators learn that from reports, so a crash needs no new declaration. */

@@ -6,8 +6,9 @@ import type { FileSourceConfig } from "../../common/config/model.js";
 import { name, scalarText } from "../../common/config/schema/values.js";
 import { ClusterduckError, hasCode, messageOf } from "../../common/errors.js";
 import { nodeAddress } from "../../common/model/address.js";
+import { tagsField } from "../../common/model/tags.js";
 import { describeIrregular } from "../../common/system/irregular-file.js";
-import { attributesFromLabels, labelsUnder, parseLabel } from "./labels.js";
+import { attributesFromLabels, labelsUnder, parseLabel, tagsFromLabels } from "./labels.js";
 import type { ListedNode, NodeListing, SourceContext } from "./source.js";
 
 /** Polling also detects renames, swapped symbolic links and changes on network file systems. */
@@ -77,13 +78,14 @@ export function parseTargetFile(text: string, config: FileSourceConfig): readonl
   }
   return parsed.data.flatMap(({ targets, labels }, index) => {
     try {
-      const { cluster = config.cluster, ...rest } = labelsUnder("clusterduck_", labels ?? {});
+      const { cluster = config.cluster, tag_labels: tagPrefixes, ...rest } = labelsUnder("clusterduck_", labels ?? {});
       if (targets === null || targets.length === 0) return [];
       if (cluster === null)
         throw invalid("no cluster: add the label clusterduck_cluster, or set the source's cluster");
       const shared = {
         cluster: parseLabel("clusterduck_cluster", cluster, name),
         attributes: attributesFromLabels(rest),
+        ...tagsField(tagsFromLabels(tagPrefixes, labels ?? {})),
       };
       return targets.map((target) => ({ ...shared, addr: nodeAddress(target) }));
     } catch (thrown) {

@@ -1,6 +1,7 @@
 /** Reads the labels of containers and file targets by the rules of the configuration file. */
 import type * as z from "zod";
 import { coerceAttributes, validateNodeAttributes } from "../../common/config/node-attributes.js";
+import { validateTags } from "../../common/config/schema/tags.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { NodeAttributes } from "../../common/model/node.js";
 import { truncate } from "../../common/text/truncate.js";
@@ -31,4 +32,17 @@ export function parseLabel<Value>(label: string, text: string, schema: z.ZodType
  */
 export function attributesFromLabels(labels: LabelValues, texts: LabelValues = {}): NodeAttributes {
   return validateNodeAttributes({ ...coerceAttributes(labels, () => undefined), ...texts });
+}
+
+/**
+ * Makes a tag `KEY=VALUE` of each label whose key starts with one of the comma-separated `prefixes`. They are sorted,
+ * because labels have no order.
+ * @throws ClusterduckError INVALID_ARGUMENT
+ */
+export function tagsFromLabels(prefixes: string | undefined, labels: LabelValues): readonly string[] {
+  const wanted = (prefixes ?? "").split(",").flatMap((prefix) => prefix.trim() || []);
+  const chosen = Object.entries(labels).filter(([key]) => wanted.some((prefix) => key.startsWith(prefix)));
+  // A long Traefik rule is often written on several lines, and a tag is one line.
+  const oneLine = (value: string): string => value.split(/[\r\n]+/).map((part) => part.trim()).join(" ").trim();
+  return validateTags(chosen.map(([key, value]) => `${key}=${/[\r\n]/.test(value) ? oneLine(value) : value}`).sort());
 }

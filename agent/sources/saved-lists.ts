@@ -3,6 +3,7 @@ import { join } from "node:path";
 import writeFileAtomic from "write-file-atomic";
 import * as z from "zod";
 import { validateNodeAttributes } from "../../common/config/node-attributes.js";
+import { tagList } from "../../common/config/schema/tags.js";
 import { name, nodeAddr } from "../../common/config/schema/values.js";
 import { tryOr } from "../../common/errors.js";
 import type { ListedNode } from "./source.js";
@@ -13,7 +14,7 @@ export type SavedLists = Readonly<Record<string, readonly ListedNode[]>>;
 const FILE = "sources.json";
 
 const attributes = z.record(z.string(), z.unknown()).transform(validateNodeAttributes);
-const savedLists = z.record(z.string(), z.array(z.object({ cluster: name, addr: nodeAddr, attributes })));
+const savedLists = z.record(z.string(), z.array(z.object({ cluster: name, addr: nodeAddr, attributes, tags: tagList.exactOptional() })));
 
 /** An unusable file counts as missing: the coordinators then keep the agent's nodes until its sources respond. */
 export function readSavedLists(stateDir: string): SavedLists {

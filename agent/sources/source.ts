@@ -1,16 +1,19 @@
 import type { Clock } from "../../common/async/clock.js";
 import type { NodeAttributes, NodeRef } from "../../common/model/node.js";
 import type { SourceProblem } from "../../common/model/source-problem.js";
+import { tagsField } from "../../common/model/tags.js";
 
 export type ListedNode = NodeRef & {
   /** Validated. May include `disabled` and `spare`. */
   readonly attributes: NodeAttributes;
+  /** Validated. Absent if there are none. */
+  readonly tags?: readonly string[];
   /** Whether the node's process runs. Absent if the source cannot know. */
   readonly isRunning?: boolean;
 };
 
-export function withoutProcessState({ cluster, addr, attributes }: ListedNode): ListedNode {
-  return { cluster, addr, attributes };
+export function withoutProcessState({ cluster, addr, attributes, tags }: ListedNode): ListedNode {
+  return { cluster, addr, attributes, ...tagsField(tags) };
 }
 
 /** A source's complete list of nodes, and the problems of the entries that it left out. */

@@ -23,8 +23,10 @@ import { decodeScheduledNode } from "../../common/wire/assignment.js";
 import { decodePoolOrders } from "../../common/wire/pool.js";
 import { fromDuration, fromUint64, toUint64 } from "../../common/wire/values.js";
 import { withAnySignal, untilAborted } from "../../common/async/any-signal.js";
+import type { Catalog } from "../../common/model/catalog.js";
 import { NO_SERVICES } from "../../common/model/services.js";
 import type { Services } from "../../common/model/services.js";
+import { catalogDigest, decodeCatalog } from "../../common/wire/catalog.js";
 import { decodeServices, servicesDigest } from "../../common/wire/services.js";
 import { decodePrimaries } from "../../sentinel/wire.js";
 import type { PrimariesSnapshot } from "../../sentinel/wire.js";
@@ -78,6 +80,9 @@ export type StreamHandlers = {
   /** The cached services, or null if there are none. */
   readonly services: () => Services | null;
   readonly onServices: (update: ReturnType<typeof decodeServices>) => void;
+  /** The cached catalog, or null if there is none. */
+  readonly catalog: () => Catalog | null;
+  readonly onCatalog: (update: ReturnType<typeof decodeCatalog>) => void;
   /** Called when the assignment has changed or the stream has ended. */
   readonly onAssignment: () => void;
   readonly onProbe: (node: ScheduledNode, durationMs: number) => void;
@@ -149,6 +154,9 @@ export class CoordinatorStream {
   assignment: ReceivedAssignment = NO_ASSIGNMENT;
   /** The services that the coordinator assumes this agent has. Its next message is a delta against them. */
   #services: Services = NO_SERVICES;
+  /** Like `#services`. */
+  #catalog: Catalog | null = null;
+  #offersCatalog = false;
 
   constructor(options: StreamOptions) {
     this.#options = options;
@@ -157,6 +165,11 @@ export class CoordinatorStream {
   /** The current connection attempt. Null while the stream waits to reconnect. */
   get session(): StreamSession | null {
     return this.#session;
+  }
+
+  /** Whether the coordinator is connected, and new enough to send the catalog. */
+  get offersCatalog(): boolean {
+    return this.isConnected && this.#offersCatalog;
   }
 
   get isConnected(): boolean {
@@ -236,12 +249,14 @@ export class CoordinatorStream {
     this.#hasNewDeclaration = false;
     const services = handlers.services();
     this.#services = services ?? NO_SERVICES;
+    this.#catalog = handlers.catalog();
     const session = new StreamSession({
       hello: {
         ...handlers.hello(),
         assignmentRevision: toUint64(this.assignment.revision),
         firstSequence: toUint64(this.#buffer.firstSequence),
         servicesDigest: services === null ? "" : servicesDigest(services),
+        catalogDigest: this.#catalog === null ? "" : catalogDigest(this.#catalog),
       },
       buffer: this.#buffer,
       heartbeat: handlers.heartbeat,
@@ -296,6 +311,7 @@ export class CoordinatorStream {
         this.#coordinatorId = message.value.coordinatorId;
         this.#error = "";
         this.#acceptsDeclarations = message.value.acceptsDeclarations;
+        this.#offersCatalog = message.value.offersCatalog;
         session.onWelcome(intervalMs);
         if (this.#hasNewDeclaration) this.redeclare();
         logger.info("stream.connected", { coordinator: address, id: message.value.coordinatorId });
@@ -314,6 +330,12 @@ export class CoordinatorStream {
         const update = decodeServices(this.#services, message.value);
         this.#services = update.services;
         handlers.onServices(update);
+        return;
+      }
+      case "catalog": {
+        const update = decodeCatalog(this.#catalog, message.value);
+        this.#catalog = update.catalog;
+        if (!message.value.hasMore) handlers.onCatalog(update);
         return;
       }
       case "acknowledgement":

@@ -131,6 +131,8 @@ function handlersOf({ id, nodes }: FleetAgent): StreamHandlers {
     onMembers: ignore,
     onPrimaries: ignore,
     onPoolOrders: ignore,
+    catalog: () => null,
+    onCatalog: () => undefined,
     onServices: (update) => void (services = update.services),
     onAssignment: ignore,
     onProbe: ignore,

@@ -56,9 +56,10 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
     .argument("<addr>", "host:port, [v6]:port or unix:/path")
     .argument("[attributes...]", "NAME=VALUE, for example weight=10 backup=true")
     .description("add a node to a cluster")
-    .option("--if-absent", "succeed if the node already exists with the same attributes")
+    .option("--tag <tag>", "a tag for service discovery; may be repeated", (tag, tags: string[] = []) => [...tags, tag])
+    .option("--if-absent", "succeed if the node already exists with the same attributes and tags")
     .action(
-      (cluster: string, addr: string, words: string[], options: { ifAbsent?: true }, command: Command) =>
+      (cluster: string, addr: string, words: string[], options: { ifAbsent?: true; tag?: string[] }, command: Command) =>
         inSession(context, command, async (session) => {
           const parsed = splitNode(cluster, addr);
           const { parseAttributes } = await import("../input/attributes.js");
@@ -66,10 +67,13 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
             {
               node: { cluster, addr: parsed.addr },
               attributes: parseAttributes(words, session.io),
+              tags: options.tag ?? [],
               isIdempotent: options.ifAbsent === true,
             },
             session.call,
           );
+          if (options.tag !== undefined && response.node?.tags.length === 0)
+            session.io.err("warning: the node has no tags, because the coordinator is too old to store them\n");
           printOutcome(session, response, response.isUnchanged ? "already exists" : "added");
         }),
     );

@@ -26,6 +26,7 @@ export function describeNode(node: Node, io: CliIo): string {
     ...Object.entries(node.attributes ?? {}).map(
       ([name, value]) => [`  ${name}`, formatValue(value)] as const,
     ),
+    ...node.tags.map((tag) => ["Tag", tag] as const),
     ...node.warnings.map((warning) => ["Warning", warning] as const),
   ];
   const lines = fields.map(([name, value]) => `${`${name}:`.padEnd(14)}${value}`);

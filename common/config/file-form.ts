@@ -5,6 +5,7 @@
 import { formatDuration } from "../text/duration.js";
 import { formatAddress } from "../model/address.js";
 import { CLUSTER_TYPES } from "./cluster-types.js";
+import { tagsField } from "../model/tags.js";
 import { CONFIG_DEFAULTS } from "./defaults.js";
 import type {
   ActionConfig,
@@ -79,6 +80,7 @@ function clusterForm(cluster: ClusterConfig, receivers: readonly string[]): Mapp
   return {
     type: cluster.type,
     nodes: Object.fromEntries(cluster.nodes.map((node) => [node.addr, nodeForm(node)])),
+    tags: cluster.tags,
     agents: cluster.agents,
     health_checks: Object.fromEntries(cluster.checks.map((check) => [check.id, checkForm(check)])),
     triggers: Object.fromEntries(ownTriggers.map((trigger) => [trigger.id, triggerForm(trigger)])),
@@ -105,8 +107,8 @@ function clusterForm(cluster: ClusterConfig, receivers: readonly string[]): Mapp
   };
 }
 
-function nodeForm({ addr, attributes, isDisabled, isSpare }: NodeConfig): Mapping {
-  return { addr, ...attributes, disabled: isDisabled, spare: isSpare };
+function nodeForm({ addr, attributes, tags, isDisabled, isSpare }: NodeConfig): Mapping {
+  return { addr, ...attributes, ...tagsField(tags), disabled: isDisabled, spare: isSpare };
 }
 
 /** Check options keep their YAML keys in the model, but these are stored as milliseconds or bytes. */

@@ -33,6 +33,8 @@ export type ClusterConfig = {
   readonly notifications?: readonly string[];
   /** If the cluster has no checks, its nodes count as healthy. */
   readonly passWithoutChecks: boolean;
+  /** Service discovery reports them for each of its nodes. Absent if there are none. */
+  readonly tags?: readonly string[];
   readonly minActiveNodes: number;
   readonly minSpareNodes: number;
   /** Lets agents start servers when the cluster has too few nodes. */
@@ -86,6 +88,8 @@ export type PolicyConfig = {
 export type NodeConfig = {
   readonly addr: string;
   readonly attributes: NodeAttributes;
+  /** Absent if there are none. */
+  readonly tags?: readonly string[];
   readonly isDisabled: boolean;
   readonly isSpare: boolean;
 };
@@ -540,6 +544,8 @@ export type ExecCommandConfig = {
 };
 
 export type AgentCommandConfig = ExecCommandConfig & {
+  /** The tags of the servers that it starts. Absent if there are none. */
+  readonly tags?: readonly string[];
   /** A trigger run is killed after this time. */
   readonly timeoutMs: number;
   /** Ports for the pool servers that this command starts. Null if it starts no servers. */

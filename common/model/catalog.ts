@@ -1,5 +1,6 @@
 /** The catalog lists every node with its tags and attributes. `Services` lists only the nodes that may get traffic. */
 import type { NodeRole } from "./node.js";
+import { isSameTags } from "./tags.js";
 
 export type CatalogNode = {
   readonly addr: string;
@@ -35,3 +36,41 @@ export type CatalogCluster = {
 
 /** All clusters by name, including empty ones. Unchanged clusters and nodes keep their object identity. */
 export type Catalog = ReadonlyMap<string, CatalogCluster>;
+
+/** Returns the content of `after`, made of the objects of `before` wherever they are equal. */
+export function reuseUnchanged(before: Catalog | null, after: Catalog): Catalog {
+  if (before === null) return after;
+  return reuseEntries(before, after, (old, cluster) => {
+    const nodes = reuseEntries(old.nodes, cluster.nodes, (known, node) => (isSameCatalogNode(known, node) ? known : node));
+    return nodes === old.nodes && isSameTags(old.tags, cluster.tags) ? old : { tags: cluster.tags, nodes };
+  });
+}
+
+function reuseEntries<Value>(
+  before: ReadonlyMap<string, Value>,
+  after: ReadonlyMap<string, Value>,
+  reuse: (old: Value, value: Value) => Value,
+): ReadonlyMap<string, Value> {
+  const entries = new Map<string, Value>();
+  let isSame = before.size === after.size;
+  for (const [key, value] of after) {
+    const old = before.get(key);
+    const kept = old === undefined || old === value ? value : reuse(old, value);
+    entries.set(key, kept);
+    isSame &&= kept === old;
+  }
+  return isSame ? before : entries;
+}
+
+/** Not `isDeepStrictEqual`, because an agent compares every node for each update. */
+export function isSameCatalogNode(left: CatalogNode | undefined, right: CatalogNode): boolean {
+  if (left === undefined || left === right) return left === right;
+  for (const field of Object.keys(right) as (keyof CatalogNode)[])
+    if (field !== "tags" && field !== "attributes" && left[field] !== right[field]) return false;
+  const names = Object.keys(right.attributes);
+  return (
+    isSameTags(left.tags, right.tags) &&
+    names.length === Object.keys(left.attributes).length &&
+    names.every((name) => left.attributes[name] === right.attributes[name])
+  );
+}

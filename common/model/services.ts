@@ -13,6 +13,8 @@ export type ServiceNode = {
   readonly isReplica: boolean;
   /** For a loopback or Unix address, the `networkIdentity` of the host on which it is valid. Otherwise empty. */
   readonly networkIdentity: string;
+  /** See `dnsTagsOf`. Without the role. Absent if there are none. */
+  readonly tags?: readonly string[];
 };
 
 /** One cluster's nodes, by address. */

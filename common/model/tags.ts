@@ -1,4 +1,4 @@
-import type { NodeRole } from "./node.js";
+import type { NodeAttributes, NodeRole } from "./node.js";
 
 /** Only a node's role gives it these tags. Case is ignored, because DNS and Consul's clients ignore it. */
 export function isRoleTag(tag: string): boolean {
@@ -12,4 +12,34 @@ export function effectiveTags(
 ): readonly string[] {
   const tags = [...new Set([...(cluster.tags ?? []), ...node.tags])].filter((tag) => !isRoleTag(tag));
   return node.role === null ? tags : [...tags, node.role];
+}
+
+/** Of one node or one cluster. Listed in docs/reference/limits.md. */
+export const TAG_LIMITS = { count: 100, chars: 2_048, totalChars: 8_192 } as const;
+
+type TaggedNode = { readonly tags?: readonly string[]; readonly attributes: NodeAttributes };
+
+/**
+ * A node's own tags: its list, and the comma-separated words of its attribute `tags`. That attribute is an ordinary
+ * custom one for every source of nodes, so it cannot be refused for its content.
+ */
+export function ownTags({ tags = NO_TAGS, attributes }: TaggedNode): readonly string[] {
+  const text = attributes["tags"];
+  if (text === undefined) return tags;
+  const words = String(text)
+    .split(",")
+    .map((word) => word.trim())
+    .filter((word) => word !== "" && !isRoleTag(word));
+  return [...new Set([...tags, ...words.slice(0, TAG_LIMITS.count)])];
+}
+
+const NO_TAGS: readonly string[] = [];
+
+/** For an optional `tags` field. An empty list is left out, so that data without tags is stored as it always was. */
+export function tagsField(tags: readonly string[] | undefined): { readonly tags?: readonly string[] } {
+  return tags === undefined || tags.length === 0 ? {} : { tags };
+}
+
+export function isSameTags(left: readonly string[] = NO_TAGS, right: readonly string[] = NO_TAGS): boolean {
+  return left === right || (left.length === right.length && left.every((tag, at) => tag === right[at]));
 }

@@ -9,6 +9,7 @@ import type {
 } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { FencingToken } from "../model/delivery.js";
 import type { ServiceNode, ServiceNodes, Services } from "../model/services.js";
+import { isSameTags, tagsField } from "../model/tags.js";
 import { fromName, fromUint64, toUint64 } from "./values.js";
 
 type Message = MessageInitShape<typeof ServicesSchema>;
@@ -24,7 +25,7 @@ export function encodeServices(position: FencingToken, before: Services | null, 
     const updated = [...nodes.values()].filter((node) => !isSame(old?.get(node.addr), node));
     const removed = [...(old ?? NO_NODES).keys()].filter((addr) => !nodes.has(addr));
     const isChanged = old === undefined || updated.length > 0 || removed.length > 0;
-    return isChanged ? [{ cluster, nodes: updated, removed }] : [];
+    return isChanged ? [{ cluster, nodes: updated.map(toNode), removed }] : [];
   });
   return {
     term: toUint64(position.term),
@@ -73,13 +74,14 @@ const digests = new WeakMap<ServiceNodes, string>();
 function digestOfNodes(nodes: ServiceNodes): string {
   const known = digests.get(nodes);
   if (known !== undefined) return known;
-  const lines = [...nodes.values()].map((node) => JSON.stringify(fieldsOf(node)));
+  // Without tags, this is the digest that older versions compute.
+  const lines = [...nodes.values()].map((node) => JSON.stringify([...fieldsOf(node), ...(node.tags ?? [])]));
   const digest = hashOf(lines.sort().join("\n"));
   digests.set(nodes, digest);
   return digest;
 }
 
-function hashOf(text: string): string {
+export function hashOf(text: string): string {
   return createHash("sha256").update(text).digest("base64url").slice(0, 22);
 }
 
@@ -90,15 +92,19 @@ function changedNodes(before: ServiceNodes, { nodes, removed }: ServiceChange): 
   return after;
 }
 
+function toNode({ tags = [], ...node }: ServiceNode): Omit<WireNode, "$typeName"> {
+  return { ...node, tags: [...tags] };
+}
+
 function fromNode(wire: WireNode): ServiceNode {
   const { addr, ip, weight, isBackup, isActive, isPrimary, isReplica, networkIdentity } = wire;
-  return { addr, ip, weight, isBackup, isActive, isPrimary, isReplica, networkIdentity };
+  return { addr, ip, weight, isBackup, isActive, isPrimary, isReplica, networkIdentity, ...tagsField(wire.tags) };
 }
 
 function isSame(left: ServiceNode | undefined, right: ServiceNode): boolean {
   if (left === undefined || left === right) return left === right;
   const fields = fieldsOf(right);
-  return fieldsOf(left).every((field, at) => field === fields[at]);
+  return isSameTags(left.tags, right.tags) && fieldsOf(left).every((field, at) => field === fields[at]);
 }
 
 function fieldsOf(node: ServiceNode): readonly unknown[] {

@@ -1,4 +1,6 @@
 import type { Clock } from "../../common/async/clock.js";
+import { reuseUnchanged } from "../../common/model/catalog.js";
+import type { Catalog, CatalogCluster } from "../../common/model/catalog.js";
 import { NO_SERVICES } from "../../common/model/services.js";
 import type { ServiceNodes, Services } from "../../common/model/services.js";
 import { isSameNodes } from "../../common/wire/services.js";
@@ -7,6 +9,7 @@ import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { AppliedEntry, Replica } from "../replica/replica.js";
 import type { ServicesSource } from "../fleet/sent-services.js";
 import { clusterNodes } from "../state/state.js";
+import { catalogClusterOf } from "./catalog-nodes.js";
 import { serviceNodesOf } from "./service-nodes.js";
 
 type Options = {
@@ -20,7 +23,7 @@ type Options = {
 /** How often clusters without any verdict are recomputed, because their grace period ends without an event. */
 const GRACE_POLL_MS = 1_000;
 
-/** The nodes that may get new traffic, for the agents' service discovery. Computed lazily, per cluster. */
+/** The services and the catalog, for the agents' service discovery. Computed lazily, per cluster. */
 export class ServiceCatalog implements ServicesSource {
   readonly #options: Options;
   readonly #listeners = new Set<() => void>();
@@ -28,6 +31,10 @@ export class ServiceCatalog implements ServicesSource {
   #services: Services = NO_SERVICES;
   /** Clusters that the next `current()` recomputes. */
   #stale: Set<string> | "all" = "all";
+  /** Null until an agent wants it. */
+  #catalog: Catalog | null = null;
+  /** Clusters that `current()` has recomputed or removed since the last `catalog()`. */
+  readonly #staleInCatalog = new Set<string>();
   /** Clusters in the grace period for their first verdict. */
   readonly #waiting = new Set<string>();
   #cancelPoll: (() => void) | null = null;
@@ -51,6 +58,23 @@ export class ServiceCatalog implements ServicesSource {
   current(): Services {
     if (this.#stale === "all" || this.#stale.size > 0) this.#recompute(this.#stale);
     return this.#services;
+  }
+
+  catalog(): Catalog {
+    const services = this.current();
+    if (this.#catalog !== null && this.#staleInCatalog.size === 0) return this.#catalog;
+    const { replica, networkIdentity } = this.#options;
+    const { state } = replica;
+    const catalog = new Map<string, CatalogCluster>();
+    for (const cluster of Object.values(state.config.value.clusters)) {
+      const { name } = cluster;
+      const known = this.#staleInCatalog.has(name) ? undefined : this.#catalog?.get(name);
+      const serving = services.get(name) ?? new Map();
+      catalog.set(name, known ?? catalogClusterOf(cluster, clusterNodes(state, name), serving, { state, networkIdentity }));
+    }
+    this.#staleInCatalog.clear();
+    this.#catalog = reuseUnchanged(this.#catalog, catalog);
+    return this.#catalog;
   }
 
   onChange(listener: () => void): () => void {
@@ -80,6 +104,8 @@ export class ServiceCatalog implements ServicesSource {
       if (isWaiting) this.#waiting.add(name);
       else this.#waiting.delete(name);
     }
+    if (this.#catalog !== null)
+      for (const name of stale === "all" ? [...this.#catalog.keys(), ...services.keys()] : stale) this.#staleInCatalog.add(name);
     this.#stale = new Set();
     const isSame = [...services].every(([name, nodes]) => this.#services.get(name) === nodes);
     if (!isSame || services.size !== this.#services.size) this.#services = services;

@@ -1,6 +1,8 @@
 import { hasRoles } from "../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../common/config/model.js";
+import { dnsTagsOf } from "../../common/model/dns-tags.js";
 import type { ServiceNode, ServiceNodes } from "../../common/model/services.js";
+import { ownTags, tagsField } from "../../common/model/tags.js";
 import { NO_VERDICT_GRACE_MS } from "../deliver/first-round.js";
 import { networkScopeOf } from "../fleet/assignment.js";
 import { placeNodesByRole } from "../render/by-role.js";
@@ -46,13 +48,18 @@ export function serviceNodesOf(
   const nodes = new Map<string, ServiceNode>();
   for (const [at, record] of records.entries()) {
     const { addr, attributes, ip = "" } = record;
-    const weight = typeof attributes["weight"] === "number" ? attributes["weight"] : WEIGHT_DEFAULT;
+    const weight = trafficWeightOf(record);
     const isActive = withRotation[at]?.place === "in";
     const [isPrimary, isReplica] = [primaries.has(addr), replicas.has(addr)];
     const network = networkScopeOf(record, context);
     if (weight === NO_TRAFFIC_WEIGHT || network === null || !(isActive || isPrimary || isReplica)) continue;
     const isBackup = attributes["backup"] === true;
-    nodes.set(addr, { addr, ip, weight, isBackup, isActive, isPrimary, isReplica, networkIdentity: network });
+    const tags = tagsField(dnsTagsOf([...ownTags(record), ...(cluster.tags ?? [])]));
+    nodes.set(addr, { addr, ip, weight, isBackup, isActive, isPrimary, isReplica, networkIdentity: network, ...tags });
   }
   return { nodes, isWaiting: isWaiting && records.length > 0 };
+}
+
+export function trafficWeightOf({ attributes }: Pick<NodeRecord, "attributes">): number {
+  return typeof attributes["weight"] === "number" ? attributes["weight"] : WEIGHT_DEFAULT;
 }

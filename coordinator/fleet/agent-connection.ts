@@ -26,7 +26,7 @@ const LEASES_MAX = 16;
 
 /** Builds messages from the current state at the moment of sending. Null means nothing to send. */
 export type MessageSources = Readonly<
-  Record<"primaries" | "poolOrders" | "services" | "assignment" | "members", () => AgentResponse | null>
+  Record<"primaries" | "poolOrders" | "services" | "catalog" | "assignment" | "members", () => AgentResponse | null>
 > & { readonly hasLeader: () => boolean };
 
 /** One open stream to an agent. Unsent messages are coalesced, so an agent that does not read costs bounded memory. */
@@ -70,6 +70,13 @@ export class AgentConnection {
     this.#lastAcknowledgement = { sequence, hasLeader };
     const value = { sequence: toUint64(sequence), isLeaderless: !hasLeader };
     return { message: { case: "acknowledgement", value } };
+  });
+
+  /** Last, because an update can have many messages. The lane stays due until the source has none left. */
+  readonly sendCatalog: () => void = this.#outbox.addFlag(() => {
+    const message = this.#sources.catalog();
+    if (message !== null) this.sendCatalog();
+    return message;
   });
 
   constructor(sources: MessageSources) {

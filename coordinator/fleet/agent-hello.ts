@@ -1,4 +1,5 @@
 import { validateNodeAttributes } from "../../common/config/node-attributes.js";
+import { validateTags } from "../../common/config/schema/tags.js";
 import { messageOf } from "../../common/errors.js";
 import { canonicalAddress } from "../../common/model/address.js";
 import type { ApplyOutcome } from "../../common/model/delivery.js";
@@ -6,12 +7,13 @@ import { nodeKey } from "../../common/model/node.js";
 import type { NodeAttributes, NodeRef } from "../../common/model/node.js";
 import { DECLARATION_LIMITS } from "../../common/model/source-problem.js";
 import type { SourceProblem } from "../../common/model/source-problem.js";
+import { tagsField } from "../../common/model/tags.js";
 import { ERROR_MAX_CHARS } from "../../common/wire/bundle.js";
 import { fromText, fromName, fromNodeRef, fromUint64, invalidMessage } from "../../common/wire/values.js";
 import type { Declaration, Hello } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { AgentDescription } from "../state/model.js";
 
-export type DeclaredNode = NodeRef & { readonly attributes: NodeAttributes };
+export type DeclaredNode = NodeRef & { readonly attributes: NodeAttributes; readonly tags?: readonly string[] };
 
 /** The nodes that an agent declares, in its hello or later. */
 export type AgentDeclaration = {
@@ -46,6 +48,8 @@ export type AgentHello = AgentDescription &
     readonly answersDiscovery: boolean;
     /** Digest of the service lists that the agent already has. Empty if it has none. */
     readonly servicesDigest: string;
+    /** Digest of the catalog that the agent already has. Empty if it has none, absent if it does not want one. */
+    readonly catalogDigest?: string;
   };
 
 const AGENT_ID = /^[A-Za-z0-9][A-Za-z0-9._:@-]{0,127}$/;
@@ -72,6 +76,7 @@ export function decodeHello(wire: Hello): AgentHello {
     wire.clusterId,
     wire.networkIdentity,
     wire.servicesDigest,
+    wire.catalogDigest,
     ...wire.addresses,
     ...wire.formerAddresses,
     ...wire.commands,
@@ -111,6 +116,7 @@ export function decodeHello(wire: Hello): AgentHello {
     serverCommands: wire.serverCommands,
     answersDiscovery: wire.answersDiscovery,
     servicesDigest: wire.servicesDigest,
+    ...(wire.wantsCatalog ? { catalogDigest: wire.catalogDigest } : {}),
   };
 }
 
@@ -122,7 +128,7 @@ export function decodeDeclaration(wire: Hello | Declaration): AgentDeclaration {
     return {
       cluster: node.cluster,
       addr: canonicalAddress(node.addr),
-      attributes: validateAttributes(node, declared.attributes ?? {}),
+      ...validateProperties(node, declared),
     };
   });
   return {
@@ -137,10 +143,10 @@ export function decodeDeclaration(wire: Hello | Declaration): AgentDeclaration {
   };
 }
 
-/** Declared attributes are validated by the same rules as those in the configuration file. */
-function validateAttributes(node: NodeRef, attributes: Readonly<Record<string, unknown>>): NodeAttributes {
+/** Declared attributes and tags are validated by the same rules as those in the configuration file. */
+function validateProperties(node: NodeRef, { attributes = {}, tags }: Hello["nodes"][number]): Omit<DeclaredNode, keyof NodeRef> {
   try {
-    return validateNodeAttributes(attributes);
+    return { attributes: validateNodeAttributes(attributes), ...tagsField(validateTags(tags)) };
   } catch (thrown) {
     throw invalidMessage(`node "${nodeKey(node)}": ${messageOf(thrown)}`);
   }

@@ -18,6 +18,7 @@ import type { AssignmentPlan } from "./assignment.js";
 import { Broadcast } from "./broadcast.js";
 import { reconnectTimeMs, scanPauseMs } from "./fleet.js";
 import { mayAccessCluster } from "./declaration-rules.js";
+import type { SentCatalog } from "./sent-catalog.js";
 import type { ServicesSource, SentServices } from "./sent-services.js";
 
 export interface PrimariesSource {
@@ -50,7 +51,7 @@ export class AgentPublisher {
   readonly #warnings: RefusalLog;
   readonly #closing = new AbortController();
   /** New connections that wait for their first list of services. */
-  readonly #awaitingServices = new Set<AgentConnection>();
+  readonly #awaitingServices = new Map<AgentConnection, AgentHello>();
   /** Null until the first agent needs the topic. */
   #unsubscribePrimaries: (() => void) | null = null;
   #unsubscribeServices: (() => void) | null = null;
@@ -69,7 +70,7 @@ export class AgentPublisher {
       primaries: toAll(({ hello, connection }) => hello.answersSentinel && connection?.sendPrimaries()),
       services: toAll(({ hello, connection }) => {
         if (hello.answersDiscovery && connection !== null && !this.#awaitingServices.has(connection))
-          connection.sendServices();
+          sendDiscoveryData(hello, connection);
       }),
     };
   }
@@ -84,16 +85,18 @@ export class AgentPublisher {
       heartbeatIntervalMs,
       term: toUint64(term),
       acceptsDeclarations: true,
+      offersCatalog: true,
     };
     return { message: { case: "welcome", value } };
   }
 
   /** The message builders for one stream. Without a leader they omit primaries and services, which may be stale. */
-  sourcesFor(agent: FleetAgent, sentServices: SentServices): MessageSources {
+  sourcesFor(agent: FleetAgent, sentServices: SentServices, sentCatalog: SentCatalog): MessageSources {
     const { members, services, replica, hasLeader } = this.#options;
     return {
       primaries: () => (hasLeader() ? this.#primariesMessage(agent) : null),
       services: () => (hasLeader() ? sentServices.next(replica.state, services.current()) : null),
+      catalog: () => (hasLeader() ? sentCatalog.next(replica.state, services.catalog()) : null),
       poolOrders: () => {
         // All coordinators apply the same log, so the agent follows the orders with the highest index.
         const orders = { index: replica.state.index, servers: this.#poolOrders(agent.hello.id) };
@@ -115,7 +118,7 @@ export class AgentPublisher {
     }
     if (hello.answersDiscovery) {
       this.#unsubscribeServices ??= services.onChange(() => this.#broadcasts.services.send());
-      this.#sendInitialServices(connection);
+      this.#sendInitialServices(hello, connection);
     }
   }
 
@@ -141,12 +144,12 @@ export class AgentPublisher {
   }
 
   /** A large state is slow to encode, so agents that connect at about the same time share one message. */
-  #sendInitialServices(connection: AgentConnection): void {
-    if (this.#awaitingServices.add(connection).size > 1) return;
+  #sendInitialServices(hello: AgentHello, connection: AgentConnection): void {
+    if (this.#awaitingServices.set(connection, hello).size > 1) return;
     const { nodes, agents } = this.#options.replica.state;
     const waitMs = Math.min(scanPauseMs(4 * nodes.size), reconnectTimeMs(agents.size));
     void this.#options.clock.sleep(waitMs, this.#closing.signal).then(() => {
-      for (const each of this.#awaitingServices) each.sendServices();
+      this.#awaitingServices.forEach(sendDiscoveryData);
       this.#awaitingServices.clear();
     });
   }
@@ -176,4 +179,9 @@ export class AgentPublisher {
         return { id, cluster, command, isSpare, isReplaced: phase === "missing" };
       });
   }
+}
+
+function sendDiscoveryData(hello: AgentHello, connection: AgentConnection): void {
+  connection.sendServices();
+  if (hello.catalogDigest !== undefined) connection.sendCatalog();
 }

@@ -32,6 +32,7 @@ import { mayAccessCluster } from "./declaration-rules.js";
 import type { Declarer } from "./declaration-rules.js";
 import { ObserverRing } from "./observers.js";
 import type { ObserverCandidate } from "./observers.js";
+import { SentCatalog } from "./sent-catalog.js";
 import { SentServices } from "./sent-services.js";
 import { watchSilence } from "./silence.js";
 import type { ServeAgent } from "./workers/relayed-call.js";
@@ -204,7 +205,8 @@ export class FleetServer implements Fleet {
     if (existing !== undefined) assertMayConnect(hello, existing, nowMs, this.#tuning);
     const agent = existing ?? new FleetAgent(hello, location, nowMs);
     const sentServices = new SentServices(hello.servicesDigest, location);
-    const connection = new AgentConnection(this.#publisher.sourcesFor(agent, sentServices));
+    const sentCatalog = new SentCatalog(hello.catalogDigest ?? "", location);
+    const connection = new AgentConnection(this.#publisher.sourcesFor(agent, sentServices, sentCatalog));
     const previous = agent.connection;
     const hasChanged = !isDeepStrictEqual(announcedFieldsOf(agent.hello), announcedFieldsOf(hello));
     const lastSequence = agent.connect(hello, location, connection, nowMs);

@@ -5,6 +5,7 @@ import { messageOf } from "../../common/errors.js";
 import { groupBy } from "../../common/group-by.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { nodeKey } from "../../common/model/node.js";
+import { tagsField } from "../../common/model/tags.js";
 import type { SourceProblem } from "../../common/model/source-problem.js";
 import type { AgentDeclaration, DeclaredNode } from "./agent-hello.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
@@ -12,6 +13,7 @@ import type { Replica } from "../replica/replica.js";
 import type { EventRecord, StateView } from "../state/model.js";
 import { describeObstacle, obstacleTo } from "./declaration-rules.js";
 import type { Declarer, DeclarationObstacle } from "./declaration-rules.js";
+import { allows } from "../state/features.js";
 import { splitAttributes } from "../state/nodes/nodes.js";
 import { declaredNodes } from "../state/state.js";
 
@@ -49,6 +51,9 @@ export class Declarations {
       if (!result.isAccepted) return;
       if (command?.type === "removeAgent") this.#latest.delete(command.agentId);
       if (command?.type === "applyConfig") this.#onConfig(events);
+      if (command?.type === "raiseFeatureLevel")
+        for (const [agentId, { nodes }] of this.#latest)
+          if (nodes.some(({ tags }) => tags !== undefined)) void this.#commit(agentId);
       // A node that one agent had declared may now be free for another.
       if (
         command?.type === "declareNodes" ||
@@ -147,12 +152,9 @@ export class Declarations {
     } finally {
       this.#inFlight.delete(agentId);
     }
-    // Meanwhile the agent may have declared other nodes, or their cluster may have been added.
+    // Meanwhile the agent may have declared other nodes, their cluster may have been added, or tags enabled.
     const latest = this.#latest.get(agentId);
-    if (
-      latest !== undefined &&
-      (latest !== declaration || this.#acceptedNodes(latest).length !== nodes.length)
-    )
+    if (latest !== undefined && (latest !== declaration || !isDeepStrictEqual(this.#acceptedNodes(latest), nodes)))
       await this.#commit(agentId);
   }
 
@@ -160,8 +162,10 @@ export class Declarations {
     const { state } = this.#options.replica;
     const kept = (isPartial === true ? declaredNodes(state, agent.id) : [])
       .filter((node) => !known.has(nodeKey(node)))
-      .map(({ cluster, addr, attributes }) => ({ cluster, addr, attributes }));
-    return [...nodes, ...kept].filter((node) => obstacleTo(state, agent, node) === null);
+      .map(({ cluster, addr, attributes, tags }) => ({ cluster, addr, attributes, ...tagsField(tags) }));
+    const accepted = [...nodes, ...kept].filter((node) => obstacleTo(state, agent, node) === null);
+    // An older coordinator would not store tags. The nodes get them when the feature level rises.
+    return allows(state, "tags") ? accepted : accepted.map(({ tags: _tags, ...node }) => node);
   }
 
   /** On the leader, logs the agent's waiting nodes if they or their obstacles changed. Returns whether they did. */
@@ -183,7 +187,7 @@ function namesIn(list: unknown): readonly string[] {
 }
 
 function isCommitted(state: StateView, agentId: string, nodes: readonly DeclaredNode[]): boolean {
-  const summary = (each: DeclaredNode): readonly unknown[] => [each.cluster, each.addr, each.attributes];
+  const summary = (each: DeclaredNode): readonly unknown[] => [each.cluster, each.addr, each.attributes, each.tags];
   const committed = declaredNodes(state, agentId).map(summary);
   const declared = nodes
     // A node defined in the file or through the API takes precedence over a declared one.

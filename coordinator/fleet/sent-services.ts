@@ -1,4 +1,5 @@
 import { markShared } from "../../common/grpc/encode-response.js";
+import type { Catalog } from "../../common/model/catalog.js";
 import type { FencingToken } from "../../common/model/delivery.js";
 import type { Services } from "../../common/model/services.js";
 import { servicesDigest, encodeServices, hasServiceChanges } from "../../common/wire/services.js";
@@ -8,7 +9,8 @@ import type { AgentResponse } from "./agent-connection.js";
 
 export interface ServicesSource {
   readonly current: () => Services;
-  /** Calls `listener` when the services may have changed or can be sent again. The returned function unsubscribes. */
+  readonly catalog: () => Catalog;
+  /** Calls `listener` when either may have changed or can be sent again. The returned function unsubscribes. */
   readonly onChange: (listener: () => void) => () => void;
 }
 

@@ -117,6 +117,8 @@ export const SINCE = {
   frontendRoutes: 18,
   /** Checks have `roles`, `port` and `port_attribute`, and a decision can clear a node's role. */
   checkedRoles: 18,
+  /** Clusters and nodes may have a list of tags. */
+  tags: 18,
 } as const;
 
 export type Feature = keyof typeof SINCE;

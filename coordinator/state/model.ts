@@ -196,6 +196,8 @@ export type NodeRecord = {
   readonly cluster: string;
   readonly addr: string;
   readonly attributes: NodeAttributes;
+  /** Absent if there are none. Read them with `ownTags`. */
+  readonly tags?: readonly string[];
   readonly source: NodeSource;
   /** The agent that declared the node, if `source` is "agent". */
   readonly declaredBy: string | null;

@@ -4,7 +4,7 @@ import { MAX_REQUESTS, REQUEST_TTL_MS } from "./bounds.js";
 import type { Command } from "./commands.js";
 import { refused } from "./context.js";
 import type { ApplyContext } from "./context.js";
-import type { CommandResult, RequestRecord, StateView } from "./model.js";
+import type { CommandResult, NodeRecord, RequestRecord, StateView } from "./model.js";
 
 /** The caller of a change, for the audit log, and the request ID (empty if there is none). */
 export type Requester = { readonly by: string; readonly requestId: string };
@@ -36,10 +36,14 @@ export function rememberRequest(
   const isNodeCommand = command.type === "addNode" || command.type === "setOverlay";
   const node = isNodeCommand && result.isAccepted ? nodes.get(nodeKey(command.node)) : undefined;
   const record: RequestRecord = { index, atMs, type: command.type, result };
-  // Attributes are omitted, because they may be large and there may be thousands of requests.
-  requests.set(requestId, node === undefined ? record : { ...record, node: { ...node, attributes: {} } });
+  requests.set(requestId, node === undefined ? record : { ...record, node: withoutUserData(node) });
   for (const [id, oldest] of requests) {
     if (requests.size <= MAX_REQUESTS && oldest.atMs + REQUEST_TTL_MS > atMs) break;
     requests.delete(id);
   }
+}
+
+/** Attributes and tags may be large, and there may be thousands of requests. */
+function withoutUserData({ tags: _tags, ...node }: NodeRecord): NodeRecord {
+  return { ...node, attributes: {} };
 }

@@ -174,7 +174,7 @@ export async function startCoordinator(
     members: options.members ?? (() => [{ id, agentAddress: `127.0.0.1:${port}` }]),
     hasLeader: options.hasLeader ?? (() => true),
     primaries: { current: () => ({}), onChange: () => () => undefined },
-    services: { current: () => new Map(), onChange: () => () => undefined },
+    services: { current: () => new Map(), catalog: () => new Map(), onChange: () => () => undefined },
     onDeclared: ({ id: agentId }, { nodes }) => heard.declared.push({ agentId, nodes }),
     clock: systemClock,
     logger: createLogger({ program: "test", level: "error", write: (line) => heard.errors.push(line) }),

@@ -1,10 +1,12 @@
 import * as z from "zod";
+import { tagsField } from "../../model/tags.js";
 import { check } from "../checks/index.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
 import type { ClusterType, PolicyConfig } from "../model.js";
 import { listedBalancer, namedBalancer } from "./balancer.js";
 import { failoverPolicy } from "./failover-policy.js";
 import { node } from "./node.js";
+import { tagList } from "./tags.js";
 import { trigger } from "./trigger.js";
 import { TIMER, duration, durationOr, name, fraction } from "./values.js";
 
@@ -109,6 +111,7 @@ export const cluster = z
       })
       .prefault([])
       .describe("Load balancers that route to this cluster"),
+    tags: tagList.optional().describe("Tags that service discovery reports for every node of the cluster"),
     min_active_nodes: count
       .default(CONFIG_DEFAULTS.cluster.minActiveNodes)
       .describe("Put spare nodes in rotation when fewer nodes than this are healthy"),
@@ -158,6 +161,7 @@ export const cluster = z
   .transform((value) => ({
     type: value.type,
     nodes: value.nodes,
+    ...tagsField(value.tags),
     ...(value.agents === undefined ? {} : { agents: [value.agents].flat() }),
     checks: value.health_checks,
     triggers: value.triggers,

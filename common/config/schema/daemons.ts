@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { tagsField } from "../../model/tags.js";
 import { PASSPHRASE_LENGTH_MIN } from "../../tls/passphrase.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
 import type { ExecCommandConfig } from "../model.js";
@@ -6,6 +7,7 @@ import { proxyTarget } from "./balancer.js";
 import { consulApi } from "./consul-api.js";
 import { clientNetworks, recursors } from "./dns.js";
 import { nodeObject, toNode } from "./node.js";
+import { tagList } from "./tags.js";
 import { sentinel } from "./sentinel.js";
 import { nodeSource } from "./sources.js";
 import { store } from "./store.js";
@@ -175,7 +177,8 @@ const agentCommand = z
       drain: duration({ maxMs: TIMER.maxMs })
         .optional()
         .describe("Time for a server's clients to finish before it gets SIGTERM. Default: 10s"),
-      stop_timeout: duration(TIMER)
+      tags: tagList.optional().describe("Tags of the servers that this command starts"),
+    stop_timeout: duration(TIMER)
         .optional()
         .describe("Time from SIGTERM until a server is killed. Default: 30s"),
     }),
@@ -187,6 +190,7 @@ const agentCommand = z
     ...toCommand(value),
     timeoutMs: value.timeout,
     ports: value.ports ?? null,
+    ...tagsField(value.tags),
     ...(value.drain === undefined ? {} : { drainMs: value.drain }),
     ...(value.stop_timeout === undefined ? {} : { stopTimeoutMs: value.stop_timeout }),
   }));

@@ -1,5 +1,7 @@
 import * as z from "zod";
+import { tagsField } from "../../model/tags.js";
 import type { NodeConfig } from "../model.js";
+import { tagList } from "./tags.js";
 import { line, nodeAddr } from "./values.js";
 
 const flag = z.boolean();
@@ -42,7 +44,14 @@ export const nodeAttributes = z.object(attributeShape).catchall(anyScalar).super
 
 /** A node with attributes. Known attributes are validated; custom ones accept any scalar. */
 export const nodeObject = z
-  .object({ addr: nodeAddr.describe("host:port, [v6]:port or unix:/path"), ...attributeShape })
+  .object({
+    addr: nodeAddr.describe("host:port, [v6]:port or unix:/path"),
+    tags: z
+      .union([tagList, line, z.number(), z.boolean()], { error: "expected a list of tags" })
+      .optional()
+      .describe("Tags for service discovery: a list, or comma-separated text"),
+    ...attributeShape,
+  })
   .catchall(anyScalar)
   .superRefine(checkAttributeNames);
 
@@ -65,6 +74,9 @@ export const node = z
   .transform((value) => (typeof value === "string" ? toNode({ addr: value }) : toNode(value)));
 
 export function toNode(value: z.output<typeof nodeObject>): NodeConfig {
-  const { addr, disabled, spare, ...attributes } = value;
-  return { addr, attributes, isDisabled: disabled ?? false, isSpare: spare ?? false };
+  const { addr, disabled, spare, tags, ...attributes } = value;
+  const flags = { isDisabled: disabled ?? false, isSpare: spare ?? false };
+  if (tags === undefined || typeof tags === "object") return { addr, attributes, ...tagsField(tags), ...flags };
+  // A single value is a custom attribute, which templates may read. `ownTags` splits it.
+  return { addr, attributes: { ...attributes, tags }, ...flags };
 }

@@ -1,5 +1,7 @@
 import { ClusterduckError } from "../../../common/errors.js";
 import { validateNodeAttributes } from "../../../common/config/node-attributes.js";
+import { validateTags } from "../../../common/config/schema/tags.js";
+import { tagsField } from "../../../common/model/tags.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef, Overlay, OverlayKind } from "../../../common/model/node.js";
 import type { Command } from "../../state/commands.js";
@@ -10,6 +12,7 @@ import { selectNodes, readNodeRef, requireCluster, requireNode } from "../rpc/lo
 import { nodeRemoval, removeAfterSwitchovers } from "./primary-removal.js";
 import { requesterOf, oncePerRequest, proposeFor } from "../rpc/propose.js";
 import { readExpiry, readReason } from "../rpc/reason-and-expiry.js";
+import { requireFeature } from "../rpc/feature-gate.js";
 import { nodeView } from "../views/node.js";
 import { lookUpWithBarrier, syncUnlessStale } from "../rpc/read-barrier.js";
 
@@ -45,7 +48,9 @@ export function nodeMethods(context: ControlContext): NodeMethods {
       const node = readNodeRef(request.node);
       const attributes = validateNodeAttributes(request.attributes ?? {});
       const { isIdempotent } = request;
-      const command = { type: "addNode", node, attributes, isIdempotent } as const;
+      const tags = validateTags(request.tags);
+      if (tags.length > 0) await requireFeature(context, "tags", "tags");
+      const command = { type: "addNode", node, attributes, ...tagsField(tags), isIdempotent } as const;
       const respond = ({ index, node: record }: NodeChangeResult) => ({
         node: nodeView(record, context),
         index: BigInt(index),
@@ -125,7 +130,7 @@ function recordedResult({ replica }: ControlContext, ref: NodeRef, first: Reques
   const { index, node } = first;
   const current = replica.state.nodes.get(nodeKey(ref));
   if (node === undefined) return { index, node: requireNode(replica.state, ref) };
-  return { index, node: { ...node, attributes: current?.attributes ?? {} } };
+  return { index, node: { ...node, attributes: current?.attributes ?? {}, ...tagsField(current?.tags) } };
 }
 
 /** Commits a command and returns the node as it was right then. Later commands may already have changed it. */

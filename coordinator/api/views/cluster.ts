@@ -17,6 +17,7 @@ export function clusterViews(state: StateView): MessageInitShape<typeof ClusterS
     return {
       name: cluster.name,
       type: cluster.type,
+      tags: [...(cluster.tags ?? [])],
       nodes: nodes.length,
       healthy: count("healthy"),
       degraded: count("degraded"),

@@ -1,10 +1,11 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
+import { effectiveTags, ownTags } from "../../../common/model/tags.js";
 import { nodeStateToWire } from "../../../common/wire/ballot.js";
 import type { NodeSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { returnAtMs } from "../../state/nodes/damping.js";
-import { isActive } from "../../state/state.js";
+import { clusterConfig, isActive } from "../../state/state.js";
 import type { NodeRecord } from "../../state/model.js";
 import type { ControlContext } from "../context.js";
 import { roleAnomalyOf } from "../status/role-anomaly.js";
@@ -28,6 +29,7 @@ export function nodeView(node: NodeRecord, context: ControlContext): MessageInit
     ...(node.overlay?.untilMs == null ? {} : { overlayUntil: timestampFromMs(node.overlay.untilMs) }),
     source: node.source,
     attributes: { ...node.attributes },
+    tags: [...effectiveTags(clusterConfig(context.replica.state, node.cluster) ?? {}, { tags: ownTags(node), role: null })],
     facts: { ...context.knowledge.factsOf(node) },
     warnings: [...context.knowledge.warningsOf(node)],
     latencyMs: latencies.length === 0 ? 0 : Math.min(...latencies),

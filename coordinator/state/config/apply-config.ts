@@ -1,5 +1,6 @@
 import { hasRoleCheck } from "../../../common/config/cluster-types.js";
 import { nodeKey } from "../../../common/model/node.js";
+import { isSameTags } from "../../../common/model/tags.js";
 import type { ClusterConfig, NodeConfig, ReplicatedConfig } from "../../../common/config/model.js";
 import { counted } from "../../../common/text/plural.js";
 import { ACCEPTED, refused } from "../context.js";
@@ -175,14 +176,14 @@ function applyNode(
   former: NodeConfig | undefined,
 ): void {
   if (former !== undefined && isSameNode(former, wanted)) return;
-  const { addr, attributes } = wanted;
+  const { addr, attributes, tags } = wanted;
   const overlay = configuredOverlay(wanted);
   const existing = context.state.nodes.get(nodeKey({ cluster: cluster.name, addr }));
   if (existing === undefined) {
-    createNode(context, { cluster, addr, attributes, source: "file", declaredBy: null, overlay });
+    createNode(context, { cluster, addr, attributes, tags, source: "file", declaredBy: null, overlay });
     return;
   }
-  changeAttributes(context, { ...existing, source: "file", declaredBy: null }, attributes);
+  changeAttributes(context, { ...existing, source: "file", declaredBy: null }, attributes, tags);
   applyConfiguredOverlay(context, existing, wanted, former);
 }
 
@@ -230,7 +231,7 @@ function markAllHealthy(context: ApplyContext, cluster: ClusterConfig): void {
 
 function isSameNode(a: NodeConfig, b: NodeConfig): boolean {
   return (
-    a.isDisabled === b.isDisabled && a.isSpare === b.isSpare && sameAttributes(a.attributes, b.attributes)
+    a.isDisabled === b.isDisabled && a.isSpare === b.isSpare && sameAttributes(a.attributes, b.attributes) && isSameTags(a.tags, b.tags)
   );
 }
 

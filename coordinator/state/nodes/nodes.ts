@@ -4,6 +4,7 @@ import type { ClusterConfig, NodeConfig } from "../../../common/config/model.js"
 import { messageOf } from "../../../common/errors.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeAttributes, NodeRef, NodeSource, Overlay } from "../../../common/model/node.js";
+import { isSameTags, tagsField } from "../../../common/model/tags.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import type { AgentRecord, CommandResult, NodeRecord } from "../model.js";
@@ -15,6 +16,7 @@ export type NewNode = {
   readonly cluster: ClusterConfig;
   readonly addr: string;
   readonly attributes: NodeAttributes;
+  readonly tags?: readonly string[] | undefined;
   readonly source: NodeSource;
   readonly declaredBy: string | null;
   readonly overlay: Overlay | null;
@@ -28,6 +30,7 @@ export function createNode(context: ApplyContext, spec: NewNode): void {
     cluster: spec.cluster.name,
     addr: spec.addr,
     attributes: spec.attributes,
+    ...tagsField(spec.tags),
     source: spec.source,
     declaredBy: spec.declaredBy,
     epoch: context.index,
@@ -72,13 +75,14 @@ type AddNodeCommand = {
   readonly type: "addNode";
   readonly node: NodeRef;
   readonly attributes: NodeAttributes;
-  /** Succeed if the node already exists with the same attributes. */
+  readonly tags?: readonly string[];
+  /** Succeed if the node already exists with the same attributes and tags. */
   readonly isIdempotent: boolean;
 };
 
 export function addNode(context: ApplyContext, command: AddNodeCommand): CommandResult {
   const { state } = context;
-  const { node } = command;
+  const { node, tags } = command;
   const { attributes, overlay } = splitAttributes(command.attributes, "when it was added");
   const cluster = clusterConfig(state, node.cluster);
   if (cluster === undefined) return unknownCluster(state, `add node "${node.addr}"`, node.cluster);
@@ -86,11 +90,12 @@ export function addNode(context: ApplyContext, command: AddNodeCommand): Command
   if (problem !== null) return refused("INVALID_ARGUMENT", problem);
   const existing = state.nodes.get(nodeKey(node));
   if (existing !== undefined) {
-    if (command.isIdempotent && sameAttributes(existing.attributes, attributes)) return ACCEPTED;
+    const isSame = sameAttributes(existing.attributes, attributes) && isSameTags(existing.tags, tags);
+    if (command.isIdempotent && isSame) return ACCEPTED;
     const message = `Cannot add node "${node.addr}": it already exists in cluster "${node.cluster}" (source: ${sourceText(existing)})`;
     return refused("CONFLICT", message);
   }
-  createNode(context, { cluster, addr: node.addr, attributes, source: "api", declaredBy: null, overlay });
+  createNode(context, { cluster, addr: node.addr, attributes, tags, source: "api", declaredBy: null, overlay });
   return ACCEPTED;
 }
 
@@ -102,11 +107,13 @@ export function removeNode(context: ApplyContext, { node }: RemoveNodeCommand): 
   return ACCEPTED;
 }
 
+type NodeToDeclare = NodeRef & { readonly attributes: NodeAttributes; readonly tags?: readonly string[] };
+
 /** The complete list of an agent's nodes. Nodes that it declared earlier and omits now are removed. */
 type DeclareNodesCommand = {
   readonly type: "declareNodes";
   readonly agentId: string;
-  readonly nodes: readonly (NodeRef & { readonly attributes: NodeAttributes })[];
+  readonly nodes: readonly NodeToDeclare[];
 };
 
 /** Nodes of unconfigured clusters are skipped with an event, so that they do not block the agent's other nodes. */
@@ -127,9 +134,9 @@ export function declareNodes(context: ApplyContext, command: DeclareNodesCommand
 function declareNode(
   context: ApplyContext,
   agentId: string,
-  node: NodeRef & { readonly attributes: NodeAttributes },
+  node: NodeToDeclare,
 ): void {
-  const { addr } = node;
+  const { addr, tags } = node;
   const { attributes, overlay: own } = splitAttributes(node.attributes, `as declared by agent "${agentId}"`);
   const agent = context.state.agents.get(agentId);
   const overlay = own ?? (agent === undefined ? null : hostOverlay(agent));
@@ -146,18 +153,21 @@ function declareNode(
   }
   const existing = context.state.nodes.get(nodeKey(node));
   if (existing === undefined) {
-    createNode(context, { cluster, addr, attributes, source: "agent", declaredBy: agentId, overlay });
+    createNode(context, { cluster, addr, attributes, tags, source: "agent", declaredBy: agentId, overlay });
     return;
   }
   // An agent cannot take over a node from the file or the API, but can take over another agent's node.
   if (existing.source !== "agent") return;
-  changeAttributes(context, { ...existing, declaredBy: agentId }, attributes);
+  changeAttributes(context, { ...existing, declaredBy: agentId }, attributes, tags);
 }
 
-/** Replaces a node's record, and notes whether its attributes changed. Its state and epoch are kept. */
-export function changeAttributes(context: ApplyContext, node: NodeRecord, attributes: NodeAttributes): void {
+/**
+ * Replaces a node's record, and notes whether its attributes changed. Its state and epoch are kept. New tags cause no
+ * event, because a trigger on it may reload a load balancer.
+ */
+export function changeAttributes(context: ApplyContext, { tags: _former, ...node }: NodeRecord, attributes: NodeAttributes, tags: readonly string[] | undefined): void {
   if (!sameAttributes(node.attributes, attributes)) context.touch(node.cluster).changed.push(node.addr);
-  context.replaceNode({ ...node, attributes });
+  context.replaceNode({ ...node, attributes, ...tagsField(tags) });
 }
 
 type SetOverlayCommand = {

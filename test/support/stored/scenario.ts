@@ -49,7 +49,7 @@ export function clustersYaml(level: number, algorithm: string): string {
     type: http
     nodes:
       - ${nodeAddr("plain")}
-      - { addr: "${nodeAddr("heavy")}", weight: 50, comment: "Größe 2" }
+      - { addr: "${nodeAddr("heavy")}", weight: 50, comment: "Größe 2"${since(18, ", tags: [1.10]")} }
       - ${nodeAddr("dead")}
       - { addr: "${nodeAddr("spare")}", spare: true }
     health_checks: [{ type: http, url: /health, timeout: 20s, fall: 2, rise: 1 }]
@@ -58,7 +58,7 @@ export function clustersYaml(level: number, algorithm: string): string {
       - { name: edge, type: haproxy, mode: file, path: ${HERE}/haproxy.cfg, bind: 8080, reload: none, program: "true", algorithm: ${algorithm}${since(17, ", validate_timeout: 1m, health_timeout: 10s")} }
   app:
     type: http
-    health_checks: [{ type: http, timeout: 20s, rise: 1 }]
+${since(18, "    tags: [v2, \"rule=Host(`a`, `b`)\"]\n")}    health_checks: [{ type: http, timeout: 20s, rise: 1 }]
     triggers: [{ name: fails, on: [nodes], do: [{ type: shell, commands: ["echo sorry; exit 3"] }] }]
   cache:
     type: redis

@@ -107,7 +107,7 @@ function NodeCards({ node, wantedIndex }: { readonly node: NodeJson; readonly wa
           <DecisionHistory node={node} explanation={explanation} shownIndex={decision?.index ?? null} />
         )}
       </div>
-      <Properties attributes={node.attributes} facts={(explanation?.node ?? node).facts} />
+      <Properties attributes={node.attributes} tags={node.tags} facts={(explanation?.node ?? node).facts} />
     </>
   );
 }

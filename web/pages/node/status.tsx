@@ -51,14 +51,23 @@ export function Status({
   );
 }
 
-/** The attributes that the operator has set, and the facts that checks have collected. */
-export function Properties({ attributes, facts }: Pick<NodeJson, "attributes" | "facts">) {
+/** The attributes and tags that the operator has set, and the facts that checks have collected. */
+export function Properties({ attributes, tags, facts }: Pick<NodeJson, "attributes" | "tags" | "facts">) {
   const isGuest = session.value.role === "guest";
   return (
     <div class="cards node-properties">
       <Card title="Attributes">
         <Values values={attributes ?? {}} empty={isGuest ? "Sign in to see attributes." : "No attributes."} />
       </Card>
+      {tags.length > 0 && (
+        <Card title="Tags">
+          <ul class="node-tags">
+            {tags.map((tag) => (
+              <li key={tag}>{tag}</li>
+            ))}
+          </ul>
+        </Card>
+      )}
       <Card title="Facts from checks">
         <Values values={facts} empty="The checks have collected no facts." />
       </Card>

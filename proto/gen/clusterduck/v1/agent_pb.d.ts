@@ -270,6 +270,12 @@ export declare type ConnectResponse = Message<"clusterduck.v1.ConnectResponse"> 
      */
     value: Services;
     case: "services";
+  } | {
+    /**
+     * @generated from field: clusterduck.v1.Catalog catalog = 12;
+     */
+    value: Catalog;
+    case: "catalog";
   } | { case: undefined; value?: undefined };
 };
 
@@ -424,6 +430,20 @@ export declare type Hello = Message<"clusterduck.v1.Hello"> & {
    * @generated from field: repeated clusterduck.v1.SourceProblem source_problems = 22;
    */
   sourceProblems: SourceProblem[];
+
+  /**
+   * The agent serves the Consul API and needs Catalog messages. It also sets `answers_discovery`.
+   *
+   * @generated from field: bool wants_catalog = 23;
+   */
+  wantsCatalog: boolean;
+
+  /**
+   * The digest of the catalog that the agent already has; empty if it has none.
+   *
+   * @generated from field: string catalog_digest = 24;
+   */
+  catalogDigest: string;
 };
 
 /**
@@ -512,6 +532,11 @@ export declare type DeclaredNode = Message<"clusterduck.v1.DeclaredNode"> & {
    * @generated from field: google.protobuf.Struct attributes = 2;
    */
   attributes?: JsonObject | undefined;
+
+  /**
+   * @generated from field: repeated string tags = 3;
+   */
+  tags: string[];
 };
 
 /**
@@ -849,6 +874,13 @@ export declare type Welcome = Message<"clusterduck.v1.Welcome"> & {
    * @generated from field: bool accepts_declarations = 6;
    */
   acceptsDeclarations: boolean;
+
+  /**
+   * False from older coordinators, which ignore `Hello.wants_catalog`.
+   *
+   * @generated from field: bool offers_catalog = 7;
+   */
+  offersCatalog: boolean;
 };
 
 /**
@@ -1395,6 +1427,13 @@ export declare type ServiceNode = Message<"clusterduck.v1.ServiceNode"> & {
    * @generated from field: string network_identity = 8;
    */
   networkIdentity: string;
+
+  /**
+   * The tags that DNS queries can select, in lower case. Without the role.
+   *
+   * @generated from field: repeated string tags = 9;
+   */
+  tags: string[];
 };
 
 /**
@@ -1402,6 +1441,176 @@ export declare type ServiceNode = Message<"clusterduck.v1.ServiceNode"> & {
  * Use `create(ServiceNodeSchema)` to create a new message.
  */
 export declare const ServiceNodeSchema: GenMessage<ServiceNode>;
+
+/**
+ * All nodes with their tags and attributes, including those out of rotation. Fields 1 to 5 work as in Services, with
+ * `Hello.catalog_digest`. The first update on a stream is sent even if it is empty.
+ *
+ * @generated from message clusterduck.v1.Catalog
+ */
+export declare type Catalog = Message<"clusterduck.v1.Catalog"> & {
+  /**
+   * @generated from field: uint64 term = 1;
+   */
+  term: bigint;
+
+  /**
+   * @generated from field: uint64 index = 2;
+   */
+  index: bigint;
+
+  /**
+   * @generated from field: bool is_full = 3;
+   */
+  isFull: boolean;
+
+  /**
+   * @generated from field: repeated clusterduck.v1.CatalogChange changed = 4;
+   */
+  changed: CatalogChange[];
+
+  /**
+   * @generated from field: repeated string removed = 5;
+   */
+  removed: string[];
+
+  /**
+   * The update is large and continues in the next Catalog message. It takes effect with its last message.
+   *
+   * @generated from field: bool has_more = 6;
+   */
+  hasMore: boolean;
+};
+
+/**
+ * Describes the message clusterduck.v1.Catalog.
+ * Use `create(CatalogSchema)` to create a new message.
+ */
+export declare const CatalogSchema: GenMessage<Catalog>;
+
+/**
+ * @generated from message clusterduck.v1.CatalogChange
+ */
+export declare type CatalogChange = Message<"clusterduck.v1.CatalogChange"> & {
+  /**
+   * @generated from field: string cluster = 1;
+   */
+  cluster: string;
+
+  /**
+   * All of the cluster's tags.
+   *
+   * @generated from field: repeated string tags = 2;
+   */
+  tags: string[];
+
+  /**
+   * Added and changed nodes.
+   *
+   * @generated from field: repeated clusterduck.v1.CatalogNode nodes = 3;
+   */
+  nodes: CatalogNode[];
+
+  /**
+   * The addresses of removed nodes.
+   *
+   * @generated from field: repeated string removed = 4;
+   */
+  removed: string[];
+};
+
+/**
+ * Describes the message clusterduck.v1.CatalogChange.
+ * Use `create(CatalogChangeSchema)` to create a new message.
+ */
+export declare const CatalogChangeSchema: GenMessage<CatalogChange>;
+
+/**
+ * @generated from message clusterduck.v1.CatalogNode
+ */
+export declare type CatalogNode = Message<"clusterduck.v1.CatalogNode"> & {
+  /**
+   * @generated from field: string addr = 1;
+   */
+  addr: string;
+
+  /**
+   * As in ServiceNode.
+   *
+   * @generated from field: string ip = 2;
+   */
+  ip: string;
+
+  /**
+   * The ID of the agent that declared the node; empty if none did.
+   *
+   * @generated from field: string agent = 3;
+   */
+  agent: string;
+
+  /**
+   * @generated from field: uint32 weight = 4;
+   */
+  weight: number;
+
+  /**
+   * @generated from field: bool is_backup = 5;
+   */
+  isBackup: boolean;
+
+  /**
+   * @generated from field: bool is_in_rotation = 6;
+   */
+  isInRotation: boolean;
+
+  /**
+   * An operator has disabled or drained the node, or set it to maintenance.
+   *
+   * @generated from field: bool is_in_maintenance = 7;
+   */
+  isInMaintenance: boolean;
+
+  /**
+   * "primary", "replica" or empty.
+   *
+   * @generated from field: string role = 8;
+   */
+  role: string;
+
+  /**
+   * Queries for `role` return the node.
+   *
+   * @generated from field: bool is_serving_role = 9;
+   */
+  isServingRole: boolean;
+
+  /**
+   * The node's own tags.
+   *
+   * @generated from field: repeated string tags = 10;
+   */
+  tags: string[];
+
+  /**
+   * Without those that look like secrets.
+   *
+   * @generated from field: map<string, string> attributes = 11;
+   */
+  attributes: { [key: string]: string };
+
+  /**
+   * As in ServiceNode.
+   *
+   * @generated from field: string network_identity = 12;
+   */
+  networkIdentity: string;
+};
+
+/**
+ * Describes the message clusterduck.v1.CatalogNode.
+ * Use `create(CatalogNodeSchema)` to create a new message.
+ */
+export declare const CatalogNodeSchema: GenMessage<CatalogNode>;
 
 /**
  * @generated from message clusterduck.v1.Member

@@ -392,6 +392,11 @@ export declare type ClusterSummary = Message<"clusterduck.v1.ClusterSummary"> & 
    * @generated from field: string failover = 15;
    */
   failover: string;
+
+  /**
+   * @generated from field: repeated string tags = 16;
+   */
+  tags: string[];
 };
 
 /**
@@ -605,6 +610,13 @@ export declare type Node = Message<"clusterduck.v1.Node"> & {
    * @generated from field: string routed_role = 24;
    */
   routedRole: string;
+
+  /**
+   * The cluster's tags and the node's own. Service discovery adds the role.
+   *
+   * @generated from field: repeated string tags = 25;
+   */
+  tags: string[];
 };
 
 /**
@@ -628,7 +640,7 @@ export declare type AddNodeRequest = Message<"clusterduck.v1.AddNodeRequest"> & 
   attributes?: JsonObject | undefined;
 
   /**
-   * Succeed if the node already exists with the same attributes.
+   * Succeed if the node already exists with the same attributes and tags.
    *
    * @generated from field: bool is_idempotent = 3;
    */
@@ -641,6 +653,13 @@ export declare type AddNodeRequest = Message<"clusterduck.v1.AddNodeRequest"> & 
    * @generated from field: string request_id = 4;
    */
   requestId: string;
+
+  /**
+   * Tags for service discovery.
+   *
+   * @generated from field: repeated string tags = 5;
+   */
+  tags: string[];
 };
 
 /**

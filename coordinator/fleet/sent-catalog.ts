@@ -1,0 +1,58 @@
+import { markShared } from "../../common/grpc/encode-response.js";
+import type { Catalog } from "../../common/model/catalog.js";
+import type { FencingToken } from "../../common/model/delivery.js";
+import { catalogDigest, emptyCatalogUpdate, encodeCatalog } from "../../common/wire/catalog.js";
+import type { AgentResponse } from "./agent-connection.js";
+import { mayAccessCluster } from "./declaration-rules.js";
+import type { Declarer } from "./declaration-rules.js";
+
+/** Tracks the catalog sent on one stream, so that the agent receives only changes. */
+export class SentCatalog {
+  readonly #knownDigest: string;
+  readonly #agent: Pick<Declarer, "clusters">;
+  /** What the agent has once `#unsent` is empty, and the whole catalog that it is a part of. */
+  #last: { readonly sent: Catalog; readonly all: Catalog } | null = null;
+  /** The remaining messages of the current update. */
+  #unsent: AgentResponse[] = [];
+
+  /** @param knownDigest Digest of the catalog that the agent already has. Empty if it has none. */
+  constructor(knownDigest: string, agent: Pick<Declarer, "clusters">) {
+    this.#knownDigest = knownDigest;
+    this.#agent = agent;
+  }
+
+  /** The next message that updates the agent to the part of `all` that it may access. Null if it is up to date. */
+  next(position: FencingToken, all: Catalog): AgentResponse | null {
+    if (this.#unsent.length === 0 && all !== this.#last?.all) {
+      const sent =
+        this.#agent.clusters === undefined
+          ? all
+          : new Map([...all].filter(([cluster]) => mayAccessCluster(this.#agent, cluster)));
+      const isKnown = this.#last === null && this.#knownDigest !== "" && catalogDigest(sent) === this.#knownDigest;
+      // The agent may have discarded its catalog since its hello. The empty update restores it.
+      this.#unsent = isKnown
+        ? [{ message: { case: "catalog", value: emptyCatalogUpdate(position) } }]
+        : [...cachedUpdate(position, this.#last?.sent ?? null, sent)];
+      this.#last = { sent, all };
+    }
+    return this.#unsent.shift() ?? null;
+  }
+}
+
+type Update = { readonly index: number; readonly responses: readonly AgentResponse[] };
+
+/** Many agents need the same update, so it is encoded once. Keys: the new catalog, then the previous one. */
+const updateCache = new WeakMap<Catalog, WeakMap<object, Update>>();
+const NO_CATALOG = {};
+
+function cachedUpdate(position: FencingToken, before: Catalog | null, after: Catalog): readonly AgentResponse[] {
+  const byPrevious = updateCache.get(after) ?? new WeakMap<object, Update>();
+  updateCache.set(after, byPrevious);
+  const cached = byPrevious.get(before ?? NO_CATALOG);
+  if (cached?.index === position.index) return cached.responses;
+  const responses = encodeCatalog(position, before, after).map((value) =>
+    markShared<AgentResponse>({ message: { case: "catalog", value } }),
+  );
+  byPrevious.set(before ?? NO_CATALOG, { index: position.index, responses });
+  return responses;
+}
