@@ -83,7 +83,8 @@ export class Agent {
       store,
       clock,
       logger,
-      services: () => this.services.stored && { ...this.services.stored, catalog: this.services.catalog.stored },
+      services: () =>
+        this.services.stored && { ...this.services.stored, catalog: this.services.catalog.stored },
       state: () => ({
         clusterId: this.#clusterId,
         nodes: this.#nodes,
@@ -290,7 +291,8 @@ export class Agent {
       onServices: (services) => {
         if (!this.services.update(services)) return;
         // Only older coordinators are connected. The catalog would miss this change, and list a dead node as healthy.
-        if (!this.#coordinators.streams().some(({ offersCatalog }) => offersCatalog)) this.services.catalog.discard();
+        if (!this.#coordinators.streams().some(({ offersCatalog }) => offersCatalog))
+          this.services.catalog.discard();
         this.#saver.saveServices();
       },
       catalog: () => this.services.catalog.stored?.catalog ?? null,
@@ -320,7 +322,10 @@ export class Agent {
   }
 
   #buildDeclaration(): NodeDeclaration {
-    return buildDeclaration([...this.#config.nodes, ...this.#hostServers.nodes(this.#config.commands)], this.#sources.listings);
+    return buildDeclaration(
+      [...this.#config.nodes, ...this.#hostServers.nodes(this.#config.commands)],
+      this.#sources.listings,
+    );
   }
 
   #updateDeclaration(): void {

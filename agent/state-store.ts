@@ -132,7 +132,9 @@ const catalogNodeSchema = z.object({
 const catalogSchema = z
   .object({
     position: positionSchema,
-    clusters: z.array(z.object({ name: z.string(), tags: z.array(z.string()), nodes: z.array(catalogNodeSchema) })),
+    clusters: z.array(
+      z.object({ name: z.string(), tags: z.array(z.string()), nodes: z.array(catalogNodeSchema) }),
+    ),
   })
   .transform(({ position, clusters }): StoredCatalog => ({
     position,
@@ -212,9 +214,7 @@ export class StateStore {
     const { position, clusters, catalog } = saved;
     return {
       position,
-      services: new Map(
-        clusters.map(({ name, nodes }) => [name, byAddr(nodes)]),
-      ),
+      services: new Map(clusters.map(({ name, nodes }) => [name, byAddr(nodes)])),
       indexes: new Map(clusters.map(({ name, index }) => [name, index])),
       ...(catalog === undefined ? {} : { catalog }),
     };
@@ -227,7 +227,12 @@ export class StateStore {
       index: indexes.get(name) ?? 0,
       nodes: [...nodes.values()],
     }));
-    return this.#write(SERVICES_FILE, { version: FORMAT, position, clusters, catalog: catalog ? catalogForm(catalog) : undefined });
+    return this.#write(SERVICES_FILE, {
+      version: FORMAT,
+      position,
+      clusters,
+      catalog: catalog ? catalogForm(catalog) : undefined,
+    });
   }
 
   async #read<T>(name: string, schema: z.ZodType<T>): Promise<T | null> {
@@ -279,7 +284,10 @@ export class StateStore {
 }
 
 function catalogForm({ position, catalog }: StoredCatalog): unknown {
-  return { position, clusters: [...catalog].map(([name, { tags, nodes }]) => ({ name, tags, nodes: [...nodes.values()] })) };
+  return {
+    position,
+    clusters: [...catalog].map(([name, { tags, nodes }]) => ({ name, tags, nodes: [...nodes.values()] })),
+  };
 }
 
 function byAddr<Node extends { readonly addr: string }>(nodes: readonly Node[]): ReadonlyMap<string, Node> {

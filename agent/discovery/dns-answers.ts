@@ -37,14 +37,22 @@ type Origin = { readonly domain: Domain; readonly datacenter: string };
  * Answers a question for a name in the zone.
  * @param bytesMax The size limit of the response. For a large cluster, only enough records to exceed it are built.
  */
-export async function replyTo(question: Question, { domain, datacenter }: Origin, zone: DnsZone, bytesMax: number): Promise<DnsReply> {
+export async function replyTo(
+  question: Question,
+  { domain, datacenter }: Origin,
+  zone: DnsZone,
+  bytesMax: number,
+): Promise<DnsReply> {
   const { services } = zone;
   const target = parseZoneName(question.name, datacenter, services.hasData ? services.all : null);
   // A resolver would treat NXDOMAIN as final.
   if (target.kind === "unknown") return { rcode: "SERVFAIL" };
   const records = await buildRecords(target, question, domain, zone, Math.ceil(bytesMax / RECORD_BYTES_MIN));
   if (records.answers.length > 0) return { rcode: "NOERROR", ...records };
-  return { rcode: target.kind === "nothing" ? "NXDOMAIN" : "NOERROR", authorities: [soaRecord(services, domain)] };
+  return {
+    rcode: target.kind === "nothing" ? "NXDOMAIN" : "NOERROR",
+    authorities: [soaRecord(services, domain)],
+  };
 }
 
 async function buildRecords(
@@ -85,7 +93,12 @@ async function buildRecords(
   }
 }
 
-function serviceRecords(name: string, domain: Domain, nodes: readonly ServiceNode[], recordsMax: number): Records {
+function serviceRecords(
+  name: string,
+  domain: Domain,
+  nodes: readonly ServiceNode[],
+  recordsMax: number,
+): Records {
   const answers: Answer[] = [];
   const additionals = new Map<string, Answer>();
   for (const { addr, ip, weight, isBackup } of nodes) {

@@ -125,7 +125,12 @@ function agentWith(
   const clock = new VirtualClock();
   const events: string[] = [];
   const logger = forwardingLogger((_, event) => void events.push(event));
-  const responder = new DnsResponder({ zone, config: { recursors, dnsTrustedClients, datacenter: "dc1", dnsConsulDomain: false }, clock, logger });
+  const responder = new DnsResponder({
+    zone,
+    config: { recursors, dnsTrustedClients, datacenter: "dc1", dnsConsulDomain: false },
+    clock,
+    logger,
+  });
   atEnd(t, () => responder.close());
   const ask = async (data: Buffer, client: Partial<DnsClient> = {}): Promise<DecodedPacket> =>
     decode(

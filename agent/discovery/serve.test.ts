@@ -105,7 +105,8 @@ async function serve(t: TestContext, weight = 1) {
     http: { host: HOST, port: http },
     recursors: [],
     dnsTrustedClients: [],
-    datacenter: "dc1", dnsConsulDomain: false,
+    datacenter: "dc1",
+    dnsConsulDomain: false,
   };
   const served = await serveDiscovery({
     config,

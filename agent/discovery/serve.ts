@@ -17,7 +17,10 @@ import type { KnownServices } from "./known-services.js";
 const NAME_TIMEOUT_MS = 1_000;
 
 type Options = {
-  readonly config: Pick<AgentConfig, "dns" | "http" | "recursors" | "dnsTrustedClients" | "datacenter" | "dnsConsulDomain">;
+  readonly config: Pick<
+    AgentConfig,
+    "dns" | "http" | "recursors" | "dnsTrustedClients" | "datacenter" | "dnsConsulDomain"
+  >;
   readonly services: KnownServices;
   readonly clock: Clock;
   readonly random: Random;

@@ -45,7 +45,9 @@ export function parseZoneName(name: string, datacenter: string, services: Servic
   if (labels.length === 0) return { kind: "apex" };
   if (labels.length === 1 && labels[0] === "ns") return { kind: "nameServer" };
   const target = parseLabels(labels, services);
-  return target.kind === "nothing" && labels.at(-1) === datacenter ? parseLabels(labels.slice(0, -1), services) : target;
+  return target.kind === "nothing" && labels.at(-1) === datacenter
+    ? parseLabels(labels.slice(0, -1), services)
+    : target;
 }
 
 /** @param labels Without the datacenter and the domain. */
@@ -60,7 +62,9 @@ function parseLabels(labels: readonly string[], services: Services | null): Name
   // Consul lets the form of RFC 2782 omit the label "service".
   const isShortForm = labels.length <= 2 && labels.every((label) => label.startsWith("_"));
   if (last !== "service" && !isShortForm) return NOTHING;
-  return services === null ? { kind: "unknown" } : serviceOf(isShortForm ? labels.join(".") : below, services);
+  return services === null
+    ? { kind: "unknown" }
+    : serviceOf(isShortForm ? labels.join(".") : below, services);
 }
 
 function serviceOf(name: string, services: Services): NameTarget {

@@ -74,7 +74,8 @@ export class HostServers {
 
   #poll(): void {
     const serving = this.#readServing();
-    const nodesOf = (notes: readonly ServerNote[]) => notes.map(({ cluster, addr, tags }) => [cluster, addr, tags]);
+    const nodesOf = (notes: readonly ServerNote[]) =>
+      notes.map(({ cluster, addr, tags }) => [cluster, addr, tags]);
     const hasChanged = !isDeepStrictEqual(nodesOf(serving), nodesOf(this.#serving));
     this.#serving = serving;
     if (hasChanged) this.#options.onChange();

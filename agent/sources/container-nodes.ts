@@ -146,7 +146,11 @@ function candidateOf(
     }
     addr = before.addr;
   }
-  return { node: { cluster, addr, attributes, ...tags, isRunning: isLive && status !== "paused" }, isLive, startedMs };
+  return {
+    node: { cluster, addr, attributes, ...tags, isRunning: isLive && status !== "paused" },
+    isLive,
+    startedMs,
+  };
 }
 
 /**

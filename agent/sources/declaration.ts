@@ -37,7 +37,12 @@ export function buildDeclaration(
   const origins = new Map<string, string>();
   for (const { cluster, addr, attributes, tags, isDisabled, isSpare } of own) {
     const flags = { ...(isDisabled ? { disabled: true } : {}), ...(isSpare ? { spare: true } : {}) };
-    nodes.set(nodeKey({ cluster, addr }), { cluster, addr, attributes: { ...attributes, ...flags }, ...tagsField(tags) });
+    nodes.set(nodeKey({ cluster, addr }), {
+      cluster,
+      addr,
+      attributes: { ...attributes, ...flags },
+      ...tagsField(tags),
+    });
   }
   const problems = sources.flatMap((source) => source.problems);
   let chars = 0;
@@ -72,7 +77,10 @@ export function buildDeclaration(
 }
 
 function charsOf({ attributes, tags = [] }: ListedNode): number {
-  return tags.reduce((sum, tag) => sum + Math.max(tag.length, TAG_CHARS_MIN), JSON.stringify(attributes).length);
+  return tags.reduce(
+    (sum, tag) => sum + Math.max(tag.length, TAG_CHARS_MIN),
+    JSON.stringify(attributes).length,
+  );
 }
 
 /** Ignores whether processes run. Coordinators learn that from reports, so a crash needs no new declaration. */

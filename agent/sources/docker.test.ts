@@ -280,3 +280,19 @@ test("a daemon that hangs times out, also in the middle of a reply", async (t) =
     await rejected;
   }
 });
+
+test("a container's labels become tags if clusterduck.tag_labels names their prefix", async (t) => {
+  const daemon = await startFakeDocker(t, "docker");
+  const labels = { "traefik.enable": "true", "traefik.http.routers.a.rule": "Host(`a`, `b`)", other: "x" };
+  daemon.set(
+    recordedContainer("any", "a", { ...labels, "clusterduck.tag_labels": "traefik." }),
+    recordedContainer("random", "b", labels),
+  );
+
+  const { nodes } = await listOnce(t, daemon.socket);
+
+  assert.deepEqual(
+    nodes.map(({ tags }) => tags),
+    [["traefik.enable=true", "traefik.http.routers.a.rule=Host(`a`, `b`)"], undefined],
+  );
+});

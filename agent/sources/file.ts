@@ -78,7 +78,11 @@ export function parseTargetFile(text: string, config: FileSourceConfig): readonl
   }
   return parsed.data.flatMap(({ targets, labels }, index) => {
     try {
-      const { cluster = config.cluster, tag_labels: tagPrefixes, ...rest } = labelsUnder("clusterduck_", labels ?? {});
+      const {
+        cluster = config.cluster,
+        tag_labels: tagPrefixes,
+        ...rest
+      } = labelsUnder("clusterduck_", labels ?? {});
       if (targets === null || targets.length === 0) return [];
       if (cluster === null)
         throw invalid("no cluster: add the label clusterduck_cluster, or set the source's cluster");

@@ -43,6 +43,13 @@ export function tagsFromLabels(prefixes: string | undefined, labels: LabelValues
   const wanted = (prefixes ?? "").split(",").flatMap((prefix) => prefix.trim() || []);
   const chosen = Object.entries(labels).filter(([key]) => wanted.some((prefix) => key.startsWith(prefix)));
   // A long Traefik rule is often written on several lines, and a tag is one line.
-  const oneLine = (value: string): string => value.split(/[\r\n]+/).map((part) => part.trim()).join(" ").trim();
-  return validateTags(chosen.map(([key, value]) => `${key}=${/[\r\n]/.test(value) ? oneLine(value) : value}`).sort());
+  const oneLine = (value: string): string =>
+    value
+      .split(/[\r\n]+/)
+      .map((part) => part.trim())
+      .join(" ")
+      .trim();
+  return validateTags(
+    chosen.map(([key, value]) => `${key}=${/[\r\n]/.test(value) ? oneLine(value) : value}`).sort(),
+  );
 }

@@ -14,7 +14,10 @@ export type SavedLists = Readonly<Record<string, readonly ListedNode[]>>;
 const FILE = "sources.json";
 
 const attributes = z.record(z.string(), z.unknown()).transform(validateNodeAttributes);
-const savedLists = z.record(z.string(), z.array(z.object({ cluster: name, addr: nodeAddr, attributes, tags: tagList.exactOptional() })));
+const savedLists = z.record(
+  z.string(),
+  z.array(z.object({ cluster: name, addr: nodeAddr, attributes, tags: tagList.exactOptional() })),
+);
 
 /** An unusable file counts as missing: the coordinators then keep the agent's nodes until its sources respond. */
 export function readSavedLists(stateDir: string): SavedLists {

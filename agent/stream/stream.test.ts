@@ -25,6 +25,7 @@ test("after a long outage, a single refusal is retried within seconds", async ()
     handlers: {
       hello: () => ({}),
       services: () => null,
+      catalog: () => null,
       onAssignment: () => undefined,
     } as unknown as StreamHandlers,
     clock,

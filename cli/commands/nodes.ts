@@ -56,10 +56,19 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
     .argument("<addr>", "host:port, [v6]:port or unix:/path")
     .argument("[attributes...]", "NAME=VALUE, for example weight=10 backup=true")
     .description("add a node to a cluster")
-    .option("--tag <tag>", "a tag for service discovery; may be repeated", (tag, tags: string[] = []) => [...tags, tag])
+    .option("--tag <tag>", "a tag for service discovery; may be repeated", (tag, tags: string[] = []) => [
+      ...tags,
+      tag,
+    ])
     .option("--if-absent", "succeed if the node already exists with the same attributes and tags")
     .action(
-      (cluster: string, addr: string, words: string[], options: { ifAbsent?: true; tag?: string[] }, command: Command) =>
+      (
+        cluster: string,
+        addr: string,
+        words: string[],
+        options: { ifAbsent?: true; tag?: string[] },
+        command: Command,
+      ) =>
         inSession(context, command, async (session) => {
           const parsed = splitNode(cluster, addr);
           const { parseAttributes } = await import("../input/attributes.js");
@@ -73,7 +82,9 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
             session.call,
           );
           if (options.tag !== undefined && response.node?.tags.length === 0)
-            session.io.err("warning: the node has no tags, because the coordinator is too old to store them\n");
+            session.io.err(
+              "warning: the node has no tags, because the coordinator is too old to store them\n",
+            );
           printOutcome(session, response, response.isUnchanged ? "already exists" : "added");
         }),
     );

@@ -41,7 +41,9 @@ export type Catalog = ReadonlyMap<string, CatalogCluster>;
 export function reuseUnchanged(before: Catalog | null, after: Catalog): Catalog {
   if (before === null) return after;
   return reuseEntries(before, after, (old, cluster) => {
-    const nodes = reuseEntries(old.nodes, cluster.nodes, (known, node) => (isSameCatalogNode(known, node) ? known : node));
+    const nodes = reuseEntries(old.nodes, cluster.nodes, (known, node) =>
+      isSameCatalogNode(known, node) ? known : node,
+    );
     return nodes === old.nodes && isSameTags(old.tags, cluster.tags) ? old : { tags: cluster.tags, nodes };
   });
 }

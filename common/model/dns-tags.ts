@@ -6,5 +6,7 @@ export function dnsTagsOf(tags: readonly string[]): readonly string[] {
   if (tags.length === 0) return tags;
   const names = tags.filter((tag) => tag.split(".").every((label) => /^[\w:-]{1,63}$/.test(label)));
   let chars = 0;
-  return [...new Set(names.map((tag) => tag.toLowerCase()))].filter((tag) => (chars += tag.length) <= CHARS_MAX);
+  return [...new Set(names.map((tag) => tag.toLowerCase()))].filter(
+    (tag) => (chars += tag.length) <= CHARS_MAX,
+  );
 }

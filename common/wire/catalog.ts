@@ -1,7 +1,7 @@
 /** Sends the catalog to agents as protobuf deltas. */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type {
-  CatalogChangeSchema,
+  CatalogNodeSchema,
   CatalogNode as WireNode,
   Catalog as WireCatalog,
   CatalogSchema,
@@ -14,13 +14,22 @@ import { hashOf } from "./services.js";
 import { fromName, fromUint64, toUint64 } from "./values.js";
 
 type Message = MessageInitShape<typeof CatalogSchema>;
-type Change = Required<Omit<MessageInitShape<typeof CatalogChangeSchema>, "$typeName" | "$unknown">>;
+type Change = {
+  cluster: string;
+  tags: string[];
+  nodes: MessageInitShape<typeof CatalogNodeSchema>[];
+  removed: string[];
+};
 
 /** An update is split at about this size. Far below the message size limit, so that a lease never waits for long. */
 const MESSAGE_CHARS = 256 * 1024;
 
 /** Encodes the delta from `before` to `after`, or everything if `before` is null. No messages if they are equal. */
-export function encodeCatalog(position: FencingToken, before: Catalog | null, after: Catalog): readonly Message[] {
+export function encodeCatalog(
+  position: FencingToken,
+  before: Catalog | null,
+  after: Catalog,
+): readonly Message[] {
   const parts: Change[][] = [[]];
   let chars = 0;
   const startChange = (cluster: string, tags: readonly string[], removed: string[]): Change => {
@@ -36,9 +45,12 @@ export function encodeCatalog(position: FencingToken, before: Catalog | null, af
   for (const [name, cluster] of after) {
     const old = before?.get(name);
     if (old === cluster) continue;
-    const updated = [...cluster.nodes.values()].filter((node) => !isSameCatalogNode(old?.nodes.get(node.addr), node));
+    const updated = [...cluster.nodes.values()].filter(
+      (node) => !isSameCatalogNode(old?.nodes.get(node.addr), node),
+    );
     const gone = [...(old?.nodes.keys() ?? [])].filter((addr) => !cluster.nodes.has(addr));
-    if (old !== undefined && updated.length + gone.length === 0 && isSameTags(old.tags, cluster.tags)) continue;
+    if (old !== undefined && updated.length + gone.length === 0 && isSameTags(old.tags, cluster.tags))
+      continue;
     let change = startChange(name, cluster.tags, gone);
     for (const node of updated) {
       if (chars > MESSAGE_CHARS) change = startChange(name, cluster.tags, []);
@@ -74,7 +86,8 @@ export function decodeCatalog(
     const name = fromName(change.cluster, "a cluster of the catalog");
     const nodes = new Map(catalog.get(name)?.nodes);
     for (const addr of change.removed) nodes.delete(addr);
-    for (const node of change.nodes) nodes.set(fromName(node.addr, "an address in the catalog"), fromNode(node));
+    for (const node of change.nodes)
+      nodes.set(fromName(node.addr, "an address in the catalog"), fromNode(node));
     catalog.set(name, { tags: change.tags, nodes });
   }
   const position = { term: fromUint64(wire.term, "the term"), index: fromUint64(wire.index, "the index") };

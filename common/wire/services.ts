@@ -98,7 +98,17 @@ function toNode({ tags = [], ...node }: ServiceNode): Omit<WireNode, "$typeName"
 
 function fromNode(wire: WireNode): ServiceNode {
   const { addr, ip, weight, isBackup, isActive, isPrimary, isReplica, networkIdentity } = wire;
-  return { addr, ip, weight, isBackup, isActive, isPrimary, isReplica, networkIdentity, ...tagsField(wire.tags) };
+  return {
+    addr,
+    ip,
+    weight,
+    isBackup,
+    isActive,
+    isPrimary,
+    isReplica,
+    networkIdentity,
+    ...tagsField(wire.tags),
+  };
 }
 
 function isSame(left: ServiceNode | undefined, right: ServiceNode): boolean {

@@ -70,7 +70,10 @@ export class ServiceCatalog implements ServicesSource {
       const { name } = cluster;
       const known = this.#staleInCatalog.has(name) ? undefined : this.#catalog?.get(name);
       const serving = services.get(name) ?? new Map();
-      catalog.set(name, known ?? catalogClusterOf(cluster, clusterNodes(state, name), serving, { state, networkIdentity }));
+      catalog.set(
+        name,
+        known ?? catalogClusterOf(cluster, clusterNodes(state, name), serving, { state, networkIdentity }),
+      );
     }
     this.#staleInCatalog.clear();
     this.#catalog = reuseUnchanged(this.#catalog, catalog);
@@ -105,7 +108,8 @@ export class ServiceCatalog implements ServicesSource {
       else this.#waiting.delete(name);
     }
     if (this.#catalog !== null)
-      for (const name of stale === "all" ? [...this.#catalog.keys(), ...services.keys()] : stale) this.#staleInCatalog.add(name);
+      for (const name of stale === "all" ? [...this.#catalog.keys(), ...services.keys()] : stale)
+        this.#staleInCatalog.add(name);
     this.#stale = new Set();
     const isSame = [...services].every(([name, nodes]) => this.#services.get(name) === nodes);
     if (!isSame || services.size !== this.#services.size) this.#services = services;

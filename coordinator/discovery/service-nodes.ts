@@ -55,7 +55,17 @@ export function serviceNodesOf(
     if (weight === NO_TRAFFIC_WEIGHT || network === null || !(isActive || isPrimary || isReplica)) continue;
     const isBackup = attributes["backup"] === true;
     const tags = tagsField(dnsTagsOf([...ownTags(record), ...(cluster.tags ?? [])]));
-    nodes.set(addr, { addr, ip, weight, isBackup, isActive, isPrimary, isReplica, networkIdentity: network, ...tags });
+    nodes.set(addr, {
+      addr,
+      ip,
+      weight,
+      isBackup,
+      isActive,
+      isPrimary,
+      isReplica,
+      networkIdentity: network,
+      ...tags,
+    });
   }
   return { nodes, isWaiting: isWaiting && records.length > 0 };
 }

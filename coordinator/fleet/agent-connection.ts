@@ -26,7 +26,10 @@ const LEASES_MAX = 16;
 
 /** Builds messages from the current state at the moment of sending. Null means nothing to send. */
 export type MessageSources = Readonly<
-  Record<"primaries" | "poolOrders" | "services" | "catalog" | "assignment" | "members", () => AgentResponse | null>
+  Record<
+    "primaries" | "poolOrders" | "services" | "catalog" | "assignment" | "members",
+    () => AgentResponse | null
+  >
 > & { readonly hasLeader: () => boolean };
 
 /** One open stream to an agent. Unsent messages are coalesced, so an agent that does not read costs bounded memory. */

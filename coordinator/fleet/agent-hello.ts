@@ -13,7 +13,10 @@ import { fromText, fromName, fromNodeRef, fromUint64, invalidMessage } from "../
 import type { Declaration, Hello } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { AgentDescription } from "../state/model.js";
 
-export type DeclaredNode = NodeRef & { readonly attributes: NodeAttributes; readonly tags?: readonly string[] };
+export type DeclaredNode = NodeRef & {
+  readonly attributes: NodeAttributes;
+  readonly tags?: readonly string[];
+};
 
 /** The nodes that an agent declares, in its hello or later. */
 export type AgentDeclaration = {
@@ -144,7 +147,10 @@ export function decodeDeclaration(wire: Hello | Declaration): AgentDeclaration {
 }
 
 /** Declared attributes and tags are validated by the same rules as those in the configuration file. */
-function validateProperties(node: NodeRef, { attributes = {}, tags }: Hello["nodes"][number]): Omit<DeclaredNode, keyof NodeRef> {
+function validateProperties(
+  node: NodeRef,
+  { attributes = {}, tags }: Hello["nodes"][number],
+): Omit<DeclaredNode, keyof NodeRef> {
   try {
     return { attributes: validateNodeAttributes(attributes), ...tagsField(validateTags(tags)) };
   } catch (thrown) {

@@ -5,6 +5,7 @@ import { parseConfigText } from "../../common/config/load.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { machineReplica } from "../../test/support/machine-replica.js";
+import { SINCE } from "../state/features.js";
 import { Declarations } from "./declarations.js";
 
 const NODE = { cluster: "web", addr: "10.0.0.1:80", attributes: {} };
@@ -91,4 +92,26 @@ test("a new leader does not commit the outdated declaration of an agent that is 
 
   declarations.commitConnected([{ id: "a1", isConnected: true }]);
   assert.deepEqual(await addrs(), ["web/10.0.0.1:80"]);
+});
+
+test("declared tags wait for the feature level, and changing them keeps the node and causes no event", async () => {
+  const { replica, apply, declarations, addrs } = await setUp();
+  await apply("clusters: {web: {type: http}}");
+  const committed = async () => replica.state.nodes.get((await addrs())[0] ?? "");
+
+  declarations.declare(A1, { nodes: [{ ...NODE, tags: ["v1"] }] });
+  const untagged = await committed();
+  assert.deepEqual([untagged?.addr, untagged?.tags], [NODE.addr, undefined]);
+
+  await replica.propose({ type: "raiseFeatureLevel", level: SINCE.tags, version: "1" }, "test");
+  assert.deepEqual((await committed())?.tags, ["v1"]);
+
+  const [before, events] = [await committed(), replica.state.events.length];
+  declarations.declare(A1, { nodes: [{ ...NODE, tags: ["v2"] }] });
+  assert.deepEqual(await committed(), { ...before, tags: ["v2"] });
+  declarations.declare(A1, { nodes: [], isPartial: true });
+  assert.deepEqual((await committed())?.tags, ["v2"]);
+  declarations.declare(A1, { nodes: [NODE] });
+  assert.equal((await committed())?.tags, undefined);
+  assert.equal(replica.state.events.length, events);
 });

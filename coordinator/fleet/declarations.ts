@@ -154,7 +154,10 @@ export class Declarations {
     }
     // Meanwhile the agent may have declared other nodes, their cluster may have been added, or tags enabled.
     const latest = this.#latest.get(agentId);
-    if (latest !== undefined && (latest !== declaration || !isDeepStrictEqual(this.#acceptedNodes(latest), nodes)))
+    if (
+      latest !== undefined &&
+      (latest !== declaration || !isDeepStrictEqual(this.#acceptedNodes(latest), nodes))
+    )
       await this.#commit(agentId);
   }
 
@@ -187,7 +190,12 @@ function namesIn(list: unknown): readonly string[] {
 }
 
 function isCommitted(state: StateView, agentId: string, nodes: readonly DeclaredNode[]): boolean {
-  const summary = (each: DeclaredNode): readonly unknown[] => [each.cluster, each.addr, each.attributes, each.tags];
+  const summary = (each: DeclaredNode): readonly unknown[] => [
+    each.cluster,
+    each.addr,
+    each.attributes,
+    each.tags,
+  ];
   const committed = declaredNodes(state, agentId).map(summary);
   const declared = nodes
     // A node defined in the file or through the API takes precedence over a declared one.

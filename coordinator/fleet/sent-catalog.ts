@@ -28,7 +28,8 @@ export class SentCatalog {
         this.#agent.clusters === undefined
           ? all
           : new Map([...all].filter(([cluster]) => mayAccessCluster(this.#agent, cluster)));
-      const isKnown = this.#last === null && this.#knownDigest !== "" && catalogDigest(sent) === this.#knownDigest;
+      const isKnown =
+        this.#last === null && this.#knownDigest !== "" && catalogDigest(sent) === this.#knownDigest;
       // The agent may have discarded its catalog since its hello. The empty update restores it.
       this.#unsent = isKnown
         ? [{ message: { case: "catalog", value: emptyCatalogUpdate(position) } }]
@@ -45,7 +46,11 @@ type Update = { readonly index: number; readonly responses: readonly AgentRespon
 const updateCache = new WeakMap<Catalog, WeakMap<object, Update>>();
 const NO_CATALOG = {};
 
-function cachedUpdate(position: FencingToken, before: Catalog | null, after: Catalog): readonly AgentResponse[] {
+function cachedUpdate(
+  position: FencingToken,
+  before: Catalog | null,
+  after: Catalog,
+): readonly AgentResponse[] {
   const byPrevious = updateCache.get(after) ?? new WeakMap<object, Update>();
   updateCache.set(after, byPrevious);
   const cached = byPrevious.get(before ?? NO_CATALOG);

@@ -49,7 +49,14 @@ export async function startDns(
   recursors: readonly ListenConfig[] = [],
 ): Promise<number> {
   const port = await freeDnsPort();
-  const config = { dns: { host: "127.0.0.1", port }, http: null, recursors, dnsTrustedClients: [], datacenter: "dc1", dnsConsulDomain: false };
+  const config = {
+    dns: { host: "127.0.0.1", port },
+    http: null,
+    recursors,
+    dnsTrustedClients: [],
+    datacenter: "dc1",
+    dnsConsulDomain: false,
+  };
   const [served] = await serveDiscovery({
     config,
     services: knownServices(services),

@@ -178,7 +178,7 @@ const agentCommand = z
         .optional()
         .describe("Time for a server's clients to finish before it gets SIGTERM. Default: 10s"),
       tags: tagList.optional().describe("Tags of the servers that this command starts"),
-    stop_timeout: duration(TIMER)
+      stop_timeout: duration(TIMER)
         .optional()
         .describe("Time from SIGTERM until a server is killed. Default: 30s"),
     }),

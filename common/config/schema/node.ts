@@ -1,4 +1,5 @@
 import * as z from "zod";
+import type { NodeAttributes } from "../../model/node.js";
 import { tagsField } from "../../model/tags.js";
 import type { NodeConfig } from "../model.js";
 import { tagList } from "./tags.js";
@@ -76,7 +77,8 @@ export const node = z
 export function toNode(value: z.output<typeof nodeObject>): NodeConfig {
   const { addr, disabled, spare, tags, ...attributes } = value;
   const flags = { isDisabled: disabled ?? false, isSpare: spare ?? false };
-  if (tags === undefined || typeof tags === "object") return { addr, attributes, ...tagsField(tags), ...flags };
+  if (tags === undefined || typeof tags === "object")
+    return { addr, attributes, ...tagsField(tags), ...flags };
   // A single value is a custom attribute, which templates may read. `ownTags` splits it.
-  return { addr, attributes: { ...attributes, tags }, ...flags };
+  return { addr, attributes: { ...(attributes as NodeAttributes), tags }, ...flags };
 }

@@ -56,7 +56,11 @@ function gatedSettings(config: ReplicatedConfig): readonly GatedSetting[] {
     ],
     ["receiverHeaders", receivers.some(hasRequestOptions), "headers, headers_file or tls in a receiver"],
     ["nodeCertificates", checks.some(hasExpiryDays), "certificate_expiry_days in a Redis or gRPC check"],
-    ["tags", clusters.some((cluster) => [cluster, ...cluster.nodes].some(({ tags }) => tags !== undefined)), "tags"],
+    [
+      "tags",
+      clusters.some((cluster) => [cluster, ...cluster.nodes].some(({ tags }) => tags !== undefined)),
+      "tags",
+    ],
     ["frontendRoutes", frontends.some(({ routes }) => routes !== undefined), "routes in a frontend"],
     ["checkedRoles", checks.some(hasRoleOptions), "roles, port or port_attribute in a health check"],
     ["triggerActions", triggerKeys.size > 0, `triggers with ${[...triggerKeys].join(", ")}`],

@@ -29,7 +29,12 @@ export function nodeView(node: NodeRecord, context: ControlContext): MessageInit
     ...(node.overlay?.untilMs == null ? {} : { overlayUntil: timestampFromMs(node.overlay.untilMs) }),
     source: node.source,
     attributes: { ...node.attributes },
-    tags: [...effectiveTags(clusterConfig(context.replica.state, node.cluster) ?? {}, { tags: ownTags(node), role: null })],
+    tags: [
+      ...effectiveTags(clusterConfig(context.replica.state, node.cluster) ?? {}, {
+        tags: ownTags(node),
+        role: null,
+      }),
+    ],
     facts: { ...context.knowledge.factsOf(node) },
     warnings: [...context.knowledge.warningsOf(node)],
     latencyMs: latencies.length === 0 ? 0 : Math.min(...latencies),

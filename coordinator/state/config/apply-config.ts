@@ -231,7 +231,10 @@ function markAllHealthy(context: ApplyContext, cluster: ClusterConfig): void {
 
 function isSameNode(a: NodeConfig, b: NodeConfig): boolean {
   return (
-    a.isDisabled === b.isDisabled && a.isSpare === b.isSpare && sameAttributes(a.attributes, b.attributes) && isSameTags(a.tags, b.tags)
+    a.isDisabled === b.isDisabled &&
+    a.isSpare === b.isSpare &&
+    sameAttributes(a.attributes, b.attributes) &&
+    isSameTags(a.tags, b.tags)
   );
 }
 

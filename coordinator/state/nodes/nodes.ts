@@ -95,7 +95,15 @@ export function addNode(context: ApplyContext, command: AddNodeCommand): Command
     const message = `Cannot add node "${node.addr}": it already exists in cluster "${node.cluster}" (source: ${sourceText(existing)})`;
     return refused("CONFLICT", message);
   }
-  createNode(context, { cluster, addr: node.addr, attributes, tags, source: "api", declaredBy: null, overlay });
+  createNode(context, {
+    cluster,
+    addr: node.addr,
+    attributes,
+    tags,
+    source: "api",
+    declaredBy: null,
+    overlay,
+  });
   return ACCEPTED;
 }
 
@@ -131,11 +139,7 @@ export function declareNodes(context: ApplyContext, command: DeclareNodesCommand
   return ACCEPTED;
 }
 
-function declareNode(
-  context: ApplyContext,
-  agentId: string,
-  node: NodeToDeclare,
-): void {
+function declareNode(context: ApplyContext, agentId: string, node: NodeToDeclare): void {
   const { addr, tags } = node;
   const { attributes, overlay: own } = splitAttributes(node.attributes, `as declared by agent "${agentId}"`);
   const agent = context.state.agents.get(agentId);
@@ -165,7 +169,12 @@ function declareNode(
  * Replaces a node's record, and notes whether its attributes changed. Its state and epoch are kept. New tags cause no
  * event, because a trigger on it may reload a load balancer.
  */
-export function changeAttributes(context: ApplyContext, { tags: _former, ...node }: NodeRecord, attributes: NodeAttributes, tags: readonly string[] | undefined): void {
+export function changeAttributes(
+  context: ApplyContext,
+  { tags: _former, ...node }: NodeRecord,
+  attributes: NodeAttributes,
+  tags: readonly string[] | undefined,
+): void {
   if (!sameAttributes(node.attributes, attributes)) context.touch(node.cluster).changed.push(node.addr);
   context.replaceNode({ ...node, attributes, ...tagsField(tags) });
 }

@@ -58,7 +58,7 @@ export function clustersYaml(level: number, algorithm: string): string {
       - { name: edge, type: haproxy, mode: file, path: ${HERE}/haproxy.cfg, bind: 8080, reload: none, program: "true", algorithm: ${algorithm}${since(17, ", validate_timeout: 1m, health_timeout: 10s")} }
   app:
     type: http
-${since(18, "    tags: [v2, \"rule=Host(`a`, `b`)\"]\n")}    health_checks: [{ type: http, timeout: 20s, rise: 1 }]
+${since(18, '    tags: [v2, "rule=Host(`a`, `b`)"]\n')}    health_checks: [{ type: http, timeout: 20s, rise: 1 }]
     triggers: [{ name: fails, on: [nodes], do: [{ type: shell, commands: ["echo sorry; exit 3"] }] }]
   cache:
     type: redis
