@@ -43,8 +43,8 @@ const UNSENT_BYTES_MAX = 64 * 2 ** 20;
 const HTTP_LIMITS = {
   maxHeaderSize: 8 * 1024,
   // These two limit the time to receive a request, not to answer it.
-  headersTimeout: 10_000,
-  requestTimeout: 10_000,
+  headersTimeout: 30_000,
+  requestTimeout: 30_000,
   connectionsCheckingInterval: 2_000,
   // Longer than the 90 seconds of Go's client, so that the client closes an idle connection first.
   keepAliveTimeout: 100_000,
