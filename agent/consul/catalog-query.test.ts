@@ -27,19 +27,68 @@ test("an instance has Consul's fields, and a check that Traefik and Fabio can ma
   const [row] = await read<Fields[]>("catalog/service/web");
 
   const [id, host, tags] = ["web:10.0.0.1:80", "10.0.0.1", ["http", "Blue"]];
-  const [Meta, indexes] = [{ url: "http://x", zone: "a" }, { CreateIndex: 1, ModifyIndex: 1 }];
+  const [Meta, indexes] = [
+    { url: "http://x", zone: "a" },
+    { CreateIndex: 1, ModifyIndex: 1 },
+  ];
   const ID = String(entry?.Node["ID"]);
   assert.match(ID, /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/);
   const TaggedAddresses = { lan: host, wan: host, lan_ipv4: host, wan_ipv4: host };
   const node = { ID, Node: id, Address: host, Datacenter: "dc1", TaggedAddresses, ...indexes };
   const endpoints = { lan_ipv4: { Address: host, Port: 80 }, wan_ipv4: { Address: host, Port: 80 } };
-  const [Weights, Proxy] = [{ Passing: 3, Warning: 1 }, { MeshGateway: {}, Expose: {} }];
+  const [Weights, Proxy] = [
+    { Passing: 3, Warning: 1 },
+    { MeshGateway: {}, Expose: {} },
+  ];
   assert.deepEqual(entry, {
     Node: { ...node, Meta },
-    Service: { ID: id, Service: "web", Tags: tags, Address: host, TaggedAddresses: endpoints, Meta, Port: 80, Weights, EnableTagOverride: false, Proxy, Connect: {}, ...indexes },
-    Checks: [{ Node: id, CheckID: `service:${id}`, Name: "Service 'web' check", Status: "passing", Notes: "", Output: "In rotation", ServiceID: id, ServiceName: "web", ServiceTags: tags, Type: "", Definition: {}, ...indexes }],
+    Service: {
+      ID: id,
+      Service: "web",
+      Tags: tags,
+      Address: host,
+      TaggedAddresses: endpoints,
+      Meta,
+      Port: 80,
+      Weights,
+      EnableTagOverride: false,
+      Proxy,
+      Connect: {},
+      ...indexes,
+    },
+    Checks: [
+      {
+        Node: id,
+        CheckID: `service:${id}`,
+        Name: "Service 'web' check",
+        Status: "passing",
+        Notes: "",
+        Output: "In rotation",
+        ServiceID: id,
+        ServiceName: "web",
+        ServiceTags: tags,
+        Type: "",
+        Definition: {},
+        ...indexes,
+      },
+    ],
   });
-  assert.deepEqual(row, { ...node, NodeMeta: Meta, ServiceKind: "", ServiceID: id, ServiceName: "web", ServiceTags: tags, ServiceAddress: host, ServiceTaggedAddresses: endpoints, ServiceWeights: Weights, ServiceMeta: Meta, ServicePort: 80, ServiceEnableTagOverride: false, ServiceProxy: Proxy, ServiceConnect: {} });
+  assert.deepEqual(row, {
+    ...node,
+    NodeMeta: Meta,
+    ServiceKind: "",
+    ServiceID: id,
+    ServiceName: "web",
+    ServiceTags: tags,
+    ServiceAddress: host,
+    ServiceTaggedAddresses: endpoints,
+    ServiceWeights: Weights,
+    ServiceMeta: Meta,
+    ServicePort: 80,
+    ServiceEnableTagOverride: false,
+    ServiceProxy: Proxy,
+    ServiceConnect: {},
+  });
 });
 
 test("all nodes are listed, only those in rotation pass, and maintenance has Consul's check", async (t) => {
@@ -55,7 +104,11 @@ test("all nodes are listed, only those in rotation pass, and maintenance has Con
       ["_service_maintenance:web:10.0.0.3:80", "Service Maintenance Mode", "critical"],
     ],
   );
-  assert.deepEqual(await read("catalog/services"), { db: ["primary", "replica"], empty: [], web: ["Blue", "http"] });
+  assert.deepEqual(await read("catalog/services"), {
+    db: ["primary", "replica"],
+    empty: [],
+    web: ["Blue", "http"],
+  });
   assert.equal(new Set((await read<Fields[]>("catalog/nodes")).map(({ ID }) => ID)).size, 5);
 });
 
@@ -85,7 +138,8 @@ test("parameters select as they do in Consul", async (t) => {
     "catalog/nodes?node-meta=zone:a": 1,
   };
 
-  for (const [path, count] of Object.entries(counts)) assert.equal((await read<Fields[]>(path)).length, count, path);
+  for (const [path, count] of Object.entries(counts))
+    assert.equal((await read<Fields[]>(path)).length, count, path);
   assert.deepEqual(await read("catalog/services?node-meta=zone:b"), { web: ["http"] });
 });
 
@@ -95,7 +149,11 @@ test("clusters whose names differ only in case stay separate services", async (t
   const hostsOf = async (name: string): Promise<unknown> =>
     (await read<Fields[]>(`catalog/service/${name}`)).map(({ Address }) => Address);
 
-  assert.deepEqual(await Promise.all(["web", "Web", "WEB"].map(hostsOf)), [["10.0.0.1"], ["10.0.0.2"], ["10.0.0.1"]]);
+  assert.deepEqual(await Promise.all(["web", "Web", "WEB"].map(hostsOf)), [
+    ["10.0.0.1"],
+    ["10.0.0.2"],
+    ["10.0.0.1"],
+  ]);
 });
 
 test("IPv6 addresses, host names and sockets are listed, but not the loopback nodes of other hosts", async (t) => {
@@ -125,12 +183,23 @@ test("IPv6 addresses, host names and sockets are listed, but not the loopback no
 
 test("Meta has only keys that Consul accepts, and marks a backup node", async (t) => {
   const { read, publish } = await startConsulApi(t);
-  const attributes = { "a.b": "dotted", a_b: "valid", "a~b": "later", "consul-x": "reserved", "c d": "spaced" };
+  const attributes = {
+    "a.b": "dotted",
+    a_b: "valid",
+    "a~b": "later",
+    "consul-x": "reserved",
+    "c d": "spaced",
+  };
   publish({ web: catalogClusterOf({ "10.0.0.1:80": { attributes, isBackup: true } }) });
 
   const [entry] = await read<Entry[]>("health/service/web");
 
-  assert.deepEqual(entry?.Service["Meta"], { a_b: "valid", c_d: "spaced", consul_x: "reserved", backup: "true" });
+  assert.deepEqual(entry?.Service["Meta"], {
+    a_b: "valid",
+    c_d: "spaced",
+    consul_x: "reserved",
+    backup: "true",
+  });
 });
 
 test("a change of a cluster's tags reaches its unchanged nodes", async (t) => {

@@ -1,5 +1,5 @@
 import type { ConsulInstance, EntryForm } from "./instance.js";
-import type { ServiceCatalog } from "./service-catalog.js";
+import type { ConsulServices } from "./consul-services.js";
 
 /** What a request selects from the catalog. Equal queries have equal JSON, and share one response. */
 export type CatalogQuery = {
@@ -14,21 +14,39 @@ export type CatalogQuery = {
   readonly meta: readonly (readonly [key: string, value: string])[];
 };
 
-/** The response body. Equal data gives equal bytes, because clients compare bodies to detect changes. */
-export function renderQuery(query: CatalogQuery, catalog: ServiceCatalog): string {
+/** Converting this many nodes for the first time takes a few milliseconds. */
+const INSTANCES_PER_PART = 25;
+
+/**
+ * Yields the response body in parts, some of them empty, so that the caller can pause between them. Equal data gives
+ * equal bytes, because clients compare bodies to detect changes.
+ */
+export function* renderQuery(query: CatalogQuery, catalog: ConsulServices): Generator<string> {
   const { form } = query;
-  const select = (service: string | null): readonly ConsulInstance[] =>
-    catalog.instancesOf(service).filter((instance) => matches(instance, query));
-  if (form !== "services") {
-    const entries = select(query.service).map((instance) => instance.json(form));
-    return `[${entries.join(",")}]`;
+  let part = form === "services" ? "{" : "[";
+  let separator = "";
+  const append = (json: string): void => {
+    part += separator + json;
+    separator = ",";
+  };
+  let visited = 0;
+  for (const [name, instances] of catalog.select(query.service)) {
+    const tags = new Set<string>();
+    // Without a filter, a cluster that has no nodes is a service too.
+    let isListed = query.meta.length === 0;
+    for (const instance of instances) {
+      if (++visited % INSTANCES_PER_PART === 0) {
+        yield part;
+        part = "";
+      }
+      if (!matches(instance, query)) continue;
+      isListed = true;
+      if (form === "services") for (const tag of instance.tags) tags.add(tag);
+      else append(instance.json(form));
+    }
+    if (form === "services" && isListed) append(`${JSON.stringify(name)}:${JSON.stringify([...tags].sort())}`);
   }
-  const services = catalog.names.flatMap((name) => {
-    const instances = select(name);
-    if (instances.length === 0 && query.meta.length > 0) return [];
-    return [[name, [...new Set(instances.flatMap(({ tags }) => tags))].sort()] as const];
-  });
-  return JSON.stringify(Object.fromEntries(services));
+  yield part + (form === "services" ? "}" : "]");
 }
 
 function matches(instance: ConsulInstance, { status, tags, meta }: CatalogQuery): boolean {

@@ -35,7 +35,7 @@ export function consulInstanceOf(
     status: node.isInRotation ? "passing" : "critical",
   } as const;
   const serialized: Partial<Record<EntryForm, string>> = {};
-  return { ...facts, json: (form) => (serialized[form] ??= JSON.stringify(entriesOf(facts)[form])) };
+  return { ...facts, json: (form) => (serialized[form] ??= JSON.stringify(entryOf(facts, form))) };
 }
 
 /** A UUID (version 8, RFC 9562) that depends only on the name, so all agents report the same one. */
@@ -50,12 +50,24 @@ type Facts = Omit<ConsulInstance, "json"> & {
   readonly node: CatalogNode;
 };
 
-function entriesOf({ service, datacenter, node, tags, meta, status }: Facts): Record<EntryForm, unknown> {
+function entryOf({ service, datacenter, node, tags, meta, status }: Facts, form: EntryForm): unknown {
   const address = parseAddress(node.addr);
   const isTcp = address.kind === "tcp";
   const [host, port] = isTcp ? [publicHost(address.host), address.port] : ["127.0.0.1", 0];
   // Without brackets around an IPv6 address, because templates use the ID as a server name in HAProxy.
   const id = isTcp ? `${service}:${address.host}:${port}` : `${service}:${node.addr}`;
+  const check = {
+    Node: id,
+    ...describeCheck(id, service, node),
+    Status: status,
+    Notes: "",
+    ServiceID: id,
+    ServiceName: service,
+    ServiceTags: tags,
+    Definition: {},
+    ...INDEXES,
+  };
+  if (form === "check") return check;
   const family = isTcp ? isIP(host) : 0;
   const byFamily = <Value>(value: Value): Record<string, Value> =>
     family === 0 ? {} : { [`lan_ipv${family}`]: value, [`wan_ipv${family}`]: value };
@@ -67,6 +79,8 @@ function entriesOf({ service, datacenter, node, tags, meta, status }: Facts): Re
     Datacenter: datacenter,
     TaggedAddresses: { lan: host, wan: host, ...byFamily(host) },
   };
+  const consulNode = { ...location, Meta, ...INDEXES };
+  if (form === "node") return consulNode;
   const instance = {
     ID: id,
     Tags: tags,
@@ -81,31 +95,12 @@ function entriesOf({ service, datacenter, node, tags, meta, status }: Facts): Re
     Proxy: { MeshGateway: {}, Expose: {} },
     Connect: {},
   };
-  const check = {
-    Node: id,
-    ...describeCheck(id, service, node),
-    Status: status,
-    Notes: "",
-    ServiceID: id,
-    ServiceName: service,
-    ServiceTags: tags,
-    Definition: {},
-    ...INDEXES,
-  };
-  const consulNode = { ...location, Meta, ...INDEXES };
+  if (form === "healthEntry")
+    return { Node: consulNode, Service: { Service: service, ...instance, ...INDEXES }, Checks: [check] };
   const prefixed = Object.entries({ Kind: "", Name: service, ...instance }).map(
     ([key, value]) => [`Service${key}`, value] as const,
   );
-  return {
-    node: consulNode,
-    check,
-    healthEntry: {
-      Node: consulNode,
-      Service: { Service: service, ...instance, ...INDEXES },
-      Checks: [check],
-    },
-    catalogEntry: { ...location, NodeMeta: Meta, ...Object.fromEntries(prefixed), ...INDEXES },
-  };
+  return { ...location, NodeMeta: Meta, ...Object.fromEntries(prefixed), ...INDEXES };
 }
 
 /** Go clients recognize maintenance by the check's ID, and Spring by its name. */

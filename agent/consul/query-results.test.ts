@@ -7,7 +7,7 @@ import { VirtualClock } from "../../test/support/virtual-clock.js";
 import type { CatalogQuery } from "./catalog-query.js";
 import { QueryResults } from "./query-results.js";
 import type { QueryLimits, QueryResult } from "./query-results.js";
-import { ServiceCatalog } from "./service-catalog.js";
+import { ConsulServices } from "./consul-services.js";
 
 const WEB: CatalogQuery = { form: "healthEntry", service: "web", status: null, tags: [], meta: [] };
 const UP = catalogClusterOf({ "10.0.0.1:80": { tags: ["blue"] }, "10.0.0.2:80": {} });
@@ -55,7 +55,10 @@ test("a query for an unknown service wakes when the cluster is added, and again 
   publish({ other: UP });
   const removed = await removing;
 
-  assert.deepEqual([missing, added, removed].map(({ body }) => String(body) === "[]"), [true, false, true]);
+  assert.deepEqual(
+    [missing, added, removed].map(({ body }) => String(body) === "[]"),
+    [true, false, true],
+  );
   assert.ok(missing.index < added.index && added.index < removed.index);
 });
 
@@ -64,7 +67,8 @@ test("any other index is answered without waiting, also one from the future", as
   publish({ web: UP });
   const { index } = await ask(WEB);
 
-  for (const other of [0, 1, index - 1, index + 1, 2 ** 64]) assert.equal((await ask(WEB, other)).index, index);
+  for (const other of [0, 1, index - 1, index + 1, 2 ** 64])
+    assert.equal((await ask(WEB, other)).index, index);
 });
 
 test("the index grows across a restart, and while the wall clock steps back", async () => {
@@ -90,23 +94,50 @@ test("1,000 equal queries share one body, and are answered over many turns of th
   const results: QueryResult[] = [];
   const waiting = Array.from({ length: 1_000 }, () => ask(WEB, index).then((result) => results.push(result)));
   await ask(WEB);
-  const renderings = t.mock.method(catalog, "instancesOf").mock;
+  const renderings = t.mock.method(catalog, "select").mock;
 
   publish({ web: DOWN });
   await nextTurn();
   const inFirstTurn = results.length;
   await Promise.all(waiting);
 
-  assert.equal(inFirstTurn, 50);
+  assert.ok(inFirstTurn > 0 && inFirstTurn <= 50, `${inFirstTurn} in one turn`);
   assert.equal(renderings.callCount(), 1);
   assert.equal(new Set(results.map(({ body }) => body)).size, 1);
   assert.equal(clock.pendingTimers, 0);
 });
 
+test("a large response is rendered over several turns, from one state, and a change meanwhile is not lost", async () => {
+  const { publish, ask } = setUp();
+  const large = catalogClusterOf(
+    Object.fromEntries(Array.from({ length: 3_000 }, (_, at) => [`10.0.0.1:${at + 1}`, {}])),
+  );
+  const query: CatalogQuery = { ...WEB, form: "check", service: null, status: "critical" };
+  publish({ large, web: UP });
+  const { index } = await ask(query);
+  const waiting = ask(query, index);
+
+  publish({ large, web: { ...UP } });
+  await nextTurn();
+  publish({ large, web: DOWN });
+  const changed = await waiting;
+  let isAnswered = false;
+  const interrupted = ask({ ...query, status: null }).finally(() => (isAnswered = true));
+  await nextTurn();
+  assert.equal(isAnswered, false);
+  publish({ large });
+
+  assert.equal((JSON.parse(String(changed.body)) as unknown[]).length, 1);
+  assert.equal((JSON.parse(String((await interrupted).body)) as unknown[]).length, 3_002);
+});
+
 test("a dropped body keeps its index, and only idle queries are forgotten", async () => {
   const { publish, ask, clock } = setUp({ idleQueriesMax: 3, cachedBytesMax: 10 });
   publish({ web: UP });
-  const [idle, watched] = [{ ...WEB, tags: ["blue"] }, { ...WEB, form: "catalogEntry" }] as const;
+  const [idle, watched] = [
+    { ...WEB, tags: ["blue"] },
+    { ...WEB, form: "catalogEntry" },
+  ] as const;
   const [idleBefore, watchedBefore] = [await ask(idle), await ask(watched)];
   const waiting = ask(watched, watchedBefore.index);
   const again = await ask(idle);
@@ -124,12 +155,17 @@ test("a dropped body keeps its index, and only idle queries are forgotten", asyn
 });
 
 function setUp(limits: Partial<QueryLimits> = {}, clock = new VirtualClock()) {
-  const catalog = new ServiceCatalog("dc1", clock);
-  const results = new QueryResults(catalog, clock, { idleQueriesMax: 100, cachedBytesMax: 2 ** 20, ...limits });
+  const catalog = new ConsulServices("dc1", clock);
+  const results = new QueryResults(catalog, clock, {
+    idleQueriesMax: 100,
+    cachedBytesMax: 2 ** 20,
+    ...limits,
+  });
   return {
     clock,
     catalog,
-    publish: (clusters: Readonly<Record<string, CatalogCluster>>) => results.update(new Map(Object.entries(clusters))),
+    publish: (clusters: Readonly<Record<string, CatalogCluster>>) =>
+      results.update(new Map(Object.entries(clusters))),
     ask: (query: CatalogQuery, index = 0) =>
       new Promise<QueryResult>((resolve) => void results.watch({ query, index, waitMs: 1_000 }, resolve)),
   };

@@ -3,8 +3,9 @@ import type { Clock } from "../../common/async/clock.js";
 import type { Catalog } from "../../common/model/catalog.js";
 import { renderQuery } from "./catalog-query.js";
 import type { CatalogQuery } from "./catalog-query.js";
-import type { ServiceCatalog } from "./service-catalog.js";
+import type { ConsulServices } from "./consul-services.js";
 import { TurnQueue } from "./turn-queue.js";
+import type { QueuedTask } from "./turn-queue.js";
 
 export type QueryResult = { readonly index: number; readonly body: Buffer };
 
@@ -26,11 +27,11 @@ type Entry = {
 };
 
 /** The clients of one distinct query. */
-type Watchers = { readonly entry: Entry; readonly query: CatalogQuery; readonly tasks: Set<() => void> };
+type Watchers = { readonly entry: Entry; readonly query: CatalogQuery; readonly tasks: Set<QueuedTask> };
 
 /** Answers blocking queries. Equal queries share one rendering and one body. An index changes only with its body. */
 export class QueryResults {
-  readonly #catalog: ServiceCatalog;
+  readonly #catalog: ConsulServices;
   readonly #clock: Clock;
   readonly #limits: QueryLimits;
   readonly #queue: TurnQueue;
@@ -40,7 +41,7 @@ export class QueryResults {
   readonly #cached = new Set<Entry>();
   #cachedBytes = 0;
 
-  constructor(catalog: ServiceCatalog, clock: Clock, limits: QueryLimits) {
+  constructor(catalog: ConsulServices, clock: Clock, limits: QueryLimits) {
     this.#catalog = catalog;
     this.#clock = clock;
     this.#limits = limits;
@@ -68,16 +69,27 @@ export class QueryResults {
     respond: (result: QueryResult) => void,
   ): () => void {
     // Hashed, because the client chooses the length of a query.
-    const key = digestOf(JSON.stringify(query));
+    const key = createHash("sha256").update(JSON.stringify(query)).digest("base64");
     const { entry, tasks } = this.#watchersOf(key, query);
     let hasExpired = false;
-    const task = (): void => {
-      if (entry.version !== this.#catalog.versionOf(query.service)) this.#render(entry, query);
-      if (entry.index === index && !hasExpired) return;
-      const body = entry.body ?? this.#render(entry, query);
+    const versionAtArrival = this.#catalog.versionOf(query.service);
+    const isDue = (): boolean => entry.index !== index || hasExpired;
+    // A body that is new to the client need not be the newest, so that its clients share it under constant change.
+    const needsRendering = (): boolean =>
+      isDue()
+        ? entry.body === null || entry.version < versionAtArrival
+        : entry.version < this.#catalog.versionOf(query.service);
+    let rendering: Generator<void> | null = null;
+    const task: QueuedTask = () => {
+      if (rendering === null && needsRendering()) rendering = this.#render(entry, query);
+      if (rendering?.next().done === false) return "unfinished";
+      rendering = null;
+      const { body } = entry;
+      if (body === null || !isDue()) return "finished";
       this.#cache(entry, body);
       cancel();
       respond({ index: entry.index, body });
+      return "finished";
     };
     const cancelTimer = this.#clock.after(waitMs, () => {
       hasExpired = true;
@@ -115,16 +127,25 @@ export class QueryResults {
     }
   }
 
-  #render(entry: Entry, query: CatalogQuery): Buffer {
-    const text = renderQuery(query, this.#catalog);
-    // Not from Node's pool, where a small body would keep 8 KiB alive.
-    const body = Buffer.alloc(Buffer.byteLength(text), text);
-    const digest = digestOf(body);
-    entry.version = this.#catalog.versionOf(query.service);
-    if (digest !== entry.digest) entry.index = entry.version;
+  /** Updates the entry to the version at its start. The queue runs one rendering at a time, which bounds their memory. */
+  *#render(entry: Entry, query: CatalogQuery): Generator<void> {
+    const version = this.#catalog.versionOf(query.service);
+    const hash = createHash("sha256");
+    const parts: Buffer[] = [];
+    for (const text of renderQuery(query, this.#catalog)) {
+      const part = Buffer.from(text);
+      hash.update(part);
+      parts.push(part);
+      yield;
+    }
+    // Not `Buffer.concat`, where a small body would keep 8 KiB of Node's pool alive.
+    const body = Buffer.allocUnsafeSlow(parts.reduce((bytes, part) => bytes + part.length, 0));
+    parts.reduce((offset, part) => offset + part.copy(body, offset), 0);
+    const digest = hash.digest("base64");
+    if (digest !== entry.digest) entry.index = version;
+    entry.version = version;
     entry.digest = digest;
     this.#cache(entry, body);
-    return body;
   }
 
   /** Always keeps the newest body, so that the clients of a very large one share it too. */
@@ -144,8 +165,4 @@ export class QueryResults {
     this.#cached.delete(entry);
     entry.body = null;
   }
-}
-
-function digestOf(data: string | Buffer): string {
-  return createHash("sha256").update(data).digest("base64");
 }

@@ -14,7 +14,14 @@ const WEB = "health/service/web";
 test("until the agent has a catalog, it answers 503 and never an empty list", async (t) => {
   const { ask, read, publish, port } = await startConsulApi(t);
 
-  for (const path of [WEB, `${WEB}?index=7`, "catalog/services", "catalog/nodes", "health/state/any", "status/leader"])
+  for (const path of [
+    WEB,
+    `${WEB}?index=7`,
+    "catalog/services",
+    "catalog/nodes",
+    "health/state/any",
+    "status/leader",
+  ])
     assert.equal((await ask(path)).status, 503, path);
   assert.equal((await read<{ Config: { Datacenter: string } }>("agent/self")).Config.Datacenter, "dc1");
   assert.deepEqual(await read("catalog/datacenters"), ["dc1"]);
@@ -42,7 +49,14 @@ test("a response has Consul's headers, and pretty changes only its layout", asyn
 });
 
 test("wait is read as Consul reads it", () => {
-  const waits = { "": 300_000, "0": 300_000, "0s": 300_000, "120000ms": 120_000, "1m0s": 60_000, "1h": 600_000 };
+  const waits = {
+    "": 300_000,
+    "0": 300_000,
+    "0s": 300_000,
+    "120000ms": 120_000,
+    "1m0s": 60_000,
+    "1h": 600_000,
+  };
 
   for (const [wait, waitMs] of Object.entries(waits)) {
     const read = parseRead(`/v1/${WEB}`, new URLSearchParams({ wait }), "dc1");
@@ -99,7 +113,10 @@ test("without a token, only addresses and localhost are accepted as the host", a
   const { ask } = await startConsulApi(t);
 
   assert.equal((await ask("agent/self", { headers: { host: "consul:8500" } })).status, 403);
-  assert.equal((await ask("agent/self", { headers: { host: "localhost:8500", "x-consul-token": "any" } })).status, 200);
+  assert.equal(
+    (await ask("agent/self", { headers: { host: "localhost:8500", "x-consul-token": "any" } })).status,
+    200,
+  );
 });
 
 test("a token is accepted in all three places and under any host name, and is required", async (t) => {
@@ -126,7 +143,9 @@ test("the token file is read again, and must have a token at the start", async (
   const { ask, clock } = await startConsulApi(t, { tokenFile });
   const statuses = async (): Promise<readonly number[]> => {
     await clock.advance(1_000);
-    return Promise.all(["old", "both", "new"].map(async (token) => (await ask(`agent/self?token=${token}`)).status));
+    return Promise.all(
+      ["old", "both", "new"].map(async (token) => (await ask(`agent/self?token=${token}`)).status),
+    );
   };
 
   assert.deepEqual(await statuses(), [200, 200, 403]);
@@ -140,6 +159,7 @@ test("blocking queries are limited, others still work, and a closed connection f
   const { ask, publish, clock, log } = await startConsulApi(t, { connectionsMax: 40 });
   publish(CLUSTERS);
   const { index } = await ask(WEB);
+  await until(() => clock.pendingTimers === 0, "the response is sent");
   const blocking = `${WEB}?index=${index}&wait=2s`;
   const leaving = new AbortController();
   const left = assert.rejects(ask(blocking, { signal: leaving.signal }));

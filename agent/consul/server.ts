@@ -15,7 +15,7 @@ import type { KnownCatalog } from "../discovery/known-catalog.js";
 import { ConsulHandler } from "./handler.js";
 import { QueryResults } from "./query-results.js";
 import type { RefusedWriteLog } from "./refused-writes.js";
-import { ServiceCatalog } from "./service-catalog.js";
+import { ConsulServices } from "./consul-services.js";
 import { openTokenCheck } from "./tokens.js";
 import { UnsentBodies } from "./unsent-bodies.js";
 
@@ -63,7 +63,7 @@ export async function serveConsulApi(options: ConsulApiOptions): Promise<{ close
       "Spread the clients over more agents, or raise the open file limit (LimitNOFILE or ulimit -n)";
     if (fullLog.failed("full") !== null) logger.warn("consul.limit_reached", { reason, hint });
   };
-  const services = new ServiceCatalog(options.datacenter, clock);
+  const services = new ConsulServices(options.datacenter, clock);
   const results = new QueryResults(services, clock, QUERY_LIMITS);
   const handler = new ConsulHandler({
     ...options,

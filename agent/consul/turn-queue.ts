@@ -1,44 +1,52 @@
 import type { Clock } from "../../common/async/clock.js";
 
-/** One turn of the event loop runs tasks until either limit is reached. */
-const TURN_MAX_MS = 2;
-const TURN_TASKS_MAX = 50;
+/** Does a short step of work. Returns `unfinished` to be called again before any other task. */
+export type QueuedTask = () => "finished" | "unfinished";
 
-/** Runs tasks in order, a few per turn of the event loop, so that health checks run on time between them. */
+/** One turn of the event loop runs steps until either limit is reached. */
+const TURN_MAX_MS = 2;
+const TURN_STEPS_MAX = 50;
+
+/** Runs tasks in order, a few steps per turn of the event loop, so that health checks run on time between them. */
 export class TurnQueue {
   readonly #clock: Pick<Clock, "monotonicMs">;
-  readonly #tasks = new Set<() => void>();
+  readonly #queued = new Set<QueuedTask>();
+  #running: QueuedTask | undefined;
   #isScheduled = false;
 
   constructor(clock: Pick<Clock, "monotonicMs">) {
     this.#clock = clock;
   }
 
-  /** A task that is queued already keeps its place, and runs once. */
-  add(task: () => void): void {
-    this.#tasks.add(task);
-    this.#schedule();
-  }
-
-  remove(task: () => void): void {
-    this.#tasks.delete(task);
-  }
-
-  #schedule(): void {
-    if (this.#isScheduled || this.#tasks.size === 0) return;
+  /** A task that has not started yet keeps its place, and runs once. A task that has started runs again. */
+  add(task: QueuedTask): void {
+    this.#queued.add(task);
+    if (this.#isScheduled) return;
     this.#isScheduled = true;
     setImmediate(() => this.#runTurn());
   }
 
+  remove(task: QueuedTask): void {
+    this.#queued.delete(task);
+    if (this.#running === task) this.#running = undefined;
+  }
+
   #runTurn(): void {
     const endMs = this.#clock.monotonicMs() + TURN_MAX_MS;
-    let count = 0;
-    for (const task of this.#tasks) {
-      this.#tasks.delete(task);
-      task();
-      if (++count >= TURN_TASKS_MAX || this.#clock.monotonicMs() >= endMs) break;
+    for (let steps = 0; steps < TURN_STEPS_MAX && this.#clock.monotonicMs() < endMs; steps++) {
+      const task = (this.#running ??= this.#takeNext());
+      if (task === undefined) {
+        this.#isScheduled = false;
+        return;
+      }
+      if (task() === "finished") this.#running = undefined;
     }
-    this.#isScheduled = false;
-    this.#schedule();
+    setImmediate(() => this.#runTurn());
+  }
+
+  #takeNext(): QueuedTask | undefined {
+    const [first] = this.#queued;
+    if (first !== undefined) this.#queued.delete(first);
+    return first;
   }
 }

@@ -29,5 +29,8 @@ test("the readers of the oldest body are disconnected to make room, and a shared
     return socket;
   });
 
-  assert.deepEqual(sockets.map(({ destroyed }) => destroyed), [true, true, true, false, false]);
+  assert.deepEqual(
+    sockets.map(({ destroyed }) => destroyed),
+    [true, true, true, false, false],
+  );
 });

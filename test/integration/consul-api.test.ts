@@ -24,7 +24,13 @@ test("the Consul API drops a dead node, reports a refused write, and works after
   const [one, other] = [await startWebServer(), await startWebServer()];
   atEnd(t, () => Promise.all([one.stop(), other.stop()]));
   const web = `{type: tcp, nodes: ["${one.addr}", "${other.addr}"], health_checks: [{type: tcp, every: 100ms, timeout: 5s}]}`;
-  const coordinator = await startCoordinatorProgram(t, coordinatorYaml(`clusters: {web: ${web}}`, `listen: "127.0.0.1:${await freePort()}", http: "127.0.0.1:0"`));
+  const coordinator = await startCoordinatorProgram(
+    t,
+    coordinatorYaml(
+      `clusters: {web: ${web}}`,
+      `listen: "127.0.0.1:${await freePort()}", http: "127.0.0.1:0"`,
+    ),
+  );
   const [folder, port] = [await temporaryFolder(t), await freePort()];
   const file = join(folder, "agent.yaml");
   writeFileSync(join(folder, "tokens"), "hunter2\n");
@@ -60,7 +66,8 @@ test("the Consul API drops a dead node, reports a refused write, and works after
   assert.equal(portsIn(await ask("health/service/web")).length, 2);
 
   assert.equal((await ask("agent/service/register", "PUT")).status, 405);
-  const fromCoordinator = async (path: string): Promise<string> => (await fetch(`http://${coordinator.http}${path}`)).text();
+  const fromCoordinator = async (path: string): Promise<string> =>
+    (await fetch(`http://${coordinator.http}${path}`)).text();
   const warning = "has refused 1 write, most recently PUT /v1/agent/service/register";
   await until(async () => (await fromCoordinator("/api/v1/status")).includes(warning), "the status warns");
   assert.match(await fromCoordinator("/metrics"), /^clusterduck_consul_refused_writes\{agent="a2"\} 1$/m);

@@ -39,11 +39,18 @@ export function catalogClusterOf(
     attributes: {},
     networkIdentity: "",
   };
-  return { tags, nodes: new Map(Object.entries(nodes).map(([addr, node]) => [addr, { ...usual, addr, ...node }])) };
+  return {
+    tags,
+    nodes: new Map(Object.entries(nodes).map(([addr, node]) => [addr, { ...usual, addr, ...node }])),
+  };
 }
 
 /** Sends one request on a connection of its own. Unlike `fetch`, it can set the `Host` header. */
-export async function askConsul(port: number, path: string, options: RequestOptions = {}): Promise<ConsulReply> {
+export async function askConsul(
+  port: number,
+  path: string,
+  options: RequestOptions = {},
+): Promise<ConsulReply> {
   const outgoing = request({ host: "127.0.0.1", port, path: `/v1/${path}`, agent: false, ...options }).end();
   const [response] = (await once(outgoing, "response")) as [IncomingMessage];
   const { statusCode: status = 0, headers } = response;
@@ -76,7 +83,8 @@ export async function startConsulApi(t: TestContext, settings: Settings = {}) {
   let closing: Promise<void> | undefined;
   const close = (): Promise<void> => (closing ??= server.close());
   atEnd(t, close);
-  const ask = (path: string, options?: RequestOptions): Promise<ConsulReply> => askConsul(port, path, options);
+  const ask = (path: string, options?: RequestOptions): Promise<ConsulReply> =>
+    askConsul(port, path, options);
   return {
     port,
     clock,

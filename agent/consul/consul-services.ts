@@ -5,10 +5,11 @@ import { consulInstanceOf } from "./instance.js";
 import type { ConsulInstance } from "./instance.js";
 
 type Service = {
+  readonly name: string;
   readonly cluster: CatalogCluster;
   readonly version: number;
-  /** Sorted by address. Built when a query first needs it. */
-  instances?: readonly ConsulInstance[];
+  /** Sorted by address, when a query first needs them. */
+  nodes?: readonly CatalogNode[];
 };
 
 /**
@@ -17,7 +18,7 @@ type Service = {
  * A version is the time of a change in milliseconds, and at least the previous version plus 1. So it also grows across
  * restarts, without being stored. A log position would repeat, because rotation can change without a log entry.
  */
-export class ServiceCatalog {
+export class ConsulServices {
   readonly #datacenter: string;
   readonly #clock: Pick<Clock, "wallMs">;
   readonly #instances = new WeakMap<CatalogNode, { context: string; instance: ConsulInstance }>();
@@ -36,11 +37,6 @@ export class ServiceCatalog {
     return this.#version > 0;
   }
 
-  /** Sorted. */
-  get names(): readonly string[] {
-    return [...this.#services.keys()];
-  }
-
   update(catalog: Catalog): void {
     const before = this.#services;
     const version = Math.max(this.#version + 1, Math.floor(this.#clock.wallMs()));
@@ -48,7 +44,7 @@ export class ServiceCatalog {
     this.#services = new Map(
       sorted.map(([name, cluster]) => {
         const known = before.get(name);
-        return [name, known?.cluster === cluster ? known : { cluster, version }];
+        return [name, known?.cluster === cluster ? known : { name, cluster, version }];
       }),
     );
     if (!this.hasData || before.size !== catalog.size || sorted.some(([name]) => !before.has(name))) {
@@ -64,13 +60,14 @@ export class ServiceCatalog {
     return Math.max(this.#namesVersion, this.#services.get(this.#resolve(service))?.version ?? 0);
   }
 
-  /** Null stands for all services. An unknown service has no instances. */
-  instancesOf(requested: string | null): readonly ConsulInstance[] {
-    if (requested === null) return this.names.flatMap((name) => this.instancesOf(name));
-    const name = this.#resolve(requested);
-    const service = this.#services.get(name);
-    if (service === undefined) return [];
-    return (service.instances ??= this.#convert(name, service.cluster));
+  /**
+   * The service of that name if it exists, or all services for null. Sorted by name. Instances are converted while they
+   * are iterated, and later updates do not affect them.
+   */
+  select(requested: string | null): readonly (readonly [name: string, instances: Iterable<ConsulInstance>])[] {
+    const services =
+      requested === null ? [...this.#services.values()] : [this.#services.get(this.#resolve(requested))];
+    return services.filter((each) => each !== undefined).map((each) => [each.name, this.#instancesOf(each)]);
   }
 
   /** Ignores case unless the name matches exactly. Consul would merge "Web" and "web", and so mix their traffic. */
@@ -78,15 +75,17 @@ export class ServiceCatalog {
     return this.#services.has(name) ? name : (this.#namesByLowerCase.get(name.toLowerCase()) ?? name);
   }
 
-  #convert(name: string, { tags, nodes }: CatalogCluster): readonly ConsulInstance[] {
-    const context = JSON.stringify([name, tags]);
-    const sorted = [...nodes.values()].sort((left, right) => compareText(left.addr, right.addr));
-    return sorted.map((node) => {
-      const known = this.#instances.get(node);
-      if (known?.context === context) return known.instance;
-      const instance = consulInstanceOf({ name, tags }, node, this.#datacenter);
-      this.#instances.set(node, { context, instance });
-      return instance;
-    });
+  *#instancesOf(service: Service): Generator<ConsulInstance> {
+    const { name, cluster } = service;
+    const context = JSON.stringify([name, cluster.tags]);
+    service.nodes ??= [...cluster.nodes.values()].sort((left, right) => compareText(left.addr, right.addr));
+    for (const node of service.nodes) {
+      let known = this.#instances.get(node);
+      if (known?.context !== context) {
+        known = { context, instance: consulInstanceOf({ name, tags: cluster.tags }, node, this.#datacenter) };
+        this.#instances.set(node, known);
+      }
+      yield known.instance;
+    }
   }
 }
