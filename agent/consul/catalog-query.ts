@@ -44,7 +44,8 @@ export function* renderQuery(query: CatalogQuery, catalog: ConsulServices): Gene
       if (form === "services") for (const tag of instance.tags) tags.add(tag);
       else append(instance.json(form));
     }
-    if (form === "services" && isListed) append(`${JSON.stringify(name)}:${JSON.stringify([...tags].sort())}`);
+    if (form === "services" && isListed)
+      append(`${JSON.stringify(name)}:${JSON.stringify([...tags].sort())}`);
   }
   yield part + (form === "services" ? "}" : "]");
 }

@@ -64,7 +64,9 @@ export class ConsulServices {
    * The service of that name if it exists, or all services for null. Sorted by name. Instances are converted while they
    * are iterated, and later updates do not affect them.
    */
-  select(requested: string | null): readonly (readonly [name: string, instances: Iterable<ConsulInstance>])[] {
+  select(
+    requested: string | null,
+  ): readonly (readonly [name: string, instances: Iterable<ConsulInstance>])[] {
     const services =
       requested === null ? [...this.#services.values()] : [this.#services.get(this.#resolve(requested))];
     return services.filter((each) => each !== undefined).map((each) => [each.name, this.#instancesOf(each)]);
