@@ -29,7 +29,8 @@ const REFERENCE = ["docs/reference/configuration.md", "docs/reference/checks.md"
 // Each page has its own clone and ports, and spends most of its time waiting for servers.
 describe("pages", { concurrency: 2 }, () => {
   for (const page of PAGES) {
-    const blocks = blocksOf(read(page));
+    // test/long/patroni.test.ts runs the blocks that need its PostgreSQL cluster.
+    const blocks = blocksOf(read(page)).filter(({ words }) => !words.includes("patroni"));
     const steps = blocks.flatMap((block) => stepsOf(block)).filter((step) => step.kind !== "write");
     if (steps.length === 0) continue;
 
