@@ -202,7 +202,10 @@ test("a token grants its role on its clusters until it is revoked", async (t) =>
   assert.doesNotMatch((await holder("status", "-o", "json")).out, /shop/);
   // HTTP also denies access to other clusters and to data that spans all clusters.
   const authorization = `Bearer ${token}`;
-  for (const path of ["/log", "/events?cluster=shop", "/history?cluster=shop", "/nodes?cluster=shop"])
+  for (const path of [
+    "/log",
+    ...["events", "history", "nodes", "sd/prometheus"].map((list) => `/${list}?cluster=shop`),
+  ])
     assert.equal(
       (await fetch(`http://${http}/api/v1${path}`, { headers: { authorization } })).status,
       403,

@@ -26,6 +26,7 @@ import { addLogRoute } from "./log.js";
 import { freshnessHeaders } from "./freshness-headers.js";
 import { toProtoRequest } from "./parse-request.js";
 import { toProblemDetails, sendProblem } from "./problem-details.js";
+import { addPrometheusDiscovery } from "./prometheus-discovery.js";
 import { ROUTES, methodOf } from "./routes.js";
 import type { Route } from "./routes.js";
 import { addSessionRoutes } from "./session.js";
@@ -66,18 +67,19 @@ export function addRestApi(server: FastifyInstance, options: RestApiOptions): vo
     });
   }
   const authorizeFor =
-    (method: ControlMethod) =>
+    (method: ControlMethod, canStream = true) =>
     (request: FastifyRequest, reply: FastifyReply): Caller => {
       const { cluster } = request.query as { readonly cluster?: unknown };
       const caller = access.authorize(request.raw, method, "", typeof cluster === "string" ? cluster : "");
       access.rateLimiter.chargeRequest(caller);
-      meterResponse(access.rateLimiter, caller, reply.raw, { isStream: wantsStream(request) });
+      meterResponse(access.rateLimiter, caller, reply.raw, { isStream: canStream && wantsStream(request) });
       return caller;
     };
   const { credentialWatcher } = access;
   const status: EventFeedOptions["status"] = async (clusters) => fetchStatus(clusters, options);
   addEventRoutes(server, { context, authorize: authorizeFor("watchEvents"), credentialWatcher, status });
   addLogRoute(server, { context, authorize: authorizeFor("watchLog"), credentialWatcher });
+  addPrometheusDiscovery(server, { context, authorize: authorizeFor("listNodes", false) });
   let openApiJson: string | undefined;
   server.get("/openapi.json", async (_request, reply) => {
     const { openApiOf } = await import("./openapi.js");

@@ -100,7 +100,7 @@ async function serializeChanges(
 }
 
 /** Builds a subscription from the query. @throws ClusterduckError NOT_FOUND, INVALID_ARGUMENT */
-function readSubscription(
+export function readSubscription(
   { cluster = "", type = [] }: Query,
   { replica }: ControlContext,
   grant: Grant,

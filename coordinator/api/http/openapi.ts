@@ -64,6 +64,7 @@ export function openApiOf(version: string): JsonObject {
   paths["/events"] = { get: eventsOperation(schemas) };
   paths["/history"] = { get: historyOperation() };
   paths["/log"] = { get: logOperation() };
+  paths["/sd/prometheus"] = { get: prometheusDiscoveryOperation() };
   paths["/session"] = sessionOperations();
   return {
     openapi: "3.1.0",
@@ -339,6 +340,19 @@ function historyOperation(): JsonObject {
       { name: "since", in: "query", schema: TIME, description: "Default: 24 hours ago" },
     ],
     responses: responsesOf({ type: "array", items: timeline }),
+  };
+}
+
+function prometheusDiscoveryOperation(): JsonObject {
+  const group = objectOf({
+    targets: { type: "array", items: { type: "string" } },
+    labels: { type: "object", additionalProperties: { type: "string" } },
+  });
+  return {
+    operationId: "getSdPrometheus",
+    summary: "List nodes as targets for Prometheus's HTTP service discovery",
+    parameters: [{ name: "cluster", in: "query", schema: { type: "string" } }],
+    responses: responsesOf({ type: "array", items: group }),
   };
 }
 

@@ -1,0 +1,61 @@
+/** Nodes in the format of Prometheus's HTTP service discovery. Pure. */
+import type { ClusterConfig } from "../../common/config/model.js";
+import { publicAttributes } from "../../common/config/public-attributes.js";
+import { parseAddress } from "../../common/model/address.js";
+import { effectiveTags, ownTags } from "../../common/model/tags.js";
+import { currentPrimary } from "../state/failover/primary.js";
+import type { NodeRecord, StateView } from "../state/model.js";
+import { clusterNodes, isActive } from "../state/state.js";
+
+export type TargetGroup = {
+  readonly targets: readonly string[];
+  readonly labels: Readonly<Record<string, string>>;
+};
+
+/** Prometheus drops `__meta_` labels after relabelling, so a change of state does not start new time series. */
+const PREFIX = "__meta_clusterduck_";
+
+/** One group per node, in any state. Nodes on Unix sockets are left out, because Prometheus cannot scrape them. */
+export function* targetGroupsOf(
+  state: Pick<StateView, "config" | "nodes" | "failovers">,
+  cluster: ClusterConfig,
+): Generator<TargetGroup> {
+  const primary = currentPrimary(state, cluster.name);
+  // A dead primary keeps its last role in the state, and must not be listed beside its successor.
+  const writer = primary?.isServing === true ? primary.node.addr : null;
+  for (const node of clusterNodes(state, cluster.name)) {
+    const address = parseAddress(node.addr);
+    if (address.kind === "unix") continue;
+    const role = node.addr === writer ? "primary" : node.role === "replica" ? "replica" : null;
+    const tags = effectiveTags(cluster, { tags: ownTags(node), role });
+    const labels = {
+      cluster: cluster.name,
+      cluster_type: cluster.type,
+      host: node.addr.slice(0, node.addr.lastIndexOf(":")),
+      port: String(address.port),
+      state: node.state,
+      in_rotation: String(isActive(node)),
+      override: node.overlay?.kind ?? "",
+      role: role ?? "",
+      zone: node.zone,
+      // The outer commas let one pattern match a tag at any position, as with Prometheus's other discoveries.
+      tags: `,${tags.join(",")},`,
+      ...attributeLabelsOf(node),
+    };
+    yield {
+      targets: [node.addr],
+      labels: Object.fromEntries(Object.entries(labels).map(([name, value]) => [PREFIX + name, value])),
+    };
+  }
+}
+
+/** Label names cannot contain `.` or `-`. If two attributes get the same name, one that is already spelled so wins. */
+function attributeLabelsOf(node: NodeRecord): Readonly<Record<string, string>> {
+  const labels: Record<string, string> = {};
+  for (const [attribute, value] of Object.entries(publicAttributes(node.attributes))) {
+    const name = attribute.replaceAll(/\W/g, "_");
+    if (name === attribute) labels[`attribute_${name}`] = value;
+    else labels[`attribute_${name}`] ??= value;
+  }
+  return labels;
+}
