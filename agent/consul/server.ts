@@ -71,7 +71,7 @@ export async function serveConsulApi(options: ConsulApiOptions): Promise<{ close
     results,
     unsent: new UnsentBodies(clock, UNSENT_BYTES_MAX),
     waitingMax: Math.floor(connectionsMax * WAITING_SHARE),
-    hasData: () => services.hasData,
+    hasData: () => catalog.current !== null,
     onFull,
   });
   const server = createServer(HTTP_LIMITS, (request, response) => {

@@ -103,6 +103,7 @@ function formatExplanation(response: ExplainResponse, io: CliIo): string {
       `${paint(NODE_LIST.name(node), "bold", io)} is ${state} (for ${age(node.since, io)}): ${formatCause(node.cause)}`,
       `  ${rotationSentence(node, response.lateProxies)}`,
       response.hold === "" ? "" : `  State not changed: ${response.hold}`,
+      ...node.tags.map((tag) => `  Tag: ${tag}`),
     ],
     [
       "",

@@ -67,12 +67,24 @@ function reuseEntries<Value>(
 /** Not `isDeepStrictEqual`, because an agent compares every node for each update. */
 export function isSameCatalogNode(left: CatalogNode | undefined, right: CatalogNode): boolean {
   if (left === undefined || left === right) return left === right;
-  for (const field of Object.keys(right) as (keyof CatalogNode)[])
-    if (field !== "tags" && field !== "attributes" && left[field] !== right[field]) return false;
-  const names = Object.keys(right.attributes);
   return (
+    left.addr === right.addr &&
+    left.ip === right.ip &&
+    left.agent === right.agent &&
+    left.weight === right.weight &&
+    left.isBackup === right.isBackup &&
+    left.isInRotation === right.isInRotation &&
+    left.isInMaintenance === right.isInMaintenance &&
+    left.role === right.role &&
+    left.isServingRole === right.isServingRole &&
+    left.networkIdentity === right.networkIdentity &&
     isSameTags(left.tags, right.tags) &&
-    names.length === Object.keys(left.attributes).length &&
-    names.every((name) => left.attributes[name] === right.attributes[name])
+    isSameTexts(left.attributes, right.attributes)
   );
+}
+
+function isSameTexts(left: CatalogNode["attributes"], right: CatalogNode["attributes"]): boolean {
+  if (left === right) return true;
+  const names = Object.keys(right);
+  return names.length === Object.keys(left).length && names.every((name) => left[name] === right[name]);
 }

@@ -7,6 +7,7 @@ import type { NodeRecord } from "../state/model.js";
 import { catalogClusterOf } from "./catalog-nodes.js";
 import { serviceNodesOf } from "./service-nodes.js";
 
+const ROLE_CHECK = "{type: http, roles: {primary: /primary, replica: /replica}}";
 const OUT = { rotation: { place: "out", rule: "state", sinceMs: 0 } } as const;
 
 test("the catalog lists every node, and those that get traffic are in rotation", () => {
@@ -51,6 +52,17 @@ test("only the node that DNS returns as the primary has that role", () => {
   assert.deepEqual(rolesOf(nodeRecord("web", "a:1"), nodeRecord("web", "b:1")), ["null false", "null false"]);
 });
 
+test("with roles from checks, two nodes that claim to be the primary have no role", () => {
+  const rolesOf = (...addrs: readonly string[]) =>
+    discover(
+      "type: http",
+      addrs.map((addr) => nodeRecord("web", addr, { role: "primary" })),
+      ROLE_CHECK,
+    ).nodes.map(({ role }) => role);
+
+  assert.deepEqual([rolesOf("a:1"), rolesOf("a:1", "b:1")], [["primary"], [null, null]]);
+});
+
 test("agents without the catalog get only the tags that DNS can select, up to a limit", () => {
   const long = Array.from({ length: 20 }, (_, at) => `${at}`.padEnd(60, "x"));
   const { serving } = discover("type: tcp, tags: [Shared, a=b]", [
@@ -64,8 +76,8 @@ test("agents without the catalog get only the tags that DNS can select, up to a 
   );
 });
 
-function discover(settings: string, records: readonly NodeRecord[]) {
-  const yaml = `clusters: {web: {${settings}, health_checks: [{type: tcp}]}}`;
+function discover(settings: string, records: readonly NodeRecord[], check = "{type: tcp}") {
+  const yaml = `clusters: {web: {${settings}, health_checks: [${check}]}}`;
   const value = parseConfigText(yaml, "a.yaml", {}).replicated;
   const cluster = value.clusters["web"] ?? assert.fail("no cluster");
   const nodes = new Map(records.map((record) => [nodeKey(record), record]));

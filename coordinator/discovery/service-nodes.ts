@@ -2,7 +2,7 @@ import { hasRoles } from "../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../common/config/model.js";
 import { dnsTagsOf } from "../../common/model/dns-tags.js";
 import type { ServiceNode, ServiceNodes } from "../../common/model/services.js";
-import { ownTags, tagsField } from "../../common/model/tags.js";
+import { ownTags } from "../../common/model/tags.js";
 import { NO_VERDICT_GRACE_MS } from "../deliver/first-round.js";
 import { networkScopeOf } from "../fleet/assignment.js";
 import { placeNodesByRole } from "../render/by-role.js";
@@ -54,22 +54,29 @@ export function serviceNodesOf(
     const network = networkScopeOf(record, context);
     if (weight === NO_TRAFFIC_WEIGHT || network === null || !(isActive || isPrimary || isReplica)) continue;
     const isBackup = attributes["backup"] === true;
-    const tags = tagsField(dnsTagsOf([...ownTags(record), ...(cluster.tags ?? [])]));
-    nodes.set(addr, {
-      addr,
-      ip,
-      weight,
-      isBackup,
-      isActive,
-      isPrimary,
-      isReplica,
-      networkIdentity: network,
-      ...tags,
-    });
+    const tags = dnsTagsOfNode(record, cluster);
+    const node = { addr, ip, weight, isBackup, isActive, isPrimary, isReplica, networkIdentity: network };
+    nodes.set(addr, tags.length === 0 ? node : Object.assign(node, { tags }));
   }
   return { nodes, isWaiting: isWaiting && records.length > 0 };
 }
 
 export function trafficWeightOf({ attributes }: Pick<NodeRecord, "attributes">): number {
   return typeof attributes["weight"] === "number" ? attributes["weight"] : WEIGHT_DEFAULT;
+}
+
+const tagCache = new WeakMap<
+  NodeRecord,
+  { readonly cluster: ClusterConfig; readonly tags: readonly string[] }
+>();
+
+/** Cached, because the whole cluster is recomputed between a decision and its delivery. */
+function dnsTagsOfNode(record: NodeRecord, cluster: ClusterConfig): readonly string[] {
+  const cached = tagCache.get(record);
+  if (cached?.cluster === cluster) return cached.tags;
+  const own = ownTags(record);
+  if (own.length === 0 && cluster.tags === undefined) return own;
+  const tags = dnsTagsOf([...own, ...(cluster.tags ?? [])]);
+  tagCache.set(record, { cluster, tags });
+  return tags;
 }

@@ -31,6 +31,25 @@ test("an agent gets the whole catalog once, and then only what changed", () => {
   assert.notEqual(catalogDigest(changed), catalogDigest(ALL));
 });
 
+test("a change of any field of a node is sent", () => {
+  const before = new Map([["web", clusterOf([{ addr: "a:1" }])]]);
+  const changes: Omit<CatalogNode, "addr"> = {
+    ...{ ip: "10.0.0.1", agent: "a1", weight: 0, isBackup: true, isInRotation: false, isInMaintenance: true },
+    ...{ role: "replica", isServingRole: true, tags: ["a"], attributes: { a: "" }, networkIdentity: "n" },
+  };
+  for (const [field, value] of Object.entries(changes)) {
+    const after = new Map([["web", clusterOf([{ addr: "a:1", [field]: value }])]]);
+
+    assert.deepEqual(
+      receive(new SentCatalog(catalogDigest(before), {}), before, after).catalog,
+      after,
+      field,
+    );
+    const sent = new SentCatalog("", {});
+    assert.deepEqual(receive(sent, receive(sent, null, before).catalog, after).catalog, after, field);
+  }
+});
+
 test("an agent that reconnects with the current catalog gets one empty update", () => {
   const known = receive(new SentCatalog("", {}), null, ALL).catalog ?? assert.fail();
 
