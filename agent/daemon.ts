@@ -44,7 +44,7 @@ export const agentDaemon: DaemonProgram = {
         "address that clients connect to; default: the local address used to reach the coordinators",
       ),
       new Option("--tag <tag>", "a tag for service discovery; may be repeated").argParser(
-        (tag, tags: string[] = []) => [...tags, tag],
+        (tag, tags?: string[]) => [...(tags ?? []), tag],
       ),
       new Option("--user <name>", "run the server as this user"),
       new Option("--drain <time>", "time for clients to finish before the server is stopped; default: 10s"),

@@ -56,8 +56,8 @@ export function addNodeCommands(nodes: Command, context: CommandContext): void {
     .argument("<addr>", "host:port, [v6]:port or unix:/path")
     .argument("[attributes...]", "NAME=VALUE, for example weight=10 backup=true")
     .description("add a node to a cluster")
-    .option("--tag <tag>", "a tag for service discovery; may be repeated", (tag, tags: string[] = []) => [
-      ...tags,
+    .option("--tag <tag>", "a tag for service discovery; may be repeated", (tag, tags?: string[]) => [
+      ...(tags ?? []),
       tag,
     ])
     .option("--if-absent", "succeed if the node already exists with the same attributes and tags")

@@ -22,8 +22,9 @@ clusters:
     nodes:
       - {addr: "h:1", disabled: true, spare: true, comment: c, weight: 2, maxconn: 3, cookie: c, check: true, backup: true}
       - {addr: "h:2", max_conns: 1, max_fails: 2, fail_timeout: 3s, route: r, service: s, slow_start: 4s}
-      - {addr: "h:3", down: true, resolve: true, drain: true, ownKey: 1}
+      - {addr: "h:3", down: true, resolve: true, drain: true, ownKey: 1, tags: [0123]}
     agents: "pool-*"
+    tags: [1.10, "a=b, c"]
     notifications: [pager, chat]
     min_active_nodes: 1
     min_spare_nodes: 2

@@ -87,7 +87,7 @@ clusterduck.yaml:16:5: clusters.web.min_active_node: unknown key "min_active_nod
   16 |     min_active_node: 3
      |     ^^^^^^^^^^^^^^^
   did you mean "min_active_nodes"?
-  allowed: type, nodes, agents, health_checks, triggers, notifications, balancers, min_active_nodes, min_spare_nodes, pool, purge_unavailable, failover, failover_policy, failsafe, pass_without_checks, policy, incidents
+  allowed: type, nodes, agents, health_checks, triggers, notifications, balancers, tags, min_active_nodes, min_spare_nodes, pool, purge_unavailable, failover, failover_policy, failsafe, pass_without_checks, policy, incidents
 
 clusterduck.yaml:17:31: clusters.web.policy.removal_budget: must be a fraction from 0 to 1, or from 0% to 100%
   17 |     policy: { removal_budget: 140% }

@@ -71,7 +71,12 @@ function discover(
     members: new Map(),
   };
   return serviceNodesOf(
-    { name: "web", type: "tcp", checks: [{ id: "tcp" }], ...cluster } as unknown as ClusterConfig,
+    {
+      name: "web",
+      type: "tcp",
+      checks: [{ id: "tcp", options: {} }],
+      ...cluster,
+    } as unknown as ClusterConfig,
     records,
     { state: state as never, networkIdentity: "ours", nowMs },
   );

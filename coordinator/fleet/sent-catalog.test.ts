@@ -34,8 +34,17 @@ test("an agent gets the whole catalog once, and then only what changed", () => {
 test("a change of any field of a node is sent", () => {
   const before = new Map([["web", clusterOf([{ addr: "a:1" }])]]);
   const changes: Omit<CatalogNode, "addr"> = {
-    ...{ ip: "10.0.0.1", agent: "a1", weight: 0, isBackup: true, isInRotation: false, isInMaintenance: true },
-    ...{ role: "replica", isServingRole: true, tags: ["a"], attributes: { a: "" }, networkIdentity: "n" },
+    ip: "10.0.0.1",
+    agent: "a1",
+    weight: 0,
+    isBackup: true,
+    isInRotation: false,
+    isInMaintenance: true,
+    role: "replica",
+    isServingRole: true,
+    tags: ["a"],
+    attributes: { a: "" },
+    networkIdentity: "n",
   };
   for (const [field, value] of Object.entries(changes)) {
     const after = new Map([["web", clusterOf([{ addr: "a:1", [field]: value }])]]);

@@ -59,7 +59,7 @@ test("tags reach DNS and the Consul API without secrets, change in place, and su
     assert.match(await succeed(cli, "nodes", verb, "web", "127.0.0.14:1"), /Tag: +a=b, c$/m);
   assert.match(await succeed(cli, "config", "show"), /1\.10/);
   const asGuest = await (await fetch(`http://${coordinator.http}/api/v1/nodes`)).text();
-  assert.deepEqual([asGuest.includes("127.0.0.14:1"), asGuest.includes("traefik")], [true, false]);
+  assert.deepEqual([/"tags": ?\[\]/.test(asGuest), asGuest.includes("traefik")], [true, false]);
 
   const snapshot = async () => ({
     nodes: (await coordinator.control.listNodes({})).nodes.map(({ state, since, rotationSince }) => [
