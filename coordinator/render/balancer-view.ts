@@ -1,5 +1,5 @@
-import { CLUSTER_TYPES } from "../../common/config/cluster-types.js";
-import type { BalancerConfig, ClusterConfig, ClusterType } from "../../common/config/model.js";
+import { CLUSTER_TYPES, isRoleCheck } from "../../common/config/cluster-types.js";
+import type { BalancerConfig, CheckConfig, ClusterConfig, ClusterType } from "../../common/config/model.js";
 import { routedClustersOf } from "../../common/config/route-table.js";
 import type { Address } from "../../common/model/address.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
@@ -32,6 +32,8 @@ export type ClusterSlice = {
   readonly visibleRole: NodeRole | null;
   /** Set for a frontend with `role: primary` whose servers accept a plain TCP connection, without TLS. */
   readonly isPlainPrimary?: true;
+  /** Set for a frontend with `role: primary` if a check with `roles` reports the role. */
+  readonly roleCheck?: CheckConfig;
   /** How the health checks use TLS. Absent if they do not. */
   readonly checkedTls?: CheckedTls;
   /** Sorted by address. */
@@ -111,6 +113,7 @@ function slicesPerFrontend(
   const isNeededByRoutes =
     routing.every(([name]) => name !== slice.name) && routedClustersOf({ frontends }).includes(slice.name);
   const { speaksResp } = CLUSTER_TYPES[type];
+  const roleCheck = checks.find(isRoleCheck);
   const perFrontend = routing.map(([name, { role }]): ClusterSlice =>
     role === undefined
       ? { ...slice, name }
@@ -120,6 +123,7 @@ function slicesPerFrontend(
           ...(role === "primary" && !(speaksResp && usesTls(checks))
             ? { isPlainPrimary: true as const }
             : {}),
+          ...(role === "primary" && roleCheck && { roleCheck }),
           visibleRole: role === "replica" || !speaksResp || needsCredentials(checks) ? null : role,
           nodes: placeNodesByRole(role, slice.nodes, state, slice.name),
         },

@@ -6,6 +6,7 @@ import type { BalancerView, ClusterSlice } from "../balancer-view.js";
 import { lbSettingsOf, toProtoDuration } from "./balance.js";
 import type { LbSettings } from "./balance.js";
 import type { ClusterEndpoints } from "./endpoints.js";
+import { repeatableRoleCheck, roleHealthCheck } from "./role-check.js";
 import { packAny } from "../../../common/model/envoy-resources.js";
 
 /** The settings shared by a cluster's Envoy cluster, listeners and routes. */
@@ -88,10 +89,13 @@ const ROLE_QUERY = hex("INFO replication\r\n");
 const ROLE_RESPONSES = { primary: hex("role:master"), replica: hex("role:slave") } as const;
 
 /**
- * Envoy closes TCP sessions only when its own health check fails. So it checks the required Redis role itself, or
+ * Envoy closes TCP sessions only when its own health check fails. So it checks the required role itself, or
  * clients would stay on a demoted primary forever. Other clusters are checked only if the user enables it.
  */
-function healthChecksOf({ visibleRole, isPlainPrimary }: ClusterSlice, isChecked: boolean): JsonObject {
+function healthChecksOf(cluster: ClusterSlice, isChecked: boolean): JsonObject {
+  const { visibleRole, isPlainPrimary } = cluster;
+  const roleCheck = repeatableRoleCheck(cluster);
+  if (roleCheck !== undefined) return roleHealthCheck(roleCheck);
   if (visibleRole !== null) {
     const exchange = { send: { text: ROLE_QUERY }, receive: [{ text: ROLE_RESPONSES[visibleRole] }] };
     return tcpCheck({ interval: "0.2s", timeout: "0.5s", fall: 2, rise: 1 }, exchange);

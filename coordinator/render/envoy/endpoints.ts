@@ -1,6 +1,6 @@
 import ipaddr from "ipaddr.js";
 
-import type { BalancerConfig, JsonObject } from "../../../common/config/model.js";
+import type { BalancerConfig, CheckConfig, JsonObject } from "../../../common/config/model.js";
 import type { Address } from "../../../common/model/address.js";
 import { attributeOf } from "../../../common/config/attribute-warnings.js";
 import { PROXY_RULES } from "../../../common/config/proxy-rules.js";
@@ -9,6 +9,7 @@ import { resolvedAddressOf } from "../balancer-view.js";
 import type { ClusterSlice, NodeSlice } from "../balancer-view.js";
 import { renderNodes } from "../render-nodes.js";
 import type { RenderNotes } from "../render-nodes.js";
+import { endpointCheckOf, repeatableRoleCheck } from "./role-check.js";
 import { socketTagOf, upstreamSocket } from "./tls.js";
 import type { UpstreamTlsContext } from "./tls.js";
 
@@ -55,9 +56,10 @@ export function renderEndpoints(
   certificates: Set<string>,
   notes: RenderNotes,
 ): ClusterEndpoints {
+  const nodeContext = { ...context, roleCheck: repeatableRoleCheck(cluster) };
   const parts = renderNodes(
     cluster,
-    { balancer, variant: JSON.stringify(context), make: (...node) => partOf(context, ...node) },
+    { balancer, variant: JSON.stringify(nodeContext), make: (...node) => partOf(nodeContext, ...node) },
     notes,
   );
   const warn = (problem: string): void => void notes.warnings.push(`cluster "${cluster.name}": ${problem}`);
@@ -103,7 +105,9 @@ export function renderEndpoints(
   };
 }
 
-function partOf(context: UpstreamTlsContext, node: NodeSlice, address: Address, warn: Warn): NodePart | null {
+type NodeContext = UpstreamTlsContext & { readonly roleCheck: CheckConfig | undefined };
+
+function partOf(context: NodeContext, node: NodeSlice, address: Address, warn: Warn): NodePart | null {
   const { addr, attributes } = node;
   const target = resolvedAddressOf(node, address);
   const hasName = isHostName(target);
@@ -115,12 +119,14 @@ function partOf(context: UpstreamTlsContext, node: NodeSlice, address: Address, 
   if (hasName && node.place === "out") return null;
   const certificates = new Set<string>();
   const socket = upstreamSocket(attributes, address, context, certificates);
+  const check =
+    context.roleCheck === undefined ? {} : endpointCheckOf(context.roleCheck, attributes, address);
   return {
     addr,
     hasName,
     socket,
     certificates,
-    endpoint: endpointOf(node, target, warn),
+    endpoint: endpointOf(node, target, check, warn),
     isBackup: booleanOf(attributes["backup"] ?? false) === true,
     tag: socketTagOf(socket),
     maxConnections: integerOf(attributeOf(attributes, "maxconn") ?? 0) ?? 0,
@@ -134,14 +140,19 @@ const BACKUP_PRIORITIES_MAX = 127;
 /** In percent. One healthy node out of 10,000 is enough to prevent spillover. */
 const OVERPROVISIONING_FACTOR = 1_000_000;
 
-function endpointOf({ attributes, place }: NodeSlice, address: Address, warn: Warn): JsonObject {
+function endpointOf(
+  { attributes, place }: NodeSlice,
+  address: Address,
+  check: JsonObject,
+  warn: Warn,
+): JsonObject {
   const weight = integerOf(attributes["weight"] ?? 1);
   const isValidWeight = weight !== null && weight >= 0 && weight <= WEIGHT_MAX;
   if (!isValidWeight) warnInvalid("weight", attributes["weight"], `an integer from 0 to ${WEIGHT_MAX}`, warn);
   // Weight 0 means drain in HAProxy. Envoy rejects that weight, so use its health status instead.
   const isDrained = weight === 0 && place === "in";
   return {
-    endpoint: { address: toEnvoyAddress(address) },
+    endpoint: { address: toEnvoyAddress(address), ...check },
     health_status: isDrained ? HEALTH.draining : HEALTH[place],
     ...(isValidWeight && weight > 1 ? { load_balancing_weight: weight } : {}),
   };

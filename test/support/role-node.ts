@@ -1,0 +1,37 @@
+/** A fake member of a replicated service, with a status API like Patroni's on a second port. */
+import type { Socket } from "node:net";
+import type { TestContext } from "node:test";
+
+import { atEnd } from "./at-end.js";
+import { startFakeServer } from "./fake-server.js";
+
+export type RoleNode = {
+  /** The service, which greets each client with this address. */
+  readonly addr: string;
+  readonly apiPort: number;
+  /** The API returns 200 for the path `/ROLE`, and 503 for others. `dead` closes connections without a response. */
+  role: "primary" | "replica" | "none" | "dead";
+  /** Called after the status of each request is chosen. */
+  onRequest: (path: string) => void;
+};
+
+export async function startRoleNode(t: TestContext, role: RoleNode["role"]): Promise<RoleNode> {
+  const port = await listen(t, (socket) => void socket.write(node.addr));
+  const apiPort = await listen(t, (socket) => {
+    socket.once("data", (request) => {
+      const path = String(request).split(" ")[1] ?? "";
+      if (node.role === "dead") return void socket.destroy();
+      const status = path.split("?")[0] === `/${node.role}` ? "200 OK" : "503 Service Unavailable";
+      node.onRequest(path);
+      socket.end(`HTTP/1.0 ${status}\r\n\r\n{"state": "running"}`);
+    });
+  });
+  const node: RoleNode = { addr: `127.0.0.1:${port}`, apiPort, role, onRequest: () => undefined };
+  return node;
+}
+
+async function listen(t: TestContext, onConnection: (socket: Socket) => void): Promise<number> {
+  const server = await startFakeServer((socket) => onConnection(socket.resume()));
+  atEnd(t, () => server.stop());
+  return server.port;
+}
