@@ -34,6 +34,7 @@ function fixture(record: Partial<NodeRecord>, ...others: NodeRecord[]) {
   decider.onLeadership(true, 0);
   const at = (nowMs: number) => ({ nowMs, leaderNowMs: nowMs });
   return {
+    decider,
     see: (observer: string, observation: Observation, atMs: number, consecutive = 1) =>
       decider.onReports(observer, [aReport(NODE, observation, atMs, { consecutive })], atMs),
     decision: (atMs: number) => {
@@ -81,6 +82,14 @@ test("the local agent decides, and another observer replaces it only with a newe
 
   see(OWN, PRIMARY, 400);
   assert.equal(roleAt(400), "primary");
+});
+
+test("an earlier probe does not restore the primary role when the agent disconnects", () => {
+  const { decider, see, roleAt } = fixture({ role: "replica" });
+  see(OWN, PRIMARY, 100);
+  see("a1", REPLICA, 200);
+  decider.observerDisconnected("a1", 300);
+  assert.equal(roleAt(300), "replica");
 });
 
 test("the probe decides if the agent cannot run the check, as with an older agent", () => {

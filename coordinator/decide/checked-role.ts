@@ -4,7 +4,7 @@ import { ROLE_FACT } from "../../common/model/observation.js";
 import { isRoleCheck } from "../../common/config/cluster-types.js";
 import { primaryClaimants } from "../state/failover/primary.js";
 import type { NodeRecord, StateView } from "../state/model.js";
-import { isCounted, isResponding, nearestFirst } from "./evidence.js";
+import { isCounted, nearestFirst } from "./evidence.js";
 import type { Evidence } from "./evidence.js";
 
 /**
@@ -33,14 +33,15 @@ export function checkedRoleOf(
 
 /** The nearest observer that has a current response decides, so that observers that disagree cannot cause flapping. */
 function reportedRoleOf(evidence: readonly Evidence[]): string | undefined {
-  const current = evidence.filter((each) => isRoleCheck(each.check) && isCounted(each) && !each.isOverdue);
+  // A response from before a nearer observer's last response or failures may describe the node before its demotion.
   let notBeforeMs = -Infinity;
-  for (const each of nearestFirst(current)) {
+  for (const each of nearestFirst(evidence.filter(({ check }) => isRoleCheck(check)))) {
     const { report, sinceMs } = each.history;
     const role = report.observation.facts?.[ROLE_FACT];
-    if (role !== undefined && report.takenAtMs >= notBeforeMs) return role;
-    // A response from before a nearer observer's failures may describe the node before its demotion.
-    if (!isResponding(each)) notBeforeMs = Math.max(notBeforeMs, sinceMs);
+    const isCurrent = isCounted(each) && !each.isOverdue && report.takenAtMs >= notBeforeMs;
+    if (role !== undefined && isCurrent) return role;
+    if (role !== undefined) notBeforeMs = Math.max(notBeforeMs, report.takenAtMs);
+    else if (report.observation.outcome === "failed") notBeforeMs = Math.max(notBeforeMs, sinceMs);
   }
   return undefined;
 }

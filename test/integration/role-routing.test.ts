@@ -88,10 +88,8 @@ test("DNS, the agent's API, status and triggers follow a switchover, a split bra
   await untilRouted("primary");
   await untilStatus(/Split brain: 2 nodes report the primary role/);
 
-  b.role = "dead";
+  await b.stop();
   await untilRouted("primary", a);
-  b.role = "replica";
-  await untilRouted("replica", b);
   const fired = await until(async () => {
     const lines = (await readFile(log, "utf8").catch(() => "")).trim().split("\n");
     return lines.length >= 3 && lines;

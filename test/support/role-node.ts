@@ -1,5 +1,4 @@
 /** A fake member of a replicated service, with a status API like Patroni's on a second port. */
-import type { Socket } from "node:net";
 import type { TestContext } from "node:test";
 
 import { atEnd } from "./at-end.js";
@@ -13,11 +12,12 @@ export type RoleNode = {
   role: "primary" | "replica" | "none" | "dead";
   /** Called after the status of each request is chosen. */
   onRequest: (path: string) => void;
+  readonly stop: () => Promise<unknown>;
 };
 
 export async function startRoleNode(t: TestContext, role: RoleNode["role"]): Promise<RoleNode> {
-  const port = await listen(t, (socket) => void socket.write(node.addr));
-  const apiPort = await listen(t, (socket) => {
+  const service = await startFakeServer((socket) => void socket.resume().write(node.addr));
+  const api = await startFakeServer((socket) => {
     socket.once("data", (request) => {
       const path = String(request).split(" ")[1] ?? "";
       if (node.role === "dead") return void socket.destroy();
@@ -26,12 +26,8 @@ export async function startRoleNode(t: TestContext, role: RoleNode["role"]): Pro
       socket.end(`HTTP/1.0 ${status}\r\n\r\n{"state": "running"}`);
     });
   });
-  const node: RoleNode = { addr: `127.0.0.1:${port}`, apiPort, role, onRequest: () => undefined };
+  const stop = () => Promise.all([service.stop(), api.stop()]);
+  atEnd(t, stop);
+  const node: RoleNode = { addr: service.addr, apiPort: api.port, role, onRequest: () => undefined, stop };
   return node;
-}
-
-async function listen(t: TestContext, onConnection: (socket: Socket) => void): Promise<number> {
-  const server = await startFakeServer((socket) => onConnection(socket.resume()));
-  atEnd(t, () => server.stop());
-  return server.port;
 }
