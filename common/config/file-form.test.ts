@@ -45,6 +45,7 @@ clusters:
     type: http
     notifications: false
     health_checks:
+      - { type: http, name: role, port: 8008, port_attribute: api, roles: { primary: /p, replica: /r } }
       - type: http
         url: /health
         method: POST

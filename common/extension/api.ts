@@ -123,7 +123,7 @@ export interface Check<Options = GivenOptions> extends WithOptions<Options> {
   run(
     node: Node,
     context: Context<Options>,
-  ): Promise<void | Degraded | WithRole> | void | Degraded | WithRole;
+  ): Promise<void | Degraded> | Promise<WithRole> | void | Degraded | WithRole;
 }
 
 /** The node responds, but should not get traffic. The value is the reason. */
