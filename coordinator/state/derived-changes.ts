@@ -114,7 +114,7 @@ function emitSparesEvent(context: ApplyContext, cluster: string, change: Cluster
 function updatePanic(context: ApplyContext, cluster: string): void {
   const { panics } = context.state;
   const config = clusterConfig(context.state, cluster);
-  const nodes = protectedNodes(clusterNodes(context.state, cluster));
+  const nodes = protectedNodes(clusterNodes(context.state, cluster), config);
   const bad = nodes.filter((node) => heldStateOf(node) === "down").length;
   const isPanic =
     config !== undefined && nodes.length >= 2 && bad > config.policy.panicThreshold * nodes.length;

@@ -95,7 +95,7 @@ function rulesOf(node: NodeRecord, state: StateView): string[] {
   const cluster = state.config.value.clusters[node.cluster];
   if (cluster === undefined) return [];
   const { policy, checks } = cluster;
-  const size = protectedNodes(clusterNodes(state, node.cluster)).length;
+  const size = protectedNodes(clusterNodes(state, node.cluster), cluster).length;
   const removable = Math.min(size, allowedRemovals(size, policy.removalBudget));
   return [
     ...checks.map(

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nodeKey } from "../../../common/model/node.js";
 import type { Rotation } from "../../../common/model/node.js";
-import { POLICY, aCluster, aNode, aRecord, aState } from "../../../test/support/decision-fixtures.js";
+import { POLICY, aCheck, aCluster, aNode, aRecord, aState } from "../../../test/support/decision-fixtures.js";
 import type { NodeRecord } from "../model.js";
-import { clustersToRotate, rotationChanges, firstRotation } from "./rotation.js";
+import { clustersToRotate, protectedNodes, rotationChanges, firstRotation } from "./rotation.js";
 
 const NOW_MS = 1_000_000;
 
@@ -13,8 +13,8 @@ class Pool {
   readonly #state;
   #atMs = NOW_MS;
 
-  constructor(records: readonly NodeRecord[], policy = POLICY) {
-    this.#state = aState([aCluster({ policy })], records);
+  constructor(records: readonly NodeRecord[], policy = POLICY, checks = aCluster().checks) {
+    this.#state = aState([aCluster({ policy, checks })], records);
   }
 
   change(index: number, changes: Partial<NodeRecord>): void {
@@ -225,4 +225,19 @@ test("a node's first rotation follows its state", () => {
     { place: "out", rule: "state", sinceMs: 5 },
     { place: "out", rule: "new", sinceMs: 5 },
   ]);
+});
+
+test("a node that is down and reports no role is not kept in rotation, and does not count towards panic mode", () => {
+  const checks = [aCheck({ options: { roles: true } })];
+  const records = [
+    aRecord(aNode(0), { role: "primary" }),
+    ...nodes(3, { ...DOWN, heldState: "down" }).slice(1),
+  ];
+  const pool = new Pool(records, POLICY, checks);
+
+  assert.deepEqual(pool.settle(), ["in/state", "out/state", "out/state"]);
+  pool.panic();
+  assert.deepEqual(pool.settle(), ["in/state", "out/state", "out/state"]);
+  assert.deepEqual(protectedNodes(records, aCluster({ checks })), records.slice(0, 1));
+  assert.deepEqual(protectedNodes(records, aCluster()), records);
 });

@@ -2,6 +2,7 @@
  * Decides which nodes get traffic. Safeguards and overrides change a node's rotation, never its health state.
  * Pure and deterministic: the time is the timestamp of the entry being applied.
  */
+import { hasRoleCheck } from "../../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../../common/config/model.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { Overlay, Rotation } from "../../../common/model/node.js";
@@ -44,7 +45,7 @@ export function rotationChanges(state: RotationState, name: string, atMs: number
     undamped: cluster.failover === "auto" && allows(state, "undampedPrimary") ? primaryOf(state, name) : null,
     hasReplicas: nodes.some(({ role }) => role === "replica"),
     takeBudget: (node) => {
-      budget ??= new RemovalBudget(state, protectedNodes(nodes), cluster.policy.removalBudget, atMs);
+      budget ??= new RemovalBudget(state, protectedNodes(nodes, cluster), cluster.policy.removalBudget, atMs);
       return budget.take(node);
     },
     atMs,
@@ -66,11 +67,23 @@ export function rotationChanges(state: RotationState, name: string, atMs: number
  * The nodes that count for the removal budget and panic mode: those with no override and not on standby. The primary of
  * a replicated cluster is excluded, because keeping a failed primary in rotation never helps.
  */
-export function protectedNodes(nodes: readonly NodeRecord[]): readonly NodeRecord[] {
+export function protectedNodes(
+  nodes: readonly NodeRecord[],
+  cluster: ClusterConfig | undefined,
+): readonly NodeRecord[] {
   const hasReplicas = nodes.some(({ role }) => role === "replica");
   return nodes.filter(
-    (node) => node.overlay === null && node.standby === "" && !(hasReplicas && isPrimary(node)),
+    (node) =>
+      node.overlay === null &&
+      node.standby === "" &&
+      !(hasReplicas && isPrimary(node)) &&
+      !isDownWithoutRole(node, cluster),
   );
+}
+
+/** Such a node has reported that it is neither a primary nor a replica, so its failure is not the observers' fault. */
+function isDownWithoutRole(node: NodeRecord, cluster: ClusterConfig | undefined): boolean {
+  return node.role === null && heldStateOf(node) === "down" && hasRoleCheck(cluster);
 }
 
 /** Whether a safeguard keeps the node in or out of rotation, against its state. */
@@ -133,11 +146,13 @@ function placeOfHealthy(node: NodeRecord, { cluster, isInPanic, undamped, atMs }
   return isSuppressed ? { place: "out", rule: "damping" } : { place: "in", rule: "state" };
 }
 
-function placeOfUnhealthy(node: NodeRecord, { isInPanic, hasReplicas, takeBudget }: RotationInputs): Place {
+function placeOfUnhealthy(node: NodeRecord, inputs: RotationInputs): Place {
+  const { cluster, isInPanic, hasReplicas, takeBudget } = inputs;
   const { place, rule } = node.rotation;
   if (rule === "new") return { place: "out", rule: "new" };
   if (node.state === "down" && node.isConclusive) return { place: "out", rule: "certain" };
-  if (hasReplicas && isPrimary(node)) return { place: "out", rule: "state" };
+  if ((hasReplicas && isPrimary(node)) || isDownWithoutRole(node, cluster))
+    return { place: "out", rule: "state" };
   // When most of a cluster seems down, the observers are more likely at fault.
   if (isInPanic) return { place: "in", rule: "panic" };
   // The budget protects only nodes that have traffic. A node whose override just ended has none.
