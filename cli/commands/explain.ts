@@ -3,10 +3,10 @@ import { timestampDate } from "@bufbuild/protobuf/wkt";
 
 import { formatCause, formatReason } from "../../common/display/cause-text.js";
 import { formatAge } from "../../common/text/duration.js";
-import { transitionPrefix } from "../../common/display/transition-text.js";
+import { transitionPrefix, transitionSuffix } from "../../common/display/transition-text.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { NodeRef } from "../../common/model/node.js";
-import { STANDBY_REPLICA, roleRoutingText } from "../../common/display/role-text.js";
+import { STANDBY_REPLICA, formatRole, roleRoutingText } from "../../common/display/role-text.js";
 import { ExplainResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ExplainResponse, Failover, Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Ballot, BallotEvidence, Cut } from "../../proto/gen/clusterduck/v1/model_pb.js";
@@ -94,7 +94,7 @@ async function findServer(
   );
 }
 
-function formatExplanation(response: ExplainResponse, io: CliIo): string {
+export function formatExplanation(response: ExplainResponse, io: CliIo): string {
   const { node } = response;
   if (node === undefined) return "";
   const state = paintState(stateName(node.state), io);
@@ -102,6 +102,7 @@ function formatExplanation(response: ExplainResponse, io: CliIo): string {
     [
       `${paint(NODE_LIST.name(node), "bold", io)} is ${state} (for ${age(node.since, io)}): ${formatCause(node.cause)}`,
       `  ${rotationSentence(node, response.lateProxies)}`,
+      formatRole(node) === "" ? "" : `  Role: ${formatRole(node)}`,
       response.hold === "" ? "" : `  State not changed: ${response.hold}`,
       ...node.tags.map((tag) => `  Tag: ${tag}`),
     ],
@@ -188,11 +189,14 @@ function verdictLines(ballot: Ballot | undefined, io: CliIo): readonly string[] 
 }
 
 function decisionLines(decision: Cut, withVotes: boolean, io: CliIo): readonly string[] {
-  return decision.transitions.flatMap((transition) => [
-    `  decision ${decision.index} (term ${decision.term}, ${decision.decidedAt === undefined ? "" : timestampDate(decision.decidedAt).toISOString()}): ` +
-      `${transitionPrefix(stateName(transition.from), stateName(transition.to))} ${paintState(stateName(transition.to), io)}, ${formatCause(transition.cause)}`,
-    ...(withVotes ? transition.ballots.flatMap((ballot) => ballotLines(ballot, io)) : []),
-  ]);
+  return decision.transitions.flatMap((transition) => {
+    const [from, to] = [stateName(transition.from), stateName(transition.to)];
+    return [
+      `  decision ${decision.index} (term ${decision.term}, ${decision.decidedAt === undefined ? "" : timestampDate(decision.decidedAt).toISOString()}): ` +
+        `${transitionPrefix(from, to)} ${paintState(to, io)}${transitionSuffix(from, to, transition.role)}, ${formatCause(transition.cause)}`,
+      ...(withVotes ? transition.ballots.flatMap((ballot) => ballotLines(ballot, io)) : []),
+    ];
+  });
 }
 
 function ballotLines(ballot: Ballot, io: CliIo): readonly string[] {

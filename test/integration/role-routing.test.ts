@@ -83,6 +83,8 @@ test("DNS, the agent's API, status and triggers follow a switchover, a split bra
   await untilStatus(/No primary is available/);
   b.role = "primary";
   await untilRouted("primary", b);
+  const { cuts } = JSON.parse((await duckctl("explain", "db", b.addr, "-o", "json")).out);
+  assert.equal(cuts[0].transitions[0].role, "primary");
 
   a.role = "primary";
   await untilRouted("primary");

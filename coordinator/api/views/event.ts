@@ -37,6 +37,7 @@ export function decisionView(decision: DecisionRecord): MessageInitShape<typeof 
       to: nodeStateToWire(transition.to),
       cause: transition.cause,
       ballots: transition.ballots.map(ballotToWire),
+      role: transition.role === null ? "none" : (transition.role ?? ""),
     })),
   };
 }

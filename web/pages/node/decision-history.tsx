@@ -1,5 +1,5 @@
 import { formatCause } from "../../../common/display/cause-text.js";
-import { transitionPrefix } from "../../../common/display/transition-text.js";
+import { transitionPrefix, transitionSuffix } from "../../../common/display/transition-text.js";
 import { Card } from "../../components/card.js";
 import { DataTable } from "../../components/table.js";
 import type { TableColumn } from "../../components/table.js";
@@ -35,6 +35,7 @@ export function DecisionHistory({ node, explanation: { cuts, rules }, shownIndex
         transition && (
           <>
             {transitionPrefix(transition.from, transition.to)} <StateBadge state={transition.to} />
+            {transitionSuffix(transition.from, transition.to, transition.role)}
           </>
         ),
     },

@@ -310,6 +310,13 @@ export declare type Transition = Message<"clusterduck.v1.Transition"> & {
    * @generated from field: repeated clusterduck.v1.Ballot ballots = 5;
    */
   ballots: Ballot[];
+
+  /**
+   * The node's role after the decision: "primary", "replica", or "none" if it lost its role. Otherwise empty.
+   *
+   * @generated from field: string role = 6;
+   */
+  role: string;
 };
 
 /**
