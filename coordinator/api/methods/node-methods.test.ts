@@ -74,7 +74,7 @@ test("adding a node succeeds even if another caller removes it immediately", asy
   });
 
   const response = await methods.addNode(
-    { $typeName: "clusterduck.v1.AddNodeRequest", ...nodeRequest(), isIdempotent: false },
+    { $typeName: "clusterduck.v1.AddNodeRequest", ...nodeRequest(), isIdempotent: false, tags: [] },
     CALL,
   );
 
@@ -90,7 +90,7 @@ test("the number of nodes in a cluster is limited", async () => {
   await assert.rejects(
     async () =>
       methods.addNode(
-        { $typeName: "clusterduck.v1.AddNodeRequest", ...nodeRequest(), isIdempotent: false },
+        { $typeName: "clusterduck.v1.AddNodeRequest", ...nodeRequest(), isIdempotent: false, tags: [] },
         CALL,
       ),
     { code: "CONFLICT", message: /already has 10000 nodes/ },
