@@ -2,6 +2,7 @@
  * One coordinator's verdict on one check of one node. It combines the local agent (`local`), the coordinator's probe
  * (`own`) and agents on other hosts (`peers`).
  */
+import { isRoleCheck } from "../../common/config/cluster-types.js";
 import { formatCause } from "../../common/display/cause-text.js";
 import type { CheckConfig } from "../../common/config/model.js";
 import { counted } from "../../common/text/plural.js";
@@ -239,16 +240,23 @@ function evaluateRemote(input: CheckInput): CheckVerdict {
     case "suspect":
       return hold(input, summary, true, own);
     case "settling":
-      return hold(input, summary, false);
+      return hold(input, summary, needsRoleProbe(input));
     default:
       return verdict(
         input,
         own.status === "degraded" ? "degraded" : "healthy",
         summary,
         ifDegraded(own),
-        false,
+        needsRoleProbe(input),
       );
   }
+}
+
+/** If the local agent cannot run a role check, a pause between probes would leave a demotion unnoticed. */
+function needsRoleProbe({ check, evidence }: CheckInput): boolean {
+  return (
+    isRoleCheck(check) && evidence.some(({ role, status }) => role === "local" && status === "inconclusive")
+  );
 }
 
 /** Whether `evidence` predates the current run of equal results of `other`, and so does not contradict it. */

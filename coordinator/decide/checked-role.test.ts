@@ -99,6 +99,13 @@ test("the probe decides if the agent cannot run the check, as with an older agen
   assert.equal(roleAt(200), "replica");
 });
 
+test("the coordinator keeps probing a healthy node whose agent cannot run the check", () => {
+  const { decider, see } = fixture({ role: "primary" });
+  see("a1", INCONCLUSIVE, 100);
+  see(OWN, PRIMARY, 100, 5);
+  assert.equal(decider.tick({ nowMs: 100, leaderNowMs: 100 }).probes.length, 1);
+});
+
 test("a former primary does not return with the role that it had before it went down", () => {
   const { see, roleAt } = fixture({ role: "primary", state: "down", heldState: "down" });
   see("a1", PRIMARY, 100);

@@ -89,6 +89,7 @@ test("DNS, the agent's API, status and triggers follow a switchover, a split bra
   a.role = "primary";
   await untilRouted("primary");
   await untilStatus(/Split brain: 2 nodes report the primary role/);
+  assert.match((await duckctl("nodes", "list", "db", "-o", "json")).out, /split brain, gets no writes/);
 
   await b.stop();
   await untilRouted("primary", a);

@@ -1,13 +1,14 @@
-/** Describes what is unusual about a Redis server's role or replication, for the on-call engineer. */
+/** Describes what is unusual about a node's role or replication, for the on-call engineer. */
+import { hasRoleCheck } from "../../../common/config/cluster-types.js";
 import { formatSpan } from "../../../common/text/duration.js";
 import { formatAddress, parseAddress } from "../../../common/model/address.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { Facts } from "../../../common/model/observation.js";
 import { FENCE_ADDR } from "../../../redis/status.js";
 import { isForeignNode } from "../../state/failover/failovers.js";
-import { primaryRecord } from "../../state/failover/primary.js";
+import { primaryClaimants, primaryRecord } from "../../state/failover/primary.js";
 import type { NodeRecord } from "../../state/model.js";
-import { clusterNodes, heldStateOf } from "../../state/state.js";
+import { clusterConfig, clusterNodes, heldStateOf } from "../../state/state.js";
 import type { ControlContext } from "../context.js";
 
 export type RoleAnomaly = {
@@ -24,6 +25,8 @@ type Context = Pick<ControlContext, "replica" | "knowledge">;
 
 /** A node's anomaly, based on its latest check results (facts). Null if there is none, or too little is known. */
 export function roleAnomalyOf(node: NodeRecord, context: Context): RoleAnomaly | null {
+  if (hasRoleCheck(clusterConfig(context.replica.state, node.cluster)))
+    return splitBrainAnomaly(node, context);
   if (heldStateOf(node) === "down" && node.isConclusive)
     return node.role === "primary" ? extraPrimaryAnomaly(node, context) : null;
   const facts = context.knowledge.factsOf(node);
@@ -36,6 +39,12 @@ export function roleAnomalyOf(node: NodeRecord, context: Context): RoleAnomaly |
   if (facts["primary"] === FENCE_ADDR) return { text: "fenced", remedy: "" };
   if (node.role === "primary") return { text: `becoming a replica of ${facts["primary"]}`, remedy: "" };
   return replicaAnomaly(node, facts, facts["primary"], context);
+}
+
+function splitBrainAnomaly(node: NodeRecord, { replica: { state } }: Context): RoleAnomaly | null {
+  const claimants = node.role === "primary" ? primaryClaimants(state, node.cluster) : [];
+  const isContested = claimants.length > 1 && claimants.some(({ addr }) => addr === node.addr);
+  return isContested ? { text: "split brain, gets no writes", remedy: "" } : null;
 }
 
 function extraPrimaryAnomaly(node: NodeRecord, { replica: { state } }: Context): RoleAnomaly | null {
