@@ -1,5 +1,6 @@
 /** Pure rules for one check's timing and limits. It is down after `fall` failures, and up after `rise` passes. */
 import type { RateLimit } from "../../common/async/rate-limit.js";
+import { isRoleCheck } from "../../common/config/cluster-types.js";
 import type { CheckConfig } from "../../common/config/model.js";
 import type { Observation, CheckReason } from "../../common/model/observation.js";
 import { outcomeClass, type Streak } from "./streak.js";
@@ -58,10 +59,13 @@ export function mayBeExit(observation: Observation): boolean {
   return observation.outcome === "failed" && EXIT_REASONS.has(observation.reason);
 }
 
-/** The regular interval. It may be shorter while failing. Overload lengthens it only while steadily passing. */
+/**
+ * The regular interval. It may be shorter while failing. Overload lengthens it only while steadily passing, and never
+ * for a check with `roles`: it keeps passing through a demotion, which must stop writes.
+ */
 export function intervalMs(streak: Streak, config: CheckConfig, stretch: number): number {
   if (streak.outcome === "failing") return config.failingEveryMs ?? config.everyMs;
-  return config.everyMs * (streak.count < config.rise ? 1 : stretch);
+  return config.everyMs * (streak.count < config.rise || isRoleCheck(config) ? 1 : stretch);
 }
 
 /** Whether a report may change a verdict, and therefore must not wait for a batch. */
