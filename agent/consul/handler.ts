@@ -77,7 +77,11 @@ export class ConsulHandler {
     const bearer = /^bearer (.*)$/i.exec(headers.authorization ?? "")?.[1];
     const given = [parameters.get("token"), headers["x-consul-token"], bearer].find(Boolean);
     if (typeof given === "string" && (await checkToken(given.trim()))) return null;
-    return refuse(403, "Permission denied: send the token of agent.consul_api in the X-Consul-Token header");
+    const problem = typeof given === "string" ? "the token is wrong" : "no token was sent";
+    return refuse(
+      403,
+      `Permission denied: ${problem}. Send the token of agent.consul_api in the X-Consul-Token header`,
+    );
   }
 
   #refuseWrite({ method = "", socket }: IncomingMessage, path: string): ConsulRefusal | null {

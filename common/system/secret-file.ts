@@ -40,7 +40,7 @@ function unreadable(file: string, key: string, cause: unknown): ClusterduckError
     cause,
     hint:
       code === "ENOENT"
-        ? "Copy the file from another coordinator, or generate it: openssl rand -base64 24 > FILE"
+        ? "Correct the path, or copy the file from a host that has it. For a new secret: openssl rand -base64 24 > FILE"
         : "Give the user that runs this program read access to the file",
   });
 }

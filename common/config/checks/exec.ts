@@ -7,7 +7,12 @@ export const execOptions = z.strictObject({
    * there, so that input from the network cannot choose what a host executes.
    */
   command: z
-    .string()
+    .string({
+      error: ({ input }) =>
+        Array.isArray(input)
+          ? "must be the name of an entry in exec_checks: define the command line there"
+          : undefined,
+    })
     .regex(
       /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$/,
       "must be the name of an entry in exec_checks: use letters, digits, _ . and -",

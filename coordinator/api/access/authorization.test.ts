@@ -67,6 +67,7 @@ test("the hint of a denial never suggests a guest token, because there are none"
     authorizationError(grant, name, "shop"),
   );
 
+  assert.match(read?.message ?? "", /requires the role viewer for/);
   assert.match(read?.hint ?? "", /--role viewer$/);
   assert.match(change?.hint ?? "", /--role operator$/);
 });

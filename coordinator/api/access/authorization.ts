@@ -31,15 +31,16 @@ export function authorizationError(
   if (includesRole(grant.role, role) && isInScope) return null;
   const scopeText =
     cluster === null ? "" : cluster === "" ? " for all clusters" : ` for cluster "${cluster}"`;
+  // There are no tokens for guests.
+  const tokenRole = role === "guest" ? "viewer" : role;
   return new ClusterduckError(
     "PERMISSION_DENIED",
-    `Permission denied: ${method} requires the role ${role}${scopeText}, and you are ${describeGrant(grant)}`,
+    `Permission denied: ${method} requires the role ${tokenRole}${scopeText}, and you are ${describeGrant(grant)}`,
     {
       hint:
         grant.role === "guest"
           ? socketHint()
-          : // There are no tokens for guests.
-            `Ask an admin for a token with that role: duckctl access create NAME --role ${role === "guest" ? "viewer" : role}`,
+          : `Ask an admin for a token with that role: duckctl access create NAME --role ${tokenRole}`,
     },
   );
 }
