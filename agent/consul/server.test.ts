@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { rm, writeFile } from "node:fs/promises";
+import { connect } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { refusedWritesWarning } from "../../common/model/refused-writes.js";
-import { temporaryFolder } from "../../test/support/at-end.js";
+import { atEnd, temporaryFolder } from "../../test/support/at-end.js";
 import { catalogClusterOf, startConsulApi } from "../../test/support/consul-api.js";
 import { until } from "../../test/support/until.js";
 import { parseRead } from "./request.js";
@@ -177,6 +180,24 @@ test("blocking queries are limited, others still work, and a closed connection f
   await clock.advance(2_000);
 
   assert.deepEqual(new Set((await Promise.all(waiting)).map((reply) => reply.index)), new Set([index]));
+});
+
+test("requests that arrive together are handled in several turns, so that health checks can run between them", async (t) => {
+  const { port, ask, refusedWrites } = await startConsulApi(t, { connectionsMax: 200 });
+  const sockets = Array.from({ length: 150 }, () => connect(port, "127.0.0.1").on("error", () => undefined));
+  atEnd(t, () => sockets.forEach((socket) => socket.destroy()));
+  await Promise.all(sockets.map((socket) => once(socket, "connect")));
+  // The server accepts connections in order, so it has all of them when it responds.
+  await ask("agent/self");
+
+  for (const socket of sockets) socket.write("PUT /v1/kv/a HTTP/1.1\r\nHost: localhost\r\n\r\n");
+
+  const handled = (): number => refusedWrites.current?.count ?? 0;
+  while (handled() < sockets.length) {
+    const before = handled();
+    await nextTurn();
+    assert.ok(handled() - before <= 50, `${handled() - before} requests in one turn`);
+  }
 });
 
 test("closing the server ends the queries that wait", async (t) => {

@@ -17,6 +17,7 @@ import { QueryResults } from "./query-results.js";
 import type { RefusedWriteLog } from "./refused-writes.js";
 import { ConsulServices } from "./consul-services.js";
 import { openTokenCheck } from "./tokens.js";
+import { TurnQueue } from "./turn-queue.js";
 import { UnsentBodies } from "./unsent-bodies.js";
 
 export type ConsulApiOptions = {
@@ -74,8 +75,14 @@ export async function serveConsulApi(options: ConsulApiOptions): Promise<{ close
     hasData: () => catalog.current !== null,
     onFull,
   });
+  // Clients that were woken or reconnect together also send their next requests together.
+  const requests = new TurnQueue(clock);
   const server = createServer(HTTP_LIMITS, (request, response) => {
-    if (admitPipelined(request, response)) void handler.handle(request, response);
+    if (!admitPipelined(request, response)) return;
+    requests.add(() => {
+      void handler.handle(request, response);
+      return "finished";
+    });
   });
   limitConnections(server, { connectionsMax, isLoopback: isLoopbackHost(config.listen.host), onFull });
   await listen(server, config.listen, connectionsMax);
