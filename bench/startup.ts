@@ -62,7 +62,7 @@ function record(column: number, figures: Readonly<Record<string, number>>): void
 
 /** A daemon's start ends when it logs that it has started. */
 async function measureStart(checkout: string): Promise<Record<string, number>> {
-  const tier = await startBenchTier(CLUSTERS, checkout);
+  const tier = await startBenchTier(CLUSTERS, { checkout });
   try {
     const coordinatorMs = exactCpuMs(tier.coordinator.pid);
     const agentMs = exactCpuMs((await tier.startAgent()).pid);
@@ -81,7 +81,7 @@ async function measureStart(checkout: string): Promise<Record<string, number>> {
 
 /** A connected agent without checks, `--idle` seconds after its start. */
 async function measureIdle(checkout: string): Promise<Record<string, number>> {
-  const tier = await startBenchTier(CLUSTERS, checkout);
+  const tier = await startBenchTier(CLUSTERS, { checkout });
   try {
     const agent = await tier.startAgent();
     await sleep(numbers.idle * 1_000);

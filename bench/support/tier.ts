@@ -19,12 +19,19 @@ export type BenchTier = {
   readonly stop: () => Promise<void>;
 };
 
+export type BenchTierOptions = {
+  /** The checkout whose programs are run. Default: this one. */
+  readonly checkout?: string;
+  /** Extra keys for the `agent` section, in YAML flow style with a leading comma. */
+  readonly agentKeys?: string;
+};
+
 /**
  * Starts a coordinator in a new temporary folder.
  * @param yaml The clusters. `FOLDER` is replaced by that folder.
- * @param checkout The checkout whose programs are run. Default: this one.
  */
-export async function startBenchTier(yaml: string, checkout?: string): Promise<BenchTier> {
+export async function startBenchTier(yaml: string, options: BenchTierOptions = {}): Promise<BenchTier> {
+  const { checkout, agentKeys = "" } = options;
   const folder = await mkdtemp(join(tmpdir(), "duck-bench-"));
   const configFile = join(folder, "clusterduck.yaml");
   const address = `127.0.0.1:${await freePort()}`;
@@ -33,7 +40,7 @@ export async function startBenchTier(yaml: string, checkout?: string): Promise<B
     configFile,
     `${yaml.replaceAll("FOLDER", folder)}
 coordinator: {id: c1, data_dir: ${folder}/coordinator, listen: "${address}", http: "${httpAddress}"}
-agent: {id: a1, coordinators: ["${address}"], state_dir: ${folder}/agent}
+agent: {id: a1, coordinators: ["${address}"], state_dir: ${folder}/agent${agentKeys}}
 `,
   );
   const programs: BenchProcess[] = [];
