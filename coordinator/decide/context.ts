@@ -30,6 +30,8 @@ export type MemberVote = TallyVote & {
   readonly ballot: Ballot;
   readonly cause: string;
   readonly isConclusive: boolean;
+  /** The current result of a check with `roles`, if the voter has one. */
+  readonly reportedRole?: string;
 };
 
 /** The observer ID of a coordinator's own checks. */

@@ -2,6 +2,7 @@
  * Turns reports and votes into decisions, for one coordinator. Deterministic: every call is given the time, and `tick`
  * returns what to do. The caller commits the proposed decisions and reports back what was committed.
  */
+import { hasRoleCheck } from "../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../common/config/model.js";
 import { freshnessMs } from "../../common/model/assignment.js";
 import type { ScheduledNode, ObserverOverload } from "../../common/model/assignment.js";
@@ -11,6 +12,7 @@ import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import type { Command } from "../state/commands.js";
 import type { NodeRecord } from "../state/model.js";
+import { checkedRoleOf, isRoleChecked } from "./checked-role.js";
 import { DecisionQueue, isSameChange } from "./decision-queue.js";
 import type { NodeStateChange } from "./decision-queue.js";
 import type { Evidence } from "./evidence.js";
@@ -23,7 +25,6 @@ import { PROBE_MS, ProbePlanner, scheduledNode } from "./probe-planner.js";
 import { tally } from "./tally.js";
 import type { Tally } from "./tally.js";
 import {
-  changeWhileHeld,
   committedOf,
   desiredChange,
   desiredState,
@@ -233,7 +234,7 @@ export class Decider {
     const { record, cluster } = found;
     const tracked = this.#tracker.track(key, record, nowMs);
     const evaluated = this.#evaluator.evaluate(record, cluster, tracked.sinceMs, nowMs);
-    const { verdict } = evaluated;
+    const { evidence, verdict } = evaluated;
     const own = this.#evaluator.vote(record, evaluated);
     tracked.votes.set(own.ballot.voter, { vote: own, atMs: nowMs });
 
@@ -245,7 +246,14 @@ export class Decider {
     const committed = committedOf(record);
     const isHeld =
       !isSameChange(desired, committed) && this.#warmUpHold(record, cluster, desired, nowMs) !== null;
-    const change = isHeld ? changeWhileHeld(cluster, record, desired) : desired;
+    let change = isHeld ? committed : desired;
+    // Writes to a demoted primary must stop even while a change of its state is held.
+    if (hasRoleCheck(cluster)) {
+      if (isRoleChecked(evidence, votes)) tracked.roleCheckedAtMs = nowMs;
+      const memberCount = this.#context.members().length;
+      const known = { evidence, votes, memberCount, uncheckedMs: nowMs - tracked.roleCheckedAtMs };
+      change = { ...change, role: checkedRoleOf(this.#context.state, record, to, known) };
+    }
     const isWanted = !isSameChange(change, committed);
     this.#queue.setChange(key, this.#isLeader && isWanted ? change : null, nowMs);
     this.#queue.setSuspect(key, verdict.isSuspect && to === record.state && to !== verdict.state, nowMs);

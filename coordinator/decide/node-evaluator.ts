@@ -3,6 +3,7 @@ import type { CheckConfig, ClusterConfig } from "../../common/config/model.js";
 import { PROCESS_CHECK, freshnessMs } from "../../common/model/assignment.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRecord } from "../state/model.js";
+import { reportedRoleOf } from "./checked-role.js";
 import { toBallotEvidence, toEvidence } from "./evidence.js";
 import type { Evidence, ObserverRole } from "./evidence.js";
 import type { ReportStore } from "./report-store.js";
@@ -50,7 +51,8 @@ export class NodeEvaluator {
   }
 
   vote(record: NodeRecord, { evidence, verdict }: EvaluatedNode): MemberVote {
-    return {
+    const reportedRole = reportedRoleOf(evidence);
+    const vote = {
       epoch: record.epoch,
       policyRevision: this.#context.state.config.revision,
       verdict: verdict.state,
@@ -64,6 +66,7 @@ export class NodeEvaluator {
         evidence: evidence.map(toBallotEvidence),
       },
     };
+    return reportedRole === undefined ? vote : { ...vote, reportedRole };
   }
 
   evidenceOf(

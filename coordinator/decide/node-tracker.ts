@@ -17,6 +17,8 @@ export type TrackedNode = {
   informedAtMs: number;
   /** Too few voters had evidence at the last evaluation. */
   isSilent: boolean;
+  /** When an observer last ran the check that has `roles`. */
+  roleCheckedAtMs: number;
   probedUntilMs: number;
   /** When the sweep next selects the node. */
   dueMs: number;
@@ -64,6 +66,7 @@ export class NodeTracker {
       votes: new Map(),
       informedAtMs: nowMs,
       isSilent: false,
+      roleCheckedAtMs: nowMs,
       probedUntilMs: -Infinity,
       dueMs: nowMs,
     };
@@ -109,7 +112,10 @@ export class NodeTracker {
 
   /** Makes the silence of every node count from now. */
   restartSilence(nowMs: number): void {
-    for (const tracked of this.#nodes.values()) tracked.informedAtMs = nowMs;
+    for (const tracked of this.#nodes.values()) {
+ tracked.informedAtMs = nowMs;
+ tracked.roleCheckedAtMs = nowMs;
+}
   }
 
   /** A report is kept at least as long as it counts as fresh. */

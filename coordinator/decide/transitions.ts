@@ -1,13 +1,9 @@
 /** Derives from the votes on a node what its committed record should be, and the transition that commits it. */
-import type { ClusterConfig } from "../../common/config/model.js";
-import { hasRoleCheck } from "../../common/config/cluster-types.js";
 import type { Transition } from "../../common/model/decision.js";
 import type { NodeState } from "../../common/model/node.js";
 import { isForeignNode } from "../state/failover/failovers.js";
 import { allows } from "../state/features.js";
 import type { NodeRecord } from "../state/model.js";
-import { clusterConfig } from "../state/state.js";
-import { checkedRoleOf } from "./checked-role.js";
 import type { NodeStateChange } from "./decision-queue.js";
 import { chooseNodeIp, roleOf } from "./evidence.js";
 import type { EvaluatedNode } from "./node-evaluator.js";
@@ -45,19 +41,8 @@ export function desiredChange(
   const { role, standby } = isAnotherPrimary ? ANOTHER_PRIMARY : reported;
   const updatesIp = (to === "healthy" || to === "degraded") && allows(state, "resolvedIps");
   const ip = updatesIp ? chooseNodeIp(evidence, record.ip) : record.ip;
-  if (hasRoleCheck(clusterConfig(state, record.cluster)))
-    return { to, isConclusive, role: checkedRoleOf(state, record, to, evidence), standby, ip };
   // A Redis server keeps its last known role.
   return { to, isConclusive, role: role ?? record.role, standby, ip };
-}
-
-/** What to commit of a change whose state must wait. Writes to a demoted primary must stop regardless. */
-export function changeWhileHeld(
-  cluster: ClusterConfig,
-  record: NodeRecord,
-  { role }: NodeStateChange,
-): NodeStateChange {
-  return { ...committedOf(record), ...(hasRoleCheck(cluster) && { role }) };
 }
 
 export function isConclusivelyDown(to: NodeState, votes: readonly MemberVote[]): boolean {

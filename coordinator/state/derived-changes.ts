@@ -14,6 +14,7 @@ import type { Firing } from "./triggers/create-runs.js";
 export function applyDerivedChanges(context: ApplyContext, newClusters: ReadonlySet<string>): void {
   const firings: Firing[] = [];
   for (const [cluster, change] of context.changes()) {
+    activateSparePrimary(context, cluster);
     activateSpares(context, cluster);
     updatePanic(context, cluster);
     for (const node of rotationChanges(context.state, cluster, context.atMs)) context.replaceNode(node);
@@ -39,6 +40,12 @@ function primaryFirings({ state }: ApplyContext, cluster: string, change: Cluste
   if (primary === undefined || primary.addr === change.claimantBefore) return [];
   const node = { cluster, addr: primary.addr, from: primary.state, to: primary.state, cause: "new primary" };
   return [{ type: "primary", cluster, node }];
+}
+
+/** The tool that assigns the roles does not know about spares, and no other node can take the writes. */
+function activateSparePrimary(context: ApplyContext, cluster: string): void {
+  const primary = soleClaimant(context.state, cluster);
+  if (primary?.overlay?.kind === "spare") setNodeOverlay(context, primary, null, "it is the primary");
 }
 
 /**

@@ -8,6 +8,7 @@ import { summarizeCheckedRoles } from "../../failover/replication-summary.js";
 import { placeNodesByRole } from "../../render/by-role.js";
 import { clusterAvailability } from "../../state/availability/status.js";
 import { clusterNodes } from "../../state/state.js";
+import { affectedClusters, openIncidents } from "../../state/triggers/incidents.js";
 import { checkedRoleProblems } from "./checked-role-problems.js";
 
 const clusterWith = (check: string): string =>
@@ -64,6 +65,41 @@ test("a drained primary gets no writes, and is a problem", () => {
 
   assert.equal(routed(script, "primary"), "");
   assert.match(problems(script), /a:1 has an override \(drain\)/);
+});
+
+test("a split brain opens an incident, and a degraded primary does not count as missing", () => {
+  const script = replicated(new ScriptedState(CLUSTER));
+  const lacksPrimary = (): readonly boolean[] =>
+    openIncidents(script.state)
+      .flatMap((incident) => affectedClusters(script.state, incident))
+      .map((cluster) => cluster.lacksPrimary);
+  assert.deepEqual(lacksPrimary(), []);
+
+  script.decide("web/b:1", "healthy", { role: "primary" });
+  assert.deepEqual(lacksPrimary(), [true]);
+
+  script.decide("web/b:1", "healthy", { role: "replica" }).decide("web/a:1", "degraded");
+  assert.deepEqual(lacksPrimary(), [false]);
+});
+
+test("flap damping releases a replica that is promoted", () => {
+  const script = replicated(new ScriptedState(CLUSTER));
+  const rotation = () => clusterNodes(script.state, "web").find(({ addr }) => addr === "b:1")?.rotation;
+  for (let flaps = 0; flaps < 6; flaps++)
+    script.decide("web/b:1", "down", { isConclusive: true }).decide("web/b:1", "healthy");
+  assert.equal(rotation()?.rule, "damping");
+
+  script.decide("web/a:1", "healthy", { role: "replica" }).decide("web/b:1", "healthy", { role: "primary" });
+
+  assert.equal(rotation()?.place, "in");
+});
+
+test("a spare that is promoted gets the writes", () => {
+  const script = replicated(new ScriptedState(CLUSTER)).override("web/b:1", "spare");
+
+  script.decide("web/a:1", "healthy", { role: "replica" }).decide("web/b:1", "healthy", { role: "primary" });
+
+  assert.deepEqual([routed(script, "primary"), problems(script)], ["b:1", ""]);
 });
 
 test("removing roles from the check clears the nodes' roles", () => {

@@ -227,7 +227,7 @@ export class VoteDeduplicator {
 /** Covers the fields that affect the tally or its explanation, but not the streak length of a healthy node. */
 function digestOf(vote: MemberVote): string {
   const { epoch, policyRevision, verdict, isInformed, isConclusive, cause, ballot } = vote;
-  const counted = [epoch, policyRevision, verdict, isInformed, isConclusive];
+  const counted = [epoch, policyRevision, verdict, isInformed, isConclusive, vote.reportedRole];
   if (verdict === "healthy") return JSON.stringify(counted);
   const evidence = ballot.evidence.map(({ observer, check, outcome, isAbstaining }) => [
     observer,

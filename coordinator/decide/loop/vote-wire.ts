@@ -26,6 +26,7 @@ export function encodeVote({ node, vote }: NodeVote): MessageInitShape<typeof He
     cause: vote.cause,
     isInformed: vote.isInformed,
     isConclusive: vote.isConclusive,
+    reportedRole: vote.reportedRole ?? "",
   };
 }
 
@@ -42,6 +43,7 @@ export function decodeVote(wire: HealthVote, voter: string): NodeVote {
     cause: wire.cause,
     isInformed: wire.isInformed,
     isConclusive: wire.isConclusive,
+    ...(wire.reportedRole === "" ? {} : { reportedRole: wire.reportedRole }),
   };
   return { node: fromNodeRef(wire.node), vote };
 }

@@ -9,7 +9,7 @@ import type { Overlay, Rotation } from "../../../common/model/node.js";
 import { isDamped } from "./damping.js";
 import { allows } from "../features.js";
 import type { NodeRecord, StateView } from "../model.js";
-import { primaryRecord } from "../failover/primary.js";
+import { primaryRecord, soleClaimant } from "../failover/primary.js";
 import { RemovalBudget } from "./removal-budget.js";
 import { clusterConfig, clusterNodes, heldStateOf } from "../state.js";
 
@@ -42,7 +42,7 @@ export function rotationChanges(state: RotationState, name: string, atMs: number
     cluster,
     isInPanic: state.panics.has(name),
     primary: cluster.failover === "auto" && allows(state, "bootstrap") ? primaryOf(state, name) : undefined,
-    undamped: cluster.failover === "auto" && allows(state, "undampedPrimary") ? primaryOf(state, name) : null,
+    undamped: cluster.failover === "auto" && allows(state, "undampedPrimary") ? primaryOf(state, name) : (soleClaimant(state, name) ?? null),
     hasReplicas: nodes.some(({ role }) => role === "replica"),
     takeBudget: (node) => {
       budget ??= new RemovalBudget(state, protectedNodes(nodes, cluster), cluster.policy.removalBudget, atMs);
@@ -96,7 +96,7 @@ type RotationInputs = {
   readonly isInPanic: boolean;
   /** The committed primary. Null if there is none yet, and undefined without automatic failover. */
   readonly primary: NodeRecord | null | undefined;
-  /** The committed primary. No other node can take its traffic, so damping it would only prolong an outage. */
+  /** The committed or checked primary. No other node can take its traffic, so damping it would only prolong an outage. */
   readonly undamped: NodeRecord | null;
   readonly hasReplicas: boolean;
   /** Consumes one removal from the budget and returns null, or returns the limit that forbids it. */

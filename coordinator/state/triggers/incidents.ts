@@ -2,6 +2,7 @@
  * Groups failures that happen at about the same time into one incident. Triggers are notified when it opens, worsens,
  * is acknowledged, escalates and is resolved. Pure and deterministic: the time is the entry's timestamp.
  */
+import { hasRoleCheck } from "../../../common/config/cluster-types.js";
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import type { IncidentTimes, TriggerConfig } from "../../../common/config/model.js";
 import type { AffectedCluster, IncidentReport, IncidentPhase } from "../../../common/model/incident.js";
@@ -9,6 +10,7 @@ import { incidentText } from "../../../common/display/incident-text.js";
 import { MAX_CLOSED_INCIDENTS, MAX_INCIDENT_NOTIFICATIONS } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
+import { soleClaimant } from "../failover/primary.js";
 import { allows } from "../features.js";
 import type { CommandResult, IncidentRecord, NodeRecord, StateView } from "../model.js";
 import { isRestartSwitchingOver } from "../restarts/switchover.js";
@@ -366,12 +368,15 @@ function groupingKeyOf(state: Pick<StateView, "config">, cluster: string): strin
   return stableJson([times, incidentTriggers(state, cluster)]);
 }
 
-function clusterHealth(state: Pick<StateView, "featureLevel" | "nodes">, name: string): AffectedCluster {
+function clusterHealth(state: Pick<StateView, "config" | "featureLevel" | "nodes">, name: string): AffectedCluster {
   const all = clusterNodes(state, name);
   const nodes = all.filter(({ overlay }) => overlay === null);
   const lost = nodes.filter(isFailed);
   const takesWrites = (node: NodeRecord): boolean =>
     node.role === "primary" && (node.overlay !== null || heldStateOf(node) === "healthy");
+  const hasPrimary = hasRoleCheck(clusterConfig(state, name))
+    ? soleClaimant(state, name) !== undefined
+    : all.some(takesWrites);
   return {
     name,
     nodes: nodes.length,
@@ -382,7 +387,7 @@ function clusterHealth(state: Pick<StateView, "featureLevel" | "nodes">, name: s
       state: heldStateOf(node),
       cause: node.cause.slice(0, MAX_CAUSE_LENGTH),
     })),
-    lacksPrimary: nodes.some(({ role }) => role !== null) && !all.some(takesWrites),
+    lacksPrimary: nodes.some(({ role }) => role !== null) && !hasPrimary,
   };
 }
 

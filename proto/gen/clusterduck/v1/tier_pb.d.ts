@@ -456,6 +456,13 @@ export declare type HealthVote = Message<"clusterduck.v1.HealthVote"> & {
    * @generated from field: bool is_conclusive = 7;
    */
   isConclusive: boolean;
+
+  /**
+   * The current result of a check with `roles`: "primary", "replica" or "none". Empty if the voter has none.
+   *
+   * @generated from field: string reported_role = 8;
+   */
+  reportedRole: string;
 };
 
 /**
