@@ -50,7 +50,12 @@ function fixture(record: Partial<NodeRecord>, ...others: NodeRecord[]) {
       return decision?.map(({ to, role }) => ({ to, role }));
     },
     roleAt: (atMs: number, to = node.state) =>
-      checkedRoleOf(state, node, to, { evidence: decider.evidenceOf(NODE, at(atMs)), votes: [], memberCount: 1, uncheckedMs: 0 }),
+      checkedRoleOf(state, node, to, {
+        evidence: decider.evidenceOf(NODE, at(atMs)),
+        votes: [],
+        memberCount: 1,
+        uncheckedMs: 0,
+      }),
   };
 }
 
@@ -160,7 +165,10 @@ test("a primary whose role check cannot run yields to a successor, although anot
     decider.onReports(OWN, [aReport(successor, PRIMARY, nowMs, { consecutive: 5 })], nowMs);
     const { decision } = decider.tick({ nowMs, leaderNowMs: nowMs });
     if (decision === null) continue;
-    assert.deepEqual(decision.map(({ node, to, role }) => [node, to, role]), [[NODE, "healthy", null]]);
+    assert.deepEqual(
+      decision.map(({ node, to, role }) => [node, to, role]),
+      [[NODE, "healthy", null]],
+    );
     clearedAtMs = nowMs;
   }
   assert.ok(clearedAtMs >= SILENCE_MS, `cleared at ${clearedAtMs} ms`);

@@ -24,13 +24,7 @@ import type { TrackedNode } from "./node-tracker.js";
 import { PROBE_MS, ProbePlanner, scheduledNode } from "./probe-planner.js";
 import { tally } from "./tally.js";
 import type { Tally } from "./tally.js";
-import {
-  committedOf,
-  desiredChange,
-  desiredState,
-  isConclusivelyDown,
-  transitionOf,
-} from "./transitions.js";
+import { committedOf, desiredChange, desiredState, isConclusivelyDown, transitionOf } from "./transitions.js";
 import { coordinatorObserverId } from "./context.js";
 import type { DeciderContext, MemberVote, DeciderTime } from "./context.js";
 

@@ -113,9 +113,9 @@ export class NodeTracker {
   /** Makes the silence of every node count from now. */
   restartSilence(nowMs: number): void {
     for (const tracked of this.#nodes.values()) {
- tracked.informedAtMs = nowMs;
- tracked.roleCheckedAtMs = nowMs;
-}
+      tracked.informedAtMs = nowMs;
+      tracked.roleCheckedAtMs = nowMs;
+    }
   }
 
   /** A report is kept at least as long as it counts as fresh. */

@@ -8,8 +8,8 @@ export type RoleNode = {
   /** The service, which greets each client with this address. */
   readonly addr: string;
   readonly apiPort: number;
-  /** The API returns 200 for the path `/ROLE`, and 503 for others. `dead` closes connections without a response. */
-  role: "primary" | "replica" | "none" | "dead";
+  /** The API returns 200 for the path `/ROLE`, and 503 for others. `dead` closes connections, and `frozen` hangs. */
+  role: "primary" | "replica" | "none" | "dead" | "frozen";
   /** Called after the status of each request is chosen. */
   onRequest: (path: string) => void;
   readonly stop: () => Promise<unknown>;
@@ -20,6 +20,7 @@ export async function startRoleNode(t: TestContext, role: RoleNode["role"]): Pro
   const api = await startFakeServer((socket) => {
     socket.once("data", (request) => {
       const path = String(request).split(" ")[1] ?? "";
+      if (node.role === "frozen") return;
       if (node.role === "dead") return void socket.destroy();
       const status = path.split("?")[0] === `/${node.role}` ? "200 OK" : "503 Service Unavailable";
       node.onRequest(path);

@@ -42,7 +42,10 @@ export function rotationChanges(state: RotationState, name: string, atMs: number
     cluster,
     isInPanic: state.panics.has(name),
     primary: cluster.failover === "auto" && allows(state, "bootstrap") ? primaryOf(state, name) : undefined,
-    undamped: cluster.failover === "auto" && allows(state, "undampedPrimary") ? primaryOf(state, name) : (soleClaimant(state, name) ?? null),
+    undamped:
+      cluster.failover === "auto" && allows(state, "undampedPrimary")
+        ? primaryOf(state, name)
+        : (soleClaimant(state, name) ?? null),
     hasReplicas: nodes.some(({ role }) => role === "replica"),
     takeBudget: (node) => {
       budget ??= new RemovalBudget(state, protectedNodes(nodes, cluster), cluster.policy.removalBudget, atMs);

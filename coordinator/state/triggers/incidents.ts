@@ -368,7 +368,10 @@ function groupingKeyOf(state: Pick<StateView, "config">, cluster: string): strin
   return stableJson([times, incidentTriggers(state, cluster)]);
 }
 
-function clusterHealth(state: Pick<StateView, "config" | "featureLevel" | "nodes">, name: string): AffectedCluster {
+function clusterHealth(
+  state: Pick<StateView, "config" | "featureLevel" | "nodes">,
+  name: string,
+): AffectedCluster {
   const all = clusterNodes(state, name);
   const nodes = all.filter(({ overlay }) => overlay === null);
   const lost = nodes.filter(isFailed);
