@@ -124,7 +124,6 @@ const catalogNodeSchema = z.object({
   isInRotation: z.boolean(),
   isInMaintenance: z.boolean(),
   role: z.enum(["primary", "replica"]).nullable(),
-  isServingRole: z.boolean(),
   tags: z.array(z.string()),
   attributes: z.record(z.string(), z.string()),
   networkIdentity: z.string(),

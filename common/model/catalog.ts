@@ -18,8 +18,6 @@ export type CatalogNode = {
   readonly isInMaintenance: boolean;
   /** `primary` only for the one node that gets writes. A former primary and a rival claimant have no role. */
   readonly role: NodeRole | null;
-  /** Queries for `role` return the node. This can hold out of rotation, such as for a replica on standby. */
-  readonly isServingRole: boolean;
   /** The node's own tags. `effectiveTags` adds the cluster's tags and the role. */
   readonly tags: readonly string[];
   /** See `publicAttributes`. */
@@ -76,7 +74,6 @@ export function isSameCatalogNode(left: CatalogNode | undefined, right: CatalogN
     left.isInRotation === right.isInRotation &&
     left.isInMaintenance === right.isInMaintenance &&
     left.role === right.role &&
-    left.isServingRole === right.isServingRole &&
     left.networkIdentity === right.networkIdentity &&
     isSameTags(left.tags, right.tags) &&
     isSameTexts(left.attributes, right.attributes)

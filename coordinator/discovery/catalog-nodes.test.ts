@@ -35,21 +35,18 @@ test("the catalog lists every node, and those that get traffic are in rotation",
 
 test("only the node that DNS returns as the primary has that role", () => {
   const rolesOf = (...records: readonly NodeRecord[]) =>
-    discover("type: redis", records).nodes.map(({ role, isServingRole }) => `${role} ${isServingRole}`);
+    discover("type: redis", records).nodes.map(({ role }) => role);
   const primary = nodeRecord("web", "a:1", { role: "primary" });
   const replica = nodeRecord("web", "b:1", { role: "replica" });
   const dead = { state: "down", heldState: "down", ...OUT } as const;
 
   assert.deepEqual(rolesOf(primary, replica, { ...primary, addr: "c:1", cutIndex: 99 }), [
-    "primary true",
-    "replica true",
-    "null false",
+    "primary",
+    "replica",
+    null,
   ]);
-  assert.deepEqual(rolesOf({ ...primary, ...dead }, { ...replica, ...dead }), [
-    "null false",
-    "replica false",
-  ]);
-  assert.deepEqual(rolesOf(nodeRecord("web", "a:1"), nodeRecord("web", "b:1")), ["null false", "null false"]);
+  assert.deepEqual(rolesOf({ ...primary, ...dead }, { ...replica, ...dead }), [null, "replica"]);
+  assert.deepEqual(rolesOf(nodeRecord("web", "a:1"), nodeRecord("web", "b:1")), [null, null]);
 });
 
 test("with roles from checks, two nodes that claim to be the primary have no role", () => {

@@ -37,7 +37,6 @@ export function catalogClusterOf(
       isInRotation,
       isInMaintenance: !isInRotation && overlay !== null && overlay.kind !== "spare",
       role: isPrimary ? "primary" : isReplica ? "replica" : null,
-      isServingRole: isPrimary || (isReplica && served?.isReplica === true),
       tags: ownTags(record),
       attributes: publicAttributes(attributes),
       networkIdentity,

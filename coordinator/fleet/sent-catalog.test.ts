@@ -41,7 +41,6 @@ test("a change of any field of a node is sent", () => {
     isInRotation: false,
     isInMaintenance: true,
     role: "replica",
-    isServingRole: true,
     tags: ["a"],
     attributes: { a: "" },
     networkIdentity: "n",
@@ -126,7 +125,7 @@ function receive(sent: SentCatalog, known: Catalog | null, all: Catalog) {
 }
 
 function clusterOf(parts: readonly (Partial<CatalogNode> & { readonly addr: string })[]): CatalogCluster {
-  const flags = { isBackup: false, isInRotation: true, isInMaintenance: false, isServingRole: false };
+  const flags = { isBackup: false, isInRotation: true, isInMaintenance: false };
   const defaults = {
     ...flags,
     ip: "",

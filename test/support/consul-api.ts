@@ -34,7 +34,6 @@ export function catalogClusterOf(
     isInRotation: true,
     isInMaintenance: false,
     role: null,
-    isServingRole: false,
     tags: [],
     attributes: {},
     networkIdentity: "",

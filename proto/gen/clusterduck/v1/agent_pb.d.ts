@@ -1578,30 +1578,23 @@ export declare type CatalogNode = Message<"clusterduck.v1.CatalogNode"> & {
   role: string;
 
   /**
-   * Queries for `role` return the node.
-   *
-   * @generated from field: bool is_serving_role = 9;
-   */
-  isServingRole: boolean;
-
-  /**
    * The node's own tags.
    *
-   * @generated from field: repeated string tags = 10;
+   * @generated from field: repeated string tags = 9;
    */
   tags: string[];
 
   /**
    * Without those that look like secrets.
    *
-   * @generated from field: map<string, string> attributes = 11;
+   * @generated from field: map<string, string> attributes = 10;
    */
   attributes: { [key: string]: string };
 
   /**
    * As in ServiceNode.
    *
-   * @generated from field: string network_identity = 12;
+   * @generated from field: string network_identity = 11;
    */
   networkIdentity: string;
 };
