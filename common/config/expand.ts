@@ -46,5 +46,19 @@ const COMMAND_PATHS =
 
 /** Whether the value at `path` is a command. Commands are not expanded: their variables are for the shell. */
 export function isCommandPath(path: KeyPath): boolean {
-  return COMMAND_PATHS.test(path.map((segment) => (typeof segment === "number" ? "#" : segment)).join("/"));
+  return COMMAND_PATHS.test(patternOf(path));
+}
+
+/** A cluster may be at the top level. The same patterns match `agent.nodes`. */
+const TAG_PATHS = /^((clusters\/)?[^/]+|agent\/commands\/[^/]+)(\/nodes\/#)?\/tags\/#$/;
+const ATTRIBUTE_PATHS = /^(clusters\/)?[^/]+\/nodes\/#\/(?!addr$|cluster$)[^/]+$/;
+
+/** Whether the value at `path` is a tag or a node attribute, which service discovery publishes. */
+export function publishedKindOf(path: KeyPath): "tag" | "attribute" | null {
+  const pattern = patternOf(path);
+  return TAG_PATHS.test(pattern) ? "tag" : ATTRIBUTE_PATHS.test(pattern) ? "attribute" : null;
+}
+
+function patternOf(path: KeyPath): string {
+  return path.map((segment) => (typeof segment === "number" ? "#" : segment)).join("/");
 }

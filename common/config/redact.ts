@@ -1,7 +1,8 @@
+import { EMBEDDED_SECRET } from "../text/embedded-secret.js";
 import type { JsonValue } from "./model.js";
 import { isSecretPath } from "./problem.js";
 import type { KeyPath, PathSegment } from "./problem.js";
-import { describeWithoutSecrets, SECRET_CONTAINERS, EMBEDDED_SECRET } from "./secrets.js";
+import { describeWithoutSecrets, SECRET_CONTAINERS } from "./secrets.js";
 
 /*
  * Keeps secrets out of error messages. The rules are broader than those for `config show`, because an invalid file can

@@ -13,6 +13,7 @@ import { forEachNode, parseYaml } from "./yaml-document.js";
 import { checkYamlLimits, tokensOf } from "./yaml-limits.js";
 import { isMerge, keyName, rangeOf } from "./yaml-nodes.js";
 import { mapValues } from "../map-values.js";
+import { EMBEDDED_SECRET } from "../text/embedded-secret.js";
 
 /*
  * Masks secrets in a configuration text, because viewers must not see its passwords. Each secret is replaced by a
@@ -90,18 +91,6 @@ export function hasSecrets(value: JsonValue): boolean {
 
 /** Every value under these keys counts as a secret, because the harmless ones cannot be identified. */
 export const SECRET_CONTAINERS = ["env", "headers", "metadata"];
-/** Each pattern ends where its secret begins. A `$VAR` reference is not a secret. */
-const SECRET_PREFIXES = [
-  /:\/\/(?=[^/\s:@]*:[^/\s@$]+@)/,
-  /authorization["']?\s*:\s*(?!(?:\w+\s+)?\$)(?=[^\s"'])/,
-  /(?:passw(?:or)?d|secret|token|api[_-]?key)(?:=["']?|"\s*:\s*")(?=[^\s"'$&])/,
-  // HAProxy directives. A password hash also starts with "$".
-  /\b(?:stats[ \t]+auth|insecure-password|user[ \t]+\S+[ \t]+(?:groups[ \t]+\S+[ \t]+)?password|tcp-check[ \t]+send[ \t]+["']?auth\\?)[ \t]+(?=\S)(?!(?:[^\s:]+:)?\$\{\w+\}["']?(?:\s|$))/,
-  // A header that HAProxy or nginx sets, unless its value is a variable or a sample expression.
-  /(?:(?:set|add)[-_]header|\bhdr)[ \t]+["']?[\w-]{0,40}(?:auth|token|secret|key|passw|cookie)[\w-]{0,40}["']?[ \t]+(?=\S)(?!["']?(?:\w+\\? )?(?:%\[|\$\w|\$\{\w+\})|""|'')/,
-];
-/** A secret embedded in a URL, request body, shell command or load balancer directive. */
-export const EMBEDDED_SECRET = new RegExp(SECRET_PREFIXES.map(({ source }) => source).join("|"), "i");
 
 /** Masks a line of a rendered file from its first secret on, because the end of a secret depends on the syntax. */
 export function maskLine(line: string): string {

@@ -53,7 +53,20 @@ test("only a node's role gives it the tag of a role", () => {
 });
 
 test("public attributes are text, without those that look like secrets", () => {
-  const names = ["db_password", "token", "apiKey", "access_key", "auth", "cookie", "dsn", "Secret", "pass"];
+  const names = [
+    "db_password",
+    "token",
+    "apiKey",
+    "access_key",
+    "auth",
+    "cookie",
+    "dsn",
+    "Secret",
+    "pass",
+    "accessKey",
+    "dbPass",
+    "web.basicauth.users",
+  ];
   const attributes = {
     ...Object.fromEntries(names.map((name) => [name, "hunter2"])),
     url: "postgres://app:hunter2@db/app",
@@ -65,4 +78,57 @@ test("public attributes are text, without those that look like secrets", () => {
   };
 
   assert.deepEqual(publicAttributes(attributes), { author: "ann", backup: "true", weight: "5" });
+});
+
+test("a tag with a secret is refused without showing the secret, and an attribute with one gives no tags", () => {
+  const isRefused = ({ message }: Error) => /contains a secret/.test(message) && !message.includes("hunter2");
+  for (const tag of [
+    "traefik.http.middlewares.a.basicauth.users=ann:$apr1$x,bob:$apr1$hunter2",
+    "traefik.http.middlewares.a.digestAuth.users=ann:realm:hunter2",
+    "traefik.http.middlewares.a.headers.customrequestheaders.Authorization=Bearer hunter2",
+    "postgres://app:hunter2@db",
+    "password=$2y$hunter2",
+    "tls.key=-----BEGIN PRIVATE KEY----- hunter2",
+  ]) {
+    assert.throws(() => validateTags([tag]), isRefused, tag);
+    assert.throws(() => clusterOf(`tags: ["${tag}"]`), isRefused, tag);
+    assert.throws(() => clusterOf(`nodes: [{addr: "a:1", tags: ["${tag}"]}]`), isRefused, tag);
+    assert.deepEqual(ownTags({ tags: ["a"], attributes: { tags: `b,${tag}` } }), ["a"], tag);
+  }
+  const harmless = [
+    "traefik.http.routers.a.rule=PathPrefix(`/webhook/token`)",
+    "traefik.http.routers.a.middlewares=auth,compress@file",
+    "traefik.http.middlewares.a.basicauth.usersfile=/etc/users",
+    "traefik.http.middlewares.a.headers.customrequestheaders.Authorization=",
+    "traefik.http.middlewares.a.redirectregex.replacement=/login?token=${1}",
+    "forwardToken=true",
+  ];
+  assert.deepEqual(validateTags(harmless), harmless);
+});
+
+test("a secret variable is refused in a tag, and causes a warning in an attribute that is published", () => {
+  const parse = (yaml: string) => parseConfigText(yaml, "a.yaml", { DB_PASSWORD: "hunter2", RACK: "r1" });
+  const tags = 'tags: ["db=${DB_PASSWORD}"]';
+  for (const yaml of [
+    `web: {type: tcp, ${tags}}`,
+    `x-shared: &shared {${tags}}\nclusters: {web: {type: tcp, <<: *shared}}`,
+    `clusters: {web: {type: tcp, nodes: [{addr: "a:1", ${tags}}]}}`,
+    `agent: {nodes: [{cluster: web, addr: "a:1", ${tags}}]}`,
+    `agent: {commands: {web: {command: [web], ports: 8080, ${tags}}}}`,
+  ])
+    assert.throws(() => parse(yaml), /tags\[0\].*uses the secret \$\{DB_PASSWORD\}/, yaml);
+
+  const { warnings = [] } = parse(`clusters:
+  web:
+    type: tcp
+    tags: ["\${RACK}"]
+    nodes:
+      - addr: a:1
+        login: \${DB_PASSWORD}
+        login_secret: \${DB_PASSWORD}
+        rack: \${RACK}`);
+  assert.deepEqual(
+    warnings.filter(({ message }) => message.includes("publishes")).map(({ path }) => path),
+    ["clusters.web.nodes[0].login"],
+  );
 });

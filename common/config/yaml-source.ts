@@ -3,11 +3,12 @@ import type { Document, Node, Scalar, YAMLMap } from "yaml";
 import { messageOf } from "../errors.js";
 import { isExtensionKey, isObject } from "./preprocess.js";
 import { CONFIG_LIMITS } from "./defaults.js";
-import { isCommandPath, expandVariables } from "./expand.js";
+import { isCommandPath, expandVariables, publishedKindOf } from "./expand.js";
 import type { Environment } from "./expand.js";
 import type { JsonValue } from "./model.js";
 import { isSecretPath } from "./problem.js";
 import type { KeyPath } from "./problem.js";
+import { isSecretAttribute } from "./public-attributes.js";
 import { isHiddenValue } from "./redact.js";
 import { readUnquoted, toScalar } from "./raw-scalar.js";
 import { parseYaml } from "./yaml-document.js";
@@ -154,9 +155,20 @@ export class YamlSource {
     if (typeof value !== "string")
       return this.#reject(node, path, "must be text, a number, true, false or null");
     if (!value.includes("$") || isCommandPath(path)) return value;
+    const secrets: string[] = [];
     const { text, problems } = expandVariables(value, this.#env, (name, used) => {
-      if (used !== "" && isSecretPath([name])) this.#problems.secretValues.add(used);
+      if (used === "" || !isSecretPath([name])) return;
+      this.#problems.secretValues.add(used);
+      secrets.push(name);
     });
+    if (secrets[0] !== undefined && !isExtensionKey(String(path[0]))) {
+      const kind = publishedKindOf(path);
+      const problem = `uses the secret \${${secrets[0]}}, and service discovery publishes this ${kind}`;
+      if (kind === "tag") return this.#reject(node, path, `${problem}: remove it`);
+      // Not an error, because templates and triggers may need the attribute.
+      if (kind === "attribute" && !isSecretAttribute(String(path.at(-1)), text))
+        this.#problems.warn(path, `${problem}: add "secret" to the attribute's name to keep it private`);
+    }
     for (const problem of problems) {
       const isHidden = problem.startsWith('"') && isHiddenValue(path, value);
       const message = isHidden

@@ -1,8 +1,16 @@
+import { EMBEDDED_SECRET } from "../text/embedded-secret.js";
 import type { NodeAttributes, NodeRole } from "./node.js";
 
 /** Only a node's role gives it these tags. Case is ignored, because DNS and Consul's clients ignore it. */
 export function isRoleTag(tag: string): boolean {
   return /^(primary|replica)$/i.test(tag);
+}
+
+/** Whether a tag has a password, a password hash, a token or a private key. A flag such as `sendToken=true` has none. */
+export function isSecretTag(tag: string): boolean {
+  // Variables are already expanded, so a "$" is part of the value. `${1}` is a group in a Traefik replacement.
+  const text = tag.replace(/=(true|false)$/i, "").replaceAll(/\$(?!\{)/g, "x");
+  return EMBEDDED_SECRET.test(text) || text.includes("PRIVATE KEY");
 }
 
 /** The tags that service discovery reports for a node: its cluster's, its own and its role, each once. */
@@ -21,7 +29,8 @@ type TaggedNode = { readonly tags?: readonly string[]; readonly attributes: Node
 
 /**
  * A node's own tags: its list, and the comma-separated words of its attribute `tags`. That attribute is an ordinary
- * custom one for every source of nodes, so it cannot be refused for its content.
+ * custom one for every source of nodes, so it cannot be refused for its content. With a secret it gives no tags at
+ * all, because a secret can continue after a comma.
  */
 export function ownTags({ tags = NO_TAGS, attributes }: TaggedNode): readonly string[] {
   const text = attributes["tags"];
@@ -30,6 +39,7 @@ export function ownTags({ tags = NO_TAGS, attributes }: TaggedNode): readonly st
     .split(",")
     .map((word) => word.trim())
     .filter((word) => word !== "" && !isRoleTag(word));
+  if (words.some(isSecretTag)) return tags;
   return [...new Set([...tags, ...words.slice(0, TAG_LIMITS.count)])];
 }
 

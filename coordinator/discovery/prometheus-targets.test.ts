@@ -68,5 +68,5 @@ function groupsOf(cluster: string, ...records: readonly NodeRecord[]) {
     nodes: new Map(records.map((record) => [nodeKey(record), record])),
     failovers: new Map(),
   };
-  return [...targetGroupsOf(state as never, value.clusters["web"] ?? assert.fail("no cluster"))];
+  return [...targetGroupsOf(state as never, value.clusters["web"] ?? assert.fail("no cluster"), false)];
 }

@@ -15,10 +15,14 @@ export type TargetGroup = {
 /** Prometheus drops `__meta_` labels after relabelling, so a change of state does not start new time series. */
 const PREFIX = "__meta_clusterduck_";
 
-/** One group per node, in any state. Nodes on Unix sockets are left out, because Prometheus cannot scrape them. */
+/**
+ * One group per node, in any state. Nodes on Unix sockets are left out, because Prometheus cannot scrape them.
+ * @param isGuest A guest gets no tags and attributes, as in the rest of the API.
+ */
 export function* targetGroupsOf(
   state: Pick<StateView, "config" | "nodes" | "failovers">,
   cluster: ClusterConfig,
+  isGuest: boolean,
 ): Generator<TargetGroup> {
   const primary = currentPrimary(state, cluster.name);
   // A dead primary keeps its last role in the state, and must not be listed beside its successor.
@@ -39,8 +43,7 @@ export function* targetGroupsOf(
       role: role ?? "",
       zone: node.zone,
       // The outer commas let one pattern match a tag at any position, as with Prometheus's other discoveries.
-      tags: `,${tags.join(",")},`,
-      ...attributeLabelsOf(node),
+      ...(isGuest ? {} : { tags: `,${tags.join(",")},`, ...attributeLabelsOf(node) }),
     };
     yield {
       targets: [node.addr],

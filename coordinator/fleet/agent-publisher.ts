@@ -96,7 +96,11 @@ export class AgentPublisher {
     return {
       primaries: () => (hasLeader() ? this.#primariesMessage(agent) : null),
       services: () => (hasLeader() ? sentServices.next(replica.state, services.current()) : null),
-      catalog: () => (hasLeader() ? sentCatalog.next(replica.state, services.catalog()) : null),
+      // An empty catalog before the first configuration would make Consul clients drop all their targets.
+      catalog: () =>
+        hasLeader() && replica.state.config.revision > 0
+          ? sentCatalog.next(replica.state, services.catalog())
+          : null,
       poolOrders: () => {
         // All coordinators apply the same log, so the agent follows the orders with the highest index.
         const orders = { index: replica.state.index, servers: this.#poolOrders(agent.hello.id) };

@@ -6,6 +6,8 @@ import { encodeResponse } from "../../common/grpc/encode-response.js";
 import type { Catalog, CatalogCluster, CatalogNode } from "../../common/model/catalog.js";
 import { catalogDigest, decodeCatalog } from "../../common/wire/catalog.js";
 import { ConnectResponseSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import { VirtualClock } from "../../test/support/virtual-clock.js";
+import { AgentPublisher } from "./agent-publisher.js";
 import { SentCatalog } from "./sent-catalog.js";
 
 const position = { term: 1, index: 5 };
@@ -107,6 +109,18 @@ test("an agent ignores stale and repeated catalogs, and hides other hosts' loopb
   assert.equal(current()?.get("web"), first?.get("web"));
   known.discard();
   assert.deepEqual([current(), changes], [null, 3]);
+});
+
+test("no catalog is sent before the first configuration", () => {
+  const state = { ...position, config: { revision: 0 } };
+  const services = { catalog: () => new Map() };
+  const options = { replica: { state }, services, hasLeader: () => true, clock: new VirtualClock() };
+  const publisher = new AgentPublisher(options as never, {} as never, new Map());
+  const sources = publisher.sourcesFor({} as never, {} as never, new SentCatalog("", {}));
+
+  assert.equal(sources.catalog(), null);
+  state.config.revision = 1;
+  assert.equal(sources.catalog()?.message?.case, "catalog");
 });
 
 function receive(sent: SentCatalog, known: Catalog | null, all: Catalog) {

@@ -4,6 +4,8 @@ scrape_configs:
     http_sd_configs:
       - url: http://127.0.0.1:8484/api/v1/sd/prometheus?cluster=web
         refresh_interval: 5s
+        # Tags and attributes need a token: duckctl access create prometheus --role viewer
+        authorization: { type: Bearer, credentials_file: /etc/prometheus/clusterduck.token }
     relabel_configs:
       - { source_labels: [__meta_clusterduck_cluster], target_label: cluster }
       - { source_labels: [__meta_clusterduck_attribute_rack], target_label: rack }

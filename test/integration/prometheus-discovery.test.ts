@@ -18,7 +18,7 @@ import { startWebServer } from "../support/web-server.js";
 test("the list has every node of the clusters that the caller may see", async (t) => {
   const many = Array.from({ length: 600 }, (_, at) => `127.0.0.1:${at + 2}`);
   const tier = await startTestTier({
-    yaml: `clusters: {web: {type: tcp, nodes: ["127.0.0.1:1"]}, shop: {type: tcp, health_checks: [], nodes: ${JSON.stringify(many)}}}`,
+    yaml: `clusters: {web: {type: tcp, nodes: [{addr: "127.0.0.1:1", rack: r1, tags: [canary]}]}, shop: {type: tcp, health_checks: [], nodes: ${JSON.stringify(many)}}}`,
   });
   atEnd(t, () => tier.stop());
   const token = (
@@ -34,6 +34,10 @@ test("the list has every node of the clusters that the caller may see", async (t
   assert.deepEqual(await targets(""), ["127.0.0.1:1", ...many].sort());
   assert.deepEqual(await targets("?cluster=shop"), many.toSorted());
   assert.deepEqual(await targets("", { authorization: `Bearer ${token}` }), ["127.0.0.1:1"]);
+  const details = async (headers = {}) =>
+    (await (await request("?cluster=web", headers)).text()).match(/"r1"|canary/g);
+  assert.deepEqual(await details({ authorization: `Bearer ${token}` }), ["canary", '"r1"']);
+  assert.equal(await details(), null, "a guest sees no tags and attributes");
   assert.equal((await request("?cluster=wbe")).status, 404);
   assert.equal((await request("", { authorization: "Bearer wrong" })).status, 401);
 });
@@ -55,7 +59,14 @@ longTest(
       "utf8",
     );
     const file = join(folder, "prometheus.yml");
-    writeFileSync(file, example.replace("127.0.0.1:8484", tier.coordinator.httpAddress ?? ""));
+    const token = await succeed(tier, "access", "create", "prometheus", "--role", "viewer");
+    writeFileSync(join(folder, "clusterduck.token"), token);
+    writeFileSync(
+      file,
+      example
+        .replace("127.0.0.1:8484", tier.coordinator.httpAddress ?? "")
+        .replace("/etc/prometheus", folder),
+    );
     const address = `127.0.0.1:${await freePort()}`;
     const args = [
       `--config.file=${file}`,

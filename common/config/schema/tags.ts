@@ -1,6 +1,6 @@
 import * as z from "zod";
 import { ClusterduckError } from "../../errors.js";
-import { TAG_LIMITS, isRoleTag } from "../../model/tags.js";
+import { TAG_LIMITS, isRoleTag, isSecretTag } from "../../model/tags.js";
 import { truncate } from "../../text/truncate.js";
 import { line } from "./values.js";
 
@@ -11,6 +11,10 @@ const tag = line
   })
   .refine((text) => !isRoleTag(text), {
     message: "is reserved: a node gets the tags primary and replica from its role, so use another tag",
+  })
+  .refine((text) => !isSecretTag(text), {
+    message:
+      "contains a secret, and service discovery publishes tags: keep it in the client's own files, such as Traefik's usersFile",
   });
 
 /** Produces each tag once, in the order given. */
@@ -33,8 +37,9 @@ export function validateTags(tags: readonly string[]): readonly string[] {
   if (parsed.success) return parsed.data;
   const { path = [], message } = parsed.error.issues.at(-1) ?? {};
   const invalid = tags[Number(path[0])];
-  // The value of a KEY=VALUE tag is left out, because it may be a password hash.
-  const shown = invalid === undefined ? null : truncate(invalid.replace(/=.+/s, "=…"), 100);
+  // The value of a KEY=VALUE tag is left out, because it may be a secret in a form that is not recognised.
+  const value = invalid !== undefined && isSecretTag(invalid) ? /([^\w.-]).+/s : /(=).+/s;
+  const shown = invalid === undefined ? null : truncate(invalid.replace(value, "$1…"), 100);
   const subject = shown === null ? "The list of tags" : `The tag ${JSON.stringify(shown)}`;
   throw new ClusterduckError("INVALID_ARGUMENT", `${subject} ${message}`);
 }

@@ -31,7 +31,7 @@ export function addPrometheusDiscovery(
     reply.headers(freshnessHeaders(context)).type("application/json");
     const groups: string[] = [];
     for (const cluster of clusters)
-      for (const group of targetGroupsOf(state, cluster))
+      for (const group of targetGroupsOf(state, cluster, caller.role === "guest"))
         if (groups.push(JSON.stringify(group)) % BATCH === 0) await nextTurn();
     return reply.send(`[${groups.join(",")}]`);
   });
