@@ -117,8 +117,6 @@ const stateSchema = z.object({
 const positionSchema = z.object({ term: z.int(), index: z.int() });
 const catalogNodeSchema = z.object({
   addr: z.string(),
-  ip: z.string(),
-  agent: z.string(),
   weight: z.number(),
   isBackup: z.boolean(),
   isInRotation: z.boolean(),

@@ -163,7 +163,7 @@ test("IPv6 addresses, host names and sockets are listed, but not the loopback no
       "127.0.0.1:80": { networkIdentity: "this-host" },
       "127.0.0.1:81": { networkIdentity: "other-host" },
       "[fd00::1]:80": {},
-      "app.example.org.:443": { ip: "10.0.0.9" },
+      "app.example.org.:443": {},
       "unix:/run/app.sock": { networkIdentity: "this-host" },
     }),
   });

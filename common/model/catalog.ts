@@ -4,10 +4,6 @@ import { isSameTags } from "./tags.js";
 
 export type CatalogNode = {
   readonly addr: string;
-  /** What its host name resolves to. Empty if it has none, or if that is unknown. */
-  readonly ip: string;
-  /** The ID of the agent that declared the node. Empty for a node from the configuration or the API. */
-  readonly agent: string;
   /** May be 0. Such a node is not in rotation. */
   readonly weight: number;
   /** Used only when no other node is available. */
@@ -67,8 +63,6 @@ export function isSameCatalogNode(left: CatalogNode | undefined, right: CatalogN
   if (left === undefined || left === right) return left === right;
   return (
     left.addr === right.addr &&
-    left.ip === right.ip &&
-    left.agent === right.agent &&
     left.weight === right.weight &&
     left.isBackup === right.isBackup &&
     left.isInRotation === right.isInRotation &&

@@ -21,7 +21,7 @@ export function catalogClusterOf(
   const hasKnownRoles = records.some(({ role }) => role !== null);
   const nodes = new Map<string, CatalogNode>();
   for (const record of records) {
-    const { addr, ip = "", attributes, overlay } = record;
+    const { addr, attributes, overlay } = record;
     const networkIdentity = networkScopeOf(record, context);
     if (networkIdentity === null) continue;
     const served = serving.get(addr);
@@ -30,8 +30,6 @@ export function catalogClusterOf(
     const isInRotation = served?.isActive === true;
     nodes.set(addr, {
       addr,
-      ip,
-      agent: record.declaredBy ?? "",
       weight: trafficWeightOf(record),
       isBackup: attributes["backup"] === true,
       isInRotation,

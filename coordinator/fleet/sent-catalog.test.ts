@@ -36,8 +36,6 @@ test("an agent gets the whole catalog once, and then only what changed", () => {
 test("a change of any field of a node is sent", () => {
   const before = new Map([["web", clusterOf([{ addr: "a:1" }])]]);
   const changes: Omit<CatalogNode, "addr"> = {
-    ip: "10.0.0.1",
-    agent: "a1",
     weight: 0,
     isBackup: true,
     isInRotation: false,
@@ -142,8 +140,6 @@ function clusterOf(parts: readonly (Partial<CatalogNode> & { readonly addr: stri
   const flags = { isBackup: false, isInRotation: true, isInMaintenance: false };
   const defaults = {
     ...flags,
-    ip: "",
-    agent: "",
     weight: 1,
     role: null,
     tags: [],

@@ -27,8 +27,6 @@ export function catalogClusterOf(
   tags: readonly string[] = [],
 ): CatalogCluster {
   const usual = {
-    ip: "",
-    agent: "",
     weight: 1,
     isBackup: false,
     isInRotation: true,

@@ -1535,66 +1535,52 @@ export declare type CatalogNode = Message<"clusterduck.v1.CatalogNode"> & {
   addr: string;
 
   /**
-   * As in ServiceNode.
-   *
-   * @generated from field: string ip = 2;
-   */
-  ip: string;
-
-  /**
-   * The ID of the agent that declared the node; empty if none did.
-   *
-   * @generated from field: string agent = 3;
-   */
-  agent: string;
-
-  /**
-   * @generated from field: uint32 weight = 4;
+   * @generated from field: uint32 weight = 2;
    */
   weight: number;
 
   /**
-   * @generated from field: bool is_backup = 5;
+   * @generated from field: bool is_backup = 3;
    */
   isBackup: boolean;
 
   /**
-   * @generated from field: bool is_in_rotation = 6;
+   * @generated from field: bool is_in_rotation = 4;
    */
   isInRotation: boolean;
 
   /**
    * An operator has disabled or drained the node, or set it to maintenance.
    *
-   * @generated from field: bool is_in_maintenance = 7;
+   * @generated from field: bool is_in_maintenance = 5;
    */
   isInMaintenance: boolean;
 
   /**
    * "primary", "replica" or empty.
    *
-   * @generated from field: string role = 8;
+   * @generated from field: string role = 6;
    */
   role: string;
 
   /**
    * The node's own tags.
    *
-   * @generated from field: repeated string tags = 9;
+   * @generated from field: repeated string tags = 7;
    */
   tags: string[];
 
   /**
    * Without those that look like secrets.
    *
-   * @generated from field: map<string, string> attributes = 10;
+   * @generated from field: map<string, string> attributes = 8;
    */
   attributes: { [key: string]: string };
 
   /**
    * As in ServiceNode.
    *
-   * @generated from field: string network_identity = 11;
+   * @generated from field: string network_identity = 9;
    */
   networkIdentity: string;
 };
