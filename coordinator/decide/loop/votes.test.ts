@@ -75,6 +75,7 @@ test("a change that affects the tally or its explanation is sent immediately", (
     { epoch: 4 },
     { policyRevision: 8 },
     { isInformed: false },
+    { reportedRole: "primary" },
     { reportedRole: "replica" },
   ];
   const sent = new VoteDeduplicator();
