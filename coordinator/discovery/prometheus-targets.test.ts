@@ -61,12 +61,23 @@ test("only the node that gets writes has the role primary", () => {
   assert.deepEqual(rolesOf(checked, primary, { ...primary, addr: "c:1" }), ["", ""]);
 });
 
+test("the zone is that of the node's agent, even if the agent connected after the last decision", () => {
+  const [group] = groupsOf("type: tcp", nodeRecord("web", "local:1", { zone: "" }));
+
+  assert.equal(group?.labels["__meta_clusterduck_zone"], "west");
+});
+
 function groupsOf(cluster: string, ...records: readonly NodeRecord[]) {
   const value = parseConfigText(`clusters: {web: {${cluster}}}`, "a.yaml", {}).replicated;
   const state = {
     config: { value },
     nodes: new Map(records.map((record) => [nodeKey(record), record])),
     failovers: new Map(),
+    agents: new Map([["a1", { zone: "west" }]]),
   };
-  return [...targetGroupsOf(state as never, value.clusters["web"] ?? assert.fail("no cluster"), false)];
+  const options = {
+    isGuest: false,
+    localAgentOf: ({ addr }: NodeRecord) => (addr === "local:1" ? "a1" : null),
+  };
+  return [...targetGroupsOf(state as never, value.clusters["web"] ?? assert.fail("no cluster"), options)];
 }

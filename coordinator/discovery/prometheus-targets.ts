@@ -15,14 +15,17 @@ export type TargetGroup = {
 /** Prometheus drops `__meta_` labels after relabelling, so a change of state does not start new time series. */
 const PREFIX = "__meta_clusterduck_";
 
-/**
- * One group per node, in any state. Nodes on Unix sockets are left out, because Prometheus cannot scrape them.
- * @param isGuest A guest gets no tags and attributes, as in the rest of the API.
- */
+type Options = {
+  /** A guest gets no tags and attributes, as in the rest of the API. */
+  readonly isGuest: boolean;
+  readonly localAgentOf: (node: NodeRecord) => string | null;
+};
+
+/** One group per node, in any state. Nodes on Unix sockets are left out, because Prometheus cannot scrape them. */
 export function* targetGroupsOf(
-  state: Pick<StateView, "config" | "nodes" | "failovers">,
+  state: Pick<StateView, "config" | "nodes" | "failovers" | "agents">,
   cluster: ClusterConfig,
-  isGuest: boolean,
+  { isGuest, localAgentOf }: Options,
 ): Generator<TargetGroup> {
   const primary = currentPrimary(state, cluster.name);
   // A dead primary keeps its last role in the state, and must not be listed beside its successor.
@@ -41,7 +44,8 @@ export function* targetGroupsOf(
       in_rotation: String(isActive(node)),
       override: node.overlay?.kind ?? "",
       role: role ?? "",
-      zone: node.zone,
+      // The record has the zone at the node's last decision, when it may have had no agent yet.
+      zone: state.agents.get(localAgentOf(node) ?? "")?.zone ?? node.zone,
       // The outer commas let one pattern match a tag at any position, as with Prometheus's other discoveries.
       ...(isGuest ? {} : { tags: `,${tags.join(",")},`, ...attributeLabelsOf(node) }),
     };

@@ -2,6 +2,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { FastifyInstance } from "fastify";
 
 import { ClusterduckError } from "../../../common/errors.js";
+import type { NodeRef } from "../../../common/model/node.js";
 import { targetGroupsOf } from "../../discovery/prometheus-targets.js";
 import { assertKnownParameters, readSubscription } from "./events.js";
 import type { EventRoutesOptions } from "./events.js";
@@ -29,9 +30,13 @@ export function addPrometheusDiscovery(
       ({ name }) => (named === "" || name === named) && (allowed === null || allowed.includes(name)),
     );
     reply.headers(freshnessHeaders(context)).type("application/json");
+    const options = {
+      isGuest: caller.role === "guest",
+      localAgentOf: (node: NodeRef) => context.fleet.localAgentOf(node),
+    };
     const groups: string[] = [];
     for (const cluster of clusters)
-      for (const group of targetGroupsOf(state, cluster, caller.role === "guest"))
+      for (const group of targetGroupsOf(state, cluster, options))
         if (groups.push(JSON.stringify(group)) % BATCH === 0) await nextTurn();
     return reply.send(`[${groups.join(",")}]`);
   });
