@@ -47,6 +47,7 @@ test("toPlain() converts enums, integers, times and Structs, and includes every 
     attributes: { weight: 3, backup: true },
     facts: { role: "master" },
     warnings: [],
+    tags: [],
     latencyMs: 0,
     agent: "",
   });

@@ -18,7 +18,7 @@ function stateOf(
     atMs: 1_000_000,
     nodes: new Map(records.map((each) => [`cache/${each.addr}`, each])),
     failovers: new Map(failovers.map((each) => [each.id, { cluster: "cache", ...each }])),
-    config: { value: { clusters: { cache: { name: "cache", type: "redis" } }, balancers: {} } },
+    config: { value: { clusters: { cache: { name: "cache", type: "redis", checks: [] } }, balancers: {} } },
   } as unknown as StateView;
 }
 
