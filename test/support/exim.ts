@@ -1,5 +1,5 @@
 import { spawn } from "node:child_process";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { closeSync, mkdirSync, openSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { atEnd, temporaryFolder } from "./at-end.js";
@@ -79,23 +79,35 @@ public_name = ${mechanism}
 ${AUTHENTICATORS[mechanism]}
 `,
   );
+  // Exim logs to standard error if a user other than root gives it a configuration.
+  const mainLog = openSync(join(folder, "mainlog"), "a");
   const child = spawn("exim4", ["-C", file, "-bdf"], {
     env: { ...process.env, PATH: `${process.env["PATH"]}:/usr/sbin` },
-    stdio: "ignore",
+    stdio: ["ignore", "ignore", mainLog],
   });
+  closeSync(mainLog);
   atEnd(t, () => void child.kill("SIGKILL"));
   const log = (): string => readOrEmpty(join(folder, "mainlog"));
   await until(
     () => log().includes("daemon started"),
     () => `exim4 listens: ${readOrEmpty(join(folder, "paniclog"))}`,
   );
+  const input = join(folder, "spool", "input");
+  // Log lines on standard error lack the mail's ID. IDs start with the time of arrival.
+  const idAt = (at: number): string | undefined =>
+    readdirSync(input)
+      .filter((name) => name.endsWith("-H"))
+      .sort()
+      [at]?.slice(0, -2);
   const mails = (): readonly QueuedMail[] =>
-    [...log().matchAll(/ (\S+) (<= .*) for (.*)$/gm)].map(([, id, arrival = "", recipients = ""]) => ({
-      arrival,
-      recipients: recipients.split(" "),
-      headers: readOrEmpty(join(folder, "spool", "input", `${id}-H`)),
-      body: readOrEmpty(join(folder, "spool", "input", `${id}-D`)),
-    }));
+    [...log().matchAll(/^\S+ \S+ (?:(\S+) )?(<= .*) for (.*)$/gm)].map(
+      ([, id, arrival = "", recipients = ""], at) => ({
+        arrival,
+        recipients: recipients.split(" "),
+        headers: readOrEmpty(join(input, `${id ?? idAt(at)}-H`)),
+        body: readOrEmpty(join(input, `${id ?? idAt(at)}-D`)),
+      }),
+    );
   return { port, securePort, log, mails };
 }
 
