@@ -39,11 +39,14 @@ longTest(
     const promoted = await primaryLink(page).innerText();
     assert.notEqual(promoted, killed);
     await showChange(page, "Failover", killed, promoted);
-    await page
-      .getByRole("list", { name: "Steps", exact: true })
-      .getByText(`${promoted} is the primary`)
-      .hover();
-    await page.getByRole("tooltip").getByText("Ended at").waitFor();
+    // The cards above the steps still change, which moves a step away from the pointer.
+    await until(async () => {
+      await page
+        .getByRole("list", { name: "Steps", exact: true })
+        .getByText(`${promoted} is the primary`)
+        .hover();
+      return page.getByRole("tooltip").getByText("Ended at").isVisible();
+    }, "a step shows its tooltip");
     const replica = await page.locator(".topology .linked a").innerText();
     await button(overview, "Acknowledge").first().waitFor();
     await button(row(page, replica), "Promote").waitFor();
