@@ -82,8 +82,9 @@ clusters:
   const lossReport = new RegExp(`[1-9]\\d* bytes of writes never reached.*${next.addr} is back, with`, "s");
   await tier.eventually(["failovers", "show"], ({ out }) => lossReport.test(out));
   const page = await openPage(await startBrowser(t), `http://${tier.coordinator.httpAddress}/cache`);
-  await page.getByText(/^[1-9]\d* bytes of writes never reached the new primary$/).waitFor();
-  await page.getByText(`${next.addr} is back, with`).waitFor();
+  const history = page.getByRole("region", { name: "Failover history" });
+  await history.getByText(/^[1-9]\d* bytes of writes never reached the new primary$/).waitFor();
+  await history.getByText(`${next.addr} is back, with`).waitFor();
 
   // Every view shows the same summary, even after the cluster is healthy again.
   const [summary = ""] = unplanned.split("\n");
@@ -109,7 +110,7 @@ clusters:
   );
   assert.match(metrics, /^clusterduck_last_failover_lost_bytes\{cluster="cache",kind="failover"\} [1-9]/m);
   await page.getByRole("link", { name: "Overview" }).click();
-  await page.getByRole("listitem").getByText(summary).waitFor();
+  await page.getByRole("region", { name: "Recent failovers" }).getByText(summary).waitFor();
   assert.deepEqual(page.complaints, []);
   assert.match(await succeed(tier, "events"), /bytes of writes never reached/);
   assert.match(await succeed(tier, "explain", "cache", old.addr), /Failover history\n +\d+: /);
