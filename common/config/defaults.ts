@@ -38,8 +38,10 @@ export const CONFIG_DEFAULTS = {
     settleMs: 30_000,
   },
   failover: {
-    /** How long a primary is unavailable before a failover. Raise it where hosts or networks pause for seconds. */
-    downAfterMs: 1_000,
+    /** How long a primary is silent before a failover, and how long its lease lasts. Keep it 2 s above any usual pause. */
+    downAfterMs: 5_000,
+    /** How long a primary that vanished together with its agent is unreachable before it is presumed dead. */
+    presumeDeadAfterMs: 30_000,
     /** How long a busy primary may not respond. Keep it above the run time of the slowest script or command. */
     busyTimeoutMs: 30_000,
     /** The most writes, measured in time, that an automatically promoted replica may lack. */

@@ -68,9 +68,11 @@ function clusterForm(cluster: ClusterConfig, receivers: readonly string[]): Mapp
   const { pool, policy, incidents = CONFIG_DEFAULTS.incidents } = cluster;
   const failover = cluster.failoverPolicy ?? CONFIG_DEFAULTS.failover;
   const ownTriggers = cluster.triggers.filter(({ id }) => !receivers.includes(id));
+  const { presumeDeadAfterMs = CONFIG_DEFAULTS.failover.presumeDeadAfterMs } = failover;
   const failoverPolicy = {
     down_after: duration(failover.downAfterMs),
     busy_timeout: duration(failover.busyTimeoutMs),
+    presume_dead_after: presumeDeadAfterMs === "off" ? "off" : duration(presumeDeadAfterMs),
     max_lag: duration(failover.maxLagMs),
     max_disconnect: duration(failover.maxDisconnectMs),
     max_discard: formatByteSize(failover.maxDiscardBytes),

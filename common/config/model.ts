@@ -60,6 +60,8 @@ export type ClusterConfig = {
 export type FailoverPolicy = {
   readonly downAfterMs: number;
   readonly busyTimeoutMs: number;
+  /** Absent for the default. */
+  readonly presumeDeadAfterMs?: number | "off";
   readonly maxLagMs: number;
   readonly maxDisconnectMs: number;
   readonly maxDiscardBytes: number;

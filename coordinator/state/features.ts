@@ -9,7 +9,7 @@ import type { CommandResult, FeatureLevel, MemberRecord, StateView } from "./mod
  * builds cannot apply, and add the feature to `SINCE`. A feature is used only once all coordinators support it, which
  * makes rolling upgrades safe. Also raise the version in package.json: level N is version 1.0.0-alpha.N.
  */
-export const FEATURE_LEVEL: number = 18;
+export const FEATURE_LEVEL: number = 19;
 
 /** The feature level at which each feature is enabled. */
 export const SINCE = {
@@ -119,6 +119,14 @@ export const SINCE = {
   checkedRoles: 18,
   /** Clusters and nodes may have a list of tags. */
   tags: 18,
+  /** A primary's record holds its lease duration and its promotable replicas, and a policy has `presume_dead_after`. */
+  leaseTerms: 19,
+  /** Datasets are backed up on the Redis host, and a backup's record identifies its dataset. */
+  agentBackups: 19,
+  /** Fences of a primary are events, notify, and count as downtime. */
+  fenceReports: 19,
+  /** Routing tolerates a short silence of a Redis primary, and requires the process that a node's agent reports. */
+  verifiedRouting: 19,
 } as const;
 
 export type Feature = keyof typeof SINCE;

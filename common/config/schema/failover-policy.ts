@@ -1,8 +1,9 @@
 import * as z from "zod";
+import { formatDuration } from "../../text/duration.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
 import type { FailoverPolicy } from "../model.js";
 import { byteSize } from "./byte-size.js";
-import { TIMER, durationOr } from "./values.js";
+import { TIMER, duration, durationOr } from "./values.js";
 
 const DEFAULTS = CONFIG_DEFAULTS.failover;
 
@@ -19,11 +20,17 @@ const size = byteSize({
 export const failoverPolicy = z
   .strictObject({
     down_after: durationOr(DEFAULTS.downAfterMs, timeout).describe(
-      "Start a failover when the primary is stopped, stuck or unreachable for this long",
+      "Start a failover when the primary is stopped, stuck or unreachable for this long. Also the duration of its lease",
     ),
     busy_timeout: durationOr(DEFAULTS.busyTimeoutMs, timeout).describe(
       "Wait this long for a primary that is working but does not respond, such as during a Lua script",
     ),
+    presume_dead_after: z
+      .union([z.literal("off"), z.literal(false), duration({ ...TIMER, minMs: 5_000 })], {
+        error: "expected off, or a duration from 5s to 1d",
+      })
+      .prefault(formatDuration(DEFAULTS.presumeDeadAfterMs))
+      .describe("Replace a primary that vanished together with its agent after this long, or never (off)"),
     max_lag: durationOr(DEFAULTS.maxLagMs, replicationBound).describe(
       "A replica that lags by more than this is not promoted automatically",
     ),
@@ -48,6 +55,9 @@ export const failoverPolicy = z
   .transform((value): FailoverPolicy => ({
     downAfterMs: value.down_after,
     busyTimeoutMs: value.busy_timeout,
+    ...(value.presume_dead_after === DEFAULTS.presumeDeadAfterMs
+      ? {}
+      : { presumeDeadAfterMs: value.presume_dead_after || "off" }),
     maxLagMs: value.max_lag,
     maxDisconnectMs: value.max_disconnect,
     maxDiscardBytes: value.max_discard,

@@ -61,6 +61,11 @@ function gatedSettings(config: ReplicatedConfig): readonly GatedSetting[] {
       clusters.some((cluster) => [cluster, ...cluster.nodes].some(({ tags }) => tags !== undefined)),
       "tags",
     ],
+    [
+      "leaseTerms",
+      clusters.some(({ failoverPolicy }) => failoverPolicy?.presumeDeadAfterMs !== undefined),
+      "failover_policy.presume_dead_after",
+    ],
     ["frontendRoutes", frontends.some(({ routes }) => routes !== undefined), "routes in a frontend"],
     ["checkedRoles", checks.some(hasRoleOptions), "roles, port or port_attribute in a health check"],
     ["triggerActions", triggerKeys.size > 0, `triggers with ${[...triggerKeys].join(", ")}`],
