@@ -26,5 +26,7 @@ test("a running script, a stopped process and a sleeping process are distinguish
   await until(() => process.activity() === "stopped", "it is stopped");
 
   assert.equal(findRedisProcess(new Map([...fields, ["uptime_in_seconds", "86400"]])), null);
+  assert.equal(process.hasExited?.(), false);
   await server.kill("SIGKILL");
+  assert.equal(process.hasExited?.(), true);
 });

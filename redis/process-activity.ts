@@ -1,5 +1,5 @@
 /** Finds a local Redis process in /proc, and reports why it may not be responding. Source: proc(5). */
-import { readFileSync, readdirSync } from "node:fs";
+import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { numberOf } from "./info-text.js";
 import type { InfoFields } from "./info-text.js";
 
@@ -9,6 +9,8 @@ export type ProcessActivity = "busy" | "stopped" | "stuck";
 export interface RedisProcess {
   /** Meaningful only while a request is overdue: an idle server sleeps, just like a stuck one. */
   activity(): ProcessActivity;
+  /** Proof of an exit: the process is gone, exiting or a zombie, or its PID was reused. False if /proc cannot be read. */
+  hasExited?(): boolean;
 }
 
 /** USER_HZ, the unit of times in /proc. It is 100 on every architecture that Node supports. */
@@ -17,11 +19,14 @@ const TICKS_PER_SECOND = 100;
 const UPTIME_TOLERANCE_SECONDS = 5;
 /** CPU time used before the previous sample counts only if that sample is this recent. */
 const SAMPLE_AGE_MAX_MS = 600;
+/** The kernel sets this flag before it closes the sockets of a process, and a zombie keeps it. */
+const PF_EXITING = 0x4;
 const SERVER_NAME = /^(redis|valkey|keydb)/;
 
 type Stat = {
   readonly name: string;
   readonly state: string;
+  readonly isExiting: boolean;
   readonly cpuTicks: number;
   readonly startTicks: number;
 };
@@ -51,7 +56,14 @@ export function findRedisProcess(fields: InfoFields): RedisProcess | null {
 
 function createSampler(pid: number): RedisProcess {
   let previous = { cpuTicks: 0, atMs: Number.NEGATIVE_INFINITY };
+  const startTicks = readStat(pid)?.startTicks;
   return {
+    hasExited: () => {
+      const stat = readStat(pid);
+      // Reading also fails when this process has no file descriptors left.
+      if (stat === null) return !existsSync(`/proc/${pid}`);
+      return stat.isExiting || stat.startTicks !== (startTicks ?? stat.startTicks);
+    },
     activity: () => {
       const stat = readStat(pid);
       if (stat === null) return "stuck";
@@ -73,6 +85,7 @@ function readStat(pid: number): Stat | null {
   return {
     name: text.slice(text.indexOf("(") + 1, nameEnd),
     state: fields[0] ?? "",
+    isExiting: fields[0] === "Z" || (Number(fields[6]) & PF_EXITING) !== 0,
     cpuTicks: Number(fields[11]) + Number(fields[12]),
     startTicks: Number(fields[19]),
   };
