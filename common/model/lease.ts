@@ -1,13 +1,13 @@
 /** Leases, which permit a Redis primary to accept writes: the timings and types that agents and coordinators share. */
 import type { NodeRef } from "./node.js";
 
-/** How long a lease lasts, counted from the agent's request. */
+/** The shortest lease, and the only duration that older versions know. A lease counts from the agent's request. */
 export const LEASE_MS = 1_200;
 /** How often the agent renews a lease. Short enough that several requests may get lost. */
 export const RENEW_EVERY_MS = 300;
 /**
- * Without a lease, a primary accepts writes for this long after it has seen all other nodes replicate from it. Before a
- * promotion the leader therefore keeps one replica detached for longer than this.
+ * Without a lease, a primary accepts writes for one lease duration after its agent has seen the watched replicas
+ * replicate from it. It is only this long if the agent has no terms, or if a replica does not count the agent's queries.
  */
 export const FAILSAFE_MS = 1_000;
 
@@ -39,6 +39,29 @@ export type FencingReport = {
   readonly isResumable: boolean;
   /** Whether the server responds and its process runs. Null from older agents. */
   readonly liveness: Liveness | null;
+  /** The process that the agent last reached, or empty. Absent from older agents. */
+  readonly runId?: string;
+  /** The `LeaseTerms.id` that the agent has stored on disk. */
+  readonly termsId?: string;
+  /** The process that this replica replicates from, and the time since the agent last saw it as a primary. */
+  readonly upstream?: { readonly runId: string; readonly silentMs: number };
+};
+
+/** The conditions under which a primary may accept writes. They belong to one period of one process as the primary. */
+export type LeaseTerms = {
+  /** Unique for each version of the terms. Empty while the primary changes, when only `leaseMs` is valid. */
+  readonly id: string;
+  readonly leaseMs: number;
+  /** The run IDs of the replicas that may be promoted, by address. No lease is needed while they all replicate. */
+  readonly watched: Readonly<Record<string, string>>;
+};
+
+/** The newest terms, and what holds even if the agent still obeys earlier ones. */
+export type CommittedTerms = LeaseTerms & {
+  /** The replicas that the agent certainly watches. */
+  readonly promotable: readonly string[];
+  /** The longest lease that the agent may hold. */
+  readonly leaseMaxMs: number;
 };
 
 export type GuardedNode = FencingReport & { readonly node: NodeRef };
@@ -48,4 +71,6 @@ export type LeaseResponse = {
   readonly askedAtMs: number;
   readonly granted: readonly NodeRef[];
   readonly refused: readonly NodeRef[];
+  /** A granted node without terms gets `LEASE_MS`. */
+  readonly terms?: readonly (LeaseTerms & { readonly node: NodeRef })[];
 };

@@ -18,17 +18,24 @@ export function encodeLease({
   askedAtMs,
   granted,
   refused,
+  terms = [],
 }: LeaseResponse): MessageInitShape<typeof LeaseSchema> {
-  return { askedAtMs, durationMs: LEASE_MS, granted: [...granted], refused: [...refused] };
+  return { askedAtMs, durationMs: LEASE_MS, granted: [...granted], refused: [...refused], terms: [...terms] };
 }
 
 export function encodeFencingReport(
   node: NodeRef,
-  { state, isResumable, liveness }: FencingReport,
+  { liveness, upstream, ...report }: FencingReport,
 ): MessageInitShape<typeof GuardedNodeSchema> {
-  if (liveness === null) return { node, state, isResumable };
+  const base = {
+    node,
+    ...report,
+    upstreamRunId: upstream?.runId ?? "",
+    upstreamSilentMs: upstream?.silentMs ?? 0,
+  };
+  if (liveness === null) return base;
   const { activity, silentMs, isProcessVisible } = liveness;
-  return { node, state, isResumable, activity, isProcessVisible, ...(silentMs === null ? {} : { silentMs }) };
+  return { ...base, activity, isProcessVisible, ...(silentMs === null ? {} : { silentMs }) };
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT for a malformed message. */
@@ -38,11 +45,20 @@ export function decodeLeaseRequest({ askedAtMs, nodes }: LeaseRequest): {
 } {
   return {
     askedAtMs: fromDuration(askedAtMs, "the time of a lease request"),
-    nodes: nodes.map(({ node, state, isResumable, activity, silentMs, isProcessVisible }) => ({
+    nodes: nodes.map(({ node, state, isResumable, activity, silentMs, isProcessVisible, ...more }) => ({
       node: fromNodeRef(node),
       // An unknown value from a newer agent guarantees nothing.
       state: STATES.find((known) => known === state) ?? "unable",
       isResumable,
+      ...(more.runId === undefined ? {} : { runId: more.runId, termsId: more.termsId }),
+      ...(more.upstreamRunId === ""
+        ? {}
+        : {
+            upstream: {
+              runId: more.upstreamRunId,
+              silentMs: fromDuration(more.upstreamSilentMs, "the time since a primary responded"),
+            },
+          }),
       liveness:
         activity === ""
           ? null

@@ -7,6 +7,7 @@ import type { BalancerConfig, ReplicatedConfig } from "../../common/config/model
 import type { EventType } from "../../common/events/catalogue.js";
 import type { Transition } from "../../common/model/decision.js";
 import type { FailoverReport } from "../../common/model/failover.js";
+import type { CommittedTerms } from "../../common/model/lease.js";
 import type {
   Acknowledgement,
   AffectedCluster,
@@ -248,6 +249,8 @@ export type AgentRecord = AgentDescription & {
   readonly networkIdentity?: string;
   /** The Redis servers that this agent fences unless it holds their lease. Absent if there are none. */
   readonly guards?: readonly NodeKey[];
+  /** What `guards` held when the agent exited. */
+  readonly formerGuards?: readonly NodeKey[];
   readonly drain?: HostDrain;
 };
 
@@ -387,6 +390,8 @@ export type FailoverRecord = {
   readonly by: string;
   readonly beganAtMs: number;
   readonly end: FailoverEnd | null;
+  /** The old primary was busy, hung or unable to save, which the same workload may do to the new one. */
+  readonly isForStall?: true;
   /** The timeline for operators. Absent in older records, and until the leader records it. */
   readonly steps?: readonly FailoverStep[];
   /** Bytes of the old primary's replication stream that never reached the new one. Absent if unknown. */
@@ -416,6 +421,8 @@ export type ReplicationEvidence = {
   readonly term: number;
   /** Replication IDs of the primary's dataset, newest first. */
   readonly history: readonly ReplicationEpoch[];
+  /** Absent below feature level 19: leases last `LEASE_MS`, and the primary's agent watches all other nodes. */
+  readonly terms?: CommittedTerms;
   /** The primary's key count. It is committed again when it has doubled or halved, and when the primary is lost. */
   readonly keys: number;
   /** Replicas of this primary process, by address. They hold no writes of their own. */

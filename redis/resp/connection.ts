@@ -24,7 +24,8 @@ export type RedisEndpoint = {
 export type RedisSocket = Pick<
   RedisConnection,
   "isOpen" | "isEnded" | "password" | "open" | "send" | "destroy"
->;
+> &
+  Partial<Pick<RedisConnection, "isConnected" | "peer">>;
 
 /** Identifies our connections in CLIENT LIST. */
 const CLIENT_NAME = "clusterduck-check";
@@ -56,6 +57,8 @@ export class RedisConnection {
   certificateEndMs: number | null = null;
   /** The password that the server accepted. Undefined if it needs none. */
   password: string | undefined;
+  /** Whether the server is on this host. Null until its kernel accepts the connection, which precedes TLS. */
+  peer: "local" | "remote" | null = null;
   #isBrief = false;
 
   /**
@@ -159,6 +162,10 @@ export class RedisConnection {
       this.destroy(toConnectionError(Object.assign(new Error("connect ETIMEDOUT"), { code: "ETIMEDOUT" }))),
     );
     socket.on("error", (error) => (this.#failure ??= toConnectionError(error)));
+    socket.once("connect", () => {
+      const { localAddress, remoteAddress } = socket;
+      this.peer = localAddress === remoteAddress || remoteAddress?.startsWith("127.") ? "local" : "remote";
+    });
     socket.on("end", () => socket.destroy());
     return new Promise((resolve, reject) => {
       socket.once(tls === undefined ? "connect" : "secureConnect", () => {

@@ -5,12 +5,22 @@ import { forgetCertificateOf } from "../tier/conditions.js";
 import type { AgentRecord, CommandResult, StateView } from "../model.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
+import { allows } from "../features.js";
 import { quoteList } from "../state.js";
 
 /** The ID of the agent that fences a Redis server, according to its last report. An exited agent does not count. */
 export function fencingAgentOf(state: Pick<StateView, "agents">, node: NodeRef): string | undefined {
   const key = nodeKey(node);
   return [...state.agents.values()].find(({ guards }) => guards?.includes(key) === true)?.id;
+}
+
+/** Like `fencingAgentOf`, but an agent that has exited counts too, until its record is removed. */
+export function knownAgentOf(state: Pick<StateView, "agents">, node: NodeRef): string | undefined {
+  const key = nodeKey(node);
+  return (
+    fencingAgentOf(state, node) ??
+    [...state.agents.values()].find(({ formerGuards }) => formerGuards?.includes(key) === true)?.id
+  );
 }
 
 type AgentFoundCommand = {
@@ -69,7 +79,9 @@ export function agentLost(context: ApplyContext, command: AgentLostCommand): Com
     );
   }
   if (existing.state === "lost") return ACCEPTED;
-  const guards = hasEnded === true ? { guards: [] } : {};
+  const keepsGuards = existing.guards !== undefined && allows(context.state, "leaseTerms");
+  const former = keepsGuards ? { formerGuards: existing.guards } : {};
+  const guards = hasEnded === true ? { guards: [], ...former } : {};
   context.state.agents.set(agentId, { ...existing, ...guards, state: "lost", sinceMs: context.atMs });
   context.emit({
     type: "agent.lost",

@@ -41,11 +41,12 @@ type BeginFailoverCommand = {
   readonly from: string | null;
   readonly to: string;
   readonly reason?: string;
+  readonly isForStall?: true;
 };
 
 export function beginFailover(
   context: ApplyContext,
-  { cluster, from, to, reason }: BeginFailoverCommand,
+  { cluster, from, to, reason, isForStall }: BeginFailoverCommand,
 ): CommandResult {
   const { state, index, atMs, by } = context;
   if (!state.nodes.has(nodeKey({ cluster, addr: to })))
@@ -60,7 +61,8 @@ export function beginFailover(
   const details = allows(state, "replicationEvidence")
     ? { ...(replaced === null ? {} : { replaced }), ...(reason === undefined ? {} : { reason }) }
     : {};
-  const record = { id, cluster, from, to, by, beganAtMs: atMs, end: null, ...details };
+  const cause = isForStall === true && allows(state, "leaseTerms") ? { isForStall } : {};
+  const record = { id, cluster, from, to, by, beganAtMs: atMs, end: null, ...details, ...cause };
   state.failovers.set(id, record);
   trimHistory(state);
   reportBegin(context, record);

@@ -1982,6 +1982,34 @@ export declare type GuardedNode = Message<"clusterduck.v1.GuardedNode"> & {
    * @generated from field: bool is_process_visible = 6;
    */
   isProcessVisible: boolean;
+
+  /**
+   * The run_id of the process that the agent last reached; empty if there is none. Unset from older agents.
+   *
+   * @generated from field: optional string run_id = 7;
+   */
+  runId?: string | undefined;
+
+  /**
+   * The ID of the lease terms that the agent has stored on disk.
+   *
+   * @generated from field: string terms_id = 8;
+   */
+  termsId: string;
+
+  /**
+   * The run_id of the server that this replica replicates from, if the agent has seen it as a primary.
+   *
+   * @generated from field: string upstream_run_id = 9;
+   */
+  upstreamRunId: string;
+
+  /**
+   * Time since the agent last saw that server as a primary.
+   *
+   * @generated from field: double upstream_silent_ms = 10;
+   */
+  upstreamSilentMs: number;
 };
 
 /**
@@ -2019,6 +2047,13 @@ export declare type Lease = Message<"clusterduck.v1.Lease"> & {
    * @generated from field: repeated clusterduck.v1.NodeRef refused = 4;
    */
   refused: NodeRef[];
+
+  /**
+   * For granted nodes. They take precedence over `duration_ms`.
+   *
+   * @generated from field: repeated clusterduck.v1.GrantedTerms terms = 5;
+   */
+  terms: GrantedTerms[];
 };
 
 /**
@@ -2026,6 +2061,41 @@ export declare type Lease = Message<"clusterduck.v1.Lease"> & {
  * Use `create(LeaseSchema)` to create a new message.
  */
 export declare const LeaseSchema: GenMessage<Lease>;
+
+/**
+ * @generated from message clusterduck.v1.GrantedTerms
+ */
+export declare type GrantedTerms = Message<"clusterduck.v1.GrantedTerms"> & {
+  /**
+   * @generated from field: clusterduck.v1.NodeRef node = 1;
+   */
+  node?: NodeRef | undefined;
+
+  /**
+   * Empty while the primary changes. Only `lease_ms` is valid then.
+   *
+   * @generated from field: string id = 2;
+   */
+  id: string;
+
+  /**
+   * @generated from field: double lease_ms = 3;
+   */
+  leaseMs: number;
+
+  /**
+   * The run_id of each replica that may be promoted, by address. The primary needs no lease while they replicate from it.
+   *
+   * @generated from field: map<string, string> watched = 4;
+   */
+  watched: { [key: string]: string };
+};
+
+/**
+ * Describes the message clusterduck.v1.GrantedTerms.
+ * Use `create(GrantedTermsSchema)` to create a new message.
+ */
+export declare const GrantedTermsSchema: GenMessage<GrantedTerms>;
 
 /**
  * Orders a trigger run on the agent's host. The leader resends it on each new stream until it receives RunEnded.
