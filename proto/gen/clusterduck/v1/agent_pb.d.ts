@@ -188,6 +188,12 @@ export declare type ConnectRequest = Message<"clusterduck.v1.ConnectRequest"> & 
      */
     value: Declaration;
     case: "declaration";
+  } | {
+    /**
+     * @generated from field: clusterduck.v1.SwitchoverRequest switchover_request = 8;
+     */
+    value: SwitchoverRequest;
+    case: "switchoverRequest";
   } | { case: undefined; value?: undefined };
 };
 
@@ -276,6 +282,18 @@ export declare type ConnectResponse = Message<"clusterduck.v1.ConnectResponse"> 
      */
     value: Catalog;
     case: "catalog";
+  } | {
+    /**
+     * @generated from field: clusterduck.v1.SwitchoverResult switchover_result = 13;
+     */
+    value: SwitchoverResult;
+    case: "switchoverResult";
+  } | {
+    /**
+     * @generated from field: clusterduck.v1.DuplicateAgent duplicate_agent = 14;
+     */
+    value: DuplicateAgent;
+    case: "duplicateAgent";
   } | { case: undefined; value?: undefined };
 };
 
@@ -444,6 +462,13 @@ export declare type Hello = Message<"clusterduck.v1.Hello"> & {
    * @generated from field: string catalog_digest = 24;
    */
   catalogDigest: string;
+
+  /**
+   * The agent has left its Redis servers to another agent with this ID, and must not replace that agent's stream.
+   *
+   * @generated from field: bool is_standby = 25;
+   */
+  isStandby: boolean;
 };
 
 /**
@@ -881,6 +906,13 @@ export declare type Welcome = Message<"clusterduck.v1.Welcome"> & {
    * @generated from field: bool offers_catalog = 7;
    */
   offersCatalog: boolean;
+
+  /**
+   * False from older coordinators, which ignore a SwitchoverRequest.
+   *
+   * @generated from field: bool accepts_switchovers = 8;
+   */
+  acceptsSwitchovers: boolean;
 };
 
 /**
@@ -2096,6 +2128,79 @@ export declare type GrantedTerms = Message<"clusterduck.v1.GrantedTerms"> & {
  * Use `create(GrantedTermsSchema)` to create a new message.
  */
 export declare const GrantedTermsSchema: GenMessage<GrantedTerms>;
+
+/**
+ * Requests a switchover from one of the agent's own Redis servers, which is about to stop.
+ *
+ * @generated from message clusterduck.v1.SwitchoverRequest
+ */
+export declare type SwitchoverRequest = Message<"clusterduck.v1.SwitchoverRequest"> & {
+  /**
+   * @generated from field: clusterduck.v1.NodeRef node = 1;
+   */
+  node?: NodeRef | undefined;
+};
+
+/**
+ * Describes the message clusterduck.v1.SwitchoverRequest.
+ * Use `create(SwitchoverRequestSchema)` to create a new message.
+ */
+export declare const SwitchoverRequestSchema: GenMessage<SwitchoverRequest>;
+
+/**
+ * @generated from message clusterduck.v1.SwitchoverResult
+ */
+export declare type SwitchoverResult = Message<"clusterduck.v1.SwitchoverResult"> & {
+  /**
+   * @generated from field: clusterduck.v1.NodeRef node = 1;
+   */
+  node?: NodeRef | undefined;
+
+  /**
+   * "done" (the node is not the primary now), "refused", or "unavailable" (this coordinator is not the leader).
+   *
+   * @generated from field: string outcome = 2;
+   */
+  outcome: string;
+
+  /**
+   * Why the request was refused, and what the operator can do.
+   *
+   * @generated from field: string message = 3;
+   */
+  message: string;
+
+  /**
+   * @generated from field: string hint = 4;
+   */
+  hint: string;
+};
+
+/**
+ * Describes the message clusterduck.v1.SwitchoverResult.
+ * Use `create(SwitchoverResultSchema)` to create a new message.
+ */
+export declare const SwitchoverResultSchema: GenMessage<SwitchoverResult>;
+
+/**
+ * Sent instead of Welcome if another agent uses the same ID. The stream then ends with an error.
+ *
+ * @generated from message clusterduck.v1.DuplicateAgent
+ */
+export declare type DuplicateAgent = Message<"clusterduck.v1.DuplicateAgent"> & {
+  /**
+   * The run IDs of the Redis servers that the other agent fences.
+   *
+   * @generated from field: repeated string guarded_run_ids = 1;
+   */
+  guardedRunIds: string[];
+};
+
+/**
+ * Describes the message clusterduck.v1.DuplicateAgent.
+ * Use `create(DuplicateAgentSchema)` to create a new message.
+ */
+export declare const DuplicateAgentSchema: GenMessage<DuplicateAgent>;
 
 /**
  * Orders a trigger run on the agent's host. The leader resends it on each new stream until it receives RunEnded.
