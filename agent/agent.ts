@@ -104,7 +104,7 @@ export class Agent {
       logger: logger.child("guard"),
       requestLeases: () => broadcast((session) => session.requestLease()),
       memories: new Map(Object.entries(state.fencing)),
-      onMemoryChange: () => this.#saver.saveState(),
+      onMemoryChange: () => this.#saver.saveStateDurably(),
     });
     this.#hostServers = new HostServers({
       clock,
@@ -174,11 +174,12 @@ export class Agent {
         reconnect: () => this.#coordinators.resendHello(),
         coordinators: () => this.#coordinators.streams().map((stream) => stream.status().address),
       });
+      const streams = new AbortController();
       await Promise.all([
-        this.#coordinators.run(signal),
+        this.#coordinators.run(streams.signal),
         this.#proxies.run(signal),
         this.#watchAddresses(signal),
-        this.#fencers.run(signal),
+        this.#fencers.run(signal).finally(() => streams.abort()),
         this.#hostServers.run(signal),
         reportProcesses(
           () => this.#declaration.nodes,

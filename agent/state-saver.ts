@@ -19,9 +19,9 @@ type StateSaverOptions = {
 export class StateSaver {
   readonly #options: StateSaverOptions;
   #isStateDirty = false;
-  #stateWrite: Promise<void> | null = null;
+  #stateWrite: Promise<boolean> | null = null;
   /** The latest write of the services. It finishes after all earlier ones. */
-  #servicesWrite: Promise<void> | null = null;
+  #servicesWrite: Promise<boolean> | null = null;
   /** Cancels the scheduled write of the services. Null if none is scheduled. */
   #cancelServicesTimer: (() => void) | null = null;
 
@@ -33,6 +33,12 @@ export class StateSaver {
   saveState(): void {
     this.#isStateDirty = true;
     this.#stateWrite ??= this.#writeState();
+  }
+
+  /** Like `saveState`, and resolves to whether the state is on disk. */
+  async saveStateDurably(): Promise<boolean> {
+    this.saveState();
+    return (await this.#stateWrite) === true;
   }
 
   /** Schedules a write, unless one is scheduled. A lost change is harmless: the coordinators resend the services. */
@@ -47,12 +53,14 @@ export class StateSaver {
     await this.#servicesWrite;
   }
 
-  async #writeState(): Promise<void> {
+  async #writeState(): Promise<boolean> {
+    let isSaved = false;
     while (this.#isStateDirty) {
       this.#isStateDirty = false;
-      await this.#logFailure(() => this.#options.store.save(this.#options.state()));
+      isSaved = await this.#logFailure(() => this.#options.store.save(this.#options.state()));
     }
     this.#stateWrite = null;
+    return isSaved;
   }
 
   #writeServices(): void {
@@ -63,11 +71,14 @@ export class StateSaver {
     this.#servicesWrite = this.#logFailure(() => this.#options.store.saveServices(services));
   }
 
-  async #logFailure(write: () => Promise<void>): Promise<void> {
+  /** Resolves to whether the write has succeeded. */
+  async #logFailure(write: () => Promise<void>): Promise<boolean> {
     try {
       await write();
+      return true;
     } catch (thrown) {
       this.#options.logger.error("agent.save_failed", { reason: messageOf(thrown), error: thrown });
+      return false;
     }
   }
 }

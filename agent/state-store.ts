@@ -108,7 +108,18 @@ const stateSchema = z.object({
     .record(
       z.string(),
       z.object({
-        upstream: z.object({ addr: z.string(), runId: z.string() }).optional(),
+        upstream: z
+          .object({ addr: z.string(), runId: z.string(), detachedRunId: z.string().optional() })
+          .optional(),
+        isOnThisHost: z.boolean().optional(),
+        terms: z
+          .object({
+            id: z.string(),
+            leaseMs: z.number(),
+            watched: z.record(z.string(), z.string()),
+            promotionId: z.string(),
+          })
+          .optional(),
         wasWritableReplica: z.boolean().optional(),
       }),
     )

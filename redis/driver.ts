@@ -38,7 +38,7 @@ const RECONNECTS_MAX = 2;
 const RESTART_PAUSE_MS = 1_000;
 
 /**
- * Only `info()` and `status()` open a connection. Commands use the connection of the last status and are never resent,
+ * Only the methods that read INFO open a connection. Commands use the connection of the last status and are never resent,
  * so a command cannot reach a process that restarted, perhaps without its data, after the caller examined it.
  *
  * Methods throw ClusterduckError: UNREACHABLE, or CONFLICT when the server rejects the command. `cause` has the original.
@@ -60,7 +60,31 @@ export class RedisDriver {
     return parseStatus(await this.info());
   }
 
-  async info(reconnects = RECONNECTS_MAX): Promise<InfoFields> {
+  /** Like `status`, but first increments the server's `failsafeQueries`. */
+  async countedStatus(): Promise<ServerStatus> {
+    return parseStatus(await this.#info(RECONNECTS_MAX, true));
+  }
+
+  /** Increments `failsafeQueries`. Every user may send HELLO, and no client asks for protocol version 0. */
+  countQuery(): void {
+    void this.#connection?.send("HELLO", ["0"]).catch(ignore);
+  }
+
+  info(): Promise<InfoFields> {
+    return this.#info(RECONNECTS_MAX, false);
+  }
+
+  /** Where the newest connection leads. Null if that is unknown. */
+  get peer(): "local" | "remote" | null {
+    return this.#connection?.peer ?? null;
+  }
+
+  /** The server's host has accepted the newest connection, which it does even for a stalled server. */
+  get isAccepted(): boolean {
+    return this.peer !== null || this.#connection?.isConnected === true;
+  }
+
+  async #info(reconnects: number, isCounted: boolean): Promise<InfoFields> {
     if (!this.#isClosed && (this.#connection === null || this.#connection.isEnded))
       this.#connection = this.#connect();
     const { clock, timeoutMs } = this.#options;
@@ -68,6 +92,7 @@ export class RedisDriver {
       if (!connection.isOpen) await connection.open();
       for (;;) {
         const sentMs = clock.monotonicMs();
+        if (isCounted) this.countQuery();
         const reply = await connection.send("INFO", []);
         // A reply that was buffered while this process was stalled is too old to act on.
         if (timeoutMs === null || clock.monotonicMs() - sentMs <= timeoutMs) return reply;
@@ -78,7 +103,7 @@ export class RedisDriver {
       return parseInfo(String(reply));
     } catch (thrown) {
       if (reconnects === 0 || this.#isClosed || !isHangUp(driverCause(thrown))) throw thrown;
-      return this.info(reconnects - 1);
+      return this.#info(reconnects - 1, isCounted);
     }
   }
 
@@ -182,9 +207,14 @@ export class RedisDriver {
     }
   }
 
+  /** Closes the connection. The next status opens a new one, and resolves the address again. */
+  disconnect(): void {
+    this.#connection?.destroy();
+  }
+
   close(): void {
     this.#isClosed = true;
-    this.#connection?.destroy();
+    this.disconnect();
   }
 
   /**

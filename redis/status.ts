@@ -26,6 +26,14 @@ export type ServerStatus = {
   /** Without a backlog Redis does not count writes, so the ID and offset do not describe the dataset. */
   readonly hasBacklog: boolean;
   readonly connectedReplicas: number;
+  /** Connected replicas that have sent an acknowledgement within the last two seconds. */
+  readonly activeReplicas: number;
+  /** How often agents have queried the server for the failsafe. Null if it has no such counter, as before Redis 6.2. */
+  readonly failsafeQueries: number | null;
+  /** Falls only when the statistics, and with them `failsafeQueries`, are reset. */
+  readonly commandCount: number;
+  /** The server waits for its replicas before it exits. */
+  readonly isShuttingDown: boolean;
   readonly keys: number;
   readonly isLoading: boolean;
   readonly hasAof: boolean;
@@ -50,6 +58,12 @@ export function parseStatus(fields: InfoFields): ServerStatus {
   const downSeconds = numberOf(fields, "master_link_down_since_seconds") ?? -1;
   const wasNeverUp = downSeconds < 0 || downSeconds > NEVER_UP_SECONDS;
   const previousId = fields.get("master_replid2") ?? NO_REPLICATION_ID;
+  const connectedReplicas = numberOf(fields, "connected_slaves") ?? 0;
+  const replicaLines = Array.from(
+    { length: Math.min(connectedReplicas, fields.size) },
+    (_, at) => fields.get(`slave${at}`) ?? "",
+  );
+  const queries = /^count=(\d+)/.exec(fields.get("errorstat_NOPROTO") ?? "")?.[1];
   return {
     runId: fields.get("run_id") ?? "",
     uptimeMs: (numberOf(fields, "uptime_in_seconds") ?? 0) * 1_000,
@@ -64,7 +78,11 @@ export function parseStatus(fields: InfoFields): ServerStatus {
         ? null
         : { id: previousId, endOffset: (numberOf(fields, "second_repl_offset") ?? 1) - 1 },
     hasBacklog: fields.get("repl_backlog_active") === "1",
-    connectedReplicas: numberOf(fields, "connected_slaves") ?? 0,
+    connectedReplicas,
+    activeReplicas: replicaLines.filter((line) => /\blag=[01]\b/.test(line)).length,
+    failsafeQueries: queries === undefined ? null : Number(queries),
+    commandCount: numberOf(fields, "total_commands_processed") ?? 0,
+    isShuttingDown: fields.has("shutdown_in_milliseconds"),
     keys: countKeys(fields),
     isLoading: fields.get("loading") === "1",
     hasAof: fields.get("aof_enabled") === "1",

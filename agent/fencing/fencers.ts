@@ -3,15 +3,17 @@ import type { ScheduledNode } from "../../checks/schedule.js";
 import type { Clock } from "../../common/async/clock.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { RENEW_EVERY_MS } from "../../common/model/lease.js";
+import type { GuardedNode } from "../../common/model/lease.js";
 import { nodeKey } from "../../common/model/node.js";
-import type { NodeKey } from "../../common/model/node.js";
+import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import type { Random } from "../../common/async/random.js";
 import { encodeFencingReport } from "../../common/wire/lease.js";
 import { fromDuration, fromNodeRef } from "../../common/wire/values.js";
 import type { Lease, LeaseRequestSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { RedisDriver } from "../../redis/driver.js";
 import { Failsafe } from "./failsafe.js";
-import { Fencer } from "./fencer.js";
+import { FencerRunner } from "./fencer-runner.js";
+import type { FenceChange } from "./fencer-runner.js";
 import { LocalRedis } from "./local-redis.js";
 import type { LocalRedisOptions } from "./local-redis.js";
 import type { FencingMemory, FencingMemoryStore } from "./memory.js";
@@ -24,7 +26,9 @@ export type FencersOptions = Pick<LocalRedisOptions, "connect" | "findProcess"> 
   /** Sends a lease request to all coordinators as soon as possible. */
   readonly requestLeases: () => void;
   readonly memories: ReadonlyMap<NodeKey, FencingMemory>;
-  readonly onMemoryChange: () => void;
+  /** Saves `Fencers.memories`. Resolves when they are durable, or to false if the write has failed. */
+  readonly onMemoryChange: () => Promise<unknown> | void;
+  readonly onFenceChange?: (node: NodeRef, change: FenceChange) => void;
 };
 
 /** The upper bound of the random time origin, far longer than any process runs. */
@@ -32,24 +36,34 @@ const TIME_ORIGIN_MAX_MS = 2 ** 40;
 /** How many unassigned servers keep their `FencingMemory`, because they may be assigned again. */
 const FORMER_SERVERS_MAX = 100;
 const PEER_TIMEOUT_MS = 2_000;
+/** A leader that has responded within this time reconfigures replicas itself, and may rely on one staying detached. */
+const LEADER_ABSENT_MS = 3_000;
+/** The pause before the next attempt to save lease terms. */
+const SAVE_RETRY_MS = 10_000;
 
 type FencerEntry = {
   readonly node: ScheduledNode;
-  readonly fencer: Fencer;
+  readonly fencer: FencerRunner;
   readonly stopping: AbortController;
 };
 
-/** Runs one `Fencer` for each local Redis of a cluster with automatic failover, and renews their leases. */
+/** Runs one `FencerRunner` for each local Redis of a cluster with automatic failover, and renews their leases. */
 export class Fencers {
   readonly #options: FencersOptions;
   readonly #entries = new Map<NodeKey, FencerEntry>();
   readonly #memories: Map<NodeKey, FencingMemory>;
   /** A random origin for request times, so that a late response to the agent's previous process is not accepted. */
   readonly #timeOriginMs: number;
+  /** The memories as they are on disk. */
+  #saved: ReadonlyMap<NodeKey, FencingMemory>;
+  #saveRetryAtMs = Infinity;
+  #leaderRespondedMs: number;
 
   constructor(options: FencersOptions) {
     this.#options = options;
     this.#memories = new Map(options.memories);
+    this.#saved = new Map(options.memories);
+    this.#leaderRespondedMs = options.clock.monotonicMs();
     this.#timeOriginMs = 1 + Math.floor(options.random() * TIME_ORIGIN_MAX_MS);
   }
 
@@ -66,13 +80,19 @@ export class Fencers {
       if (next?.epoch === node.epoch && next.checks === node.checks) continue;
       stopping.abort();
       this.#entries.delete(key);
+      // Roles may change while the server is not fenced, and its terms would be outdated when it is assigned again.
+      if (next === undefined) this.#memoryStoreFor(key).update({ terms: undefined, isOnThisHost: undefined });
     }
     for (const [key, node] of wanted) {
       const { fencer } = this.#entries.get(key) ?? this.#start(key, node);
-      fencer.others = node.guard?.peers ?? node.guard?.others ?? [];
+      fencer.handle({ kind: "assigned", others: node.guard?.peers ?? node.guard?.others ?? [] });
     }
     const former = [...this.#memories.keys()].filter((key) => !this.#entries.has(key));
     for (const key of former.slice(0, -FORMER_SERVERS_MAX)) this.#memories.delete(key);
+  }
+
+  reports(): readonly GuardedNode[] {
+    return [...this.#entries.values()].map(({ node, fencer }) => ({ node: node.node, ...fencer.report() }));
   }
 
   /** Builds the lease request for all local servers, or returns null if there are none. */
@@ -80,35 +100,64 @@ export class Fencers {
     if (this.#entries.size === 0) return null;
     return {
       askedAtMs: this.#timeOriginMs + this.#options.clock.monotonicMs(),
-      nodes: [...this.#entries.values()].map(({ node, fencer }) =>
-        encodeFencingReport(node.node, fencer.report()),
-      ),
+      nodes: this.reports().map(({ node, ...report }) => encodeFencingReport(node, report)),
     };
   }
 
   /** @throws ClusterduckError INVALID_ARGUMENT for a malformed message. */
   onLease(lease: Lease): void {
     const durationMs = fromDuration(lease.durationMs, "the lease duration");
-    const askedAtMs = lease.askedAtMs === 0 ? 0 : lease.askedAtMs - this.#timeOriginMs;
-    if (askedAtMs < 0 || askedAtMs > this.#options.clock.monotonicMs()) return;
-    for (const node of lease.granted)
-      this.#entries.get(nodeKey(fromNodeRef(node)))?.fencer.onLeaseGranted(askedAtMs, durationMs);
-    for (const node of lease.refused) this.#entries.get(nodeKey(fromNodeRef(node)))?.fencer.onLeaseRefused();
+    const nowMs = this.#options.clock.monotonicMs();
+    const askedMs = lease.askedAtMs === 0 ? null : lease.askedAtMs - this.#timeOriginMs;
+    if (askedMs !== null && (askedMs < 0 || askedMs > nowMs)) return;
+    this.#leaderRespondedMs = nowMs;
+    const termsByNode = new Map(lease.terms.map((terms) => [nodeKey(fromNodeRef(terms.node)), terms]));
+    for (const node of lease.granted.map(fromNodeRef)) {
+      const { id = "", leaseMs = durationMs, watched = {} } = termsByNode.get(nodeKey(node)) ?? {};
+      const terms = { id, leaseMs: fromDuration(leaseMs, "the lease duration"), watched };
+      for (const fencer of this.#fencersOf(node)) fencer.handle({ kind: "granted", askedMs, terms });
+    }
+    const refused = lease.refused.map(fromNodeRef);
+    const refusedFencers = new Set(refused.map((node) => this.#entries.get(nodeKey(node))?.fencer));
+    for (const fencers of refused.map((node) => this.#fencersOf(node))) {
+      // The leader always refuses the second address of a primary.
+      if (askedMs !== null && !fencers.every((fencer) => refusedFencers.has(fencer))) continue;
+      for (const fencer of fencers) fencer.handle({ kind: "refused" });
+    }
     // The leader waits for the next request as the acknowledgement of an unsolicited message.
     if (lease.askedAtMs === 0) this.#options.requestLeases();
   }
 
+  /** Renews leases until `signal` aborts, and then while a primary is exiting. Keep the streams open until it resolves. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, requestLeases } = this.#options;
-    while (!signal.aborted) {
-      if (this.#entries.size > 0) requestLeases();
-      await clock.sleep(RENEW_EVERY_MS, signal);
-    }
+    await this.#renew(signal);
+    const exited = new AbortController();
+    void this.#renew(exited.signal);
+    await Promise.all([...this.#entries.values()].map(({ fencer }) => fencer.awaitExit()));
+    exited.abort();
   }
 
   /** Stops all fencers. Do not call `assign` afterwards. */
   close(): void {
     for (const { stopping } of this.#entries.values()) stopping.abort();
+  }
+
+  async #renew(signal: AbortSignal): Promise<void> {
+    const { clock, requestLeases } = this.#options;
+    while (!signal.aborted) {
+      if (this.#entries.size > 0) requestLeases();
+      if (clock.monotonicMs() >= this.#saveRetryAtMs) void this.#save();
+      await clock.sleep(RENEW_EVERY_MS, signal);
+    }
+  }
+
+  /** The node's fencer, and those of the cluster's other nodes that are the same process under another address. */
+  #fencersOf(node: NodeRef): readonly FencerRunner[] {
+    const own = this.#entries.get(nodeKey(node))?.fencer;
+    if (own === undefined || own.runId === "") return own === undefined ? [] : [own];
+    return [...this.#entries.values()]
+      .filter((entry) => entry.node.node.cluster === node.cluster && entry.fencer.runId === own.runId)
+      .map(({ fencer }) => fencer);
   }
 
   #start(key: NodeKey, node: ScheduledNode): FencerEntry {
@@ -118,7 +167,7 @@ export class Fencers {
     const memory = this.#memoryStoreFor(key);
     const driverFor = (peer: string, onLoss = (): void => undefined): RedisDriver =>
       new RedisDriver({ addr: peer, checks, clock, connect, onLoss, timeoutMs: PEER_TIMEOUT_MS });
-    const fencer: Fencer = new Fencer({
+    const fencer: FencerRunner = new FencerRunner({
       addr,
       clock,
       logger,
@@ -135,10 +184,16 @@ export class Fencers {
       upstream: new UpstreamWatch({
         memory,
         connect: driverFor,
-        onUnsafe: (primary) => void fencer.detachFrom(primary),
+        clock,
+        detach: (primary, options) => fencer.detachFrom(primary, options),
+        onReturn: (primary) => {
+          if (clock.monotonicMs() - this.#leaderRespondedMs >= LEADER_ABSENT_MS)
+            void fencer.reattachTo(primary);
+        },
       }),
-      failsafe: new Failsafe(addr, clock, driverFor),
+      failsafe: new Failsafe(clock, driverFor),
       onChange: requestLeases,
+      onFenceChange: (change) => this.#options.onFenceChange?.(node.node, change),
     });
     const entry = { node, fencer, stopping: new AbortController() };
     this.#entries.set(key, entry);
@@ -153,8 +208,24 @@ export class Fencers {
       read,
       update: (change) => {
         this.#memories.set(key, { ...read(), ...change });
-        this.#options.onMemoryChange();
+        void this.#save();
+      },
+      savedTermsId: () => {
+        const id = read().terms?.id ?? "";
+        return id === this.#saved.get(key)?.terms?.id ? id : "";
       },
     };
+  }
+
+  async #save(): Promise<void> {
+    const { clock, onMemoryChange, requestLeases } = this.#options;
+    const memories = new Map(this.#memories);
+    this.#saveRetryAtMs = Infinity;
+    if ((await onMemoryChange()) === false) {
+      this.#saveRetryAtMs = clock.monotonicMs() + SAVE_RETRY_MS;
+      return;
+    }
+    this.#saved = memories;
+    requestLeases();
   }
 }

@@ -1,5 +1,6 @@
 /** Observes and fences the Redis server on the agent's host, and diagnoses why it does not respond. */
 import type { Clock } from "../../common/async/clock.js";
+import { ClusterduckError } from "../../common/errors.js";
 import type { Activity, Liveness } from "../../common/model/lease.js";
 import { RedisDriver, driverCause, isForbidden, replyErrorOf } from "../../redis/driver.js";
 import type { DriverOptions } from "../../redis/driver.js";
@@ -24,6 +25,8 @@ const OVERDUE_MS = 100;
 const BUSY_MEMORY_MS = 1_000;
 /** How often the server's ACL and settings are read again, because they can change at run time. */
 const INSPECT_EVERY_MS = 30_000;
+/** A running server that refuses or closes the agent's connections for this long cannot be fenced. */
+const LOCKED_OUT_MS = 1_000;
 const READ_ONLY = "replica-read-only";
 
 /** Requests never time out, so a paused server reads the fence command when it resumes. Throws like `RedisDriver`. */
@@ -40,6 +43,8 @@ export class LocalRedis {
   /** When the oldest unanswered request was sent. */
   #pendingSinceMs: number | null = null;
   #hasExited = false;
+  #isResponding = false;
+  #lockedOutSinceMs = Infinity;
   #busyAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: LocalRedisOptions) {
@@ -51,12 +56,24 @@ export class LocalRedis {
       timeoutMs: null,
       onLoss: () => {
         this.#respondedAtMs = clock.monotonicMs();
+        this.#isResponding = false;
         onLoss();
       },
     });
   }
 
+  /** The process is gone. If it was never visible, a refused connection on its own host is the proof. */
+  get hasExited(): boolean {
+    return this.#hasExited;
+  }
+
+  /** The last request for the status has succeeded, and its connection is still open. */
+  get isResponding(): boolean {
+    return this.#isResponding;
+  }
+
   get canFence(): boolean {
+    if (this.#clock.monotonicMs() - this.#lockedOutSinceMs >= LOCKED_OUT_MS) return false;
     return this.#canChangeRole && (this.#canSetReadOnly || !this.#allowsReplicaWrites);
   }
 
@@ -72,14 +89,16 @@ export class LocalRedis {
   async status(): Promise<ServerStatus> {
     this.#pendingSinceMs ??= this.#clock.monotonicMs();
     const fields = await this.#driver.info().catch((thrown: unknown) => {
-      this.#hasExited = isConnectionRefused(driverCause(thrown)) || isHangUp(driverCause(thrown));
-      if (replyErrorOf(thrown).startsWith("BUSY")) this.#busyAtMs = this.#clock.monotonicMs();
+      this.#onFailure(thrown);
       throw thrown;
     });
+    const status = parseStatus(fields);
+    this.#assertOurs(status);
+    this.#isResponding = true;
+    this.#lockedOutSinceMs = Infinity;
     this.#respondedAtMs = this.#clock.monotonicMs();
     this.#pendingSinceMs = null;
     this.#hasExited = false;
-    const status = parseStatus(fields);
     const { runId, atMs } = this.#lastInspection;
     // Not awaited: a restarted server has to be fenced first.
     if (status.runId !== runId || this.#respondedAtMs - atMs >= INSPECT_EVERY_MS)
@@ -100,10 +119,19 @@ export class LocalRedis {
     return this.#driver.promote();
   }
 
-  /** Detaches the server if it still replicates from `source`, and returns whether it did. */
-  async detachFrom(source: string): Promise<boolean> {
-    if ((await this.#driver.status()).source !== source) return false;
+  /** Detaches the server if its current status calls for that, and returns whether it did. */
+  async detachIf(isNeeded: (status: ServerStatus) => boolean): Promise<boolean> {
+    if (!isNeeded(await this.status())) return false;
     await this.#driver.detach();
+    return true;
+  }
+
+  /** Like `detachIf`. Does nothing if the server has restarted since the last check. */
+  async attachIf(primary: string, isNeeded: (status: ServerStatus) => boolean): Promise<boolean> {
+    const { runId } = this.#lastInspection;
+    const status = await this.status();
+    if (status.runId !== runId || !isNeeded(status)) return false;
+    await this.#driver.replicateFrom(primary);
     return true;
   }
 
@@ -128,6 +156,29 @@ export class LocalRedis {
     this.#driver.close();
   }
 
+  #onFailure(thrown: unknown): void {
+    const nowMs = this.#clock.monotonicMs();
+    const isRefused = isConnectionRefused(driverCause(thrown));
+    this.#isResponding = false;
+    // An error reply comes from a running server, which may be a new process.
+    this.#hasExited = replyErrorOf(thrown) === "" && (this.#process?.hasExited?.() ?? isRefused);
+    // A TLS server that has reached maxclients closes new connections, and a firewall refuses them.
+    const isLockedOut = !this.#hasExited && (isRefused || isHangUp(driverCause(thrown)));
+    this.#lockedOutSinceMs = isLockedOut ? Math.min(this.#lockedOutSinceMs, nowMs) : Infinity;
+    if (replyErrorOf(thrown).startsWith("BUSY")) this.#busyAtMs = nowMs;
+  }
+
+  /** The node's name may have moved to another host, whose server this agent must not report or change. */
+  #assertOurs({ runId }: ServerStatus): void {
+    const { memory, addr } = this.#options;
+    const { peer } = this.#driver;
+    const known = memory.read();
+    if (peer === "local" && known.isOnThisHost !== true) memory.update({ isOnThisHost: true });
+    if (peer !== "remote" || known.isOnThisHost !== true || runId === known.runId) return;
+    this.#driver.disconnect();
+    throw new ClusterduckError("UNREACHABLE", `${addr} leads to a server on another host`);
+  }
+
   async #makeReadOnly(): Promise<void> {
     const { memory } = this.#options;
     memory.update({ wasWritableReplica: true });
@@ -138,10 +189,13 @@ export class LocalRedis {
     });
   }
 
-  async #inspect(fields: InfoFields, { runId }: ServerStatus): Promise<void> {
+  async #inspect(fields: InfoFields, { runId, failsafeQueries }: ServerStatus): Promise<void> {
     const { findProcess = findRedisProcess, memory } = this.#options;
     const isNewProcess = runId !== this.#lastInspection.runId;
     this.#lastInspection = { runId, atMs: this.#clock.monotonicMs() };
+    if (isNewProcess) this.#process = null;
+    // Redis lists the counter only after its first use, and a leader that finds none has to wait longer.
+    if (failsafeQueries === null) this.#driver.countQuery();
     const [canChangeRole, readOnly] = await Promise.all([
       this.#driver.canChangeRole(),
       this.#driver.getConfig(READ_ONLY).catch(() => ""),
@@ -151,12 +205,14 @@ export class LocalRedis {
       this.#allowsReplicaWrites = readOnly === "no" || memory.read().wasWritableReplica === true;
       this.#canSetReadOnly = true;
     }
-    if (isNewProcess || this.#process === null) this.#process = findProcess(fields);
+    this.#process ??= findProcess(fields);
   }
 
   #sampleActivity(nowMs: number): Activity {
     if (this.#hasExited) return "gone";
     if (this.#pendingSinceMs === null || nowMs - this.#pendingSinceMs < OVERDUE_MS) return "responsive";
+    // A child process or a vanished network can keep the connection open after the exit.
+    if (this.#isResponding && this.#process?.hasExited?.() === true) return "gone";
     const activity = this.#process?.activity() ?? "unknown";
     if (activity === "stopped") return activity;
     if (activity === "busy") this.#busyAtMs = nowMs;

@@ -1,3 +1,5 @@
+import type { LeaseTerms } from "../../common/model/lease.js";
+
 /** What the agent stores about one local Redis server, so that fencing survives an agent restart. */
 export type FencingMemory = {
   /** The last `run_id` that was fenced or needed no fence. Empty if the server has never been seen. */
@@ -6,11 +8,25 @@ export type FencingMemory = {
   readonly upstream?: UpstreamPrimary | undefined;
   /** The agent has set `replica-read-only yes` to fence the server, and must set it back. */
   readonly wasWritableReplica?: boolean | undefined;
+  /** The server was reached at an address of this host, so a server on another host cannot be its successor. */
+  readonly isOnThisHost?: boolean | undefined;
+  /** Present while the server is the primary. */
+  readonly terms?: StoredTerms | undefined;
 };
 
-export type UpstreamPrimary = { readonly addr: string; readonly runId: string };
+export type UpstreamPrimary = {
+  readonly addr: string;
+  readonly runId: string;
+  /** The local process that the agent has detached from this primary, and may attach again. */
+  readonly detachedRunId?: string | undefined;
+};
+
+/** `promotionId` is the replication ID before the server's last promotion. It names the period as primary. */
+export type StoredTerms = LeaseTerms & { readonly promotionId: string };
 
 export interface FencingMemoryStore {
   read(): FencingMemory;
   update(change: Partial<FencingMemory>): void;
+  /** The ID of the current terms once they are on disk, where the next agent finds them. Otherwise empty. */
+  savedTermsId(): string;
 }

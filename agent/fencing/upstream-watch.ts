@@ -1,73 +1,141 @@
 /**
- * Protects a replica from a primary that restarts. Redis reconnects by itself and copies whatever the restarted primary
- * has loaded, even nothing. The agent therefore keeps its own connection to the primary and notices when it exits.
+ * Protects a replica from a primary that restarts. Redis reconnects by itself and copies whatever it finds at that
+ * address, even an empty server. The agent therefore polls the primary: a power loss closes no connection.
  */
+import type { Clock } from "../../common/async/clock.js";
+import type { FencingReport } from "../../common/model/lease.js";
 import { driverCause } from "../../redis/driver.js";
 import type { RedisDriver } from "../../redis/driver.js";
 import { isHangUp, isConnectionRefused } from "../../redis/resp/connection-error.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { FencingMemoryStore } from "./memory.js";
 
+/** A host that accepts no connection for this long may be rebooting. A stalled Redis still accepts connections. */
+const HOST_SILENT_MS = 5_000;
+/** After this long without a response, the replica's own link may be dead although Redis reports it as up. */
+const LINK_DOUBTFUL_MS = 1_500;
+
+type Upstream = Pick<RedisDriver, "addr" | "status" | "isAccepted" | "close">;
+
 export type UpstreamWatchOptions = {
-  readonly connect: (addr: string, onLoss: () => void) => Pick<RedisDriver, "addr" | "status" | "close">;
+  readonly connect: (addr: string, onLoss: () => void) => Upstream;
+  readonly clock: Clock;
   /** Saved on disk, so that it survives a restart of the agent. */
   readonly memory: FencingMemoryStore;
-  /** The replica must not sync from `addr`. Repeated at every check until the replica is detached. */
-  readonly onUnsafe: (addr: string) => void;
+  /** Detaches the replica, with `keepsLink` only if its link is down. Repeated at every check until it succeeds. */
+  readonly detach: (addr: string, options: { readonly keepsLink: boolean }) => Promise<boolean>;
+  /** The process that this agent detached the replica from is back. Repeated at every check until it is attached. */
+  readonly onReturn: (addr: string) => void;
 };
-
-type Replica = Pick<ServerStatus, "source" | "replicationId">;
 
 export class UpstreamWatch {
   readonly #options: UpstreamWatchOptions;
-  #driver: ReturnType<UpstreamWatchOptions["connect"]> | null = null;
-  #replicationId = "";
-  /** Whether the connection to the primary process in `FencingMemory.upstream` is open or being opened. */
-  #isWatching = false;
+  #driver: Upstream | null = null;
+  #replica: ServerStatus | null = null;
+  #isPolling = false;
+  /** When the primary's host last accepted or refused a connection, responded, or sent data to the replica. */
+  #reachedMs = 0;
+  /** The last poll has failed, so the silence is not a stall of this agent. */
+  #hasFailed = false;
+  #sighting: { readonly runId: string; readonly atMs: number } | null = null;
 
   constructor(options: UpstreamWatchOptions) {
     this.#options = options;
   }
 
-  /** Watches the primary that the local server replicates from. Call it with every status of that server. */
-  follow({ source, replicationId }: Replica): void {
-    const { connect, memory } = this.#options;
-    this.#replicationId = replicationId;
-    if (memory.read().upstream !== undefined && memory.read().upstream?.addr !== source)
+  /** Polls the primary that the local server replicates from. Call it with every status of that server. */
+  follow(replica: ServerStatus): void {
+    const { connect, memory, clock } = this.#options;
+    const { upstream } = memory.read();
+    const isOurDetach = replica.role === "fenced" && upstream?.detachedRunId === replica.runId;
+    const source = isOurDetach ? upstream.addr : replica.source;
+    // Once the replica is attached again, its primary may be a new process that the leader has chosen.
+    const isAttachedAgain = upstream?.detachedRunId !== undefined && !isOurDetach;
+    if (upstream !== undefined && (upstream.addr !== source || isAttachedAgain)) {
       memory.update({ upstream: undefined });
+      this.close();
+    }
+    const nowMs = clock.monotonicMs();
     if (source !== (this.#driver?.addr ?? "")) {
       this.close();
-      if (source !== "") this.#driver = connect(source, () => void this.#verify());
+      if (source !== "") this.#driver = connect(source, () => void this.#poll());
+      this.#reachedMs = nowMs;
     }
-    if (!this.#isWatching) void this.#verify();
+    if (replica.isLinkUp && replica.offset !== this.#replica?.offset) this.#reachedMs = nowMs;
+    this.#replica = replica;
+    // After a failure the connection is a new one.
+    if (this.#hasFailed && this.#isPolling && this.#driver?.isAccepted === true) this.#reachedMs = nowMs;
+    if (this.#hasFailed && nowMs - this.#reachedMs >= HOST_SILENT_MS) void this.#detach({ keepsLink: false });
+    void this.#poll();
+  }
+
+  sighting(): FencingReport["upstream"] {
+    if (this.#sighting === null) return undefined;
+    return { runId: this.#sighting.runId, silentMs: this.#options.clock.monotonicMs() - this.#sighting.atMs };
   }
 
   close(): void {
     this.#driver?.close();
     this.#driver = null;
-    this.#isWatching = false;
+    this.#isPolling = false;
+    this.#hasFailed = false;
   }
 
-  async #verify(): Promise<void> {
-    const { memory, onUnsafe } = this.#options;
+  async #poll(): Promise<void> {
     const driver = this.#driver;
-    if (driver === null) return;
-    this.#isWatching = true;
-    const primary = await driver.status().catch((thrown: unknown) => {
-      // A container's proxy accepts the connection and closes it when the server behind it is gone.
-      return isConnectionRefused(driverCause(thrown)) || isHangUp(driverCause(thrown))
-        ? "exited"
-        : "unreachable";
-    });
+    if (driver === null || this.#isPolling) return;
+    this.#isPolling = true;
+    const sentMs = this.#options.clock.monotonicMs();
+    const result = await driver.status().then(
+      (status) => ({ status }),
+      (thrown: unknown) => ({ cause: driverCause(thrown) }),
+    );
     if (driver !== this.#driver) return;
-    const knownRunId = memory.read().upstream?.runId;
-    if (typeof primary !== "string") {
-      if (primary.runId === knownRunId) return;
-      // A new run ID means a restart. That is safe only if the replica already has the primary's replication ID.
-      if (knownRunId === undefined || primary.replicationId === this.#replicationId)
-        return memory.update({ upstream: { addr: driver.addr, runId: primary.runId } });
-    }
-    this.#isWatching = false;
-    if (primary !== "unreachable" && knownRunId !== undefined) onUnsafe(driver.addr);
+    this.#isPolling = false;
+    if ("status" in result) this.#onStatus(driver.addr, result.status, sentMs);
+    else this.#onFailure(driver, result.cause, sentMs);
   }
+
+  #onStatus(addr: string, primary: ServerStatus, sentMs: number): void {
+    const { memory, clock, onReturn } = this.#options;
+    const known = memory.read().upstream;
+    const ownId = this.#replica?.replicationId;
+    this.#hasFailed = false;
+    this.#reachedMs = clock.monotonicMs();
+    if (primary.role === "primary") this.#sighting = { runId: primary.runId, atMs: sentMs };
+    if (known?.detachedRunId !== undefined) {
+      if (primary.runId === known.runId && this.#replica !== null && holdsAllOf(primary, this.#replica))
+        onReturn(addr);
+    } else if (primary.runId !== known?.runId) {
+      // A new run ID means a restart. That is safe only if the replica already has the primary's replication ID.
+      if (known === undefined || primary.replicationId === ownId)
+        memory.update({ upstream: { addr, runId: primary.runId } });
+      else void this.#detach({ keepsLink: false });
+    }
+  }
+
+  /** A refused or closed connection proves no exit: a firewall or a full server does the same while the link works. */
+  #onFailure({ isAccepted }: Upstream, cause: unknown, sentMs: number): void {
+    const isRefused = isConnectionRefused(cause);
+    const wasHostSilent = this.#hasFailed && sentMs - this.#reachedMs >= LINK_DOUBTFUL_MS;
+    if (isRefused || isAccepted || !this.#hasFailed) this.#reachedMs = Math.max(this.#reachedMs, sentMs);
+    this.#hasFailed = true;
+    if (isRefused || isHangUp(cause) || !isAccepted)
+      void this.#detach({ keepsLink: !(isRefused && wasHostSilent) });
+  }
+
+  async #detach(options: { readonly keepsLink: boolean }): Promise<void> {
+    const { memory, detach } = this.#options;
+    const { upstream } = memory.read();
+    const replica = this.#replica;
+    if (upstream === undefined || upstream.detachedRunId !== undefined || replica === null) return;
+    if (await detach(upstream.addr, options))
+      memory.update({ upstream: { ...upstream, detachedRunId: replica.runId } });
+  }
+}
+
+function holdsAllOf(primary: ServerStatus, replica: ServerStatus): boolean {
+  return [{ id: primary.replicationId, endOffset: primary.offset }, primary.previous].some(
+    (epoch) => epoch?.id === replica.replicationId && epoch.endOffset >= replica.offset,
+  );
 }

@@ -58,6 +58,8 @@ export type LeaseTerms = {
 
 /** The newest terms, and what holds even if the agent still obeys earlier ones. */
 export type CommittedTerms = LeaseTerms & {
+  /** Counts the commits. The state machine accepts only the next one, so a deposed leader cannot bring back old terms. */
+  readonly revision: number;
   /** The replicas that the agent certainly watches. */
   readonly promotable: readonly string[];
   /** The longest lease that the agent may hold. */

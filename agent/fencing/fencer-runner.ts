@@ -1,0 +1,308 @@
+/** Connects `stepFencer` to one Redis server, its peers, the clock and the agent's stored state. */
+import { backoffMs } from "../../common/async/backoff.js";
+import type { Clock } from "../../common/async/clock.js";
+import { messageOf } from "../../common/errors.js";
+import type { Logger } from "../../common/logging/logger.js";
+import { RENEW_EVERY_MS } from "../../common/model/lease.js";
+import type { FencingReport, FencingState } from "../../common/model/lease.js";
+import { ACL_HINT, replyErrorOf } from "../../redis/driver.js";
+import type { Failsafe } from "./failsafe.js";
+import { deadlineMs, isResumable, startFencer, stepFencer } from "./fencer.js";
+import type { FenceReason, FencerEvent, FencerState, FencerStep, Phase } from "./fencer-model.js";
+import type { LocalRedis } from "./local-redis.js";
+import type { FencingMemoryStore } from "./memory.js";
+import { allPeers } from "./permit.js";
+import type { UpstreamWatch } from "./upstream-watch.js";
+
+const CHECK_EVERY_MS = 250;
+/** A restarted server accepts writes until the agent reaches it, and most servers are restarted immediately. */
+const RETRY_BACKOFF = { firstMs: 2, maxMs: 20, factor: 1.05 };
+/** The other nodes are queried only while the newest lease is older than this. */
+const RENEWAL_LATE_MS = RENEW_EVERY_MS + 150;
+/** An unused connection to another node may have died silently, so it is closed after this time. */
+const PEERS_IDLE_MS = 10_000;
+/** Redis acts on SIGTERM within 100 ms, and may then save its data or wait for replicas. */
+const EXIT_WAIT_MS = { min: 250, max: 8_000 };
+
+const REASONS: Readonly<Record<FenceReason, string>> = {
+  restarted: "the server restarted, and may hold less data than its replicas",
+  replaced: "another node is the primary",
+  expired: "the lease expired, and a replica that could be promoted does not replicate from this server",
+};
+
+const REPORTED: Readonly<Record<Phase["kind"], FencingState>> = {
+  unseen: "leading",
+  primary: "leading",
+  resuming: "leading",
+  replica: "following",
+  fencing: "fenced",
+  fenced: "fenced",
+};
+
+/** `released` also reports the first role that the agent sees, because an earlier agent may have fenced the server. */
+export type FenceChange =
+  | { readonly kind: "fenced"; readonly reason: FenceReason }
+  | { readonly kind: "released"; readonly role: "primary" | "replica" };
+
+export type FencerOptions = {
+  readonly addr: string;
+  readonly redis: Pick<LocalRedis, keyof LocalRedis>;
+  readonly upstream: Pick<UpstreamWatch, "follow" | "sighting" | "close">;
+  readonly failsafe: Pick<Failsafe, "query" | "close">;
+  readonly memory: FencingMemoryStore;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Called when the fencing report has changed, so that the leader gets it immediately. */
+  readonly onChange: () => void;
+  readonly onFenceChange: (change: FenceChange) => void;
+};
+
+export class FencerRunner {
+  readonly #options: FencerOptions;
+  #state: FencerState;
+  /** The server has rejected the agent's last command. */
+  #isUnable = false;
+  #isLeaseLogged = false;
+  #isClosed = false;
+  /** The main facts of the report when `onChange` was last called. */
+  #reported = "";
+  #queriedMs = -Infinity;
+  #sleep = new AbortController();
+  #tick = { atMs: Infinity, cancel: (): void => undefined };
+
+  constructor(options: FencerOptions) {
+    this.#options = options;
+    this.#state = startFencer(options.addr, options.memory.read(), options.clock.monotonicMs());
+  }
+
+  /** The process that the agent last reached. Empty if there is none. */
+  get runId(): string {
+    return this.#state.status?.runId ?? this.#state.knownRunId;
+  }
+
+  report(): FencingReport {
+    const { redis, memory } = this.#options;
+    const upstream = this.#options.upstream.sighting();
+    return {
+      state: this.#reportedState(),
+      isResumable: isResumable(this.#state),
+      liveness: redis.liveness(),
+      runId: this.runId,
+      termsId: memory.savedTermsId(),
+      ...(upstream === undefined ? {} : { upstream }),
+    };
+  }
+
+  handle(event: FencerEvent): void {
+    if (this.#isClosed) return;
+    const { clock, memory } = this.#options;
+    const before = this.#state;
+    const { state, effect } = stepFencer(before, event, clock.monotonicMs());
+    this.#state = state;
+    this.#execute(effect);
+    if (state.knownRunId !== before.knownRunId || state.permit.terms !== before.permit.terms)
+      memory.update({ runId: state.knownRunId, terms: state.permit.terms });
+    this.#announce(before, state);
+    this.#scheduleTick();
+  }
+
+  /** Triggers an immediate check of the server. */
+  wake(): void {
+    this.#sleep.abort();
+  }
+
+  /** Keeps a replica from copying the dataset of a primary that may have lost data. Resolves to whether it did. */
+  async detachFrom(primary: string, { keepsLink = false } = {}): Promise<boolean> {
+    const { redis, addr, logger } = this.#options;
+    // A late detach would undo a promotion.
+    const isDetached = await redis
+      .detachIf(
+        ({ source, isLinkUp }) =>
+          source === primary && !(keepsLink && isLinkUp) && this.#state.decision.kind !== "granted",
+      )
+      .catch(() => false);
+    if (!isDetached) return false;
+    logger.info("guard.parted", {
+      addr,
+      primary,
+      why: "its primary exited, restarted, changed or is unreachable",
+    });
+    this.wake();
+    return true;
+  }
+
+  /** Undoes `detachFrom`, unless a leader has announced the replica's promotion. */
+  async reattachTo(primary: string): Promise<void> {
+    const { redis, addr, logger } = this.#options;
+    const isAttached = await redis
+      .attachIf(primary, ({ role }) => role === "fenced" && this.#state.decision.kind !== "granted")
+      .catch(() => false);
+    if (isAttached)
+      logger.info("guard.reattached", { addr, primary, why: "the same primary process is back" });
+  }
+
+  /** Runs until `signal` aborts. Never throws. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#options;
+    signal.addEventListener("abort", () => this.#close(), { once: true });
+    let failures = 0;
+    while (!signal.aborted) {
+      this.#sleep = new AbortController();
+      let sleepMs = CHECK_EVERY_MS;
+      try {
+        await this.#check();
+        const { phase } = this.#state;
+        if (phase.kind !== "fencing" && !(phase.kind === "replica" && phase.maySync)) failures = 0;
+        else if (!this.#isUnable) sleepMs = RETRY_BACKOFF.maxMs;
+      } catch (thrown) {
+        this.#onError(thrown);
+        sleepMs = backoffMs(RETRY_BACKOFF, ++failures);
+      }
+      await clock.sleep(sleepMs, this.#sleep.signal);
+    }
+  }
+
+  /** Waits for a primary that was told to stop together with the agent, because only the agent can prove its exit. */
+  async awaitExit(): Promise<void> {
+    const { clock, redis } = this.#options;
+    const startedMs = clock.monotonicMs();
+    while (this.#state.phase.kind === "primary" && !this.#isClosed) {
+      const waitedMs = clock.monotonicMs() - startedMs;
+      const { activity, silentMs } = redis.liveness();
+      const isStaying =
+        redis.isResponding &&
+        waitedMs - (silentMs ?? 0) >= EXIT_WAIT_MS.min &&
+        !this.#state.status?.isShuttingDown;
+      this.wake();
+      // Also lets the last report reach the streams.
+      await clock.sleep(RETRY_BACKOFF.maxMs);
+      if (isStaying || activity === "gone" || activity === "stopped" || waitedMs >= EXIT_WAIT_MS.max) return;
+    }
+  }
+
+  async #check(): Promise<void> {
+    const { redis, clock, memory, upstream } = this.#options;
+    const sentMs = clock.monotonicMs();
+    const status = await redis.status();
+    if (this.#isClosed) return;
+    if (this.#state.phase.kind !== "fencing") this.#isUnable = false;
+    const source = memory.read().upstream;
+    const knownSource = source?.detachedRunId === undefined ? source?.addr : undefined;
+    this.handle({ kind: "status", status, sentMs, knownSource });
+    if (status.runId === this.#state.knownRunId) upstream.follow(status);
+    await redis.reconcileReadOnly(status, REPORTED[this.#state.phase.kind] === "fenced");
+  }
+
+  #execute(effect: FencerStep["effect"]): void {
+    const { redis, onChange } = this.#options;
+    const { status, knownRunId } = this.#state;
+    const succeeds = (command: Promise<void>): Promise<boolean> =>
+      command.then(
+        () => true,
+        (thrown: unknown) => {
+          this.#onError(thrown);
+          return false;
+        },
+      );
+    switch (effect) {
+      case "fence":
+        return void succeeds(redis.fence(this.runId !== knownRunId)).then((isConfirmed) =>
+          this.handle({ kind: "fenceEnded", isConfirmed }),
+        );
+      case "promote":
+        return void succeeds(redis.promote()).then(() => this.handle({ kind: "promoteEnded" }));
+      case "detach":
+        return void this.detachFrom(status?.source ?? "");
+      case "check":
+        return this.wake();
+      case "report":
+        return onChange();
+      case undefined:
+        return;
+    }
+  }
+
+  /** Ticks run apart from `run`, which may wait for the server indefinitely. */
+  #scheduleTick(): void {
+    const { clock } = this.#options;
+    const nowMs = clock.monotonicMs();
+    const atMs = Math.max(nowMs, Math.min(nowMs + CHECK_EVERY_MS, deadlineMs(this.#state)));
+    if (atMs >= this.#tick.atMs) return;
+    this.#tick.cancel();
+    const cancel = clock.after(Math.ceil(atMs - nowMs), () => {
+      this.#tick.atMs = Infinity;
+      this.handle({ kind: "tick", lateMs: clock.monotonicMs() - atMs });
+      this.#queryPeers();
+    });
+    this.#tick = { atMs, cancel };
+  }
+
+  #queryPeers(): void {
+    const { clock, failsafe, redis } = this.#options;
+    const { phase, permit, others } = this.#state;
+    const nowMs = clock.monotonicMs();
+    const isLate = phase.kind === "primary" && nowMs - permit.renewedMs >= RENEWAL_LATE_MS;
+    if (others.length > 0 && !redis.hasExited && (isLate || isResumable(this.#state))) {
+      this.#queriedMs = nowMs;
+      failsafe.query(allPeers(permit, others), (reply) => this.handle({ kind: "peer", ...reply }));
+    } else if (nowMs - this.#queriedMs >= PEERS_IDLE_MS) failsafe.close();
+  }
+
+  #announce(before: FencerState, { phase, permit, status }: FencerState): void {
+    const { addr, logger, redis, onFenceChange } = this.#options;
+    if (permit.renewedMs > before.permit.renewedMs && !this.#isLeaseLogged) {
+      this.#isLeaseLogged = true;
+      logger.info("guard.granted", { addr });
+    }
+    if (
+      phase.kind === "fencing" &&
+      (before.phase.kind !== "fencing" || before.phase.reason !== phase.reason)
+    ) {
+      this.#isLeaseLogged = false;
+      logger.warn("guard.fenced", { addr, why: REASONS[phase.reason] });
+      if (!redis.hasExited) onFenceChange({ kind: "fenced", reason: phase.reason });
+    }
+    const isNewRole = status !== null && (phase.kind !== before.phase.kind || before.status === null);
+    if (isNewRole && (phase.kind === "primary" || phase.kind === "replica"))
+      onFenceChange({ kind: "released", role: phase.kind });
+    if (phase.kind === "primary" && before.phase.kind === "resuming")
+      logger.info("guard.resumed", {
+        addr,
+        why: "all replicas that could be promoted replicate from this server",
+      });
+    this.#reportChange();
+  }
+
+  #reportChange(): void {
+    const { redis, onChange } = this.#options;
+    const reported = [this.#reportedState(), isResumable(this.#state), this.runId, redis.hasExited].join();
+    if (reported === this.#reported) return;
+    this.#reported = reported;
+    onChange();
+  }
+
+  #reportedState(): FencingState {
+    const { phase, decision } = this.#state;
+    if (this.#isUnable || !this.#options.redis.canFence) return "unable";
+    return phase.kind === "replica" && decision.kind === "granted" ? "ready" : REPORTED[phase.kind];
+  }
+
+  #onError(thrown: unknown): void {
+    const { addr, logger } = this.#options;
+    const reply = replyErrorOf(thrown);
+    // A server that is loading or running a script rejects commands only for a while.
+    if (reply !== "" && !/^(LOADING|BUSY)/.test(reply) && !this.#isUnable) {
+      logger.warn("guard.unable", { addr, message: messageOf(thrown), hint: ACL_HINT });
+      this.#isUnable = true;
+    }
+    if (!this.#isClosed) this.#reportChange();
+  }
+
+  #close(): void {
+    const { redis, upstream, failsafe } = this.#options;
+    this.#isClosed = true;
+    for (const part of [redis, upstream, failsafe]) part.close();
+    this.#tick.cancel();
+    this.wake();
+  }
+}
