@@ -1,6 +1,6 @@
 /** What automatic failover would do if the primary failed now, for the readiness checklist. Pure. */
 import { eligibleReplicas, ineligibility } from "./candidates.js";
-import { isFenceable } from "./plan-promotion.js";
+import { isFenceable } from "./old-primary.js";
 import { isLive, serverAt } from "./view.js";
 import type { ClusterView, ServerView } from "./view.js";
 
@@ -24,7 +24,6 @@ export function assess(observed: ClusterView, primaryAddr: string | undefined): 
     observed.servers.find(({ status }) => status?.role === "primary");
   const hasEvidence = observed.mode === "auto" && primary === observed.primary;
   const view = hasEvidence ? observed : { ...observed, primary, evidence: undefined };
-  // // placeholder
   const ineligibilityOf = (server: ServerView): string | null => {
     if (server === primary) return "is the primary";
     const isInSync =

@@ -23,6 +23,14 @@ export function ineligibility(view: ClusterView, server: ServerView): string | n
 
 /** Why a replica's data may be older than the policy allows. Null if it is recent enough. */
 export function staleness(view: ClusterView, addr: string, status: ServerStatus): string | null {
+  // Without coordinators the primary may have accepted writes for any length of time after losing such a replica.
+  const isUnwatched = view.mode === "auto" && view.record?.replication?.terms?.watched[addr] === undefined;
+  const isUnobserved =
+    view.record?.replication?.terms !== undefined &&
+    view.primary?.writableMs === null &&
+    view.evidence?.lastSeen === undefined;
+  if (isUnwatched && isUnobserved && !status.isLinkUp)
+    return "was down or out of service when the primary was last seen";
   const recorded = recordedStaleness(view, addr, status);
   return recorded === null || isProvenByLink(view, addr, status) ? null : recorded;
 }

@@ -89,7 +89,8 @@ export class EvidenceTracker {
     if (committed === undefined || current.keys > 2 * committed.keys) return true;
     if (current.keys >= committed.keys / 2) this.#keysNotHalvedAtMs = nowMs;
     else if (nowMs - this.#keysNotHalvedAtMs >= SHRINK_COMMIT_MS) return true;
-    return !isDeepStrictEqual({ ...current, keys: 0, term: 0 }, { ...committed, keys: 0, term: 0 });
+    const ignored = { keys: 0, term: 0, terms: null };
+    return !isDeepStrictEqual({ ...current, ...ignored }, { ...committed, ...ignored });
   }
 
   /** The updated evidence about one replica. Undefined if it has not completed a sync from this primary. */

@@ -6,20 +6,24 @@ import type { Logger } from "../../common/logging/logger.js";
 import { BY_ADOPTION, BY_INITIAL_PRIMARY } from "../../common/model/failover.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { counted } from "../../common/text/plural.js";
+import type { ServerStatus } from "../../redis/status.js";
 import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
-import type { FailoverEnd, FailoverRecord } from "../state/model.js";
+import { allows } from "../state/features.js";
+import type { FailoverEnd, FailoverRecord, ReplicationEvidence } from "../state/model.js";
 import type { Requester } from "../state/requests.js";
 import { clusterConfig } from "../state/state.js";
 import type { SaveDataset } from "./backups.js";
 import { evidenceAfterPromotion } from "./evidence.js";
 import type { Journal } from "./journal.js";
+import { firstTerms } from "./lease-terms.js";
 import type { Leases } from "./leases.js";
 import { datasetId, divergedBytes, mayOverwrite, overwriteId } from "./replication-history.js";
 import { COMMAND_TIMEOUT_MS } from "./observer.js";
 import type { ClusterObserver } from "./observer.js";
 import { hasRestarted } from "./primary-health.js";
 import { divergedDataset } from "./problems.js";
+import { withRoleChange } from "./role-changes.js";
 import { switchOver } from "./switchover.js";
 import { serverAt } from "./view.js";
 import type { FailoverAction, PrimaryChoice, ClusterView, LiveServer, FailoverProblem } from "./view.js";
@@ -117,14 +121,14 @@ export class Executor {
   async #begin(
     view: ClusterView,
     from: string | null,
-    { addr, by, reason }: PrimaryChoice,
+    { addr, by, ...cause }: PrimaryChoice,
     caller: Requester | null,
   ): Promise<FailoverRecord> {
     const { leases, journal } = this.#options;
     const author = by === null && caller !== null ? caller : { by: by ?? "leader", requestId: "" };
     leases.transfer(view.name, from, addr);
     const [record] = await Promise.all([
-      journal.begin({ from, to: addr, reason }, author),
+      journal.begin({ from, to: addr, ...cause }, author),
       leases.announcePromotion({ cluster: view.name, addr }),
     ]);
     this.#announcedRecordId = record.id;
@@ -153,6 +157,9 @@ export class Executor {
         },
       );
     }
+    const target = serverAt(view, to);
+    if (target !== undefined)
+      observer.noteAttempt(to, { roleChanges: withRoleChange(target, to, view.nowMs) });
     if (lostBytes > 0) journal.recordLoss(lostBytes);
     await this.#complete(view, record, from === null ? outageMs(view, record, clock.monotonicMs()) : null);
   }
@@ -190,7 +197,7 @@ export class Executor {
 
   /** Commits the new primary before the old one closes its clients, because they look for the primary immediately. */
   async #complete(view: ClusterView, record: FailoverRecord, pauseMs: number | null): Promise<void> {
-    const { observer, journal, replica, leases, checkNow } = this.#options;
+    const { observer, journal, leases, checkNow } = this.#options;
     const { from, to, by, reason = "" } = record;
     const driver = observer.driverOf(to);
     const before = serverAt(view, to)?.status ?? null;
@@ -210,7 +217,7 @@ export class Executor {
       end,
       before === null || status === null
         ? undefined
-        : evidenceAfterPromotion({ candidate: before, primary: status }, view.evidence, replica.state.term),
+        : this.#firstEvidence(view, record, { candidate: before, primary: status }),
     );
     leases.endTransfer(view.name);
     checkNow(view.servers.map(({ node }) => node));
@@ -223,6 +230,17 @@ export class Executor {
       journal.step(`${from} closed its client connections`);
     }
     if (before !== null && before.role !== "primary") await driver.persistConfig();
+  }
+
+  #firstEvidence(
+    view: ClusterView,
+    { id, to }: FailoverRecord,
+    statuses: { readonly candidate: ServerStatus; readonly primary: ServerStatus },
+  ): ReplicationEvidence {
+    const { state } = this.#options.replica;
+    const evidence = evidenceAfterPromotion(statuses, view.evidence, state.term);
+    if (view.mode !== "auto" || !allows(state, "leaseTerms")) return evidence;
+    return { ...evidence, terms: firstTerms(view, to, statuses.candidate, `${id}.${state.term}`) };
   }
 
   /** Resumes writes on the old primary and records the abort. `isUntouched`: the target was certainly not promoted. */
@@ -255,6 +273,7 @@ export class Executor {
     if (clock.monotonicMs() - view.nowMs > COMMAND_TIMEOUT_MS) return;
     await driver.replicateFrom(primary);
     observer.noteAttempt(addr, { allowedOverwrite: overwriteId(view, status) });
+    observer.noteAttempt(addr, { roleChanges: withRoleChange(server, primary, view.nowMs) });
     observer.noteAttached(addr, status);
     await driver.persistConfig();
     if (status.role === "primary") await driver.dropClients();

@@ -53,6 +53,7 @@ export class FailoverManager {
       log.onLeadership(({ isLeader }) => this.#syncReconcilers(isLeader)),
       replica.onReplaced(() => this.#syncReconcilers(log.leadership().isLeader)),
       replica.onApplied(({ command, result }) => {
+        if (command?.type === "removeAgent" && result.isAccepted) this.#leases.forgetAgent(command.agentId);
         if (command === null || !result.isAccepted || !log.leadership().isLeader) return;
         if (command.type === "applyConfig" || command.type === "raiseFeatureLevel")
           this.#syncReconcilers(true);

@@ -2,18 +2,19 @@
  * Grants one Redis server per cluster the lease to accept writes, to prevent split brain. An agent that cannot renew
  * the lease fences its server within a known time. Only then may another node be promoted.
  * A quorum confirms each lease after it was requested, and the lease counts from the request. So an earlier leader's
- * leases have all expired `LEASE_MS` after an election. Source: Gray and Cheriton, "Leases", 1989.
+ * leases have all expired one committed `leaseMaxMs` after an election.
+ * Source: Gray and Cheriton, "Leases", 1989.
  */
 import type { Clock } from "../../common/async/clock.js";
 import { LEASE_MS } from "../../common/model/lease.js";
-import type { FencingReport, GuardedNode } from "../../common/model/lease.js";
+import type { FencingReport, GuardedNode, LeaseTerms } from "../../common/model/lease.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import { Wakeup } from "../../common/async/wakeup.js";
 import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Fleet } from "../fleet/fleet.js";
-import { fencingAgentOf } from "../state/agents/agents.js";
+import { fencingAgentOf, knownAgentOf } from "../state/agents/agents.js";
 import { failoverInProgress } from "../state/failover/failovers.js";
 import { allows } from "../state/features.js";
 import { primaryRecord } from "../state/failover/primary.js";
@@ -41,6 +42,7 @@ const PRUNE_THRESHOLD = 100;
 type Report = FencingReport & {
   readonly agentId: string;
   readonly reportedMs: number;
+  readonly endedMs: number | null;
   /** When the server last responded to its agent, and when it last did so as a writable primary. */
   readonly respondedMs: number | null;
   readonly writableMs: number | null;
@@ -91,8 +93,9 @@ export class Leases {
   agentOf(node: NodeRef): (AgentView & Pick<Report, "respondedMs" | "writableMs">) | null {
     const report = this.#reportOf(node);
     if (report === undefined) return null;
-    const inheritedMs = allows(this.#options.replica.state, "replicationEvidence")
-      ? LEASE_MS
+    const { state } = this.#options.replica;
+    const inheritedMs = allows(state, "replicationEvidence")
+      ? (primaryRecord(state, node.cluster)?.replication?.terms?.leaseMaxMs ?? LEASE_MS)
       : LEGACY_LEASE_MS;
     const leaseUntilMs = Math.max(
       this.#grantedUntilMs.get(nodeKey(node)) ?? 0,
@@ -101,7 +104,7 @@ export class Leases {
     return {
       ...report,
       leaseUntilMs,
-      zone: this.#options.replica.state.agents.get(report.agentId)?.zone ?? "",
+      zone: state.agents.get(report.agentId)?.zone ?? "",
     };
   }
 
@@ -159,6 +162,11 @@ export class Leases {
     cancel();
   }
 
+  /** Discards the reports of an agent that was removed. Its servers then count as having no agent. */
+  forgetAgent(agentId: string): void {
+    for (const [key, report] of this.#reports) if (report.agentId === agentId) this.#reports.delete(key);
+  }
+
   close(): void {
     for (const unsubscribe of this.#unsubscribe) unsubscribe();
   }
@@ -175,11 +183,29 @@ export class Leases {
       () => false,
     );
     if (!isConfirmed || !log.leadership().isLeader) return;
-    const nodesWith = (decision: string): readonly NodeRef[] =>
-      nodes.filter((each) => this.#decide(each) === decision).map(({ node }) => node);
-    const granted = nodesWith("grant");
-    for (const node of granted) this.#grantedUntilMs.set(nodeKey(node), clock.monotonicMs() + LEASE_MS);
-    fleet.lease(agentId, { askedAtMs, granted, refused: nodesWith("refuse") });
+    const nodesWith = (decision: string): readonly GuardedNode[] =>
+      nodes.filter((each) => this.#decide(each) === decision);
+    const terms = nodesWith("grant").map((each) => ({ node: each.node, ...this.#termsFor(each) }));
+    for (const { node, leaseMs } of terms) {
+      const untilMs = Math.max(this.#grantedUntilMs.get(nodeKey(node)) ?? 0, clock.monotonicMs() + leaseMs);
+      this.#grantedUntilMs.set(nodeKey(node), untilMs);
+    }
+    const refused = nodesWith("refuse").map(({ node }) => node);
+    fleet.lease(agentId, { askedAtMs, granted: terms.map(({ node }) => node), refused, terms });
+  }
+
+  /** Only the confirmed process of the committed primary learns the watched replicas, and not while they may change. */
+  #termsFor({ node, runId }: GuardedNode): LeaseTerms {
+    const { state } = this.#options.replica;
+    const record = primaryRecord(state, node.cluster);
+    const terms = record?.replication?.terms;
+    if (record === undefined || terms === undefined || runId === undefined)
+      return { id: "", leaseMs: LEASE_MS, watched: {} };
+    const { id, leaseMs, watched } = terms;
+    const isSettled = !this.#transfers.has(node.cluster) && !mayPredateRestore(state, record);
+    return isSettled && runId === record.replication?.runId
+      ? { id, leaseMs, watched }
+      : { id: "", leaseMs, watched: {} };
   }
 
   #decide({ node: { cluster, addr }, state: fencing }: GuardedNode): "grant" | "refuse" | "ignore" {
@@ -210,18 +236,30 @@ export class Leases {
     const respondedMs = silentMs === null ? (before?.respondedMs ?? null) : reportedMs - silentMs;
     const writableMs =
       report.state === "leading" && silentMs !== null ? respondedMs : (before?.writableMs ?? null);
-    this.#reports.set(nodeKey(node), { ...report, agentId, reportedMs, respondedMs, writableMs });
-    const isNew = report.state !== before?.state || report.liveness?.activity !== before.liveness?.activity;
+    this.#reports.set(nodeKey(node), {
+      ...report,
+      agentId,
+      reportedMs,
+      endedMs: null,
+      respondedMs,
+      writableMs,
+    });
+    const isNew =
+      report.state !== before?.state ||
+      report.runId !== before.runId ||
+      report.termsId !== before.termsId ||
+      report.liveness?.activity !== before.liveness?.activity;
     if (isNew || this.withheldSinceMs(node.cluster) !== null) onChange(node.cluster);
   }
 
   /** An agent that is silent while its Redis responds is hung, not partitioned, and would not fence it. */
   async #onAgentLost(key: NodeKey, report: Report, hasGoneSilent: boolean): Promise<void> {
-    const { replica, responds, onChange } = this.#options;
+    const { replica, responds, onChange, clock } = this.#options;
     const node = replica.state.nodes.get(key);
     if (node === undefined) return;
     if (hasGoneSilent && (!(await responds(node)) || this.#reports.get(key) !== report)) return;
-    this.#reports.set(key, { ...report, state: "unable" });
+    const endedMs = hasGoneSilent || report.state === "unable" ? null : clock.monotonicMs();
+    this.#reports.set(key, { ...report, state: "unable", endedMs });
     onChange(node.cluster);
   }
 
@@ -229,12 +267,14 @@ export class Leases {
   #reportOf(node: NodeRef): Report | undefined {
     const report = this.#reports.get(nodeKey(node));
     if (report !== undefined) return report;
-    const agentId = fencingAgentOf(this.#options.replica.state, node);
+    const { state } = this.#options.replica;
+    const agentId = knownAgentOf(state, node);
     if (agentId === undefined) return undefined;
     const reportedMs = Number.NEGATIVE_INFINITY;
     return {
       agentId,
-      state: "leading",
+      state: fencingAgentOf(state, node) === undefined ? "unable" : "leading",
+      endedMs: null,
       isResumable: false,
       liveness: null,
       reportedMs,

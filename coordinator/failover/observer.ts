@@ -15,11 +15,13 @@ import { failoverPolicyOf, primaryRecord } from "../state/failover/primary.js";
 import { clusterConfig, clusterNodes } from "../state/state.js";
 import { isOutOfService } from "./drained-primaries.js";
 import { EvidenceTracker } from "./evidence.js";
+import { identityFailure, withoutDuplicates } from "./identity.js";
+import { nextTerms } from "./lease-terms.js";
 import type { Leases } from "./leases.js";
 import { isServing } from "./primary-health.js";
 import { Probe } from "./probe.js";
 import { cooldownUntilMs, formerPrimary, mayPredateRestore, recordsOf } from "./records.js";
-import type { ServerAttempts, ClusterView, OperatorRequest, ServerView } from "./view.js";
+import type { ServerAttempts, ClusterView, OperatorRequest, ProbeFailure, ServerView } from "./view.js";
 
 export type ObserverOptions = {
   readonly cluster: string;
@@ -46,6 +48,7 @@ const NO_ATTEMPTS: ServerAttempts = {
   allowedOverwrite: "",
   isBackingUp: false,
   authenticatedMs: Number.NEGATIVE_INFINITY,
+  roleChanges: null,
 };
 
 type TrackedServer = {
@@ -53,6 +56,7 @@ type TrackedServer = {
   attempts: ServerAttempts;
   writableMs: number | null;
   agentMissedMs: number | null;
+  unlinkedSinceMs: number | null;
   runId: string;
   wasFoundWritable: boolean;
 };
@@ -86,7 +90,11 @@ export class ClusterObserver {
     const record = primaryRecord(state, cluster);
     const records = recordsOf(state, cluster);
     const aborted = records.filter(({ id, end }) => Number(id) > Number(record?.id ?? 0) && end !== null);
-    const servers = clusterNodes(state, cluster).flatMap((node) => this.#serverView(node, aborted) ?? []);
+    const inProgress = failoverInProgress(state, cluster);
+    const probed = clusterNodes(state, cluster).flatMap((node) => this.#serverView(node, aborted) ?? []);
+    const servers = withoutDuplicates(probed, [record?.to, inProgress?.to]).map((server) =>
+      withSightings(server, probed, server.addr === record?.to ? record.replication?.runId : undefined),
+    );
     if (record?.id !== this.#tracker?.recordId)
       this.#tracker = record === undefined ? null : new EvidenceTracker(record.id, record.replication);
     const mode = clusterConfig(state, cluster)?.failover ?? "manual";
@@ -95,6 +103,7 @@ export class ClusterObserver {
       name: cluster,
       mode: mode === "auto" && !allows(state, "bootstrap") ? "manual" : mode,
       policy: failoverPolicyOf(state, cluster),
+      hasFailsafe: clusterConfig(state, cluster)?.failsafe !== false,
       nowMs: clock.monotonicMs(),
       wallMs,
       servers,
@@ -102,9 +111,9 @@ export class ClusterObserver {
       record,
       mayBeRestored: record !== undefined && mayPredateRestore(state, record),
       formerPrimary: formerPrimary(records),
-      inProgress: failoverInProgress(state, cluster),
+      inProgress,
       evidence: this.#tracker?.evidence,
-      cooldownUntilMs: cooldownUntilMs(records, wallMs),
+      cooldownUntilMs: cooldownUntilMs(records),
       withheldSinceMs: leases.withheldSinceMs(cluster),
       request,
     };
@@ -112,13 +121,19 @@ export class ClusterObserver {
   }
 
   /** The evidence that should be committed now. Null if the committed evidence is recent enough. */
-  evidenceToCommit({ record, nowMs, mayBeRestored }: ClusterView): ReplicationEvidence | null {
+  evidenceToCommit(view: ClusterView): ReplicationEvidence | null {
+    const { record, primary, mode, nowMs, mayBeRestored } = view;
+    const { state } = this.#options.replica;
     const evidence = this.#tracker?.evidence;
     if (record === undefined || evidence === undefined) return null;
     const isNewlyConfirmed = mayBeRestored && evidence.term !== record.replication?.term;
-    return isNewlyConfirmed || this.#tracker?.isWorthCommitting(record.replication, nowMs) === true
-      ? evidence
-      : null;
+    const committed = record.replication?.terms;
+    const setsTerms =
+      mode === "auto" && allows(state, "leaseTerms") && primary !== undefined && isServing(view, primary);
+    const terms = setsTerms ? nextTerms(view, state.term) : committed;
+    const isWorthwhile = this.#tracker?.isWorthCommitting(record.replication, nowMs) === true;
+    if (!isWorthwhile && !isNewlyConfirmed && terms === committed) return null;
+    return terms === undefined ? evidence : { ...evidence, terms };
   }
 
   driverOf(addr: string): RedisDriver {
@@ -150,11 +165,20 @@ export class ClusterObserver {
       tracker.observe({ primary: primary.status, replicas, policy, nowMs, wallMs, term });
       (this.#servers.get(primary.addr) as TrackedServer).writableMs = primary.probedMs;
     } else tracker.recordPrimaryLoss();
-    return { ...view, evidence: tracker.evidence };
+    const withLinks = servers.map((server) => {
+      if (server === primary) return server;
+      const tracked = this.#servers.get(server.addr) as TrackedServer;
+      const isLinked =
+        server.status?.isLinkUp === true && server.status.replicationId === primary.status?.replicationId;
+      tracked.unlinkedSinceMs =
+        isLinked || !isServing(view, primary) ? null : (tracked.unlinkedSinceMs ?? nowMs);
+      return { ...server, unlinkedSinceMs: tracked.unlinkedSinceMs };
+    });
+    return { ...view, servers: withLinks, evidence: tracker.evidence };
   }
 
   #serverView(node: NodeRecord, aborted: readonly FailoverRecord[]): ServerView | undefined {
-    const { replica, leases, clock } = this.#options;
+    const { replica, clock } = this.#options;
     const nowMs = clock.monotonicMs();
     const server = this.#servers.get(node.addr);
     // The node was added while the others were being probed.
@@ -165,9 +189,9 @@ export class ClusterObserver {
       const { role, isLoading, uptimeMs } = result.status;
       server.wasFoundWritable = role === "primary" && !isLoading && uptimeMs > FRESH_START_MS;
       // A restart may have fixed whatever made the last action fail.
-      server.attempts = { ...server.attempts, failures: 0, retryAtMs: 0, problem: null };
+      server.attempts = { ...server.attempts, failures: 0, retryAtMs: 0, problem: null, roleChanges: null };
     }
-    const agent = leases.agentOf(node);
+    const agent = this.#agentOf(node.addr);
     const isAgentOnTime =
       agent === null ||
       agent.state === "unable" ||
@@ -185,6 +209,8 @@ export class ClusterObserver {
           : Math.max(result.probedMs, agent?.respondedMs ?? 0),
       writableMs: writable.length === 0 ? null : Math.max(...writable),
       agent,
+      lastRunId: server.runId,
+      unlinkedSinceMs: null,
       wasFoundWritable: server.wasFoundWritable,
       agentMissedMs: server.agentMissedMs,
       isForeign: isForeignNode(replica.state, node),
@@ -192,6 +218,24 @@ export class ClusterObserver {
       isOutOfService: isOutOfService(replica.state, nodeKey(node)),
       attempts: server.attempts,
     };
+  }
+
+  /** Null for a node that agents are not told to fence, because any report on it is outdated. */
+  #agentOf(addr: string): ReturnType<Leases["agentOf"]> {
+    const { cluster, replica, leases } = this.#options;
+    const isGuarded =
+      clusterConfig(replica.state, cluster)?.failover === "auto" &&
+      replica.state.nodes.get(nodeKey({ cluster, addr }))?.hasJoined === true &&
+      this.#servers.size > 1;
+    return isGuarded ? leases.agentOf({ cluster, addr }) : null;
+  }
+
+  #identify(addr: string, status: ServerStatus): ProbeFailure | null {
+    const { cluster, replica, clock } = this.#options;
+    const record = primaryRecord(replica.state, cluster);
+    const evidence = record?.id === this.#tracker?.recordId ? this.#tracker?.evidence : record?.replication;
+    const node = { addr, agent: this.#agentOf(addr), lastRunId: this.#servers.get(addr)?.runId ?? "" };
+    return identityFailure({ record, evidence, nowMs: clock.monotonicMs() }, node, status);
   }
 
   #syncServers(): void {
@@ -208,13 +252,33 @@ export class ClusterObserver {
     for (const addr of addrs.filter((each) => !this.#servers.has(each))) {
       const driver = new RedisDriver({ addr, checks, clock, connect, timeoutMs: COMMAND_TIMEOUT_MS });
       this.#servers.set(addr, {
-        probe: new Probe(driver, clock, onChange),
+        probe: new Probe(driver, clock, onChange, (status) => this.#identify(addr, status)),
         attempts: NO_ATTEMPTS,
         writableMs: null,
         agentMissedMs: null,
+        unlinkedSinceMs: null,
         runId: "",
         wasFoundWritable: false,
       });
     }
   }
+}
+
+/** A primary is not silent while the agent of a replica sees its process as a primary. */
+function withSightings(
+  server: ServerView,
+  servers: readonly ServerView[],
+  runId: string | undefined,
+): ServerView {
+  const times = servers.flatMap(({ agent }) =>
+    agent?.upstream !== undefined && agent.upstream.runId === runId
+      ? [agent.reportedMs - agent.upstream.silentMs]
+      : [],
+  );
+  if (times.length === 0) return server;
+  return {
+    ...server,
+    respondedMs: Math.max(server.respondedMs, ...times),
+    writableMs: server.writableMs === null ? null : Math.max(server.writableMs, ...times),
+  };
 }

@@ -1,20 +1,22 @@
-/**
- * Plans the steps that lead to a promotion. No node is promoted while another one may accept writes.
- * The "failsafe" lets a primary without a lease accept writes while all other nodes replicate from it.
- */
-import { FAILSAFE_MS } from "../../common/model/lease.js";
+/** Plans the steps that lead to a promotion. No node is promoted while another one may accept writes. */
 import { knownLossBytes } from "./candidates.js";
-import { hasProcessExited, hasRestarted, hasFreshReport } from "./primary-health.js";
-import { unfencedWriter } from "./problems.js";
+import {
+  fencedAtMs,
+  isConfirmedFenced,
+  isFenceable,
+  mayAcceptWrites,
+  presumedDeadAtMs,
+  replicaToDetach,
+  yieldsTo,
+} from "./old-primary.js";
+import { hasRestarted, hasFreshReport } from "./primary-health.js";
+import { unfencedWriter, unwatchedTarget } from "./problems.js";
 import { isLive, serverAt, wait } from "./view.js";
 import type { FailoverAction, PrimaryChoice, ClusterView, ServerView } from "./view.js";
 
-/** An agent needs this long to notice that its lease has expired and to fence its server. */
-const FENCING_MS = 300;
-
 /** @param isForced The operator guarantees that servers without a working agent accept no writes. */
 export function planPromotion(view: ClusterView, choice: PrimaryChoice, isForced = false): FailoverAction {
-  const { nowMs, withheldSinceMs } = view;
+  const { nowMs } = view;
   const target = serverAt(view, choice.addr);
   const others = view.servers.filter(
     (server) => server !== target && !(server.isForeign && server.status?.role === "primary"),
@@ -27,27 +29,11 @@ export function planPromotion(view: ClusterView, choice: PrimaryChoice, isForced
     if (!isForced) return wait(problem ?? unfencedWriter(view, writer, choice.addr));
   }
   // 2. Wait until the agents of unreachable servers have fenced them.
-  const possibleWriters = others.filter((server) => mayAcceptWrites(view, server));
-  const unfenceable = possibleWriters.find((server) => !isFenceable(server));
-  if (unfenceable !== undefined && !isForced) return wait(unfencedWriter(view, unfenceable, choice.addr));
-  const unconfirmed = possibleWriters.filter(
-    (server) => isFenceable(server) && !isConfirmedFenced(view, server),
+  const possibleWriters = others.filter(
+    (server) => mayAcceptWrites(view, server) && !isConfirmedFenced(view, server),
   );
-  const untilMs = Math.max(...unconfirmed.map((server) => fencedAtMs(view, server)));
-  if (unconfirmed.length > 0 && (withheldSinceMs === null || nowMs < untilMs)) {
-    const detach = untilMs === Infinity ? replicaToDetach(view, choice.addr, possibleWriters) : null;
-    const { problem = null, retryAtMs = 0 } = serverAt(view, detach ?? "")?.attempts ?? {};
-    if (problem !== null && nowMs < retryAtMs)
-      return { kind: "wait", problems: [problem], untilMs: retryAtMs };
-    return {
-      kind: "expireLeases",
-      next: choice.addr,
-      // A silent agent may only be stalled. If it returns with a working primary, the failover is cancelled.
-      revoke: unconfirmed.filter((server) => hasFreshReport(view, server)).map(({ addr }) => addr),
-      detach,
-      untilMs,
-    };
-  }
+  const expiry = planExpiry(view, possibleWriters, choice.addr, isForced);
+  if (expiry !== null) return expiry;
   // 3. A replica that points at the target would copy its dataset immediately, before any backup.
   const isResumed = target === view.primary && isLive(target) && !hasRestarted(view, target.status);
   const exposed = others.find(
@@ -74,46 +60,30 @@ export function planCommitOrPromote(view: ClusterView, choice: PrimaryChoice): F
   };
 }
 
-/** Whether a server that the leader cannot fence itself may accept writes, now or by its agent's failsafe. */
-export function mayAcceptWrites(view: ClusterView, server: ServerView): boolean {
-  const { status, node } = server;
-  if (status === null)
-    return (
-      (server === view.primary ||
-        server.mayHaveBeenPromoted ||
-        (node.role === "primary" && !server.isForeign)) &&
-      !hasProcessExited(view, server)
-    );
-  return (
-    server === view.primary && status.role === "fenced" && isFenceable(server) && !hasRestarted(view, status)
-  );
-}
-
-/** Whether the server has an agent that would fence it. */
-export function isFenceable({ agent }: ServerView): boolean {
-  return agent !== null && agent.state !== "unable";
-}
-
-function isConfirmedFenced({ withheldSinceMs }: ClusterView, { agent }: ServerView): boolean {
-  if (agent === null || withheldSinceMs === null || agent.reportedMs <= withheldSinceMs) return false;
-  return agent.state !== "leading" && !agent.isResumable;
-}
-
-/** When both the lease and the failsafe of a server have expired. Infinity: the failsafe may still be in effect. */
-function fencedAtMs({ servers }: ClusterView, server: ServerView): number {
-  const others = servers.filter((other) => other !== server);
-  const detachedSinceMs = Math.min(...others.map((other) => other.detachedSinceMs ?? Infinity));
-  return Math.max(server.agent?.leaseUntilMs ?? 0, detachedSinceMs + FAILSAFE_MS) + FENCING_MS;
-}
-
-/** Picks a replica to detach, which ends the failsafe. The target comes last, as it still receives writes. */
-function replicaToDetach(view: ClusterView, target: string, possibleWriters: readonly ServerView[]): string {
-  const isUsable = (server: ServerView): boolean =>
-    server.addr !== target &&
-    !possibleWriters.includes(server) &&
-    server.status?.role === "replica" &&
-    !server.status.isLoading &&
-    !server.isForeign &&
-    server.attempts.retryAtMs <= view.nowMs;
-  return view.servers.find(isUsable)?.addr ?? target;
+/** Null when none of `writers` accepts writes any more. */
+function planExpiry(
+  view: ClusterView,
+  writers: readonly ServerView[],
+  next: string,
+  isForced: boolean,
+): FailoverAction | null {
+  const { nowMs, withheldSinceMs } = view;
+  const hasAgent = (server: ServerView): boolean =>
+    isFenceable(server) || nowMs >= presumedDeadAtMs(view, server);
+  const expiring = writers.filter((server) => hasAgent(server) && yieldsTo(view, server, next));
+  const blocker = writers.find((server) => !expiring.includes(server));
+  if (blocker !== undefined && !isForced) {
+    if (hasAgent(blocker)) return wait(unwatchedTarget(view, blocker, next));
+    const untilMs = presumedDeadAtMs(view, blocker);
+    return { kind: "wait", problems: [unfencedWriter(view, blocker, next, untilMs)], untilMs };
+  }
+  const untilMs = Math.max(...expiring.map((server) => fencedAtMs(view, server, next)));
+  if (expiring.length === 0 || (withheldSinceMs !== null && nowMs >= untilMs)) return null;
+  const unbounded = expiring.find((server) => fencedAtMs(view, server, next) === Infinity);
+  const detach = unbounded === undefined ? null : replicaToDetach(view, unbounded, next);
+  const { problem = null, retryAtMs = 0 } = serverAt(view, detach ?? "")?.attempts ?? {};
+  if (problem !== null && nowMs < retryAtMs) return { kind: "wait", problems: [problem], untilMs: retryAtMs };
+  // A silent agent may only be stalled. If it returns with a working primary, the failover is cancelled.
+  const revoke = expiring.filter((server) => hasFreshReport(view, server)).map(({ addr }) => addr);
+  return { kind: "expireLeases", next, revoke, detach, untilMs };
 }

@@ -13,9 +13,11 @@ import {
   wasPromotedByUs,
 } from "./candidates.js";
 import { positionIn } from "./replication-history.js";
+import { mayAcceptWrites, yieldsTo } from "./old-primary.js";
 import { planPromotion } from "./plan-promotion.js";
 import { diagnose, hasRestarted, mayBeSlow } from "./primary-health.js";
 import { operatorDecision } from "./problems.js";
+import { nextRoleChangeMs } from "./role-changes.js";
 import { isLive, wait } from "./view.js";
 import type { FailoverAction, ClusterView, LiveServer, ServerView } from "./view.js";
 
@@ -27,7 +29,10 @@ export function planRecovery(view: ClusterView, primary: ServerView): FailoverAc
   if (primary.node.overlay !== null && (!isLive(primary) || primary.status.isLoading)) return wait();
   if (!isLive(primary)) {
     const diagnosis = diagnose(view, primary);
-    if (diagnosis.kind === "failed") return planFailover(view, diagnosis.reason);
+    if (diagnosis.kind === "failed")
+      return diagnosis.isForStall
+        ? planStallFailover(view, diagnosis.reason)
+        : planFailover(view, diagnosis.reason);
     if (view.inProgress !== undefined && view.inProgress.to !== primary.addr) return planFailover(view, "");
     return {
       kind: "wait",
@@ -53,7 +58,21 @@ function planForResponsivePrimary(view: ClusterView, primary: LiveServer): Failo
   if (!canHoldLease(primary))
     return planFailover(view, `${addr} is fenced, and its agent cannot reach the leader`);
   if (hasRestarted(view, status) || status.role === "replica") return planAfterRestart(view, primary);
+  const untilMs = nextRoleChangeMs(view, primary);
+  if (view.nowMs < untilMs && view.inProgress === undefined) return { kind: "wait", problems: [], untilMs };
   return planAutoPromotion(view, primary, `${addr} was fenced, and no other node has accepted writes`);
+}
+
+function planStallFailover(view: ClusterView, reason: string): FailoverAction {
+  const { cooldownUntilMs, wallMs, inProgress } = view;
+  if (inProgress === undefined && wallMs < cooldownUntilMs) {
+    const until = formatUtcTime(cooldownUntilMs, wallMs);
+    return wait(
+      operatorDecision(view, `${reason}. The previous primary stalled too, so failover waits until ${until}`),
+    );
+  }
+  const action = planFailover(view, reason);
+  return action.kind === "begin" ? { ...action, choice: { ...action.choice, isForStall: true } } : action;
 }
 
 /** The primary is unavailable: promote the best eligible replica, or leave the decision to the operator. */
@@ -62,7 +81,9 @@ function planFailover(view: ClusterView, reason: string): FailoverAction {
   if (view.servers.some((server) => server !== primary && mayYetQualify(view, server)))
     return { kind: "probeAgain" };
   const eligible = eligibleReplicas(view);
-  const usable = eligible.filter(({ attempts }) => attempts.retryAtMs <= nowMs);
+  const isSafe = (addr: string): boolean =>
+    primary === undefined || !mayAcceptWrites(view, primary) || yieldsTo(view, primary, addr);
+  const usable = eligible.filter(({ addr, attempts }) => attempts.retryAtMs <= nowMs && isSafe(addr));
   // A replica that is out of service would get no traffic as the primary.
   const inService =
     usable[0]?.isOutOfService === true
@@ -182,18 +203,12 @@ export function planRejectingPrimary(view: ClusterView, primary: LiveServer): Fa
   return {
     kind: "switchover",
     from: primary.addr,
-    choice: { addr: best.addr, by: BY_AUTO_FAILOVER, reason },
+    choice: { addr: best.addr, by: BY_AUTO_FAILOVER, reason, isForStall: true },
   };
 }
 
 function planAutoPromotion(view: ClusterView, server: ServerView, reason: string): FailoverAction {
-  const { cooldownUntilMs, wallMs, nowMs } = view;
-  if (server !== view.primary && view.inProgress === undefined && wallMs < cooldownUntilMs) {
-    const until = formatUtcTime(cooldownUntilMs, wallMs);
-    return wait(
-      operatorDecision(view, `${reason}. The last failover was recent, so the next one waits until ${until}`),
-    );
-  }
+  const { nowMs } = view;
   const { problem, retryAtMs } = server.attempts;
   if (nowMs < retryAtMs)
     return { kind: "wait", problems: problem === null ? [] : [problem], untilMs: retryAtMs };

@@ -1,6 +1,7 @@
 /** Makes every server replicate from a working primary, without overwriting writes that only that server holds. */
 import { divergedBytes, mayOverwrite } from "./replication-history.js";
 import { divergedDataset, foreignDataset } from "./problems.js";
+import { nextRoleChangeMs } from "./role-changes.js";
 import { isLive, serverAt, wait } from "./view.js";
 import type { FailoverAction, ClusterView, LiveServer } from "./view.js";
 
@@ -33,6 +34,7 @@ function planServer(view: ClusterView, server: LiveServer, primary: LiveServer):
   if (view.nowMs < attempts.retryAtMs) return attempts.problem === null ? wait() : wait(attempts.problem);
   // The dataset has to stop changing before it can be compared or saved.
   if (status.role === "primary") return { kind: "fence", addr };
+  if (view.nowMs < nextRoleChangeMs(view, server)) return wait();
   if (!needsBackup(view, server)) return { kind: "attach", addr, isConfirmed: false };
   if (status.role !== "fenced") return { kind: "detach", addr };
   // Backups are pruned oldest first, and must not displace those of the same failover.

@@ -34,7 +34,7 @@ export function hasRestarted(
 }
 
 export type Diagnosis =
-  | { readonly kind: "failed"; readonly reason: string }
+  | { readonly kind: "failed"; readonly reason: string; readonly isForStall?: true }
   | { readonly kind: "uncertain"; readonly untilMs?: number };
 
 /** Decides whether a primary that does not respond to the leader has failed. */
@@ -42,14 +42,23 @@ export function diagnose(view: ClusterView, primary: ServerView): Diagnosis {
   const { policy, nowMs } = view;
   const { addr, agent, failure, node, respondedMs } = primary;
   if (hasProcessExited(view, primary))
-    return { kind: "failed", reason: `${addr} is down: ${formatCause(node.cause)}` };
+    return {
+      kind: "failed",
+      reason: `${addr} is down: ${hasExitReport(view, primary) ? "its process has exited" : formatCause(node.cause)}`,
+    };
   const failedAfter = (timeoutMs: number, sinceMs: number, symptom: string): Diagnosis =>
     nowMs - sinceMs >= timeoutMs
       ? { kind: "failed", reason: `${addr} ${symptom} for ${formatDuration(timeoutMs)}` }
       : { kind: "uncertain", untilMs: sinceMs + timeoutMs };
+  const stalledAfter = (timeoutMs: number, sinceMs: number, symptom: string): Diagnosis => {
+    const diagnosis = failedAfter(timeoutMs, sinceMs, symptom);
+    return diagnosis.kind === "failed" ? { ...diagnosis, isForStall: true } : diagnosis;
+  };
+  // An error reply carries no run ID, so it may come from another server at this address.
+  const isOwnReply = agent === null || hasFreshReport(view, primary);
   if (failure?.kind === "busy")
-    return failedAfter(policy.busyTimeoutMs, respondedMs + CHECK_INTERVAL_MS, "was busy");
-  if (failure?.kind === "rejected") return { kind: "uncertain" };
+    return stalledAfter(policy.busyTimeoutMs, respondedMs + CHECK_INTERVAL_MS, "was busy");
+  if (failure?.kind === "rejected" && isOwnReply) return { kind: "uncertain" };
   if (agent?.reportedMs === Number.NEGATIVE_INFINITY)
     return failedAfter(Math.max(policy.downAfterMs, RECONNECT_MS), respondedMs, "was unreachable");
   if (agent === null || !hasFreshReport(view, primary))
@@ -61,22 +70,36 @@ export function diagnose(view: ClusterView, primary: ServerView): Diagnosis {
         ? { kind: "uncertain", untilMs: agent.reportedMs + REPORT_FRESH_MS }
         : failedAfter(policy.downAfterMs, primary.writableMs ?? 0, "was unreachable and rejected writes");
     case "busy":
-      return failedAfter(policy.busyTimeoutMs, respondedMs + CHECK_INTERVAL_MS, "was busy");
+      return stalledAfter(policy.busyTimeoutMs, respondedMs + CHECK_INTERVAL_MS, "was busy");
     case "unknown":
-      return failedAfter(policy.busyTimeoutMs, respondedMs, "did not respond");
+      return stalledAfter(policy.busyTimeoutMs, respondedMs, "did not respond");
     case "stopped":
       return failedAfter(policy.downAfterMs, respondedMs, "was stopped");
     case "stuck":
-      return failedAfter(policy.downAfterMs, respondedMs, "was hung");
+      return stalledAfter(policy.downAfterMs, respondedMs, "was hung");
     case "gone":
       return failedAfter(policy.downAfterMs, respondedMs, "refused connections");
   }
 }
 
-/** Whether health checks proved an exit. A verdict older than the last promotion also needs a refused probe. */
-export function hasProcessExited({ record }: ClusterView, { node, status, failure }: ServerView): boolean {
-  if (status !== null || node.state !== "down" || !node.isConclusive) return false;
-  return failure?.kind === "refused" || node.cutIndex > (record?.end.index ?? 0);
+/** Whether the server's agent or the health checks have proved an exit. */
+export function hasProcessExited(view: ClusterView, server: ServerView): boolean {
+  const { node, status, failure, agent } = server;
+  if (status !== null) return false;
+  if (hasExitReport(view, server)) return true;
+  // An agent that reports run IDs also reports an exit immediately, so refused connections have another cause.
+  const isDenied =
+    agent?.runId !== undefined && agent.endedMs === null && agent.liveness?.activity !== "gone";
+  if (node.state !== "down" || !node.isConclusive || (isDenied && hasFreshReport(view, server))) return false;
+  // A verdict that is older than the last promotion may be about an earlier process.
+  return failure?.kind === "refused" || node.cutIndex > (view.record?.end.index ?? 0);
+}
+
+/** The exit of the last known process stays a proof after its agent has stopped. */
+function hasExitReport({ primary, evidence }: ClusterView, server: ServerView): boolean {
+  const { agent, lastRunId } = server;
+  const runId = lastRunId || (server === primary ? evidence?.runId : undefined);
+  return agent?.liveness?.activity === "gone" && runId !== undefined && agent.runId === runId;
 }
 
 export function hasFreshReport({ nowMs }: ClusterView, { agent }: ServerView): boolean {
@@ -89,5 +112,7 @@ export function mayBeSlow(
   { status, failure, probedMs, agentMissedMs }: ServerView,
 ): boolean {
   if (status !== null) return agentMissedMs !== null && nowMs - agentMissedMs < LEASE_MS;
-  return failure?.kind === "silent" && nowMs - probedMs < SLOW_SERVER_MS;
+  return (
+    (failure?.kind === "silent" || failure?.kind === "unidentified") && nowMs - probedMs < SLOW_SERVER_MS
+  );
 }

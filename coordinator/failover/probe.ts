@@ -9,7 +9,7 @@ import type { ProbeFailure, ServerView } from "./view.js";
 
 export type ProbeResult = Pick<
   ServerView,
-  "status" | "failure" | "isRejectingWrites" | "probedMs" | "detachedSinceMs"
+  "status" | "failure" | "isRejectingWrites" | "probedMs" | "detachedSinceMs" | "queriedMs"
 >;
 
 /** A cycle waits this long for a server. After that the server counts as silent, and delays no further cycle. */
@@ -20,16 +20,34 @@ export class Probe {
   readonly driver: RedisDriver;
   readonly #clock: Clock;
   readonly #onLateResult: () => void;
+  readonly #identify: (status: ServerStatus) => ProbeFailure | null;
   #result: ProbeResult;
+  #lastStatus: ServerStatus | null = null;
   #pending: Promise<void> | null = null;
 
-  /** @param onLateResult Called when a server that was silent responds. */
-  constructor(driver: RedisDriver, clock: Clock, onLateResult: () => void) {
+  /**
+   * @param onLateResult Called when a server that was silent responds.
+   * @param identify Returns a failure for a process that is not this node.
+   */
+  constructor(
+    driver: RedisDriver,
+    clock: Clock,
+    onLateResult: () => void,
+    identify: (status: ServerStatus) => ProbeFailure | null,
+  ) {
+    this.#identify = identify;
     this.driver = driver;
     this.#clock = clock;
     this.#onLateResult = onLateResult;
     const probedMs = clock.monotonicMs();
-    this.#result = { status: null, failure: null, isRejectingWrites: false, probedMs, detachedSinceMs: null };
+    this.#result = {
+      status: null,
+      failure: null,
+      isRejectingWrites: false,
+      probedMs,
+      detachedSinceMs: null,
+      queriedMs: probedMs,
+    };
   }
 
   get result(): ProbeResult {
@@ -60,6 +78,12 @@ export class Probe {
   async #probe(): Promise<void> {
     try {
       const status = await this.driver.status();
+      const mismatch = this.#identify(status);
+      if (mismatch !== null) {
+        // No command can reach that process now, and the next probe resolves the node's name again.
+        this.driver.disconnect();
+        return this.#fail(mismatch);
+      }
       const isRejectingWrites =
         status.role === "primary" && status.hasFailedToPersist && (await this.driver.isRejectingWrites());
       this.#succeed(status, isRejectingWrites);
@@ -75,7 +99,14 @@ export class Probe {
     const probedMs = this.#clock.monotonicMs();
     const sinceMs = before.status?.runId === status.runId ? before.detachedSinceMs : null;
     const detachedSinceMs = status.role === "replica" ? null : (sinceMs ?? probedMs);
-    this.#result = { status, failure: null, isRejectingWrites, probedMs, detachedSinceMs };
+    const last = this.#lastStatus;
+    const isUnqueried =
+      last?.runId === status.runId &&
+      last.failsafeQueries === status.failsafeQueries &&
+      last.commandCount <= status.commandCount;
+    const queriedMs = isUnqueried ? before.queriedMs : probedMs;
+    this.#lastStatus = status;
+    this.#result = { status, failure: null, isRejectingWrites, probedMs, detachedSinceMs, queriedMs };
     if (before.failure?.kind === "silent") this.#onLateResult();
   }
 

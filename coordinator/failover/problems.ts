@@ -1,5 +1,6 @@
 /** What `duckctl status` shows when failover needs the operator. No hint here may lead to split brain. */
 import { counted } from "../../common/text/plural.js";
+import { formatUtcTime } from "../../common/text/time-format.js";
 import { ineligibility, rankCandidates } from "./candidates.js";
 import { divergedBytes, positionIn } from "./replication-history.js";
 import { isLive } from "./view.js";
@@ -32,11 +33,33 @@ function describeLoss({ evidence }: ClusterView, { status }: LiveServer): string
   return `${keys}; promoting it loses at least ${counted(lastSeen.offset - position, "byte")} of writes`;
 }
 
-export function unfencedWriter({ name }: ClusterView, { addr }: ServerView, next: string): FailoverProblem {
+/** @param presumedDeadAtMs When failover goes ahead nevertheless. */
+export function unfencedWriter(
+  view: ClusterView,
+  { addr }: ServerView,
+  next: string,
+  presumedDeadAtMs = Infinity,
+): FailoverProblem {
+  const { wallMs, nowMs } = view;
+  const outlook =
+    presumedDeadAtMs === Infinity
+      ? ""
+      : `. It vanished together with its agent, so it is presumed dead at ${formatUtcTime(wallMs + presumedDeadAtMs - nowMs, wallMs)} (presume_dead_after)`;
   return {
-    message: `${addr} may still accept writes, and no agent can fence it. Promoting another node now could create two primaries`,
-    hint: `Stop Redis on ${addr} or power off its host. Only then run: duckctl nodes promote ${name} ${next} --force`,
+    message: `${addr} may still accept writes, and no agent can fence it. Promoting another node now could create two primaries${outlook}`,
+    hint: forceHint(view, addr, next),
   };
+}
+
+export function unwatchedTarget(view: ClusterView, { addr }: ServerView, next: string): FailoverProblem {
+  return {
+    message: `${addr} may still accept writes, and its agent would not notice a promotion of ${next}, which was not promotable when ${addr} was last seen`,
+    hint: forceHint(view, addr, next),
+  };
+}
+
+function forceHint({ name }: ClusterView, writer: string, next: string): string {
+  return `Stop Redis on ${writer} or power off its host. Only then run: duckctl nodes promote ${name} ${next} --force`;
 }
 
 /** The problem of a diverged server without a backup. `reason` says why there is no backup. */

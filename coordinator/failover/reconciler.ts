@@ -8,11 +8,13 @@ import type { Requester } from "../state/requests.js";
 import { clusterConfig } from "../state/state.js";
 import { Executor } from "./executor.js";
 import type { ExecutableAction, ExecutorOptions } from "./executor.js";
+import { identityProblems } from "./identity.js";
 import { Journal } from "./journal.js";
 import { ClusterObserver } from "./observer.js";
 import type { ObserverOptions } from "./observer.js";
 import { plan } from "./plan.js";
 import { isServing } from "./primary-health.js";
+import { roleChangeProblems } from "./role-changes.js";
 import type { FailoverAction, ClusterView, FailoverProblem, OperatorRequest } from "./view.js";
 
 export type ReconcilerOptions = Omit<ExecutorOptions, "observer" | "journal" | "onChange" | "signal"> &
@@ -169,9 +171,10 @@ export class Reconciler {
     const replication = this.#observer.evidenceToCommit(view);
     if (replication !== null) await this.#journal.note(view.record?.id ?? "", [], { replication });
     if (view.request === null) {
-      if (action.problems.length > 0 && this.#problems.length === 0)
-        logger.error("failover.impossible", { cluster: view.name, message: action.problems[0]?.message });
-      this.#problems = action.problems;
+      const problems = [...action.problems, ...identityProblems(view), ...roleChangeProblems(view)];
+      if (problems.length > 0 && this.#problems.length === 0)
+        logger.error("failover.impossible", { cluster: view.name, message: problems[0]?.message });
+      this.#problems = problems;
     }
     if (pending === undefined)
       return Math.max(1, Math.min(POLL_MS[view.mode], (action.untilMs ?? Infinity) - clock.monotonicMs()));

@@ -1,13 +1,10 @@
 /** Derives the cooldown, the former primary and restores from a cluster's failover records. Pure. */
-import { backoffMs } from "../../common/async/backoff.js";
-import { BY_AUTO_FAILOVER } from "../../common/model/failover.js";
 import { TERM_JUMP } from "../log/storage/restore-snapshot.js";
 import type { FailoverRecord, StateView } from "../state/model.js";
 import type { PrimaryRecord } from "../state/failover/primary.js";
 
-/** The pause after an automatic failover. It doubles with each further one within an hour. */
-const COOLDOWN = { firstMs: 60_000, maxMs: Infinity };
-const HOUR_MS = 3_600_000;
+/** The pause between two failovers for stalls. The workload that stalled one primary would stall the next one too. */
+const COOLDOWN_MS = 60_000;
 
 /** A cluster's failover records, oldest first. */
 export function recordsOf(
@@ -17,16 +14,10 @@ export function recordsOf(
   return [...failovers.values()].filter((record) => record.cluster === cluster);
 }
 
-/** The earliest time for the next automatic failover, Unix milliseconds. */
-export function cooldownUntilMs(records: readonly FailoverRecord[], nowMs: number): number {
-  const done = records.filter(({ end }) => end?.isDone === true);
-  // Resuming a fenced primary does not count as a failover.
-  const times = done
-    .filter(({ by, to }, at) => by === BY_AUTO_FAILOVER && to !== done[at - 1]?.to)
-    .map(({ end }) => end?.atMs ?? 0)
-    .filter((atMs) => nowMs - atMs < HOUR_MS);
-  const last = times.at(-1);
-  return last === undefined ? 0 : last + backoffMs(COOLDOWN, times.length);
+/** The earliest time for the next automatic failover for a stall, Unix milliseconds. */
+export function cooldownUntilMs(records: readonly FailoverRecord[]): number {
+  const end = records.findLast((record) => record.isForStall === true && record.end?.isDone === true)?.end;
+  return end == null ? 0 : end.atMs + COOLDOWN_MS;
 }
 
 /** The last primary other than the current one. */

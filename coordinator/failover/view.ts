@@ -10,6 +10,7 @@ export type ClusterView = {
   readonly name: string;
   readonly mode: "auto" | "manual" | "off";
   readonly policy: FailoverPolicy;
+  readonly hasFailsafe: boolean;
   readonly nowMs: number;
   readonly wallMs: number;
   readonly servers: readonly ServerView[];
@@ -22,9 +23,9 @@ export type ClusterView = {
   readonly formerPrimary: string | null;
   /** The failover or switchover that has begun but not ended. An earlier leader may have begun it. */
   readonly inProgress: FailoverRecord | undefined;
-  /** The committed evidence, updated with this leader's observations. */
+  /** The committed evidence, updated with this leader's observations. Lease terms are valid only in `record`. */
   readonly evidence: ReplicationEvidence | undefined;
-  /** The earliest time for the next automatic failover, Unix milliseconds. */
+  /** The earliest time for the next automatic failover for a stall, Unix milliseconds. */
   readonly cooldownUntilMs: number;
   /** Since when this leader has granted no lease in the cluster. Null if it grants leases. */
   readonly withheldSinceMs: number | null;
@@ -39,7 +40,7 @@ export type ServerView = {
   readonly failure: ProbeFailure | null;
   /** The server is a primary that rejects writes because it cannot persist them. */
   readonly isRejectingWrites: boolean;
-  /** When the server last responded to the leader or its agent; at the earliest, when the leader began to watch it. */
+  /** When the server last responded to the leader or to any agent; at the earliest, when the leader began to watch it. */
   readonly respondedMs: number;
   /** The same, counting only responses to the leader. */
   readonly probedMs: number;
@@ -47,6 +48,12 @@ export type ServerView = {
   readonly writableMs: number | null;
   /** Since when the leader has seen the server detached, that is, replicating from no other server. */
   readonly detachedSinceMs: number | null;
+  /** No agent has queried the server for its failsafe since this time, as far as the server counts queries. */
+  readonly queriedMs: number;
+  /** Since when the leader has seen the primary serve without this replica. Null while the replica is linked. */
+  readonly unlinkedSinceMs: number | null;
+  /** The process that last responded to the leader. Empty if none has. */
+  readonly lastRunId: string;
   /** Null if no agent has ever reported on the server. */
   readonly agent: AgentView | null;
   /** When the leader noticed that the agent's lease requests had stopped. Null unless they are overdue. */
@@ -62,15 +69,20 @@ export type ServerView = {
   readonly attempts: ServerAttempts;
 };
 
-/** `refused`: the connection was refused or closed. `silent`: no reply. `busy`, `rejected`: an error reply. */
+/**
+ * `refused`: the connection was refused or closed. `silent`: no reply. `busy`, `rejected`: an error reply.
+ * `unidentified`, `duplicate`: a process replied that is not this node; see `identity.ts`.
+ */
 export type ProbeFailure = {
-  readonly kind: "refused" | "silent" | "busy" | "rejected";
+  readonly kind: "refused" | "silent" | "busy" | "rejected" | "unidentified" | "duplicate";
   readonly message: string;
 };
 
 export type AgentView = FencingReport & {
   readonly zone: string;
   readonly reportedMs: number;
+  /** When the stream of a working agent was closed. Null if it is open, or only timed out. */
+  readonly endedMs: number | null;
   /** When the last lease that any leader can have granted expires. */
   readonly leaseUntilMs: number;
 };
@@ -90,6 +102,8 @@ export type ServerAttempts = {
   readonly allowedOverwrite: string;
   readonly isBackingUp: boolean;
   readonly authenticatedMs: number;
+  /** How often in a row the server was given the same role under the same primary. */
+  readonly roleChanges: { readonly primary: string; readonly count: number; readonly atMs: number } | null;
 };
 
 export type OperatorRequest =
@@ -100,7 +114,12 @@ export type OperatorRequest =
 export type FailoverProblem = { readonly message: string; readonly hint: string };
 
 /** Who makes `addr` the primary, and why. `by` is null for the operator's current request. */
-export type PrimaryChoice = { readonly addr: string; readonly by: string | null; readonly reason: string };
+export type PrimaryChoice = {
+  readonly addr: string;
+  readonly by: string | null;
+  readonly reason: string;
+  readonly isForStall?: true;
+};
 
 export type FailoverAction =
   /** There is nothing to do until something changes, or until `untilMs`. */

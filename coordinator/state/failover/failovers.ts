@@ -137,7 +137,7 @@ export function noteFailover(
   const all = [...(existing.steps ?? []), ...steps].slice(0, MAX_FAILOVER_STEPS);
   state.failovers.set(id, {
     ...existing,
-    ...(replication === undefined ? {} : { replication }),
+    ...(replication === undefined ? {} : { replication: withNewestTerms(replication, existing) }),
     steps: all,
     ...(lostBytes === undefined ? {} : { lostBytes }),
     ...(backup === undefined
@@ -146,4 +146,15 @@ export function noteFailover(
   });
   reportLoss(context, existing, { lostBytes, backup });
   return ACCEPTED;
+}
+
+/** Keeps the committed terms unless the proposed ones were derived from them. */
+function withNewestTerms(
+  proposed: ReplicationEvidence,
+  { replication }: FailoverRecord,
+): ReplicationEvidence {
+  const terms = replication?.terms;
+  return terms === undefined || proposed.terms?.revision === terms.revision + 1
+    ? proposed
+    : { ...proposed, terms };
 }

@@ -1,0 +1,62 @@
+/** An address is not an identity: decides whether the process that responds at a node's address is that node. Pure. */
+import { LEASE_MS } from "../../common/model/lease.js";
+import type { ServerStatus } from "../../redis/status.js";
+import type { AgentView, ClusterView, FailoverProblem, ProbeFailure, ServerView } from "./view.js";
+
+/** The agent reports a restarted server within milliseconds, so a shorter mismatch is no problem. */
+const MISMATCH_REPORTED_AFTER_MS = 3_000;
+
+/** An agent that reports no run ID, and knows no lease terms. */
+export function isOldAgent(agent: AgentView | null): boolean {
+  return agent !== null && Number.isFinite(agent.reportedMs) && agent.runId === undefined;
+}
+
+/** Why the process at a node's address must count as unreachable. Null if it is the node's server. */
+export function identityFailure(
+  { evidence, record, nowMs }: Pick<ClusterView, "evidence" | "record" | "nowMs">,
+  { addr, agent, lastRunId }: Pick<ServerView, "addr" | "agent" | "lastRunId">,
+  status: ServerStatus,
+): ProbeFailure | null {
+  if (agent === null || isOldAgent(agent) || agent.runId === status.runId) return null;
+  const isReporting = agent.endedMs === null && nowMs - agent.reportedMs < LEASE_MS;
+  const confirmedRunId =
+    addr === record?.to ? (evidence?.runId ?? record.end.run) : evidence?.replicas[addr]?.runId;
+  // A replica that restarted while its agent was stopped proves itself by replicating from the primary.
+  const isKnown =
+    [confirmedRunId, lastRunId].includes(status.runId) ||
+    (status.isLinkUp && status.replicationId === evidence?.history[0]?.id);
+  const hasOtherServer = isReporting && agent.state !== "unable" && agent.runId !== "";
+  if (isKnown && !hasOtherServer) return null;
+  return {
+    kind: "unidentified",
+    message: "the server at this address is not the one that the node's agent reports",
+  };
+}
+
+/** Of nodes that are one process, only the first in `preferred`, or else in `servers`, keeps its status. */
+export function withoutDuplicates(
+  servers: readonly ServerView[],
+  preferred: readonly (string | undefined)[],
+): readonly ServerView[] {
+  const ordered = [...preferred.flatMap((addr) => servers.filter((each) => each.addr === addr)), ...servers];
+  return servers.map((server) => {
+    const runId = server.status?.runId ?? "";
+    // One of the two connections may be closed or slow, so the last known run ID counts too.
+    const first = runId === "" ? server : (ordered.find((each) => each.lastRunId === runId) ?? server);
+    if (first === server) return server;
+    const failure = { kind: "duplicate", message: `it is the same Redis server as ${first.addr}` } as const;
+    return { ...server, status: null, failure, detachedSinceMs: null };
+  });
+}
+
+export function identityProblems({ name, servers, nowMs }: ClusterView): readonly FailoverProblem[] {
+  return servers.flatMap(({ addr, failure, probedMs }) => {
+    const remove = `duckctl nodes remove ${name} ${addr}`;
+    const message = `Failover ignores ${addr}, because ${failure?.message}`;
+    if (failure?.kind === "duplicate") return [{ message, hint: `List each server only once: ${remove}` }];
+    if (failure?.kind !== "unidentified" || nowMs - probedMs < MISMATCH_REPORTED_AFTER_MS) return [];
+    return [
+      { message, hint: `If the server is yours, start its agent. If the address was reused: ${remove}` },
+    ];
+  });
+}

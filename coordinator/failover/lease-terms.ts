@@ -1,0 +1,92 @@
+/**
+ * Decides the lease duration of a primary, and which replicas may replace it while it is unreachable. Pure.
+ *
+ * The primary's agent needs no lease while all `watched` replicas replicate from it, so a leader may promote only a
+ * replica that the agent certainly watches. Agents receive committed terms only. A replica is therefore removed in one
+ * commit, but added in two: it is watched first, and promotable once the agent has stored that. A lease duration
+ * is raised in one commit and lowered in two.
+ */
+import { isDeepStrictEqual } from "node:util";
+import { LEASE_MS } from "../../common/model/lease.js";
+import type { CommittedTerms } from "../../common/model/lease.js";
+import type { ServerStatus } from "../../redis/status.js";
+import { isOldAgent } from "./identity.js";
+import type { ClusterView, ServerView } from "./view.js";
+
+/** A replica stays watched for this long after its link is lost. Replicas reconnect once per second. */
+const UNLINKED_MAX_MS = 2_000;
+
+/** Whether the primary's agent fences it when this server stops replicating from it. */
+export function isPromotable({ record, primary, mayBeRestored }: ClusterView, addr: string): boolean {
+  const terms = record?.replication?.terms;
+  if (terms === undefined || isOldAgent(primary?.agent ?? null)) return true;
+  // The agent may have received later terms, which a restored state lacks.
+  return terms.promotable.includes(addr) && (!mayBeRestored || primary?.agent?.termsId === terms.id);
+}
+
+/**
+ * The terms for a primary that is seen serving. Returns the committed object if nothing has to change.
+ * @param term The Raft term, which keeps IDs unique after a restore.
+ */
+export function nextTerms(view: ClusterView, term: number): CommittedTerms {
+  const { record, primary, nowMs, mayBeRestored } = view;
+  const before = record?.replication?.terms;
+  const staysWatched = ({ addr, failure, unlinkedSinceMs }: ServerView): boolean =>
+    unlinkedSinceMs === null ||
+    (before?.watched[addr] !== undefined &&
+      failure?.kind !== "refused" &&
+      nowMs - unlinkedSinceMs < UNLINKED_MAX_MS);
+  const wanted = wantedTerms(view, primary?.addr ?? "", staysWatched);
+  const isStored = primary?.agent?.termsId === before?.id || isOldAgent(primary?.agent ?? null);
+  const isUnchanged = before?.leaseMs === wanted.leaseMs && isDeepStrictEqual(before.watched, wanted.watched);
+  const isCertain = (addr: string): boolean =>
+    before !== undefined && isStored ? addr in before.watched : !mayBeRestored && isPromotable(view, addr);
+  const revision = (before?.revision ?? 0) + 1;
+  const next = {
+    ...wanted,
+    id: isUnchanged ? before.id : `${record?.id}.${term}.${revision}`,
+    revision,
+    promotable: Object.keys(wanted.watched).filter(isCertain),
+    leaseMaxMs: Math.max(wanted.leaseMs, (isStored ? before?.leaseMs : before?.leaseMaxMs) ?? 0),
+  };
+  return before !== undefined && isDeepStrictEqual(next, { ...before, revision }) ? before : next;
+}
+
+/**
+ * The terms with which a server becomes the primary.
+ * @param id Unique for this change of the primary.
+ */
+export function firstTerms(
+  view: ClusterView,
+  addr: string,
+  candidate: ServerStatus,
+  id: string,
+): CommittedTerms {
+  const before = view.record?.replication;
+  if (before?.terms !== undefined && before.runId === candidate.runId && !view.mayBeRestored)
+    return before.terms;
+  const wanted = wantedTerms(view, addr, ({ status, isForeign }) => status !== null && !isForeign);
+  return {
+    ...wanted,
+    id,
+    revision: 1,
+    // An agent discards its terms at a promotion, and then watches all nodes. An adopted primary may have any terms.
+    promotable: candidate.role === "primary" ? [] : Object.keys(wanted.watched),
+    leaseMaxMs: Math.max(wanted.leaseMs, before?.terms?.leaseMaxMs ?? 0),
+  };
+}
+
+function wantedTerms(
+  { servers, policy, hasFailsafe, record }: ClusterView,
+  primary: string,
+  isAvailable: (server: ServerView) => boolean,
+): Pick<CommittedTerms, "leaseMs" | "watched"> {
+  const known = record?.replication?.terms?.watched;
+  // Without the failsafe the primary always needs its lease, so every node may replace it.
+  const isWatched = (server: ServerView): boolean =>
+    !hasFailsafe || (isAvailable(server) && !server.isOutOfService && server.status?.priority !== 0);
+  const watched = servers
+    .filter((server) => server.addr !== primary && isWatched(server))
+    .map(({ addr, status }) => [addr, status?.runId ?? known?.[addr] ?? ""] as const);
+  return { leaseMs: Math.max(policy.downAfterMs, LEASE_MS), watched: Object.fromEntries(watched) };
+}
