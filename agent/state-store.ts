@@ -53,6 +53,7 @@ const checkSchema = z.object({
 const endpointSchema = z.object({ host: z.string(), port: z.int() });
 const instanceSchema = endpointSchema.extend({
   isDown: z.boolean(),
+  isForeign: z.literal(true).exactOptional(),
   isSilent: z.literal(true).exactOptional(),
   info: z
     .object({

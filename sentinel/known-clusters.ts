@@ -10,6 +10,8 @@ export type Instance = HostAndPort & {
   readonly isDown: boolean;
   /** It is down because requests time out, not because it refuses connections. */
   readonly isSilent?: true;
+  /** It is down because another Redis process responds at its address. */
+  readonly isForeign?: true;
   /** Absent until an `info` health check has reached the server. */
   readonly info?: ServerInfo;
   readonly progress?: Progress;

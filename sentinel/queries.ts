@@ -19,7 +19,8 @@ export function runQuery(name: QueryName, args: readonly string[], view: Sentine
   const cluster = view.clusters.all.find((each) => each.name === args[0]);
   switch (name) {
     case "sentinel|get-master-addr-by-name":
-      return cluster === undefined ? null : primaryAddress(cluster);
+      // This reply has no flags, so clients would write to whatever responds at the address.
+      return cluster === undefined || cluster.primary.isForeign === true ? null : primaryAddress(cluster);
     case "sentinel|masters":
       return view.clusters.all.map((each) => masterRecord(each, view));
     case "sentinel|master":

@@ -53,7 +53,9 @@ export function masterRecord(cluster: MasterGroup, view: SentinelView): Instance
 }
 
 export function replicaRecords(cluster: MasterGroup, view: SentinelView): readonly InstanceRecord[] {
-  const announced = cluster.replicas.filter(({ info }) => info?.isAnnounced !== false);
+  const announced = cluster.replicas.filter(
+    ({ info, isForeign }) => info?.isAnnounced !== false && isForeign !== true,
+  );
   return announced.map((replica) => {
     const { info, progress } = replica;
     // Without an `info` health check, the health of both ends is the only evidence about the link.

@@ -100,12 +100,13 @@ function fromCluster(wire: RedisCluster, nowMs: number): MasterGroup {
 
 function fromInstance(wire: RedisInstance | undefined, nowMs: number): Instance {
   if (wire === undefined) throw invalidMessage("a Redis cluster without a primary");
-  const { host, port, isDown, isSilent, info, progress } = wire;
+  const { host, port, isDown, isSilent, isForeign, info, progress } = wire;
   return {
     host,
     port,
     isDown,
     ...(isSilent ? { isSilent } : {}),
+    ...(isForeign ? { isForeign } : {}),
     ...(info && { info: fromInfo(info) }),
     ...(progress && {
       progress: {

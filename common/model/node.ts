@@ -18,6 +18,15 @@ export type Overlay = {
 /** The replication role that a node reports. */
 export type NodeRole = "primary" | "replica";
 
+/** The kind of failure of a node in a `failover: auto` cluster, if it affects routing. */
+export type NodeSymptom =
+  /** A degraded primary whose only problem is that it does not respond. It keeps its traffic. */
+  | "silent"
+  /** A degraded replica that has lost its link or was detached. It serves reads if no other node can. */
+  | "unlinked"
+  /** Down, because a process that its agent has not reported responds at its address. It never gets traffic. */
+  | "foreign";
+
 /** Whether a node gets traffic (`place`: in rotation, draining or out), and the rule that decided it. */
 export type Rotation = {
   readonly place: "in" | "draining" | "out";

@@ -5,9 +5,11 @@
 import { isRoleCheck } from "../../common/config/cluster-types.js";
 import { formatCause } from "../../common/display/cause-text.js";
 import type { CheckConfig } from "../../common/config/model.js";
+import { formatDuration } from "../../common/text/duration.js";
 import { counted } from "../../common/text/plural.js";
-import { isResponding, isCounted } from "./evidence.js";
+import { isResponding, isCounted, isUnanswered } from "./evidence.js";
 import type { Evidence } from "./evidence.js";
+import { hasResponded } from "./report-store.js";
 
 /** `hold`: mixed or too little evidence. `silent`: no report counts. `inconclusive`: no observer can run the check. */
 export type CheckState = "healthy" | "degraded" | "down" | "hold" | "silent" | "inconclusive";
@@ -30,6 +32,8 @@ export type CheckVerdictContext = {
   readonly memberCount: number;
   readonly mayProbe: boolean;
   readonly busyTimeoutMs: number;
+  /** For how long a node that does not respond is degraded before it is down. 0 except for a Redis primary. */
+  readonly patienceMs: number;
 };
 
 /** Observations from two hosts count as ordered only if they are at least this far apart. */
@@ -46,6 +50,7 @@ export function evaluateCheck(
   const input = inputOf(check, evidence, context);
   const { local, own, peers } = input;
   if (local === null && own === null && peers.length === 0) return evaluateWithoutReports(input);
+  if (own?.isForeign === true) return down(input, "the coordinator probe reached another Redis process", own);
   const busy = evaluateBusy(input);
   if (busy !== null) return busy;
   // An overdue report from the local agent holds the current state, unless a coordinator probe can replace it.
@@ -286,7 +291,19 @@ export function describeProblem(evidence: Evidence): string {
 }
 
 function down(input: CheckInput, rule: string, failure: Evidence | null): CheckVerdict {
-  return verdict(input, "down", rule, failure, true);
+  const { patienceMs } = input.context;
+  const isSilent = failure !== null && isUnanswered(failure.history.report.observation);
+  if (!isSilent || silenceMs(input, failure) >= patienceMs)
+    return verdict(input, "down", rule, failure, true);
+  const limit = `a primary may be silent for ${formatDuration(patienceMs)} (failover_policy.down_after)`;
+  return verdict(input, "degraded", `${rule}; ${limit}`, failure, true);
+}
+
+/** The time since the first check of `failure`'s streak began, or since a later response to any observer. */
+function silenceMs({ evidence }: CheckInput, { ageMs, history: { report, sinceMs } }: Evidence): number {
+  const responses = evidence.filter(({ history }) => hasResponded(history.report));
+  const failingMs = ageMs + Math.max(0, report.takenAtMs - sinceMs) + report.observation.latencyMs;
+  return Math.min(failingMs, ...responses.map((each) => each.ageMs));
 }
 
 function hold(

@@ -7,7 +7,7 @@ import type { TallyVote } from "./tally.js";
 export type DeciderContext = {
   readonly coordinatorId: string;
   /** A live view of the committed state. */
-  readonly state: Pick<StateView, "nodes" | "config" | "failovers" | "featureLevel">;
+  readonly state: Pick<StateView, "nodes" | "config" | "failovers" | "agents" | "featureLevel">;
   /** The IDs of all configured coordinators. */
   readonly members: () => readonly string[];
   /** The agent on the node's host, connected or not. Null if there is none. */

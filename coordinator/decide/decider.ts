@@ -12,6 +12,7 @@ import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import type { Command } from "../state/commands.js";
 import type { NodeRecord } from "../state/model.js";
+import { clusterNodes } from "../state/state.js";
 import { checkedRoleOf, isRoleChecked } from "./checked-role.js";
 import { DecisionQueue, isSameChange } from "./decision-queue.js";
 import type { NodeStateChange } from "./decision-queue.js";
@@ -147,6 +148,8 @@ export class Decider {
     else if (command.type === "applyConfig") this.#markAllDirty();
     else if (command.type === "declareNodes")
       for (const node of command.nodes) this.#dirty.add(nodeKey(node));
+    else if (command.type === "beginFailover")
+      for (const node of clusterNodes(this.#context.state, command.cluster)) this.#dirty.add(nodeKey(node));
     else if (command.type === "removeAgent") this.#store.forgetObserver(command.agentId);
     else if ("node" in command) this.#dirty.add(nodeKey(command.node));
   }

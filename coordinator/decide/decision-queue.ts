@@ -1,5 +1,5 @@
 /** Batches node state changes into decisions, and tracks those that are proposed but not yet committed. */
-import type { NodeKey, NodeRole, NodeState } from "../../common/model/node.js";
+import type { NodeKey, NodeRole, NodeState, NodeSymptom } from "../../common/model/node.js";
 
 /** The desired state of a node. */
 export type NodeStateChange = {
@@ -9,6 +9,8 @@ export type NodeStateChange = {
   /** Why the node's Redis role keeps it out of rotation. Empty if it does not. */
   readonly standby: string;
   readonly ip: string | undefined;
+  readonly runId?: string | undefined;
+  readonly symptom?: NodeSymptom | undefined;
 };
 
 export type QueuedChange = NodeStateChange & {
@@ -105,7 +107,9 @@ export function isSameChange(one: NodeStateChange, other: NodeStateChange): bool
     one.isConclusive === other.isConclusive &&
     one.role === other.role &&
     one.standby === other.standby &&
-    one.ip === other.ip
+    one.ip === other.ip &&
+    one.runId === other.runId &&
+    one.symptom === other.symptom
   );
 }
 

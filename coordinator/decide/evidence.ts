@@ -4,6 +4,7 @@ import type { CheckConfig } from "../../common/config/model.js";
 import type { BallotEvidence } from "../../common/model/decision.js";
 import type { NodeRole } from "../../common/model/node.js";
 import { isSilence } from "../../common/model/observation.js";
+import type { CheckReason, Observation } from "../../common/model/observation.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import type { CheckHistory, ObserverState } from "./report-store.js";
 
@@ -44,6 +45,8 @@ export type Evidence = {
   readonly isOverdue: boolean;
   /** A timeout or similar seen by an overloaded observer. Ignored if another observer gets a response. */
   readonly isWeak: boolean;
+  /** The response came from another process than the node's, so it counts as a failure. */
+  readonly isForeign?: true;
 };
 
 /** The age at which a report is overdue. One missed interval is tolerated. */
@@ -79,6 +82,20 @@ export function isCounted(evidence: Evidence): boolean {
 export function isResponding(evidence: Evidence): boolean {
   const { status } = evidence;
   return status === "passing" || status === "degraded" || status === "settling";
+}
+
+const UNANSWERED: ReadonlySet<CheckReason> = new Set([
+  "timedOut",
+  "unreachable",
+  "refused",
+  "reset",
+  "closed",
+  "dns",
+]);
+
+/** Whether the check failed without a response from the service, so that the network may be at fault. */
+export function isUnanswered(observation: Observation): boolean {
+  return observation.outcome === "failed" && UNANSWERED.has(observation.reason);
 }
 
 /** Consecutive refused connections, at least 100 ms apart, that count towards a conclusive failure. */

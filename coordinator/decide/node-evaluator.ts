@@ -2,10 +2,15 @@
 import type { CheckConfig, ClusterConfig } from "../../common/config/model.js";
 import { PROCESS_CHECK, freshnessMs } from "../../common/model/assignment.js";
 import { nodeKey } from "../../common/model/node.js";
+import { knownAgentOf } from "../state/agents/agents.js";
+import { failoverInProgress } from "../state/failover/failovers.js";
+import { primaryPatienceMs, primaryRecord } from "../state/failover/primary.js";
+import { allows } from "../state/features.js";
 import type { NodeRecord } from "../state/model.js";
 import { reportedRoleOf } from "./checked-role.js";
 import { toBallotEvidence, toEvidence } from "./evidence.js";
 import type { Evidence, ObserverRole } from "./evidence.js";
+import { expectedRunId, verifyProcess } from "./process-identity.js";
 import type { ReportStore } from "./report-store.js";
 import { evaluateNode, evaluateUnchecked } from "./verdict.js";
 import type { Verdict } from "./verdict.js";
@@ -15,6 +20,8 @@ import type { DeciderContext, MemberVote } from "./context.js";
 export type EvaluatedNode = {
   readonly evidence: readonly Evidence[];
   readonly verdict: Verdict;
+  /** The Redis process that must respond at the node's address. Undefined if any may. */
+  readonly runId?: string | undefined;
 };
 
 export class NodeEvaluator {
@@ -44,10 +51,13 @@ export class NodeEvaluator {
       cluster,
       memberCount: this.#context.members().length,
       mayProbe: this.#context.mayProbe(record),
+      needsLocalProof: this.#hasFailoverAgent(record, cluster, agent),
+      patienceMs: cluster.failover === "auto" ? this.#patienceMs(record) : 0,
       isLocalExpected: (check) =>
         agent !== null && this.#isReportExpected(agent, check, evidence, knownSinceMs, nowMs),
     });
-    return { evidence, verdict };
+    const runId = this.#hasIdentity(record, cluster, agent) ? expectedRunId(evidence, record) : undefined;
+    return { evidence, verdict, runId };
   }
 
   vote(record: NodeRecord, { evidence, verdict }: EvaluatedNode): MemberVote {
@@ -87,7 +97,27 @@ export class NodeEvaluator {
           collected.push(toEvidence({ observer: id, role, history }, check, observer, nowMs));
       }
     }
-    return collected;
+    return this.#hasIdentity(record, cluster, agent) ? verifyProcess(collected, record) : collected;
+  }
+
+  /** Whether the node is in a `failover: auto` cluster and has an agent, even one that is disconnected or has exited. */
+  #hasFailoverAgent(record: NodeRecord, cluster: ClusterConfig, agent: string | null): boolean {
+    if (cluster.failover !== "auto") return false;
+    return (agent ?? record.declaredBy ?? knownAgentOf(this.#context.state, record)) !== undefined;
+  }
+
+  #hasIdentity(record: NodeRecord, cluster: ClusterConfig, agent: string | null): boolean {
+    return this.#hasFailoverAgent(record, cluster, agent) && allows(this.#context.state, "verifiedRouting");
+  }
+
+  /** No other node can take the primary's traffic before a failover, so removing it earlier only closes connections. */
+  #patienceMs({ cluster, addr, heldState }: NodeRecord): number {
+    const { state } = this.#context;
+    if (heldState === "down" || heldState === "unknown" || primaryRecord(state, cluster)?.to !== addr)
+      return 0;
+    const change = failoverInProgress(state, cluster);
+    const isBeingReplaced = change?.from === null && change.to !== addr;
+    return isBeingReplaced ? 0 : primaryPatienceMs(state, cluster);
   }
 
   #roleOf(observer: string, agent: string | null): ObserverRole {

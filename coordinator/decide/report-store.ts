@@ -29,6 +29,8 @@ export type CheckHistory = {
   readonly busySinceMs: number | null;
   /** The latest node metadata, such as the Redis role. A report without `facts` leaves it unchanged. */
   readonly facts: Facts;
+  /** The Redis run ID in `facts`, and when this observer first saw it. */
+  readonly process?: { readonly runId: string; readonly sinceMs: number } | undefined;
   /** When the process was reported to have exited. Null again once the node responds. */
   readonly exitedAtMs: number | null;
 };
@@ -174,8 +176,18 @@ function updateHistory(before: CheckHistory | undefined, report: ObservationRepo
     refusedSinceMs: report.refusals === 0 ? null : (known?.refusedSinceMs ?? report.takenAtMs),
     busySinceMs: busyStartMs(isSameStreak ? known : undefined, report),
     facts: report.observation.facts ?? known?.facts ?? {},
+    process: processOf(known, report),
     exitedAtMs: exitTimeMs(known, report),
   };
+}
+
+function processOf(
+  known: CheckHistory | undefined,
+  { observation: { facts }, takenAtMs }: ObservationReport,
+): CheckHistory["process"] {
+  const runId = facts?.["run_id"];
+  if (facts === undefined || runId === known?.process?.runId) return known?.process;
+  return runId === undefined ? undefined : { runId, sinceMs: takenAtMs };
 }
 
 function busyStartMs(

@@ -4,9 +4,11 @@ import type { NodeState } from "../../common/model/node.js";
 import { isForeignNode } from "../state/failover/failovers.js";
 import { allows } from "../state/features.js";
 import type { NodeRecord } from "../state/model.js";
+import { clusterConfig } from "../state/state.js";
 import type { NodeStateChange } from "./decision-queue.js";
 import { chooseNodeIp, roleOf } from "./evidence.js";
 import type { EvaluatedNode } from "./node-evaluator.js";
+import { symptomOf } from "./symptom.js";
 import { SILENCE_MS } from "./tally.js";
 import type { Tally } from "./tally.js";
 import type { DeciderContext, MemberVote } from "./context.js";
@@ -29,7 +31,7 @@ export function desiredChange(
   record: NodeRecord,
   to: NodeState,
   votes: readonly MemberVote[],
-  { evidence, verdict }: EvaluatedNode,
+  { evidence, verdict, runId: reportedRunId }: EvaluatedNode,
 ): NodeStateChange {
   const isConclusive =
     isConclusivelyDown(to, votes) || (to === "down" && to === record.state && record.isConclusive);
@@ -41,16 +43,21 @@ export function desiredChange(
   const { role, standby } = isAnotherPrimary ? ANOTHER_PRIMARY : reported;
   const updatesIp = (to === "healthy" || to === "degraded") && allows(state, "resolvedIps");
   const ip = updatesIp ? chooseNodeIp(evidence, record.ip) : record.ip;
+  const runId = to === "unknown" ? record.runId : reportedRunId;
+  const hasSymptoms =
+    clusterConfig(state, record.cluster)?.failover === "auto" && allows(state, "verifiedRouting");
+  const symptom = hasSymptoms ? symptomOf(record, { to, runId }, evidence) : undefined;
   // A Redis server keeps its last known role.
-  return { to, isConclusive, role: role ?? record.role, standby, ip };
+  return { to, isConclusive, role: role ?? record.role, standby, ip, runId, symptom };
 }
 
 export function isConclusivelyDown(to: NodeState, votes: readonly MemberVote[]): boolean {
   return to === "down" && votes.some((vote) => vote.isConclusive);
 }
 
-export function committedOf({ state, isConclusive, role, standby, ip }: NodeRecord): NodeStateChange {
-  return { to: state, isConclusive, role, standby, ip };
+export function committedOf(record: NodeRecord): NodeStateChange {
+  const { state, isConclusive, role, standby, ip, runId, symptom } = record;
+  return { to: state, isConclusive, role, standby, ip, runId, symptom };
 }
 
 export function transitionOf(
@@ -58,7 +65,7 @@ export function transitionOf(
   change: NodeStateChange,
   votes: readonly MemberVote[],
 ): Transition {
-  const { to, isConclusive, role, standby, ip } = change;
+  const { to, isConclusive, role, standby, ip, runId, symptom } = change;
   const agreeing = votes.find((vote) => vote.verdict === to) ?? votes[0];
   const cause = agreeing === undefined ? "" : agreeing.cause === "" ? agreeing.ballot.rule : agreeing.cause;
   return {
@@ -71,6 +78,8 @@ export function transitionOf(
     ...(role === null && record.role === null ? {} : { role }),
     standby,
     ...(ip === undefined ? {} : { ip }),
+    ...(runId === undefined ? {} : { runId }),
+    ...(symptom === undefined ? {} : { symptom }),
     ballots: votes.map((vote) => vote.ballot),
   };
 }

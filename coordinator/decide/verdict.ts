@@ -30,6 +30,10 @@ export type VerdictContext = {
   readonly isLocalExpected: (check: CheckConfig) => boolean;
   readonly memberCount: number;
   readonly mayProbe: boolean;
+  /** Failover takes a conclusive failure for an exit and skips fencing, but one firewall rule can refuse all other hosts. */
+  readonly needsLocalProof?: boolean;
+  /** See `CheckVerdictContext`. */
+  readonly patienceMs?: number;
 };
 
 /** How many remote observers must get refused connections for a conclusive failure without the local agent. */
@@ -49,7 +53,7 @@ const CONCLUSIVELY_DOWN = {
 export function evaluateNode(evidence: readonly Evidence[], context: VerdictContext): Verdict {
   const { checks } = context.cluster;
   const isInformed = evidence.some(isCounted);
-  const failure = conclusiveFailure(evidence);
+  const failure = conclusiveFailure(evidence, context.needsLocalProof);
   if (failure !== null) return { ...CONCLUSIVELY_DOWN, ...failure };
   const verdicts = checks.map((check) =>
     evaluateCheck(
@@ -59,6 +63,7 @@ export function evaluateNode(evidence: readonly Evidence[], context: VerdictCont
         isLocalExpected: context.isLocalExpected(check),
         memberCount: context.memberCount,
         mayProbe: context.mayProbe,
+        patienceMs: context.patienceMs ?? 0,
         busyTimeoutMs: (context.cluster.failoverPolicy ?? CONFIG_DEFAULTS.failover).busyTimeoutMs,
       },
     ),
@@ -81,7 +86,10 @@ export function evaluateNode(evidence: readonly Evidence[], context: VerdictCont
  * connections are refused for the local agent and one remote observer, or for three remote observers. Refusals at a
  * single observer may come from a firewall. Any later response refutes the evidence.
  */
-function conclusiveFailure(evidence: readonly Evidence[]): { rule: string; cause: string } | null {
+function conclusiveFailure(
+  evidence: readonly Evidence[],
+  needsLocalProof = false,
+): { rule: string; cause: string } | null {
   const lastResponseMs = evidence
     .filter(isResponding)
     .reduce((latest, each) => Math.max(latest, each.history.report.takenAtMs), Number.NEGATIVE_INFINITY);
@@ -102,6 +110,7 @@ function conclusiveFailure(evidence: readonly Evidence[]): { rule: string; cause
     (each) => isRefused(each) && (each.history.refusedSinceMs ?? lastResponseMs) > lastResponseMs,
   );
   const local = refused.find((each) => each.role === "local");
+  if (local === undefined && needsLocalProof) return null;
   const remotes = new Set(refused.filter((each) => each.role !== "local").map((each) => each.observer));
   const [first] = refused;
   if (first === undefined || remotes.size < (local === undefined ? REMOTE_REFUSALS : 1)) return null;

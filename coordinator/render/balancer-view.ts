@@ -4,6 +4,7 @@ import { routedClustersOf } from "../../common/config/route-table.js";
 import type { Address } from "../../common/model/address.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import type { NodeAttributes, NodeRole, Rotation } from "../../common/model/node.js";
+import { primaryPatienceMs } from "../state/failover/primary.js";
 import { allows } from "../state/features.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import { isAssessed } from "../state/state.js";
@@ -34,6 +35,8 @@ export type ClusterSlice = {
   readonly isPlainPrimary?: true;
   /** Set for a frontend with `role: primary` if a check with `roles` reports the role. */
   readonly roleCheck?: CheckConfig;
+  /** For how long the proxy must tolerate a silent server. Set if all traffic goes to a primary with `failover: auto`. */
+  readonly patienceMs?: number;
   /** How the health checks use TLS. Absent if they do not. */
   readonly checkedTls?: CheckedTls;
   /** Sorted by address. */
@@ -85,8 +88,12 @@ export function balancerView(state: StateView, balancer: BalancerConfig): Balanc
     nodes.sort((a, b) => (a.addr < b.addr ? -1 : 1));
     const slice = { name: cluster, type: config.type, visibleRole: checkableRoleOf(config), nodes };
     const checkedTls = checkedTlsOf(config.checks);
+    const patienceMs = primaryPatienceMs(state, cluster);
     clusterSlices.push(
-      ...slicesPerFrontend({ ...slice, ...(checkedTls && { checkedTls }) }, balancer, config, state),
+      ...slicesPerFrontend({ ...slice, ...(checkedTls && { checkedTls }) }, balancer, config, state).map(
+        (each) =>
+          patienceMs > 0 && routesToPrimary(each, balancer, config) ? { ...each, patienceMs } : each,
+      ),
     );
   }
   return {
@@ -129,6 +136,17 @@ function slicesPerFrontend(
         },
   );
   return isNeededByRoutes ? [slice, ...perFrontend] : perFrontend;
+}
+
+function routesToPrimary(
+  { name }: ClusterSlice,
+  balancer: BalancerConfig,
+  { checks }: ClusterConfig,
+): boolean {
+  const role = frontendOf(balancer, name)?.role;
+  return role === undefined
+    ? checks.some(({ options }) => options["require_role"] === "primary")
+    : role === "primary";
 }
 
 const slices = new WeakMap<NodeRecord, NodeSlice>();

@@ -1,9 +1,9 @@
 import { hasRoleCheck } from "../../common/config/cluster-types.js";
 import type { FrontendConfig } from "../../common/config/model.js";
 import type { NodeAttributes, Rotation } from "../../common/model/node.js";
-import type { StateView } from "../state/model.js";
+import type { NodeRecord, StateView } from "../state/model.js";
 import { currentPrimary } from "../state/failover/primary.js";
-import { clusterConfig, clusterNodes, heldStateOf } from "../state/state.js";
+import { clusterConfig, clusterNodes, heldStateOf, isActive } from "../state/state.js";
 
 type Role = NonNullable<FrontendConfig["role"]>;
 type PlacedNode = {
@@ -30,13 +30,33 @@ export function placeNodesByRole<Node extends PlacedNode>(
   if (!isRoleRequired && records.every((record) => record.role === null)) return nodes;
   const current = currentPrimary(state, cluster);
   const primary = current?.isServing === true ? current.node.addr : null;
+  const lastResort = role === "replica" ? lastResortReplicas(state, cluster) : [];
   return nodes.map((node) => {
     if (role === "primary") return { ...node, place: node.addr === primary ? "in" : "out" };
     const record = byAddr.get(node.addr);
-    // Checks that require the primary role leave replicas on standby, but a replica frontend should use them.
-    const isReady = record?.rotation.rule === "standby" && heldStateOf(record) === "healthy";
-    if (record?.role === "replica") return isReady ? { ...node, place: "in" } : node;
+    if (record?.role === "replica")
+      return isReadyStandby(record) || lastResort.includes(record) ? { ...node, place: "in" } : node;
     const isPrimary = node.addr === primary;
     return { ...node, place: isPrimary ? "in" : "out", attributes: { ...node.attributes, backup: true } };
   });
+}
+
+/** The replicas without a link that serve reads, because neither the primary nor a healthy replica can. */
+export function lastResortReplicas(
+  state: Pick<StateView, "config" | "nodes" | "failovers">,
+  cluster: string,
+): readonly NodeRecord[] {
+  const primary = currentPrimary(state, cluster);
+  if (primary?.isServing === true && primary.node.symptom !== "silent") return [];
+  const replicas = clusterNodes(state, cluster).filter(
+    ({ role, overlay }) => role === "replica" && overlay === null,
+  );
+  if (replicas.some((node) => isReadyStandby(node) || (isActive(node) && heldStateOf(node) === "healthy")))
+    return [];
+  return replicas.filter(({ symptom }) => symptom === "unlinked");
+}
+
+/** Checks that require the primary role leave replicas on standby, but a replica frontend should use them. */
+function isReadyStandby(node: NodeRecord): boolean {
+  return node.rotation.rule === "standby" && heldStateOf(node) === "healthy";
 }

@@ -71,6 +71,7 @@ function entriesOf(node: NodeRecord, reports: Reports): readonly (readonly [addr
     port: address.port,
     isDown,
     ...(isDown && !node.isConclusive ? { isSilent: true } : {}),
+    ...(node.symptom === "foreign" ? { isForeign: true } : {}),
     ...reports.get(nodeKey(node)),
   };
   return [[node.addr, instance]];

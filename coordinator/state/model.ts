@@ -21,6 +21,7 @@ import type {
   NodeRole,
   NodeSource,
   NodeState,
+  NodeSymptom,
   Overlay,
   Rotation,
 } from "../../common/model/node.js";
@@ -224,6 +225,9 @@ export type NodeRecord = {
   readonly standby: string;
   /** The IP address that its host name resolved to when it last responded. Absent if unknown or not a host name. */
   readonly ip?: string;
+  /** With `failover: auto`, the Redis process that its agent last reported. If absent, its address identifies it. */
+  readonly runId?: string;
+  readonly symptom?: NodeSymptom;
   /** The zone of the node's local agent at the last decision. Empty if unknown. */
   readonly zone: string;
   readonly damping: { readonly penalty: number; readonly atMs: number };

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis";
 
 import { atEnd } from "../support/at-end.js";
@@ -39,6 +40,28 @@ for (const kind of ["haproxy", "nginx", "envoy"] as const) {
       await connectTo(t, port, second);
     },
   );
+
+  longTest(`${kind}: a primary that pauses for less than down_after keeps its clients`, async (t) => {
+    const first = await redis(t);
+    const second = await replicaOf(t, first);
+    const nodes = `nodes: ["${first.addr}", "${second.addr}"]`;
+    const { tier, port } = await serve(
+      t,
+      kind,
+      `failover: auto, failover_policy: {down_after: 2m}, ${nodes}, ${CHECK}`,
+    );
+    await tier.eventually(["failovers", "list"], ({ out }) => out.includes(first.addr));
+    const established = await connectTo(t, port, first);
+
+    await first.kill("SIGSTOP");
+    await tier.eventually(["nodes", "list", "cache"], ({ out }) => / (degraded|down) /.test(out));
+    const writes = Promise.all([established.incr("old"), client(t, port).incr("new")]);
+    await Promise.race([writes, sleep(1_500)]);
+    await first.kill("SIGCONT");
+
+    assert.deepEqual(await writes, [1, 1]);
+    assert.equal(await established.incr("old"), 2);
+  });
 }
 
 longTest("envoy: clients of a lost host are disconnected also when Redis has a password", async (t) => {

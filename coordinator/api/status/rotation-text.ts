@@ -13,10 +13,13 @@ export function rotationReasonText(
   const { place, rule } = node.rotation;
   switch (rule) {
     case "state":
+      if (node.symptom === "silent" && place === "in")
+        return "it is the primary, which keeps its traffic until it is down or replaced";
       return node.state === "unknown"
         ? `its state is unknown, so it stays ${place === "in" ? "in" : "out of"} rotation`
         : "";
     case "certain":
+      if (node.symptom === "foreign") return "another Redis process responds at its address";
       return "its failure is conclusive (process exited or connections refused)";
     case "new":
       return "it has not passed its health checks yet";

@@ -1,4 +1,5 @@
 import type { NodeRole } from "../../../common/model/node.js";
+import { lastResortReplicas } from "../../render/by-role.js";
 import type { NodeRecord, StateView } from "../../state/model.js";
 import { currentPrimary } from "../../state/failover/primary.js";
 import { heldStateOf, isActive } from "../../state/state.js";
@@ -11,6 +12,7 @@ export function routedRole(state: StateView, node: NodeRecord): NodeRole | null 
   if (node.role === null || isActive(node)) return null;
   const primary = currentPrimary(state, node.cluster);
   if (primary?.node.addr === node.addr && primary.isServing) return "primary";
+  if (node.symptom === "unlinked" && lastResortReplicas(state, node.cluster).includes(node)) return "replica";
   const isStandby = node.rotation.rule === "standby" && heldStateOf(node) === "healthy";
   return node.role === "replica" && isStandby ? "replica" : null;
 }

@@ -93,32 +93,43 @@ const ROLE_RESPONSES = { primary: hex("role:master"), replica: hex("role:slave")
  * clients would stay on a demoted primary forever. Other clusters are checked only if the user enables it.
  */
 function healthChecksOf(cluster: ClusterSlice, isChecked: boolean): JsonObject {
-  const { visibleRole, isPlainPrimary } = cluster;
+  const { visibleRole, isPlainPrimary, patienceMs = 0 } = cluster;
   const roleCheck = repeatableRoleCheck(cluster);
   if (roleCheck !== undefined) return roleHealthCheck(roleCheck);
   if (visibleRole !== null) {
     const exchange = { send: { text: ROLE_QUERY }, receive: [{ text: ROLE_RESPONSES[visibleRole] }] };
-    return tcpCheck({ interval: "0.2s", timeout: "0.5s", fall: 2, rise: 1 }, exchange);
+    return tcpCheck({ intervalMs: 200, timeoutMs: 500, fall: 2, rise: 1, patienceMs }, exchange);
   }
   // A password hides the role, but a failed connect still reveals a lost host. With TLS, Redis would log every probe.
-  if (isPlainPrimary === true) return tcpCheck({ interval: "0.5s", timeout: "0.5s", fall: 2, rise: 1 });
+  if (isPlainPrimary === true)
+    return tcpCheck({ intervalMs: 500, timeoutMs: 500, fall: 2, rise: 1, patienceMs });
   // The defaults of HAProxy's `check`.
-  return isChecked ? tcpCheck({ interval: "2s", timeout: "2s", fall: 3, rise: 2 }) : {};
+  return isChecked ? tcpCheck({ intervalMs: 2_000, timeoutMs: 2_000, fall: 3, rise: 2, patienceMs }) : {};
 }
+
+type CheckTiming = Readonly<Record<"intervalMs" | "timeoutMs" | "fall" | "rise" | "patienceMs", number>>;
 
 /** @param exchange What to send and expect. By default the check only connects. */
 function tcpCheck(
-  { interval, timeout, fall, rise }: { interval: string; timeout: string; fall: number; rise: number },
+  { intervalMs, timeoutMs, fall, rise, patienceMs }: CheckTiming,
   exchange: JsonObject = {},
 ): JsonObject {
+  const interval = toProtoDuration(intervalMs);
+  // The third attempt starts when the patience ends. With many short attempts, fast failures would end it early.
+  const retryMs = Math.ceil(patienceMs / 2) - timeoutMs;
   return {
     close_connections_on_host_health_failure: true,
     health_checks: [
       {
-        timeout,
+        timeout: toProtoDuration(timeoutMs),
         interval,
         no_traffic_interval: interval,
-        unhealthy_threshold: fall,
+        ...(retryMs > 0
+          ? {
+              unhealthy_threshold: 3,
+              unhealthy_edge_interval: toProtoDuration(Math.max(retryMs, intervalMs)),
+            }
+          : { unhealthy_threshold: fall }),
         healthy_threshold: rise,
         tcp_health_check: exchange,
       },

@@ -83,7 +83,7 @@ function listenAddressOf(address: BindAddress): JsonObject {
 
 function filterOf(plan: ListenerPlan, bind: Bind, envoy: EnvoyConfig): JsonObject {
   if (plan.isSharded) return redisProxy(plan, envoy);
-  if (plan.protocol === "tcp") return tcpProxy(plan);
+  if (plan.protocol === "tcp") return tcpProxy(plan, envoy);
   if (!bind.isBehindProxy || plan.hasLegacySettings) return httpManager(plan, FORWARDING);
   return httpManager(plan, { ...FORWARDING, skip_xff_append: false }, proxiedRouteName(plan));
 }
@@ -99,13 +99,13 @@ export function renderApiListener(plan: ClusterPlan): JsonObject {
 /** The first attempt plus three retries on other nodes, like HAProxy's `retries 3`. */
 const ATTEMPTS = 4;
 
-function tcpProxy({ cluster, balance }: ClusterPlan): JsonObject {
+function tcpProxy({ cluster, balance }: ClusterPlan, envoy: EnvoyConfig): JsonObject {
   return {
     name: "tcp",
     typed_config: packAny(`${FILTERS}.network.tcp_proxy.v3.TcpProxy`, {
       stat_prefix: cluster.name,
       cluster: cluster.name,
-      max_connect_attempts: ATTEMPTS,
+      max_connect_attempts: ATTEMPTS + Math.ceil((cluster.patienceMs ?? 0) / envoy.connectTimeoutMs),
       ...(balance.tcpHash.length === 0 ? {} : { hash_policy: balance.tcpHash }),
     }),
   };

@@ -53,14 +53,14 @@ type Block = {
 
 function serverLines(view: BalancerView, cluster: ClusterSlice, notes: RenderNotes): readonly string[] {
   const { balancer, hasLegacySettings = false } = view;
-  const { name, checkedTls } = cluster;
+  const { name, checkedTls, patienceMs } = cluster;
   const protocol = protocolOf(balancer, cluster.type);
-  const context = { cluster: name, balancer, protocol, checkedTls, hasLegacySettings };
+  const context = { cluster: name, balancer, protocol, checkedTls, hasLegacySettings, patienceMs };
   return renderNodes(
     cluster,
     {
       balancer,
-      variant: JSON.stringify([protocol, checkedTls, hasLegacySettings]),
+      variant: JSON.stringify([protocol, checkedTls, hasLegacySettings, patienceMs]),
       make: (node, address, warn) => haproxyServerLine(node, address, context, warn),
     },
     notes,

@@ -98,17 +98,20 @@ export function withHeaderRules({ bind, options }: Frontend, balancer: BalancerC
  * Keeps a client's connection attempt alive through a failover. HAProxy waits for the connect timeout (at most 1 s)
  * between retries to one server, so a short timeout reaches the new primary sooner.
  */
-const FAILOVER_RETRIES = ["  timeout connect 300ms", "  retries 10"];
+function failoverRetries(patienceMs: number): readonly string[] {
+  const timeoutMs = 300;
+  return [`  timeout connect ${timeoutMs}ms`, `  retries ${10 + Math.ceil(patienceMs / timeoutMs)}`];
+}
 
 export function backendHeader(
-  { name, type }: Pick<ClusterSlice, "name" | "type">,
+  { name, type, patienceMs = 0 }: Pick<ClusterSlice, "name" | "type" | "patienceMs">,
   isTcp: boolean,
   balancer: BalancerConfig,
 ): readonly string[] {
   return [
     `backend ${name}`,
     ...(isTcp ? ["  mode tcp", `  timeout server ${TCP_IDLE_TIMEOUT}`] : ["  mode http"]),
-    ...(CLUSTER_TYPES[type].hasFailover ? FAILOVER_RETRIES : []),
+    ...(CLUSTER_TYPES[type].hasFailover ? failoverRetries(patienceMs) : []),
     `  balance ${balancer.algorithm}`,
     ...indented(balancer.backendOptions),
   ];

@@ -23,6 +23,9 @@ const WORDS_MAX = 64;
 /** The default interval of the agent check. A node's `agent_inter` overrides it. */
 const AGENT_INTERVAL = "1s";
 
+/** HAProxy's defaults for its own check, which closes a server's sessions when it fails. */
+const CHECK_DEFAULTS = { interMs: 2_000, fall: 3 };
+
 /** The values of server parameters, by name. */
 type ParameterValues = Map<string, string | number | boolean>;
 
@@ -32,6 +35,7 @@ export type ServerLineContext = {
   readonly protocol: Protocol;
   readonly checkedTls: CheckedTls | undefined;
   readonly hasLegacySettings: boolean;
+  readonly patienceMs?: number | undefined;
 };
 
 /**
@@ -144,8 +148,14 @@ function byParameterOrder([a]: readonly [string, unknown], [b]: readonly [string
 function addDefaults(
   values: ParameterValues,
   address: Address,
-  { balancer, protocol }: ServerLineContext,
+  { balancer, protocol, patienceMs }: ServerLineContext,
 ): void {
+  if (patienceMs !== undefined && values.get("check") === true && !values.has("inter"))
+    setDefault(
+      values,
+      "fall",
+      Math.max(CHECK_DEFAULTS.fall, 1 + Math.ceil(patienceMs / CHECK_DEFAULTS.interMs)),
+    );
   if (balancer.agentCheckPort !== undefined && values.get("agent-check") !== false) {
     setDefault(values, "agent-check", true);
     setDefault(values, "agent-port", balancer.agentCheckPort);

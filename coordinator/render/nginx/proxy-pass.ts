@@ -23,6 +23,9 @@ export const FORWARDING_MAPS: readonly string[] = [
   'map $http_host $duck_host { default $http_host; "" $proxy_host; }',
 ];
 
+/** The `proxy_connect_timeout` of the `stream` block. */
+const CONNECT_TIMEOUT_MS = 5_000;
+
 /** Default tuning directives. A group is omitted if the user's lines may contain a match of `unless`. */
 const TUNING: Readonly<
   Record<Upstream["protocol"], readonly { lines: readonly string[]; unless: RegExp }[]>
@@ -47,7 +50,7 @@ const TUNING: Readonly<
 /** Renders the directives that pass traffic to the upstream. @param defaults The user's lines for the outer block. */
 export function proxyPassLines(frontend: ProxyPass, defaults: readonly string[]): readonly string[] {
   const { upstream, options, tls, hasLegacySettings, routing } = frontend;
-  const { name, protocol } = upstream;
+  const { name, protocol, patienceMs = 0 } = upstream;
   const userLines = [...defaults, ...options];
   // A TLS directive inside the user's own `server` or `location` does not apply to our locations.
   const ownLines = directivesOf(userLines, 0).map((words) => words.join(" "));
@@ -59,6 +62,9 @@ export function proxyPassLines(frontend: ProxyPass, defaults: readonly string[])
     ),
     ...tlsLinesOf(tls),
   ];
+  // TCP doubles the pause between connection attempts, so the first one after a gap can take twice as long as the gap.
+  if (patienceMs > CONNECT_TIMEOUT_MS && !mayContain(userLines, /\bproxy_connect_timeout\s/))
+    settings.push(`proxy_connect_timeout ${Math.ceil((2 * patienceMs) / 1_000)}s;`);
   if (protocol === "tcp")
     return [...settings, ...options.filter((line) => !isHeaderDirective(line)), `proxy_pass ${name};`];
 

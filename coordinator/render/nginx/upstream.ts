@@ -18,6 +18,8 @@ export type Upstream = {
   /** The load balancing directive. Null for round robin. */
   readonly method: string | null;
   readonly servers: readonly string[];
+  /** See `ClusterSlice`. */
+  readonly patienceMs?: number | undefined;
   /** Directive that `withZones` adds once all names are final. */
   readonly zone?: string;
 };
@@ -60,6 +62,7 @@ export function upstreamOf(view: BalancerView, cluster: ClusterSlice, notes: Ren
     name: cluster.name,
     protocol,
     method: method ?? null,
+    patienceMs: cluster.patienceMs,
     servers: servers.length === 0 ? [PLACEHOLDER_SERVER] : servers,
   };
 }

@@ -29,13 +29,22 @@ export function applyDecision(context: ApplyContext, command: DecisionCommand): 
     );
   }
   const applied: Transition[] = [];
+  let hasUpdatedDetails = false;
   for (const transition of command.transitions) {
     const node = context.state.nodes.get(nodeKey(transition.node));
-    if (node === undefined || !isApplicable(node, transition)) continue;
-    applied.push(transition);
-    applyTransition(context, node, transition);
+    if (node?.epoch !== transition.epoch || node.state !== transition.from) continue;
+    if (isReportable(node, transition)) {
+      applied.push(transition);
+      applyTransition(context, node, transition);
+    } else if (node.runId !== transition.runId || node.symptom !== transition.symptom) {
+      // `cutIndex` stays, or the outdated role of a node that was just promoted would count as confirmed.
+      const cause = node.symptom === transition.symptom ? node.cause : transition.cause;
+      context.replaceNode({ ...withDetails(node, transition), cause });
+      hasUpdatedDetails = true;
+    }
   }
   if (applied.length === 0) {
+    if (hasUpdatedDetails) return ACCEPTED;
     const count = command.transitions.length;
     const message = `The decision is outdated (${counted(count, "state change")}): its nodes have changed or were removed`;
     return refused("CONFLICT", message);
@@ -64,17 +73,28 @@ export function pruneDecisions({ state }: ApplyContext): void {
   state.cuts = newestFirst.reverse();
 }
 
-function isApplicable(node: NodeRecord, transition: Transition): boolean {
-  if (node.epoch !== transition.epoch || node.state !== transition.from) return false;
-  // With an unchanged state, a transition counts only if it changes conclusiveness, role, standby or IP address.
+/** Whether the transition changes anything that operators see as an event and in the node's history. */
+function isReportable(node: NodeRecord, transition: Transition): boolean {
   const { role = node.role, standby = node.standby, ip = node.ip } = transition;
   return (
     transition.from !== transition.to ||
     node.isConclusive !== transition.isConclusive ||
     node.role !== role ||
     node.standby !== standby ||
-    node.ip !== ip
+    node.ip !== ip ||
+    (transition.symptom === "foreign" && node.symptom !== "foreign")
   );
+}
+
+/** The node with the transition's run ID and symptom. An absent one is removed. */
+function withDetails(node: NodeRecord, { runId, symptom }: Transition): NodeRecord {
+  if (node.runId === runId && node.symptom === symptom) return node;
+  const { runId: _runId, symptom: _symptom, ...rest } = node;
+  return {
+    ...rest,
+    ...(runId === undefined ? {} : { runId }),
+    ...(symptom === undefined ? {} : { symptom }),
+  };
 }
 
 function applyTransition(context: ApplyContext, node: NodeRecord, transition: Transition): void {
@@ -87,7 +107,7 @@ function applyTransition(context: ApplyContext, node: NodeRecord, transition: Tr
     node.overlay?.restart === undefined &&
     (to === "down" || !isRestartSwitchingOver(context.state, node.cluster));
   context.replaceNode({
-    ...node,
+    ...withDetails(node, transition),
     state: to,
     heldState: to === "unknown" ? node.heldState : to,
     cause,
@@ -125,6 +145,7 @@ function describeTransition(node: NodeRecord, transition: Transition, role: Node
   const { ip = node.ip } = transition;
   if (ip !== undefined && ip !== node.ip) return `${to}, now resolves to ${ip}`;
   if (role === null && node.role !== null) return `${to}, now without a role${detail}`;
+  if (transition.symptom === "foreign") return `${to}: ${formatCause(cause)}`;
   return role === null ? `${to}${detail}` : `${to}, now ${role}${detail}`;
 }
 

@@ -153,7 +153,9 @@ function placeOfUnhealthy(node: NodeRecord, inputs: RotationInputs): Place {
   const { cluster, isInPanic, hasReplicas, takeBudget } = inputs;
   const { place, rule } = node.rotation;
   if (rule === "new") return { place: "out", rule: "new" };
-  if (node.state === "down" && node.isConclusive) return { place: "out", rule: "certain" };
+  if (node.state === "down" && (node.isConclusive || node.symptom === "foreign"))
+    return { place: "out", rule: "certain" };
+  if (node.symptom === "silent" && node.addr === inputs.primary?.addr) return { place: "in", rule: "state" };
   if ((hasReplicas && isPrimary(node)) || isDownWithoutRole(node, cluster))
     return { place: "out", rule: "state" };
   // When most of a cluster seems down, the observers are more likely at fault.

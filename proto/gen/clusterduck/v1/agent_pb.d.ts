@@ -1077,6 +1077,13 @@ export declare type RedisInstance = Message<"clusterduck.v1.RedisInstance"> & {
    * @generated from field: clusterduck.v1.RedisProgress progress = 6;
    */
   progress?: RedisProgress | undefined;
+
+  /**
+   * It is down because another Redis process responds at its address.
+   *
+   * @generated from field: bool is_foreign = 7;
+   */
+  isForeign: boolean;
 };
 
 /**
