@@ -5,27 +5,53 @@ import { FAILSAFE_MS, LEASE_MS } from "../../common/model/lease.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
 import type { ServerStatus } from "../../redis/status.js";
 import { aStatus } from "../../test/support/failover-views.js";
-import type { FailsafeResult } from "./failsafe.js";
-import { Fencer } from "./fencer.js";
+import { deadlineMs, startFencer, stepFencer } from "./fencer.js";
+import { FencerRunner } from "./fencer-runner.js";
 import type { FencingMemory } from "./memory.js";
 
-/** A server whose agent has just started, and has not heard from a coordinator yet. */
-function startFencer(
+const LINKED = { isLinkUp: true, failsafeQueries: 1 };
+const CONFIGURED = { isLinkUp: false, failsafeQueries: 1 };
+const TERMS = { id: "1", leaseMs: 5_000, watched: { "b:1": "b:1" } };
+const WAS_PRIMARY = { runId: "run", terms: { ...TERMS, promotionId: "" } };
+
+/** A server whose agent has just started. Its peers "b:1" and "c:1" do not respond until `world.peer` says so. */
+function start(
   status: Partial<ServerStatus> = { role: "primary" },
   memory: FencingMemory = { runId: "run" },
+  isStopped = false,
 ) {
   const clock = new VirtualClock();
-  const world = { status, fences: 0, isStopped: false, following: (): FailsafeResult => "no" };
-  const fencer = new Fencer({
+  const peer = (_addr: string): Partial<ServerStatus> | null => null;
+  const world = { status, fences: 0, isStopped, peer, replyMs: 0 };
+  const fencer = new FencerRunner({
     addr: "a:1",
     clock,
     logger: silentLogger,
     onChange: () => undefined,
-    memory: { read: () => memory, update: (change) => void (memory = { ...memory, ...change }) },
-    upstream: { follow: () => undefined, close: () => undefined },
-    failsafe: { check: async () => world.following(), close: () => undefined },
+    onFenceChange: () => undefined,
+    memory: {
+      read: () => memory,
+      update: (change) => void (memory = { ...memory, ...change }),
+      savedTermsId: () => memory.terms?.id ?? "",
+    },
+    upstream: { follow: () => undefined, sighting: () => undefined, close: () => undefined },
+    failsafe: {
+      query: (addrs, onReply) => {
+        const sentMs = clock.monotonicMs();
+        for (const addr of addrs) {
+          const reply = world.peer(addr);
+          if (reply !== null)
+            clock.after(world.replyMs, () =>
+              onReply({ addr, sentMs, status: aStatus({ runId: addr, ...reply }) }),
+            );
+        }
+      },
+      close: () => undefined,
+    },
     redis: {
       canFence: true,
+      hasExited: false,
+      isResponding: true,
       liveness: () => ({ activity: "responsive", silentMs: 0, isProcessVisible: true }),
       status: () => (world.isStopped ? new Promise(() => undefined) : Promise.resolve(aStatus(world.status))),
       fence: async () => {
@@ -33,56 +59,154 @@ function startFencer(
         world.status = { ...world.status, role: "fenced" };
       },
       promote: async () => void (world.status = { ...world.status, role: "primary" }),
-      detachFrom: async () => Boolean((world.status = { ...world.status, role: "fenced" })),
+      detachIf: async () => Boolean((world.status = { ...world.status, role: "fenced" })),
+      attachIf: async () => false,
       reconcileReadOnly: async () => undefined,
       close: () => undefined,
     },
   });
-  fencer.others = ["b:1"];
+  fencer.handle({ kind: "assigned", others: ["b:1", "c:1"] });
   void fencer.run(new AbortController().signal);
-  return { clock, fencer, world, state: () => fencer.report().state };
+  const grant = async (changes = {}, agoMs = 0) => {
+    await clock.advance(10);
+    fencer.handle({ kind: "granted", askedMs: clock.monotonicMs() - agoMs, terms: { ...TERMS, ...changes } });
+  };
+  return { clock, fencer, world, grant, state: () => fencer.report().state };
 }
 
-test("a primary accepts writes while it has a lease, and then while all other nodes replicate from it", async () => {
-  for (const [following, expected] of [
-    ["replicating", "leading"],
-    ["no", "fenced"],
-  ] as const) {
-    const { clock, fencer, world, state } = startFencer();
-    world.following = () => following;
-    await clock.advance(LEASE_MS - 100);
-    fencer.onLeaseGranted(clock.monotonicMs(), LEASE_MS);
-    await clock.advance(LEASE_MS - 100);
-    assert.equal(state(), "leading", "it has a lease");
+test("a lease expires on time, also while the server does not respond", async () => {
+  for (const isStopped of [false, true]) {
+    const { clock, world, grant } = start();
+    await grant();
+    world.isStopped = isStopped;
 
-    await clock.advance(FAILSAFE_MS + LEASE_MS);
-
-    assert.equal(state(), expected);
+    await clock.advance(TERMS.leaseMs - 1);
+    assert.equal(world.fences, 0);
+    await clock.advance(2);
+    assert.equal(world.fences, 1);
   }
 });
 
-test("without coordinators, a sometimes slow replica stops no writes, but a lost one fences the primary in time", async () => {
-  const { clock, world, state } = startFencer();
-  let checks = 0;
-  world.following = () => (checks++ % 2 === 0 ? "no" : "replicating");
-  await clock.advance(10 * LEASE_MS);
-  assert.equal(world.fences, 0);
+test("an agent that starts beside a stalled server fences it only if it was the primary", async () => {
+  for (const [memory, fences] of [
+    [WAS_PRIMARY, 1],
+    [{ runId: "run" }, 0],
+  ] as const) {
+    const { clock, world } = start({}, memory, true);
 
-  world.following = () => "no";
-  await clock.advance(FAILSAFE_MS + 1);
+    await clock.advance(TERMS.leaseMs + 1);
+
+    assert.equal(world.fences, fences);
+  }
+});
+
+const FAILSAFES = [
+  ["the watched replica follows and the other is down", {}, { "b:1": LINKED }, "leading"],
+  ["only an unwatched replica follows", {}, { "c:1": LINKED }, "fenced"],
+  ["the watched replica is detached", {}, { "b:1": { role: "fenced" }, "c:1": LINKED }, "fenced"],
+  ["no replica is watched", { watched: {} }, {}, "leading"],
+  [
+    "the watched replica restarted and the other is down",
+    {},
+    { "b:1": { ...LINKED, runId: "new" } },
+    "fenced",
+  ],
+  [
+    "the watched replica restarted and all follow",
+    {},
+    { "b:1": { ...LINKED, runId: "new" }, "c:1": LINKED },
+    "leading",
+  ],
+  ["it has no terms and one replica is down", { id: "" }, { "b:1": LINKED }, "fenced"],
+  ["it has no terms and all follow", { id: "" }, { "b:1": LINKED, "c:1": LINKED }, "leading"],
+] as const;
+
+for (const [situation, terms, peers, expected] of FAILSAFES)
+  test(`without coordinators a primary is ${expected} if ${situation}`, async () => {
+    const { clock, world, grant, state } = start();
+    world.peer = (addr) => peers[addr] ?? null;
+    await grant(terms);
+
+    await clock.advance(4 * TERMS.leaseMs);
+
+    assert.deepEqual([state(), world.fences], [expected, Number(expected === "fenced")]);
+  });
+
+test("with the failsafe off, a primary needs its lease even if no replica is watched", async () => {
+  const { clock, fencer, grant, state } = start();
+  fencer.handle({ kind: "assigned", others: [] });
+  await grant({ watched: {} });
+
+  await clock.advance(TERMS.leaseMs + 1);
 
   assert.equal(state(), "fenced");
 });
 
+test("a distant replica's confirmation lasts one lease from the query, or a second if it counts no queries", async () => {
+  for (const [failsafeQueries, validMs] of [
+    [1, TERMS.leaseMs],
+    [null, FAILSAFE_MS],
+  ] as const) {
+    const { clock, world } = start({ role: "primary" }, WAS_PRIMARY);
+    Object.assign(world, { replyMs: 400, peer: () => ({ ...LINKED, failsafeQueries }) });
+    await clock.advance(20_000);
+
+    world.peer = () => null;
+    await clock.advance(validMs - 300);
+    assert.equal(world.fences, 0);
+    await clock.advance(301);
+    assert.equal(world.fences, 1);
+  }
+});
+
+test("new terms shorten a running lease, and a late response does not bring back the old ones", async () => {
+  const { clock, fencer, grant, state } = start();
+  await grant({ leaseMs: 30_000, watched: {} });
+  await grant({ id: "2" }, 5);
+
+  await grant({ leaseMs: 30_000, watched: {} }, 12);
+  await clock.advance(TERMS.leaseMs);
+
+  assert.deepEqual([state(), fencer.report().termsId], ["fenced", "2"]);
+});
+
+test("stored terms do not cover a server that was promoted again while its agent was stopped", async () => {
+  const memory = { runId: "run", terms: { ...WAS_PRIMARY.terms, watched: {} } };
+  const { clock, state } = start({ role: "primary", previous: { id: "other", endOffset: 1 } }, memory);
+
+  await clock.advance(LEASE_MS + 1);
+
+  assert.equal(state(), "fenced");
+});
+
+test("an agent that wakes from a long stall gets time once, and only if replication went on", () => {
+  for (const [activeReplicas, graceMs] of [
+    [1, LEASE_MS],
+    [0, 200],
+  ]) {
+    const status = aStatus({ role: "primary", activeReplicas });
+    let state = startFencer("a:1", WAS_PRIMARY, 0);
+    for (const [event, nowMs] of [
+      [{ kind: "status", status, sentMs: 0 }, 0],
+      [{ kind: "tick", lateMs: 9_000 }, 10_000],
+      [{ kind: "status", status, sentMs: 10_000 }, 10_001],
+    ])
+      ({ state } = stepFencer(state, event, nowMs));
+
+    assert.equal(deadlineMs(state), 10_000 + graceMs);
+    assert.equal(stepFencer(state, { kind: "tick", lateMs: 9_000 }, 20_000).effect, "fence");
+  }
+});
+
 test("a primary whose lease expired resumes when its replicas are back, unless it was refused or has restarted", async () => {
   for (const meanwhile of ["nothing", "refused", "restarted"]) {
-    const { clock, fencer, world, state } = startFencer();
+    const { clock, fencer, world, state } = start();
     await clock.advance(2 * LEASE_MS);
     assert.equal(state(), "fenced");
-    if (meanwhile === "refused") fencer.onLeaseRefused();
+    if (meanwhile === "refused") fencer.handle({ kind: "refused" });
     if (meanwhile === "restarted") world.status = { ...world.status, runId: "new" };
 
-    world.following = () => (world.status.role === "primary" ? "replicating" : "configured");
+    world.peer = () => (world.status.role === "primary" ? LINKED : CONFIGURED);
     await clock.advance(10 * LEASE_MS);
 
     assert.equal(state(), meanwhile === "nothing" ? "leading" : "fenced", meanwhile);
@@ -90,8 +214,8 @@ test("a primary whose lease expired resumes when its replicas are back, unless i
 });
 
 test("a resumed primary is fenced again if its replicas do not reconnect, and does not flap", async () => {
-  const { clock, world, state } = startFencer();
-  world.following = () => "configured";
+  const { clock, world, state } = start();
+  world.peer = () => CONFIGURED;
 
   await clock.advance(50_000);
 
@@ -99,9 +223,9 @@ test("a resumed primary is fenced again if its replicas do not reconnect, and do
 });
 
 test("a replica keeps replicating when its agent starts", async () => {
-  const { clock, fencer, world, state } = startFencer({});
+  const { clock, fencer, world, state } = start({});
 
-  fencer.onLeaseRefused();
+  fencer.handle({ kind: "refused" });
   await clock.advance(LEASE_MS);
 
   assert.deepEqual([state(), world.fences], ["following", 0]);
@@ -112,7 +236,7 @@ test("a replica that restarts with data is detached if its configuration names a
     ["a:1", "following"],
     ["c:1", "fenced"],
   ] as const) {
-    const { clock, state } = startFencer({ runId: "new" }, { runId: "run", upstream: { addr, runId: "x" } });
+    const { clock, state } = start({ runId: "new" }, { runId: "run", upstream: { addr, runId: "x" } });
 
     await clock.advance(100);
 
@@ -126,11 +250,11 @@ test("a replaced primary is fenced, also while it is stopped, unless a switchove
     [{}, true],
     [{ isStopped: true }, true],
   ] as const) {
-    const { clock, fencer, world } = startFencer();
+    const { clock, fencer, world } = start();
     await clock.advance(10);
     Object.assign(world, change);
 
-    fencer.onLeaseRefused();
+    fencer.handle({ kind: "refused" });
     await clock.advance(100);
 
     assert.equal(world.fences > 0, isFenced);

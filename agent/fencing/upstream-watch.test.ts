@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { nextTurn } from "../../common/async/next-turn.js";
 import { ConnectionError } from "../../redis/resp/connection-error.js";
 import { aStatus } from "../../test/support/failover-views.js";
+import { VirtualClock } from "../../test/support/virtual-clock.js";
 import type { FencingMemory } from "./memory.js";
 import { UpstreamWatch } from "./upstream-watch.js";
 
@@ -12,71 +12,102 @@ type Primary = string | ConnectionError;
 const REFUSED = new ConnectionError("socket", "refused", { code: "ECONNREFUSED" });
 const HUNG_UP = new ConnectionError("closed", "the server closed the connection");
 const UNREACHABLE = new ConnectionError("socket", "no route", { code: "EHOSTUNREACH" });
+const STALLED = new ConnectionError("socket", "no response");
 
-function startWatch(first: Primary, memory: FencingMemory = { runId: "" }) {
-  let primary = first;
-  let hangUp = (): void => undefined;
-  const unsafe: string[] = [];
+function startWatch(memory: FencingMemory = { runId: "" }) {
+  const clock = new VirtualClock();
+  let primary: Primary = "";
+  const replica = { role: "replica", source: "a:1", isLinkUp: true, replicationId: "first" };
   const watch = new UpstreamWatch({
+    clock,
     memory: { read: () => memory, update: (change) => void (memory = { ...memory, ...change }) },
-    onUnsafe: (addr) => unsafe.push(addr),
-    connect: (addr, onLoss) => {
-      hangUp = onLoss;
-      const status = async () => {
+    detach: async (_addr, { keepsLink }) => {
+      if (keepsLink && replica.isLinkUp) return false;
+      Object.assign(replica, { role: "fenced", source: "", isLinkUp: false });
+      return true;
+    },
+    onReturn: (source) => void Object.assign(replica, { role: "replica", source }),
+    connect: (addr) => ({
+      addr,
+      get isAccepted() {
+        return primary !== REFUSED && primary !== UNREACHABLE;
+      },
+      status: async () => {
         if (typeof primary !== "string") throw primary;
-        return aStatus({ runId: primary, replicationId: primary });
-      };
-      return { addr, status, close: () => undefined };
-    },
+        return aStatus({ role: "primary", runId: primary, replicationId: primary });
+      },
+      close: () => undefined,
+    }),
   });
-  return {
-    unsafe,
-    check: async (source: string, replicationId = "first") => {
-      watch.follow({ source, replicationId });
-      await nextTurn();
-    },
-    becomes: async (next: Primary) => {
-      primary = next;
-      hangUp();
-      await nextTurn();
-    },
+  /** Resolves to the replica's role after the primary has been like this for a while. */
+  const after = async (next: Primary, durationMs = 250) => {
+    primary = next;
+    for (let atMs = 0; atMs < durationMs; atMs += 250) {
+      watch.follow(aStatus(replica));
+      await clock.advance(250);
+    }
+    return replica.role;
   };
+  return { replica, after };
 }
 
-test("a primary that exits or restarts is reported until the replica is detached", async () => {
+test("a replica is detached from a primary that exits or restarts", async () => {
   for (const end of ["second", REFUSED, HUNG_UP]) {
-    const { unsafe, check, becomes } = startWatch("first");
-    await check("a:1");
+    const { replica, after } = startWatch();
+    await after("first");
+    replica.isLinkUp = false;
 
-    await becomes(end);
-    assert.deepEqual(unsafe, ["a:1"]);
-    await check("a:1");
-    assert.deepEqual(unsafe, ["a:1", "a:1"]);
-
-    await check("");
-    await check("");
-    assert.equal(unsafe.length, 2);
+    assert.equal(await after(end), "fenced");
   }
 });
 
-test("a primary that only closes connections, is unreachable, or was never seen is not reported", async () => {
-  const known = startWatch("first");
-  await known.check("a:1");
-  for (const primary of ["first", UNREACHABLE]) await known.becomes(primary);
-  await known.check("a:1");
-  const unknown = startWatch(REFUSED);
-  await unknown.check("a:1");
-  await unknown.check("a:1");
+test("a replica with a working link stays with a primary that is stalled, or refuses or closes connections", async () => {
+  for (const trouble of [STALLED, REFUSED, HUNG_UP]) {
+    const { after } = startWatch();
+    await after("first");
 
-  assert.deepEqual([...known.unsafe, ...unknown.unsafe], []);
+    assert.equal(await after(trouble, 60_000), "replica");
+  }
 });
 
-test("a restart that happened while the agent was down is reported, unless the replica has synced since", async () => {
+test("a replica is not detached from a primary that its agent has never seen", async () => {
+  const { replica, after } = startWatch();
+  replica.isLinkUp = false;
+
+  assert.equal(await after(REFUSED, 10_000), "replica");
+});
+
+test("a replica is detached from a silent host after five seconds, or as soon as that host has rebooted", async () => {
+  for (const [next, durationMs] of [
+    [UNREACHABLE, 1_500],
+    [REFUSED, 250],
+    ["second", 250],
+  ] as const) {
+    const { after } = startWatch();
+    await after("first");
+
+    assert.equal(await after(UNREACHABLE, 4_000), "replica");
+    assert.equal(await after(next, durationMs), "fenced");
+  }
+});
+
+test("a detached replica may return only to the same process", async () => {
+  for (const [next, role] of [
+    ["first", "replica"],
+    ["second", "fenced"],
+  ]) {
+    const { after } = startWatch();
+    await after("first");
+    assert.equal(await after(UNREACHABLE, 6_000), "fenced");
+
+    assert.equal(await after(next, 1_000), role);
+  }
+});
+
+test("a restart that happened while the agent was down is noticed, unless the replica has synced since", async () => {
   const memory = { runId: "", upstream: { addr: "a:1", runId: "first" } };
-  const [stale, synced] = [startWatch("second", memory), startWatch("second", memory)];
+  const [stale, synced] = [startWatch(memory), startWatch(memory)];
+  synced.replica.replicationId = "second";
 
-  await stale.check("a:1", "first");
-  await synced.check("a:1", "second");
-
-  assert.deepEqual([stale.unsafe, synced.unsafe], [["a:1"], []]);
+  assert.deepEqual([await stale.after("second"), await synced.after("second")], ["fenced", "replica"]);
 });

@@ -2,12 +2,20 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
-import { NOW_MS, aServer, aView, anAgent, someEvidence } from "../../test/support/failover-views.js";
+import {
+  NOW_MS,
+  aServer,
+  aView,
+  anAgent,
+  someEvidence,
+  withTerms,
+} from "../../test/support/failover-views.js";
 import { nodeRecord } from "../../test/support/fake-replica.js";
 import type { Activity } from "../../common/model/lease.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { ReplicaEvidence } from "../state/model.js";
 import { overwriteId } from "./replication-history.js";
+import { roleChangeProblems } from "./role-changes.js";
 import { plan } from "./plan.js";
 import type { ClusterView, ServerView } from "./view.js";
 
@@ -157,7 +165,7 @@ test("a busy primary gets busy_timeout, and a stopped, stuck or vanished one get
     const agent = anAgent({ liveness: { activity, silentMs, isProcessVisible: true } });
     return planned([aServer("a:1", null, { agent, respondedMs: NOW_MS - silentMs }), aServer("b:1", {})]);
   };
-  const timeouts = { busy: 30_500, unknown: 30_000, stopped: 1_000, stuck: 1_000, gone: 1_000 } as const;
+  const timeouts = { busy: 30_500, unknown: 30_000, stopped: 5_000, stuck: 5_000, gone: 5_000 } as const;
 
   for (const [activity, timeoutMs] of Object.entries(timeouts)) {
     assert.equal(after(activity as Activity, timeoutMs - 1), "wait", activity);
@@ -203,7 +211,7 @@ test("a silent primary without a working agent is replaced only by force", () =>
   }
 });
 
-test("automatic failover respects the mode, an operator's override, the cooldown and a rejected promotion", () => {
+test("automatic failover respects the mode, an operator's override and a rejected promotion", () => {
   const replica = aServer("b:1", {});
   const problem = { message: "b:1 rejected REPLICAOF", hint: "Grant it" };
   const rejected = { ...replica, attempts: { ...replica.attempts, retryAtMs: NOW_MS + 1, problem } };
@@ -212,10 +220,102 @@ test("automatic failover respects the mode, an operator's override, the cooldown
   assert.equal(planned([exited(), replica], { mode: "manual" }), "wait");
   assert.equal(planned([exited(), replica], { mode: "off" }), "wait");
   assert.equal(planned([exited(100, { overlay }), replica]), "wait");
-  assert.match(planned([exited(), replica], { cooldownUntilMs: NOW_MS + 1 }), /next one waits until/);
   assert.equal(planned([exited(), rejected]), "wait: b:1 rejected REPLICAOF | Grant it");
   assert.equal(planned([exited(), rejected, aServer("c:1", {})]), "begin c:1");
-  assert.equal(planned([fenced("a:1", {}), replica], { cooldownUntilMs: NOW_MS + 1 }), "begin a:1");
+});
+
+test("the cooldown delays a failover for a stall, but not for an exit, a lost host or a fence", () => {
+  const during = (primary: ServerView) =>
+    planned([primary, aServer("b:1", {})], { cooldownUntilMs: NOW_MS + 1 });
+  const liveness = { activity: "stuck", silentMs: 10_000, isProcessVisible: true } as const;
+
+  assert.match(
+    during(aServer("a:1", null, { agent: anAgent({ liveness }) })),
+    /stalled too, so failover waits/,
+  );
+  assert.equal(during(exited()), "begin b:1");
+  assert.match(during(aServer("a:1", null, { agent: anAgent({ reportedMs: 0 }) })), /^expireLeases/);
+  assert.equal(during(fenced("a:1", {})), "begin a:1");
+});
+
+const lostHost = aServer("a:1", null, { agent: anAgent({ runId: "run", reportedMs: NOW_MS - 10_000 }) });
+
+test("a lost host is replaced one lease after its agent last queried the detached replica", () => {
+  const after = (queriedAgoMs: number, failsafeQueries: number | null): string => {
+    const times = { detachedSinceMs: NOW_MS, queriedMs: NOW_MS - queriedAgoMs };
+    const detached = aServer("c:1", { role: "fenced", failsafeQueries }, times);
+    return planned([lostHost, aServer("b:1", {}), detached], { ...withTerms(), withheldSinceMs: 0 });
+  };
+
+  assert.equal(after(5_299, 1), "expireLeases detach=null revoke=");
+  assert.equal(after(5_300, 1), "begin b:1");
+  assert.equal(after(5_300, null), "expireLeases detach=null revoke=");
+});
+
+test("only a promotable replica replaces a silent primary, but any eligible one replaces an exited primary", () => {
+  const replicas = [aServer("b:1", { role: "fenced" }, { detachedSinceMs: 0 }), aServer("c:1", {})];
+  const among = (primary: ServerView, promotable: string[]) =>
+    planned([primary, ...replicas], { ...withTerms({ promotable }), withheldSinceMs: 0 });
+
+  assert.equal(among(lostHost, ["c:1"]), "expireLeases detach=c:1 revoke=");
+  assert.match(among(lostHost, []), /^wait: a:1 may still accept writes.*--force$/);
+  assert.equal(among(exited(), []), "begin b:1");
+});
+
+test("the agent's report decides whether a primary that refuses connections has exited", () => {
+  const liveness = { activity: "gone", silentMs: 0, isProcessVisible: true } as const;
+  const withAgent = (server: ServerView, changes) =>
+    planned([{ ...server, agent: anAgent({ runId: "run", ...changes }) }, aServer("b:1", {})]);
+  const stopped = { liveness, state: "unable", reportedMs: 0 };
+
+  assert.equal(withAgent(exited(), {}), "wait");
+  assert.equal(withAgent(aServer("a:1", null), stopped), "begin b:1");
+  assert.match(withAgent(aServer("a:1", null), { ...stopped, runId: "earlier" }), /may still accept writes/);
+});
+
+test("a primary is presumed dead only if it, its agent and its links vanished together, 30 s ago", () => {
+  const after = (agentAgoMs: number, serverAgoMs: number, linkDownMs: number, policy = {}): string => {
+    const endedMs = NOW_MS - agentAgoMs;
+    const agent = anAgent({ runId: "run", state: "unable", reportedMs: endedMs, endedMs });
+    const primary = aServer("a:1", null, { agent, respondedMs: NOW_MS - serverAgoMs });
+    const replica = aServer("b:1", { role: "fenced", linkDownMs }, { detachedSinceMs: 0 });
+    return planned([primary, replica], {
+      withheldSinceMs: 0,
+      policy: { ...CONFIG_DEFAULTS.failover, ...policy },
+    });
+  };
+  const needsOperator = /two primaries \| Stop Redis/;
+
+  assert.match(after(29_000, 29_000, 29_000), /presumed dead at/);
+  assert.equal(after(30_000, 30_000, 30_000), "begin b:1");
+  assert.match(after(60_000, 58_000, 58_000), needsOperator);
+  assert.match(after(60_000, 60_000, 55_000), needsOperator);
+  assert.match(after(60_000, 60_000, 60_000, { presumeDeadAfterMs: "off" }), needsOperator);
+});
+
+test("a former primary that stays away does not block the current one", () => {
+  const node = nodeRecord("cache", "c:1", { role: "primary", hasJoined: true });
+
+  assert.equal(planned([fenced("a:1", {}), aServer("b:1", {}), aServer("c:1", null, { node })]), "begin a:1");
+});
+
+test("a role that is undone again and again is corrected with a delay and reported, but a writer is fenced immediately", () => {
+  const flapping = (server: ServerView, count: number, agoMs: number): ServerView => ({
+    ...server,
+    attempts: { ...server.attempts, roleChanges: { primary: "a:1", count, atMs: NOW_MS - agoMs } },
+  });
+  const replica = fenced("b:1", {});
+
+  assert.equal(planned([healthy, flapping(replica, 4, 0)]), "attach b:1");
+  assert.equal(planned([healthy, flapping(replica, 7, 3_999)]), "wait");
+  assert.equal(planned([healthy, flapping(replica, 7, 4_000)]), "attach b:1");
+  assert.equal(planned([healthy, flapping(aServer("b:1", { role: "primary" }), 7, 0)]), "fence b:1");
+  assert.equal(planned([flapping(fenced("a:1", {}), 7, 0), replica]), "wait");
+  assert.match(
+    roleChangeProblems(aView([healthy, flapping(replica, 7, 0)]))[0].message,
+    /b:1 keeps changing/,
+  );
+  assert.deepEqual(roleChangeProblems(aView([healthy, flapping(replica, 7, 60_000)])), []);
 });
 
 test("a failover waits for a slow replica, which may have the most data", () => {

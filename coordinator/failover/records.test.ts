@@ -15,15 +15,14 @@ function record(to: string, agoMs: number, isDone = true): PrimaryRecord {
   return { id: "7", cluster: "cache", from: null, to, by: BY_AUTO_FAILOVER, beganAtMs: 0, end };
 }
 
-test("the cooldown doubles with each automatic failover, until an hour has passed", () => {
-  assert.equal(cooldownUntilMs([record("a", 30_000)], NOW_MS), NOW_MS + 30_000);
-  assert.equal(cooldownUntilMs([record("b", 100_000), record("a", 30_000)], NOW_MS), NOW_MS + 90_000);
-  assert.equal(cooldownUntilMs([record("a", 3_600_000)], NOW_MS), 0);
-});
+test("only a completed failover for a stall starts the cooldown, which does not grow", () => {
+  const stall = (agoMs: number, isDone = true) => ({
+    ...record("a", agoMs, isDone),
+    isForStall: true as const,
+  });
 
-test("an abandoned failover or a resumed primary does not delay the next failover", () => {
-  assert.equal(cooldownUntilMs([record("a", 30_000, false)], NOW_MS), 0);
-  assert.ok(cooldownUntilMs([record("a", 100_000), record("a", 30_000)], NOW_MS) < NOW_MS);
+  assert.equal(cooldownUntilMs([stall(100_000), stall(30_000)]), NOW_MS + 30_000);
+  assert.equal(cooldownUntilMs([stall(30_000, false), record("b", 10_000)]), 0);
 });
 
 test("a restore is noticed until a leader has confirmed the primary, also for a record without evidence", () => {

@@ -125,3 +125,17 @@ export function aView(servers: readonly ServerView[], changes: Partial<ClusterVi
     ...changes,
   };
 }
+
+/** The changes to a view whose primary has committed lease terms. By default both replicas are promotable. */
+export function withTerms(changes = {}): Partial<ClusterView> {
+  const watched = { "b:1": "run", "c:1": "run" };
+  const terms = {
+    id: "terms",
+    revision: 1,
+    leaseMs: 5_000,
+    leaseMaxMs: 5_000,
+    watched,
+    promotable: ["b:1", "c:1"],
+  };
+  return { record: { ...aView([]).record, replication: someEvidence({ terms: { ...terms, ...changes } }) } };
+}
