@@ -5,7 +5,7 @@ import type { PeerReply, Permit } from "./permit.js";
 
 export type FenceReason = "restarted" | "replaced" | "expired";
 
-export type Phase =
+export type FencerPhase =
   /** The server has not responded to this agent yet. It may be a replica, which a fence would detach. */
   | { readonly kind: "unseen" }
   /** `maySync`: it may start a full sync at any moment, so it is checked continuously. */
@@ -30,7 +30,7 @@ export type FencerState = {
   readonly addr: string;
   /** The other nodes of the cluster. An empty list disables the failsafe. */
   readonly others: readonly string[];
-  readonly phase: Phase;
+  readonly phase: FencerPhase;
   readonly permit: Permit;
   /** The leader's last response about the lease. */
   readonly decision:

@@ -8,7 +8,7 @@ import type { FencingReport, FencingState } from "../../common/model/lease.js";
 import { ACL_HINT, replyErrorOf } from "../../redis/driver.js";
 import type { Failsafe } from "./failsafe.js";
 import { deadlineMs, isResumable, startFencer, stepFencer } from "./fencer.js";
-import type { FenceReason, FencerEvent, FencerState, FencerStep, Phase } from "./fencer-model.js";
+import type { FenceReason, FencerEvent, FencerState, FencerStep, FencerPhase } from "./fencer-model.js";
 import type { LocalRedis } from "./local-redis.js";
 import type { FencingMemoryStore } from "./memory.js";
 import { allPeers } from "./permit.js";
@@ -30,7 +30,7 @@ const REASONS: Readonly<Record<FenceReason, string>> = {
   expired: "the lease expired, and a replica that could be promoted does not replicate from this server",
 };
 
-const REPORTED: Readonly<Record<Phase["kind"], FencingState>> = {
+const REPORTED: Readonly<Record<FencerPhase["kind"], FencingState>> = {
   unseen: "leading",
   primary: "leading",
   resuming: "leading",

@@ -14,7 +14,14 @@
 import { assertNever } from "../../common/errors.js";
 import { LEASE_MS } from "../../common/model/lease.js";
 import type { ServerStatus } from "../../redis/status.js";
-import type { EventOf, FenceReason, FencerEvent, FencerState, FencerStep, Phase } from "./fencer-model.js";
+import type {
+  EventOf,
+  FenceReason,
+  FencerEvent,
+  FencerState,
+  FencerStep,
+  FencerPhase,
+} from "./fencer-model.js";
 import type { FencingMemory } from "./memory.js";
 import { NO_PERMIT, allLinked, confirmPeer, expiryMs, renewLease, requiredPeers, resumed } from "./permit.js";
 
@@ -139,7 +146,7 @@ function onStatus(before: FencerState, event: EventOf<"status">, nowMs: number):
 /** If replication went on while the agent was stalled, the agent gets as much time as one that has just started. */
 function afterStall(
   state: FencerState,
-  { stall }: Extract<Phase, { kind: "primary" }>,
+  { stall }: Extract<FencerPhase, { kind: "primary" }>,
   { status, sentMs }: EventOf<"status">,
 ): FencerState {
   if (stall?.isLong !== true || sentMs < stall.endedMs) return state;

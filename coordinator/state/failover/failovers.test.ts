@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { parseConfigText } from "../../../common/config/load.js";
+import { withTerms } from "../../../test/support/failover-views.js";
 import { restoreMachine, snapshotOf } from "../../../test/support/snapshots.js";
 import { MAX_FINISHED_FAILOVERS, MAX_FAILOVER_STEPS } from "../bounds.js";
 import { configLossesOf } from "../config/apply-config.js";
@@ -28,6 +29,25 @@ test("steps and data loss can be added to a failover after it has ended, up to a
   assert.deepEqual(record.steps[0], step("one"));
   assert.equal(record.lostBytes, 53);
   assert.match(events.map(({ message }) => message).join(), /Data loss: 53 bytes of writes never reached/);
+});
+
+test("a late proposal of a deposed leader does not bring back earlier lease terms", () => {
+  const { machine, apply } = cacheOf("a:1", "b:1");
+  apply({ type: "beginFailover", cluster: "cache", from: null, to: "a:1" });
+  const id = String(machine.view.index);
+  const note = (revision: number, promotable: string[]) =>
+    apply({
+      type: "noteFailover",
+      id,
+      steps: [],
+      replication: withTerms({ revision, promotable }).record.replication,
+    });
+  note(1, ["b:1"]);
+  note(2, []);
+
+  note(2, ["b:1"]);
+
+  assert.deepEqual(machine.view.failovers.get(id).replication.terms.promotable, []);
 });
 
 test("the record of the current primary survives any number of aborted failovers", () => {
