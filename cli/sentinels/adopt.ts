@@ -45,8 +45,8 @@ export async function adopt(session: CliSession, options: AdoptOptions): Promise
         tls: sentinel.tls,
         watches: [...(await sentinel.monitored())],
       });
-    const clusters = await discoverClusters(sentinels, saved, tls);
     const config = await control.getConfig({}, call);
+    const clusters = await discoverClusters(sentinels, saved, tls, config.yaml);
     const staged = withClusters(config.yaml, clusters);
     const final = withFailover(
       staged,
@@ -128,13 +128,16 @@ async function takeOver(
   }
 }
 
-function formatCluster({ name, nodes, downAfterMs }: FoundCluster, yaml: string): string {
+function formatCluster({ name, nodes, duplicates, downAfterMs }: FoundCluster, yaml: string): string {
   const policy = policyIn(yaml, name);
   const timeouts = Object.entries(timeoutsFor(downAfterMs)).map(([key, value]) =>
     policy[key] === value ? `${key} ${value}` : `${key} ${String(policy[key])} (already configured)`,
   );
   return (
     `cluster ${name} with nodes ${nodes.join(", ")}\n` +
+    [...(duplicates ?? [])]
+      .map(([addr, kept]) => `  ${addr} is left out: it is the same Redis server as ${kept}\n`)
+      .join("") +
     `  down-after-milliseconds ${downAfterMs} becomes failover_policy: ${timeouts.join(", ")}\n`
   );
 }

@@ -12,6 +12,8 @@ export type FoundCluster = {
   readonly name: string;
   /** Addresses, with the primary first. */
   readonly nodes: readonly string[];
+  /** Further addresses under which Sentinel lists these servers, each with its entry in `nodes`. */
+  readonly duplicates?: ReadonlyMap<string, string>;
   readonly login: Logins["redis"][string] | undefined;
   readonly tls: TlsOption;
   /** Sentinel's `down-after-milliseconds`. */
@@ -68,6 +70,13 @@ export function policyIn(text: string, name: string): Readonly<Record<string, un
     readonly clusters: Record<string, { readonly failover_policy?: Record<string, unknown> }>;
   };
   return (toData(parseYaml(text)) as RawConfig).clusters[name]?.failover_policy ?? {};
+}
+
+/** The addresses of a cluster's `nodes` as they are written. */
+export function configuredNodes(text: string, name: string): readonly unknown[] {
+  type RawConfig = { readonly clusters?: Record<string, { readonly nodes?: unknown }> } | null;
+  const nodes = (toData(parseYaml(text)) as RawConfig)?.clusters?.[name]?.nodes;
+  return Array.isArray(nodes) ? nodes.map((node: { readonly addr?: unknown }) => node.addr ?? node) : [];
 }
 
 /** Sentinel waits equally long for a busy primary and a dead one. Neither timeout may become shorter than that. */

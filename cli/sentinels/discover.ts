@@ -1,7 +1,10 @@
 /** Finds all Sentinels of a deployment, and the clusters that they monitor. Changes nothing. */
 import { ClusterduckError } from "../../common/errors.js";
 import { formatAddress } from "../../common/model/address.js";
+import { configuredNodes } from "./clusters-yaml.js";
 import type { FoundCluster } from "./clusters-yaml.js";
+import { distinctServers } from "./distinct-servers.js";
+import type { ListedServer } from "./distinct-servers.js";
 import type { Logins } from "./logins.js";
 import type { SavedSettings } from "./saved-settings.js";
 import { connectSentinel } from "./sentinel-connection.js";
@@ -17,6 +20,7 @@ export async function connectAll(
   tls: TlsPlan,
 ): Promise<readonly SentinelLink[]> {
   const links = new Map<string, SentinelLink>();
+  const byId = new Map<string, SentinelLink>();
   const queue = [...addresses];
   try {
     for (let address = queue.shift(); address !== undefined; address = queue.shift()) {
@@ -27,12 +31,15 @@ export async function connectAll(
       }
       links.set(sentinel.address, sentinel);
       for (const { name } of await sentinel.monitored()) queue.push(...(await sentinel.peers(name)));
+      const id = await sentinel.id();
+      if (byId.has(id)) sentinel.close();
+      else byId.set(id, sentinel);
     }
   } catch (thrown) {
     for (const each of links.values()) each.close();
     throw thrown;
   }
-  return [...links.values()];
+  return [...byId.values()];
 }
 
 /** @throws ClusterduckError CONFLICT unless all Sentinels agree on a healthy primary; NOT_FOUND */
@@ -40,14 +47,20 @@ export async function discoverClusters(
   sentinels: readonly SentinelLink[],
   { sentinels: saved, logins }: SavedSettings,
   { toRedis }: TlsPlan,
+  configYaml: string,
 ): Promise<readonly FoundCluster[]> {
   const found = new Map<string, FoundCluster>();
+  const listed = new Map<string, readonly ListedServer[]>();
   for (const [at, { address, watches }] of saved.entries()) {
     for (const { name, host, port, flags, settings } of watches) {
       const primary = formatAddress({ kind: "tcp", host, port });
       const before = found.get(name);
-      const other = before?.nodes[0] ?? primary;
-      if (flags !== "master" || other !== primary) {
+      const servers = [...(listed.get(name) ?? []), ...((await sentinels[at]?.servers(name)) ?? [])];
+      listed.set(name, servers);
+      const configured = configuredNodes(configYaml, name);
+      const { nodes, duplicates } = distinctServers(servers, (addr) => configured.includes(addr));
+      const [other] = nodes;
+      if (flags !== "master" || other !== (duplicates.get(primary) ?? primary)) {
         const detail =
           flags === "master"
             ? `as the primary, but another Sentinel reports ${other}`
@@ -58,11 +71,11 @@ export async function discoverClusters(
           { hint: "Wait until all Sentinels report the same healthy primary" },
         );
       }
-      const replicas = (await sentinels[at]?.replicas(name)) ?? [];
       const downAfterMs = Number(settings["down-after-milliseconds"] ?? SENTINEL_DOWN_AFTER_MS);
       found.set(name, {
         name,
-        nodes: [...new Set([primary, ...(before?.nodes ?? []), ...replicas])],
+        nodes,
+        duplicates,
         login: logins.redis[name],
         tls: toRedis,
         downAfterMs: Math.max(downAfterMs, before?.downAfterMs ?? 0),

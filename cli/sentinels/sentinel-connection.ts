@@ -6,6 +6,7 @@ import { raceDeadline } from "../../common/async/deadline.js";
 import { loadClientTls } from "../../common/tls/client-options.js";
 import { parseAddress, formatAddress } from "../../common/model/address.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
+import type { ListedServer } from "./distinct-servers.js";
 import type { Logins } from "./logins.js";
 import type { MonitoredPrimary } from "./saved-settings.js";
 
@@ -20,8 +21,10 @@ export interface SentinelLink {
   readonly address: string;
   readonly tls: TlsOption;
   monitored(): Promise<readonly MonitoredPrimary[]>;
-  /** The replicas' addresses. */
-  replicas(name: string): Promise<readonly string[]>;
+  /** Identifies the Sentinel under any address. Before Redis 6.2, this is its address. */
+  id(): Promise<string>;
+  /** The primary, followed by its replicas. */
+  servers(name: string): Promise<readonly ListedServer[]>;
   /** The addresses of the other Sentinels that monitor this primary. */
   peers(name: string): Promise<readonly string[]>;
   /** Stops monitoring the primary, and with it this Sentinel's failovers. */
@@ -82,7 +85,11 @@ export async function connectSentinel(
     address,
     tls,
     monitored: async () => (await records("masters")).map(toMonitored),
-    replicas: async (name) => (await records("replicas", name)).map(addressOf),
+    id: () => send("myid").then(String, () => address),
+    servers: async (name) => {
+      const primary = (await records("masters")).filter((fields) => fields.get("name") === name);
+      return [...primary, ...(await records("replicas", name))].map(toListedServer);
+    },
     peers: async (name) => (await records("sentinels", name)).map(addressOf),
     remove: async (name) => void (await send("remove", name)),
     monitor: async ({ name, host, port, quorum, settings }, redis) => {
@@ -109,6 +116,11 @@ function fieldsOf(flat: readonly string[]): Fields {
 
 function addressOf(fields: Fields): string {
   return formatAddress({ kind: "tcp", host: fields.get("ip") ?? "", port: Number(fields.get("port")) });
+}
+
+function toListedServer(fields: Fields): ListedServer {
+  const isDown = /s_down|disconnected/.test(fields.get("flags") ?? "");
+  return { addr: addressOf(fields), runId: fields.get("runid") ?? "", isDown };
 }
 
 function toMonitored(fields: Fields): MonitoredPrimary {

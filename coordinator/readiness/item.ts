@@ -3,6 +3,8 @@
 /** Stable names: they appear in JSON output. */
 export type CheckName =
   | "connection"
+  | "duplicates"
+  | "start-fenced"
   | "mode"
   | "version"
   | "commands"

@@ -16,17 +16,26 @@ export function serverChecks(
   const { servers } = inspection;
   return [
     ...checkConnections(cluster, inspection),
+    ...checkEach("duplicates", servers, "Every node is a different Redis server", (server) =>
+      checkDuplicate(server, servers),
+    ),
     ...checkEach("mode", servers, "Redis Cluster mode is off", checkMode),
     ...checkEach("version", servers, "Every node runs Redis 6.2 or later, or Valkey", checkVersion),
     ...checkEach("commands", servers, "No command that a failover uses was denied", checkCommands),
     ...checkEach("read-only", servers, "Replicas and fenced nodes reject writes", checkReadOnly),
     ...checkEach("replication-auth", servers.length > 1 ? servers : [], AUTH_OK, checkReplicationAuth),
     ...checkEach("announced-address", servers, "No node announces another address", checkAnnouncedAddress),
+    ...checkEach("start-fenced", servers.length > 1 ? servers : [], "", () => START_FENCED),
     ...checkPersistence(cluster, servers),
     ...checkBackups(cluster, policy, servers),
   ];
 }
 
+/** Redis reports neither its command line nor the role that it started with, so this is always shown. */
+const START_FENCED = advice(
+  "Make sure that every node starts fenced; Redis does not report this. Otherwise a primary that restarts with old data can overwrite its replicas",
+  "With `failover: auto`, start redis-server with --replicaof 127.0.0.1 0. The systemd drop-in deploy/systemd/redis-server.service.d/clusterduck.conf does that",
+);
 const AUTH_OK = "Every node can authenticate as a replica";
 
 function checkConnections({ name }: ClusterConfig, { servers, uninspected }: Inspection): ReadinessItem[] {
@@ -39,6 +48,15 @@ function checkConnections({ name }: ClusterConfig, { servers, uninspected }: Ins
           "Check the username and password of the cluster's health check, and allow the command: ACL SETUSER USER +info",
         )
       : advice(`Cannot inspect ${AFFECTED}: ${error}`, `duckctl explain ${name} ${addr}`),
+  );
+}
+
+function checkDuplicate({ info }: InspectedServer, servers: readonly InspectedServer[]): CheckFinding | [] {
+  const runId = info.get("run_id") ?? "";
+  if (runId === "" || servers.filter((other) => other.info.get("run_id") === runId).length < 2) return [];
+  return advice(
+    `${AFFECTED} are the same Redis server (run ID ${runId}), so the cluster has fewer servers than nodes`,
+    "Keep one of these addresses, and remove the others from the cluster",
   );
 }
 

@@ -83,6 +83,38 @@ test("adopt takes a cluster over from the Sentinels, and after a switchover rest
   assert.equal(record[record.indexOf("down-after-milliseconds") + 1], "4321");
 });
 
+test("a server that is listed by name and by address becomes one node, and the checklist names such a pair", async (t) => {
+  const primary = await startRedis();
+  const replica = await startRedis({
+    config: { replicaof: `127.0.0.1 ${primary.port}`, bind: "127.0.0.1 -::1" },
+  });
+  atEnd(t, () => Promise.all([primary.stop(), replica.stop()]));
+  const byName = `localhost:${replica.port}`;
+  const { port } = await startRealSentinel(t, [
+    "sentinel resolve-hostnames yes",
+    "sentinel announce-hostnames yes",
+    `sentinel monitor cache 127.0.0.1 ${primary.port} 1`,
+    ...[replica.addr, byName].map((addr) => `sentinel known-replica cache ${addr.replace(":", " ")}`),
+  ]);
+  const nodes = JSON.stringify([primary.addr, replica.addr, byName]);
+  const tier = await startTestTier({
+    yaml: `clusters: {twice: {type: redis, failover: off, nodes: ${nodes}, health_checks: [{type: info}]}}\n`,
+  });
+  atEnd(t, () => tier.stop());
+  const adopt = ["sentinels", "adopt", `127.0.0.1:${port}`, `localhost:${port}`, "--dry-run"];
+
+  await tier.eventually(adopt, ({ out }) =>
+    out.includes(`${replica.addr} is left out: it is the same Redis server as ${byName}`),
+  );
+
+  const shown = await succeed(tier, ...adopt);
+  assert.ok(shown.startsWith(`cluster cache with nodes ${primary.addr}, ${byName}\n`), shown);
+  assert.ok(shown.endsWith(`Sentinel at 127.0.0.1:${port}\n`), shown);
+  const { out } = await tier.duckctl("failovers", "check", "twice");
+  assert.match(out, new RegExp(`warning +duplicates +${replica.addr}, ${byName} are the same Redis server`));
+  assert.match(out, /warning +start-fenced .*\n.*--replicaof 127.0.0.1 0/);
+});
+
 test("a failed readiness item stops the adoption and leaves nothing behind, unless it is forced", async (t) => {
   const config = { "rename-command": ['REPLICAOF ""', 'SLAVEOF ""'] };
   const primary = await startRedis({ config });
