@@ -35,6 +35,8 @@ export type ServerStatus = {
   /** The server waits for its replicas before it exits. */
   readonly isShuttingDown: boolean;
   readonly keys: number;
+  /** Keys that expired or were evicted since the start. Their deletions count in `offset`. */
+  readonly removedKeys: number;
   readonly isLoading: boolean;
   readonly hasAof: boolean;
   /** The last RDB save or AOF write failed. Depending on its configuration, the server then rejects writes. */
@@ -84,6 +86,7 @@ export function parseStatus(fields: InfoFields): ServerStatus {
     commandCount: numberOf(fields, "total_commands_processed") ?? 0,
     isShuttingDown: fields.has("shutdown_in_milliseconds"),
     keys: countKeys(fields),
+    removedKeys: (numberOf(fields, "expired_keys") ?? 0) + (numberOf(fields, "evicted_keys") ?? 0),
     isLoading: fields.get("loading") === "1",
     hasAof: fields.get("aof_enabled") === "1",
     hasFailedToPersist: [fields.get("rdb_last_bgsave_status"), fields.get("aof_last_write_status")].includes(

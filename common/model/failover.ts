@@ -41,7 +41,9 @@ export type FailoverReport = {
   /** Datasets that were saved before their servers were resynchronised. Oldest first. */
   readonly backups: readonly {
     readonly addr: string;
+    /** Empty if the file is on the host of `agent`. */
     readonly coordinator: string;
+    readonly agent?: string;
     readonly path: string;
     readonly keys: number;
     readonly bytes: number;

@@ -53,6 +53,8 @@ export type AgentHello = AgentDescription &
     readonly servicesDigest: string;
     /** Digest of the catalog that the agent already has. Empty if it has none, absent if it does not want one. */
     readonly catalogDigest?: string;
+    /** Absent for older agents. */
+    readonly runsBackups?: true;
   };
 
 const AGENT_ID = /^[A-Za-z0-9][A-Za-z0-9._:@-]{0,127}$/;
@@ -119,6 +121,7 @@ export function decodeHello(wire: Hello): AgentHello {
     serverCommands: wire.serverCommands,
     answersDiscovery: wire.answersDiscovery,
     servicesDigest: wire.servicesDigest,
+    ...(wire.runsBackups ? { runsBackups: true } : {}),
     ...(wire.wantsCatalog ? { catalogDigest: wire.catalogDigest } : {}),
   };
 }

@@ -409,8 +409,11 @@ export type FailoverRecord = {
 /** An RDB file with the dataset of a server that may have held writes the primary lacks. */
 export type DatasetBackup = {
   readonly addr: string;
-  /** The coordinator on whose disk `path` is. */
+  /** The coordinator on whose disk `path` is. Empty if it is on the host of `agent`. */
   readonly coordinator: string;
+  readonly agent?: string;
+  /** The server may be resynchronised while it holds this dataset. Absent in older records. */
+  readonly datasetId?: string;
   readonly path: string;
   readonly keys: number;
   readonly bytes: number;

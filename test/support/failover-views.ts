@@ -26,6 +26,7 @@ export function aStatus(changes: Partial<ServerStatus> = {}): ServerStatus {
     commandCount: 0,
     isShuttingDown: false,
     keys: 100,
+    removedKeys: 0,
     isLoading: false,
     hasAof: false,
     hasFailedToPersist: false,

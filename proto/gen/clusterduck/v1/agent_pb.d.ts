@@ -194,6 +194,12 @@ export declare type ConnectRequest = Message<"clusterduck.v1.ConnectRequest"> & 
      */
     value: SwitchoverRequest;
     case: "switchoverRequest";
+  } | {
+    /**
+     * @generated from field: clusterduck.v1.BackupReport backup_report = 9;
+     */
+    value: BackupReport;
+    case: "backupReport";
   } | { case: undefined; value?: undefined };
 };
 
@@ -294,6 +300,12 @@ export declare type ConnectResponse = Message<"clusterduck.v1.ConnectResponse"> 
      */
     value: DuplicateAgent;
     case: "duplicateAgent";
+  } | {
+    /**
+     * @generated from field: clusterduck.v1.BackupOrder backup_order = 15;
+     */
+    value: BackupOrder;
+    case: "backupOrder";
   } | { case: undefined; value?: undefined };
 };
 
@@ -469,6 +481,13 @@ export declare type Hello = Message<"clusterduck.v1.Hello"> & {
    * @generated from field: bool is_standby = 25;
    */
   isStandby: boolean;
+
+  /**
+   * False from older agents, which ignore a BackupOrder.
+   *
+   * @generated from field: bool runs_backups = 26;
+   */
+  runsBackups: boolean;
 };
 
 /**
@@ -2328,6 +2347,125 @@ export declare type RunEnded = Message<"clusterduck.v1.RunEnded"> & {
  * Use `create(RunEndedSchema)` to create a new message.
  */
 export declare const RunEndedSchema: GenMessage<RunEnded>;
+
+/**
+ * Orders a backup of one of the agent's fenced Redis servers. The leader repeats it every second until it has ended.
+ *
+ * @generated from message clusterduck.v1.BackupOrder
+ */
+export declare type BackupOrder = Message<"clusterduck.v1.BackupOrder"> & {
+  /**
+   * Identifies one attempt.
+   *
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * @generated from field: clusterduck.v1.NodeRef node = 2;
+   */
+  node?: NodeRef | undefined;
+
+  /**
+   * The server's run ID, replication ID and offset. The backup fails if they change.
+   *
+   * @generated from field: string dataset_id = 3;
+   */
+  datasetId: string;
+
+  /**
+   * "diverged" or "precaution".
+   *
+   * @generated from field: string kind = 4;
+   */
+  kind: string;
+
+  /**
+   * How many files of this kind to keep for the cluster. With 0, the dataset is only compared.
+   *
+   * @generated from field: uint32 files_max = 5;
+   */
+  filesMax: number;
+
+  /**
+   * @generated from field: uint64 file_bytes_max = 6;
+   */
+  fileBytesMax: bigint;
+
+  /**
+   * No file is needed if this primary lacks at most `discard_bytes_max` of the dataset. Empty for no comparison.
+   *
+   * @generated from field: string primary = 7;
+   */
+  primary: string;
+
+  /**
+   * @generated from field: string primary_run_id = 8;
+   */
+  primaryRunId: string;
+
+  /**
+   * @generated from field: uint64 discard_bytes_max = 9;
+   */
+  discardBytesMax: bigint;
+};
+
+/**
+ * Describes the message clusterduck.v1.BackupOrder.
+ * Use `create(BackupOrderSchema)` to create a new message.
+ */
+export declare const BackupOrderSchema: GenMessage<BackupOrder>;
+
+/**
+ * Sent in response to each BackupOrder, and when the backup ends.
+ *
+ * @generated from message clusterduck.v1.BackupReport
+ */
+export declare type BackupReport = Message<"clusterduck.v1.BackupReport"> & {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * "queued", "comparing" or "saving"; finally "saved" (the file is durable), "unneeded" or "failed".
+   *
+   * @generated from field: string phase = 2;
+   */
+  phase: string;
+
+  /**
+   * Keys read so far.
+   *
+   * @generated from field: uint64 keys = 3;
+   */
+  keys: bigint;
+
+  /**
+   * The size of the file. For "unneeded", the size of the data that the primary lacks.
+   *
+   * @generated from field: uint64 bytes = 4;
+   */
+  bytes: bigint;
+
+  /**
+   * @generated from field: string path = 5;
+   */
+  path: string;
+
+  /**
+   * Why the backup failed.
+   *
+   * @generated from field: string message = 6;
+   */
+  message: string;
+};
+
+/**
+ * Describes the message clusterduck.v1.BackupReport.
+ * Use `create(BackupReportSchema)` to create a new message.
+ */
+export declare const BackupReportSchema: GenMessage<BackupReport>;
 
 /**
  * @generated from service clusterduck.v1.AgentService

@@ -1936,7 +1936,7 @@ export declare type DatasetBackup = Message<"clusterduck.v1.DatasetBackup"> & {
   addr: string;
 
   /**
-   * The coordinator on whose disk the file is.
+   * The coordinator on whose disk the file is. Empty if `agent` is set.
    *
    * @generated from field: string coordinator = 2;
    */
@@ -1961,6 +1961,13 @@ export declare type DatasetBackup = Message<"clusterduck.v1.DatasetBackup"> & {
    * @generated from field: google.protobuf.Timestamp at = 6;
    */
   at?: Timestamp | undefined;
+
+  /**
+   * The agent on whose host the file is. Empty if `coordinator` is set.
+   *
+   * @generated from field: string agent = 7;
+   */
+  agent: string;
 };
 
 /**
