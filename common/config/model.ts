@@ -50,7 +50,7 @@ export type ClusterConfig = {
   /** Redis: `auto` replaces a failed primary; `off` leaves roles to another tool. Absent means manual. */
   readonly failover?: "auto" | "off";
   readonly failoverPolicy?: FailoverPolicy;
-  /** False turns off the failsafe: a primary without coordinators stays writable while all nodes replicate from it. */
+  /** False turns off the failsafe: a primary without coordinators stays writable while its replicas follow it. */
   readonly failsafe?: false;
   readonly policy: PolicyConfig;
   readonly incidents?: IncidentTimes;

@@ -149,7 +149,7 @@ export const cluster = z
       .boolean()
       .default(true)
       .describe(
-        "Redis: if no coordinator is reachable, the primary keeps accepting writes while all other nodes replicate from it",
+        "Redis: if no coordinator is reachable, the primary keeps accepting writes while its promotable replicas replicate from it",
       ),
     pass_without_checks: z
       .boolean()
