@@ -177,6 +177,11 @@ export class RedisDriver {
     await this.#send("CONFIG", "REWRITE").catch(ignore);
   }
 
+  /** This connection as the server sees it. */
+  async clientInfo(): Promise<string> {
+    return String(await this.#send("CLIENT", "INFO"));
+  }
+
   async getConfig(name: string): Promise<string> {
     const reply = await this.#send("CONFIG", "GET", name);
     return Array.isArray(reply) ? String(reply[1] ?? "") : "";

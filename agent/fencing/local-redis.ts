@@ -5,7 +5,7 @@ import type { Activity, Liveness } from "../../common/model/lease.js";
 import { RedisDriver, driverCause, isForbidden, replyErrorOf } from "../../redis/driver.js";
 import type { DriverOptions } from "../../redis/driver.js";
 import type { InfoFields } from "../../redis/info-text.js";
-import { findRedisProcess } from "../../redis/process-activity.js";
+import { findRedisProcess } from "../../redis/find-process.js";
 import type { RedisProcess } from "../../redis/process-activity.js";
 import { isHangUp, isConnectionRefused } from "../../redis/resp/connection-error.js";
 import { parseStatus } from "../../redis/status.js";
@@ -190,7 +190,7 @@ export class LocalRedis {
   }
 
   async #inspect(fields: InfoFields, { runId, failsafeQueries }: ServerStatus): Promise<void> {
-    const { findProcess = findRedisProcess, memory } = this.#options;
+    const { findProcess, memory } = this.#options;
     const isNewProcess = runId !== this.#lastInspection.runId;
     this.#lastInspection = { runId, atMs: this.#clock.monotonicMs() };
     if (isNewProcess) this.#process = null;
@@ -205,7 +205,13 @@ export class LocalRedis {
       this.#allowsReplicaWrites = readOnly === "no" || memory.read().wasWritableReplica === true;
       this.#canSetReadOnly = true;
     }
-    this.#process ??= findProcess(fields);
+    if (this.#process !== null) return;
+    const found =
+      findProcess === undefined
+        ? await findRedisProcess(fields, () => this.#driver.clientInfo())
+        : findProcess(fields);
+    // The exit of an earlier process must not be taken for that of the current one.
+    if (runId === this.#lastInspection.runId) this.#process = found;
   }
 
   #sampleActivity(nowMs: number): Activity {

@@ -1,6 +1,6 @@
 import type { Address } from "../../common/model/address.js";
 import type { InfoFields } from "../../redis/info-text.js";
-import { findRedisProcess } from "../../redis/process-activity.js";
+import { findRedisProcess } from "../../redis/find-process.js";
 import type { RedisProcess } from "../../redis/process-activity.js";
 import type { RedisConnection } from "../../redis/resp/connection.js";
 import { addressHostOf, isLocalHost, readLocalHosts } from "../schedule/local-hosts.js";
@@ -26,12 +26,14 @@ export class LocalProcess {
   }
 
   /** Finds the local process of a connection in the background. `readInfo` returns INFO's `server` section. */
-  identify(connection: RedisConnection, readInfo: () => Promise<InfoFields>): void {
+  identify(connection: RedisConnection, readInfo: () => Promise<InfoFields>, isInfoCheck = false): void {
     if (this.#identified.has(connection)) return;
     this.#identified.add(connection);
     if (!isLocalHost(addressHostOf(this.#address), readLocalHosts())) return;
+    // Other checks may use a proxy that disconnects on CLIENT INFO, or have a transaction open.
+    const readClientInfo = isInfoCheck ? () => connection.send("CLIENT", ["INFO"]) : undefined;
     readInfo().then(
-      (fields) => (this.#process = findRedisProcess(fields)),
+      async (fields) => (this.#process = await findRedisProcess(fields, readClientInfo)),
       (thrown: unknown) => {
         // Retry later if the server was slow. If it forbids INFO, its timeouts are reported as timeouts.
         const finding = findingOfError(thrown);

@@ -105,7 +105,11 @@ export class RedisSession {
    */
   identifyProcess(connection: RedisConnection, fields?: InfoFields): void {
     if (connection.isBrief || this.#isClosed) return;
-    this.#process.identify(connection, fields === undefined ? this.#readServerInfo : async () => fields);
+    this.#process.identify(
+      connection,
+      fields === undefined ? this.#readServerInfo : async () => fields,
+      fields !== undefined,
+    );
   }
 
   /** Provides a second connection while the first waits for a reply. */

@@ -117,6 +117,6 @@ function checkBusyDetection(
   if (isProcessVisible) return [];
   return advice(
     `The agent cannot see the Redis process of ${AFFECTED}, so a hung primary is replaced only after busy_timeout (${formatDuration(busyTimeoutMs)})`,
-    "Run the agent in the PID namespace of Redis, with access to its /proc entry, or lower failover_policy.busy_timeout",
+    "Run the agent in the PID namespace of Redis, with access to its /proc entry and the ACL right +client|info, or lower failover_policy.busy_timeout",
   );
 }
