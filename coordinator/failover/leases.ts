@@ -13,6 +13,7 @@ import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import { Wakeup } from "../../common/async/wakeup.js";
 import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
+import { AGENT_GRACE_MS } from "../decide/housekeeping.js";
 import type { Fleet } from "../fleet/fleet.js";
 import { fencingAgentOf, knownAgentOf } from "../state/agents/agents.js";
 import { failoverInProgress } from "../state/failover/failovers.js";
@@ -271,10 +272,13 @@ export class Leases {
     const agentId = knownAgentOf(state, node);
     if (agentId === undefined) return undefined;
     const reportedMs = Number.NEGATIVE_INFINITY;
+    const { clock } = this.#options;
+    const hasEnded = fencingAgentOf(state, node) === undefined;
+    const lostAgoMs = clock.wallMs() - (state.agents.get(agentId)?.sinceMs ?? 0) + AGENT_GRACE_MS;
     return {
       agentId,
-      state: fencingAgentOf(state, node) === undefined ? "unable" : "leading",
-      endedMs: null,
+      state: hasEnded ? "unable" : "leading",
+      endedMs: hasEnded ? clock.monotonicMs() - lostAgoMs : null,
       isResumable: false,
       liveness: null,
       reportedMs,

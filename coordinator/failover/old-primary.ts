@@ -42,10 +42,18 @@ export function isFenceable({ agent }: ServerView): boolean {
  * A killed container and a firewall that resets connections both end the agent's stream and the replication links at one
  * moment, and behind a firewall the agent still fences. An agent that crashes at that very moment looks the same.
  */
-export function presumedDeadAtMs({ servers, policy, nowMs }: ClusterView, server: ServerView): number {
+export function presumedDeadAtMs(
+  { servers, policy, evidence, nowMs, wallMs }: ClusterView,
+  server: ServerView,
+): number {
   const { presumeDeadAfterMs = CONFIG_DEFAULTS.failover.presumeDeadAfterMs } = policy;
   const endedMs = server.agent?.endedMs ?? null;
-  if (presumeDeadAfterMs === "off" || endedMs === null || server.respondedMs > endedMs + TOGETHER_MS.response)
+  // A leader that started later has only the committed time of the last response.
+  const isWitness = server.lastRunId !== "" || Number.isFinite(server.agent?.reportedMs);
+  const lastResponseMs = isWitness
+    ? server.respondedMs
+    : nowMs - wallMs + (evidence?.lastSeen?.atMs ?? Infinity);
+  if (presumeDeadAfterMs === "off" || endedMs === null || lastResponseMs > endedMs + TOGETHER_MS.response)
     return Infinity;
   const linkEnds = servers
     .filter(isLive)

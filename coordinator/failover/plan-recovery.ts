@@ -13,7 +13,7 @@ import {
   wasPromotedByUs,
 } from "./candidates.js";
 import { positionIn } from "./replication-history.js";
-import { mayAcceptWrites, yieldsTo } from "./old-primary.js";
+import { mayAcceptWrites, presumedDeadAtMs, yieldsTo } from "./old-primary.js";
 import { planPromotion } from "./plan-promotion.js";
 import { diagnose, hasRestarted, mayBeSlow } from "./primary-health.js";
 import { operatorDecision } from "./problems.js";
@@ -29,6 +29,12 @@ export function planRecovery(view: ClusterView, primary: ServerView): FailoverAc
   if (primary.node.overlay !== null && (!isLive(primary) || primary.status.isLoading)) return wait();
   if (!isLive(primary)) {
     const diagnosis = diagnose(view, primary);
+    if (
+      diagnosis.kind === "failed" &&
+      mayAcceptWrites(view, primary) &&
+      view.nowMs >= presumedDeadAtMs(view, primary)
+    )
+      return planFailover(view, `${primary.addr} vanished together with its agent, and is presumed dead`);
     if (diagnosis.kind === "failed")
       return diagnosis.isForStall
         ? planStallFailover(view, diagnosis.reason)

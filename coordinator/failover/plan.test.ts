@@ -293,6 +293,21 @@ test("a primary is presumed dead only if it, its agent and its links vanished to
   assert.match(after(60_000, 60_000, 60_000, { presumeDeadAfterMs: "off" }), needsOperator);
 });
 
+test("a leader that started after the primary vanished takes the time of its last response from the log", () => {
+  const agent = anAgent({ state: "unable", reportedMs: -Infinity, endedMs: NOW_MS - 60_000 });
+  const servers = [
+    aServer("a:1", null, { agent, respondedMs: NOW_MS - 30_000 }),
+    aServer("b:1", { role: "fenced", linkDownMs: 60_000 }, { detachedSinceMs: 0 }),
+  ];
+  const lastSeen = (agoMs: number) => {
+    const evidence = someEvidence({ lastSeen: { atMs: NOW_MS - agoMs, offset: 1_000, settledOffset: 900 } });
+    return plan(aView(servers, { evidence, withheldSinceMs: 0 }));
+  };
+
+  assert.match(lastSeen(60_000).choice.reason, /presumed dead/);
+  assert.equal(lastSeen(58_000).kind, "wait");
+});
+
 test("a former primary that stays away does not block the current one", () => {
   const node = nodeRecord("cache", "c:1", { role: "primary", hasJoined: true });
 
