@@ -56,7 +56,9 @@ export class NodeEvaluator {
       isLocalExpected: (check) =>
         agent !== null && this.#isReportExpected(agent, check, evidence, knownSinceMs, nowMs),
     });
-    const runId = this.#hasIdentity(record, cluster, agent) ? expectedRunId(evidence, record) : undefined;
+    const runId = this.#hasIdentity(record, cluster, agent)
+      ? expectedRunId(this.#context.state, evidence, record)
+      : undefined;
     return { evidence, verdict, runId };
   }
 
@@ -97,7 +99,9 @@ export class NodeEvaluator {
           collected.push(toEvidence({ observer: id, role, history }, check, observer, nowMs));
       }
     }
-    return this.#hasIdentity(record, cluster, agent) ? verifyProcess(collected, record) : collected;
+    return this.#hasIdentity(record, cluster, agent)
+      ? verifyProcess(this.#context.state, collected, record)
+      : collected;
   }
 
   /** Whether the node is in a `failover: auto` cluster and has an agent, even one that is disconnected or has exited. */

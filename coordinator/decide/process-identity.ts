@@ -3,9 +3,12 @@
  * comes from the Redis process that the node's agent reports. Redis identifies a process by its run ID.
  */
 import { isLoopbackHost } from "../../common/net/loopback.js";
-import type { NodeRecord } from "../state/model.js";
-import { isCounted, isUnanswered } from "./evidence.js";
+import { primaryRecord } from "../state/failover/primary.js";
+import type { NodeRecord, StateView } from "../state/model.js";
+import { isCounted, isResponding, isUnanswered } from "./evidence.js";
 import type { Evidence } from "./evidence.js";
+
+type State = Pick<StateView, "failovers">;
 
 /** Reports from two hosts on different processes may describe one restart unless they overlap by this time. */
 const OVERLAP_MS = 250;
@@ -14,10 +17,32 @@ const FOREIGN_DETAIL =
   "the Redis process at this address is not the one that the node's agent last reported; start the agent, or remove the node";
 
 /** The run ID from the node's agent, else the committed one. Undefined if the node is identified by its address. */
-export function expectedRunId(evidence: readonly Evidence[], record: NodeRecord): string | undefined {
+export function expectedRunId(
+  state: State,
+  evidence: readonly Evidence[],
+  record: NodeRecord,
+): string | undefined {
   const reported = agentReportOf(evidence)?.history.process?.runId;
   if (reported !== undefined) return reported;
-  return evidence.some(isAgentDeniedInfo) ? undefined : record.runId;
+  if (record.runId === undefined || evidence.some(isAgentDeniedInfo)) return undefined;
+  return linkedReplicaOf(state, evidence, record)?.history.process?.runId ?? record.runId;
+}
+
+/** A replica that restarted while its agent was stopped proves itself by replicating from the primary. */
+function linkedReplicaOf(
+  state: State,
+  evidence: readonly Evidence[],
+  { cluster, addr }: NodeRecord,
+): Evidence | undefined {
+  const primary = primaryRecord(state, cluster);
+  const replicationId = primary?.replication?.history[0]?.id;
+  if (replicationId === undefined || primary?.to === addr) return undefined;
+  return evidence
+    .filter(isResponding)
+    .find(
+      ({ role, history: { facts } }) =>
+        role === "own" && facts["master_link_status"] === "up" && facts["master_replid"] === replicationId,
+    );
 }
 
 /** An agent that runs but may not read INFO would never confirm a restart. */
@@ -29,8 +54,12 @@ function isAgentDeniedInfo({ role, check, status, history }: Evidence): boolean 
 }
 
 /** Turns responses from another process into failures, and discounts those that may be from one. */
-export function verifyProcess(evidence: readonly Evidence[], record: NodeRecord): readonly Evidence[] {
-  const expected = expectedRunId(evidence, record);
+export function verifyProcess(
+  state: State,
+  evidence: readonly Evidence[],
+  record: NodeRecord,
+): readonly Evidence[] {
+  const expected = expectedRunId(state, evidence, record);
   if (expected === undefined) return evidence;
   const local = agentReportOf(evidence);
   return evidence.flatMap((each): Evidence | readonly Evidence[] => {

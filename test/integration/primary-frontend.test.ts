@@ -64,6 +64,19 @@ for (const kind of ["haproxy", "nginx", "envoy"] as const) {
   });
 }
 
+longTest("envoy: clients of a frozen primary are disconnected after down_after", async (t) => {
+  const first = await redis(t);
+  const second = await replicaOf(t, first);
+  const cluster = `failover: auto, nodes: ["${first.addr}", "${second.addr}"], ${CHECK}`;
+  const { tier, port } = await serve(t, "envoy", cluster);
+  await tier.eventually(["failovers", "list"], ({ out }) => out.includes(first.addr));
+  const established = await connectTo(t, port, first);
+
+  await first.kill("SIGSTOP");
+
+  await until(() => established.status === "end", "the connection to the old primary is closed");
+});
+
 longTest("envoy: clients of a lost host are disconnected also when Redis has a password", async (t) => {
   const server = await redis(t, { config: { requirepass: "secret" } });
   const hostPort = await freePort();

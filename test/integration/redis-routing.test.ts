@@ -217,6 +217,32 @@ test("a new process gets traffic once its agent reports it, or the agent is remo
   assert.deepEqual(it.run(2_000).routed("replica"), [A, B, C]);
 });
 
+test("a replica that restarts without its agent serves once it replicates from the cluster's primary", () => {
+  const it = scene();
+  const [id = ""] = it.script.state.failovers.keys();
+  const replication = {
+    runId: A,
+    term: 1,
+    history: [{ id: "ours", endOffset: null }],
+    keys: 1,
+    replicas: {},
+  };
+  it.script.apply({ type: "noteFailover", id, steps: [], replication });
+
+  for (const [addr, source] of [
+    [A, "ours"],
+    [B, "ours"],
+    [C, "theirs"],
+  ] as const)
+    it.stopAgent(addr).see(
+      addr,
+      passing("replica", "new", { master_link_status: "up", master_replid: source }),
+      [OWN],
+    );
+
+  assert.deepEqual(it.run(2_000).routed("replica"), [B]);
+});
+
 test("a restart is no foreign process, whichever observer sees it first", () => {
   for (const first of [B, OWN]) {
     const it = scene();
