@@ -16,11 +16,15 @@ import type { FencingMemory } from "./memory.js";
 function fencersOf(memories: ReadonlyMap<string, FencingMemory> = new Map(), random = seededRandom(1)) {
   const clock = new VirtualClock();
   const open = new Set<string>();
+  const host = { canSave: true, peer: "local", runId: "" };
   const connect = (addr: string): RedisSocket => {
     open.add(addr);
     let role = "role:master";
     return {
       isOpen: true,
+      get peer() {
+        return host.peer;
+      },
       isEnded: false,
       password: undefined,
       open: async () => undefined,
@@ -28,7 +32,7 @@ function fencersOf(memories: ReadonlyMap<string, FencingMemory> = new Map(), ran
       send: async (name, args) => {
         if (name === "REPLICAOF" && args[1] === "0")
           role = "role:slave\r\nmaster_host:127.0.0.1\r\nmaster_port:0";
-        return name === "INFO" ? `run_id:run of ${addr}\r\n${role}` : "OK";
+        return name === "INFO" ? `run_id:${host.runId || `run of ${addr}`}\r\n${role}` : "OK";
       },
     };
   };
@@ -39,7 +43,7 @@ function fencersOf(memories: ReadonlyMap<string, FencingMemory> = new Map(), ran
     connect,
     logger: silentLogger,
     requestLeases: () => undefined,
-    onMemoryChange: () => undefined,
+    onMemoryChange: async () => host.canSave,
   });
   const assign = (...addrs: readonly string[]): void =>
     fencers.assign(
@@ -51,7 +55,11 @@ function fencersOf(memories: ReadonlyMap<string, FencingMemory> = new Map(), ran
         guard: { others: [] },
       })),
     );
-  return { clock, open, fencers, assign };
+  const respond = (response) => {
+    const { askedAtMs } = fencers.leaseRequest();
+    fencers.onLease(create(LeaseSchema, encodeLease({ askedAtMs, granted: [], refused: [], ...response })));
+  };
+  return { clock, open, host, fencers, assign, respond };
 }
 
 test("a server that is assigned while the agent stops is disconnected too", async () => {
@@ -92,4 +100,51 @@ test("a lease that the agent's previous process requested is ignored", async () 
 
   assert.equal(now.fencers.leaseRequest()?.nodes?.[0]?.state, "fenced");
   for (const { fencers } of [before, now]) fencers.close();
+});
+
+test("lease terms are acknowledged only once they are on disk", async () => {
+  const { clock, host, fencers, assign, respond } = fencersOf();
+  const node = { cluster: "cache", addr: "a:1" };
+  void fencers.run(new AbortController().signal);
+  assign(node.addr);
+  await clock.advance(10);
+  host.canSave = false;
+
+  respond({ granted: [node], terms: [{ node, id: "7", leaseMs: 60_000, watched: {} }] });
+  await clock.advance(1_000);
+  assert.equal(fencers.reports()[0].termsId, "");
+
+  host.canSave = true;
+  await clock.advance(10_000);
+  assert.equal(fencers.reports()[0].termsId, "7");
+});
+
+test("a primary is not fenced because its second address is refused the lease", async () => {
+  const { clock, host, fencers, assign, respond } = fencersOf();
+  const [byAddress, byName] = ["a:1", "name:1"].map((addr) => ({ cluster: "cache", addr }));
+  const after = async (response) => {
+    await clock.advance(10);
+    respond(response);
+    await clock.advance(500);
+    return fencers.reports().map(({ state }) => state);
+  };
+  host.runId = "same";
+  assign("a:1", "name:1");
+
+  assert.deepEqual(await after({ granted: [byAddress], refused: [byName] }), ["leading", "leading"]);
+  assert.deepEqual(await after({ refused: [byAddress, byName] }), ["fenced", "fenced"]);
+});
+
+test("a server on another host that has taken over the node's name is not reported as the node", async () => {
+  const { clock, host, fencers, assign } = fencersOf();
+  assign("a:1");
+  await clock.advance(10);
+
+  Object.assign(host, { peer: "remote", runId: "stranger" });
+  await clock.advance(500);
+
+  assert.deepEqual(
+    fencers.reports().map(({ runId, state }) => [runId, state]),
+    [["run of a:1", "leading"]],
+  );
 });

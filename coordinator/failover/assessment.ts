@@ -1,5 +1,6 @@
 /** What automatic failover would do if the primary failed now, for the readiness checklist. Pure. */
 import { eligibleReplicas, ineligibility } from "./candidates.js";
+import { isPromotable } from "./lease-terms.js";
 import { isFenceable } from "./old-primary.js";
 import { isLive, serverAt } from "./view.js";
 import type { ClusterView, ServerView } from "./view.js";
@@ -7,6 +8,8 @@ import type { ClusterView, ServerView } from "./view.js";
 export type Assessment = {
   readonly primary: string | null;
   readonly wouldPromote: string | null;
+  /** The leader has chosen replicas for the primary's agent to watch, but the agent has confirmed none of them. */
+  readonly hasUnconfirmedTerms?: boolean;
   readonly nodes: readonly {
     readonly addr: string;
     readonly isEligible: boolean;
@@ -30,7 +33,9 @@ export function assess(observed: ClusterView, primaryAddr: string | undefined): 
       hasEvidence || !isLive(primary) || server.status?.replicationId === primary.status.replicationId;
     return ineligibility(view, server) ?? (isInSync ? null : "does not replicate from the primary");
   };
+  const watched = hasEvidence ? Object.keys(view.record?.replication?.terms?.watched ?? {}) : [];
   return {
+    hasUnconfirmedTerms: watched.length > 0 && !watched.some((addr) => isPromotable(view, addr)),
     primary: primary?.addr ?? null,
     wouldPromote: eligibleReplicas(view).find((server) => ineligibilityOf(server) === null)?.addr ?? null,
     nodes: view.servers.map((server) => ({

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import { NOW_MS, aServer, aStatus, aView, anAgent, withTerms } from "../../test/support/failover-views.js";
+import { assess } from "./assessment.js";
 import { firstTerms, nextTerms } from "./lease-terms.js";
 
 /** The terms after `before`, for a primary whose agent has stored the terms `termsId`. */
@@ -49,4 +50,15 @@ test("no replica is promotable while the agent may obey terms that the coordinat
   assert.deepEqual(next({}, "later terms", undefined, { mayBeRestored: true }).promotable, []);
   assert.deepEqual(firstTerms(view, "b:1", aStatus({ role: "primary" }), "id").promotable, []);
   assert.deepEqual(firstTerms(view, "b:1", aStatus(), "id").promotable, ["c:1"]);
+});
+
+test("the checklist learns that the primary's agent has confirmed no replica", () => {
+  const servers = [aServer("a:1", { role: "primary" }), aServer("b:1", {})];
+  const isUnconfirmed = (terms) => assess(aView(servers, withTerms(terms)), "a:1").hasUnconfirmedTerms;
+
+  assert.deepEqual([{ promotable: [] }, {}, { promotable: [], watched: {} }].map(isUnconfirmed), [
+    true,
+    false,
+    false,
+  ]);
 });

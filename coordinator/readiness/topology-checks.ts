@@ -70,8 +70,13 @@ function checkReplicas({ name }: ClusterConfig, { primary, wouldPromote, nodes }
 function checkFencing(
   { addr, fencing, agent }: TopologyNode,
   { failover }: ClusterConfig,
-  { primary }: Topology,
+  { primary, hasUnconfirmedTerms }: Topology,
 ): CheckFinding | [] {
+  if (fencing === "agent" && addr === primary && hasUnconfirmedTerms === true)
+    return warning(
+      `The agent of the primary ${AFFECTED} has not saved which replicas are promotable. If its host becomes unreachable, there is no automatic failover`,
+      "If this lasts, check that the agent's state_dir is writable and has free space",
+    );
   if (fencing === "agent") return [];
   // An agent starts to fence once the cluster has `failover: auto` and the node has completed its first sync.
   const shouldBeFencing = failover === "auto" && addr === primary;
