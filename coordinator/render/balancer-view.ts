@@ -4,7 +4,7 @@ import { routedClustersOf } from "../../common/config/route-table.js";
 import type { Address } from "../../common/model/address.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import type { NodeAttributes, NodeRole, Rotation } from "../../common/model/node.js";
-import { primaryPatienceMs } from "../state/failover/primary.js";
+import { primaryPatienceMs } from "../state/failover/patience.js";
 import { allows } from "../state/features.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import { isAssessed } from "../state/state.js";

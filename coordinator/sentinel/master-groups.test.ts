@@ -30,7 +30,7 @@ test("a dead primary is reported until another one is promoted, also by a coordi
   assert.deepEqual(cluster, {
     name: "cache",
     epoch: 0,
-    downAfterMs: 1_000,
+    downAfterMs: 5_000,
     primary: { host: "a", port: 1, isDown: true },
     replicas: [{ host: "b", port: 1, isDown: false }],
   });

@@ -3,7 +3,6 @@ import { hasRoleCheck } from "../../../common/config/cluster-types.js";
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import type { FailoverPolicy } from "../../../common/config/model.js";
 import { nodeKey } from "../../../common/model/node.js";
-import { allows } from "../features.js";
 import type { FailoverEnd, FailoverRecord, NodeRecord, StateView } from "../model.js";
 import { clusterConfig, clusterNodes, heldStateOf } from "../state.js";
 
@@ -84,15 +83,6 @@ export function soleClaimant(
 
 function servesAsPrimary(node: NodeRecord): boolean {
   return node.role === "primary" && node.overlay === null && heldStateOf(node) !== "down";
-}
-
-/** For how long a cluster's committed primary may be silent and keep its traffic. 0 without `failover: auto`. */
-export function primaryPatienceMs(
-  state: Pick<StateView, "config" | "featureLevel">,
-  cluster: string,
-): number {
-  const isPatient = clusterConfig(state, cluster)?.failover === "auto" && allows(state, "verifiedRouting");
-  return isPatient ? failoverPolicyOf(state, cluster).downAfterMs : 0;
 }
 
 export function failoverPolicyOf(state: Pick<StateView, "config">, cluster: string): FailoverPolicy {
