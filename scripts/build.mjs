@@ -19,6 +19,7 @@ export const PROGRAMS = {
   "duck-trigger-keeper": "triggers/keeper-program.ts",
   "duck-stream-worker": "coordinator/fleet/workers/worker-program.ts",
   "duck-config-parser": "common/config/parse-program.ts",
+  "duck-redis-backup": "redis/backup/backup-program.ts",
   "duck-module": "common/extension/module-program.ts",
 };
 

@@ -67,7 +67,14 @@ export function formatLoss(lostBytes: number): string {
 }
 
 export function formatBackup(backup: FailoverReport["backups"][number]): string {
-  const { addr, keys, bytes, path, coordinator } = backup;
+  const { addr, keys, bytes, path } = backup;
   const size = `${counted(keys, "key")}, ${formatBytes(bytes)}`;
-  return `the dataset of ${addr} (${size}) was saved to ${path} on coordinator ${coordinator}`;
+  return `the dataset of ${addr} (${size}) was saved to ${path} on ${backupHostName(backup)}`;
+}
+
+export function backupHostName({
+  coordinator,
+  agent = "",
+}: Pick<FailoverReport["backups"][number], "coordinator" | "agent">): string {
+  return agent === "" ? `coordinator ${coordinator}` : `agent ${agent}`;
 }

@@ -20,6 +20,7 @@ async function attachAfter(durationMs: number): Promise<readonly string[]> {
     clock: { monotonicMs: () => nowMs },
     observer: { driverOf: () => driver, noteAttempt: ignore, noteAttached: ignore },
     journal: { step: ignore },
+    losses: { report: ignore },
     logger: silentLogger,
     checkNow: ignore,
   } as unknown as ExecutorOptions);

@@ -1,28 +1,27 @@
 /** Carries out one action of `plan()`. It makes no decisions: after every action the servers are observed again. */
-import { backoffMs, type Backoff } from "../../common/async/backoff.js";
+import { backoffMs } from "../../common/async/backoff.js";
 import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, assertNever, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { BY_ADOPTION, BY_INITIAL_PRIMARY } from "../../common/model/failover.js";
 import type { NodeRef } from "../../common/model/node.js";
-import { counted } from "../../common/text/plural.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { allows } from "../state/features.js";
 import type { FailoverEnd, FailoverRecord, ReplicationEvidence } from "../state/model.js";
 import type { Requester } from "../state/requests.js";
-import { clusterConfig } from "../state/state.js";
-import type { SaveDataset } from "./backups.js";
+import type { ClusterBackups } from "./cluster-backups.js";
+import { provesWrites } from "./data-loss.js";
+import type { LossReporter } from "./data-loss.js";
 import { evidenceAfterPromotion } from "./evidence.js";
 import type { Journal } from "./journal.js";
 import { firstTerms } from "./lease-terms.js";
 import type { Leases } from "./leases.js";
-import { datasetId, divergedBytes, mayOverwrite, overwriteId } from "./replication-history.js";
+import { overwriteId } from "./replication-history.js";
 import { COMMAND_TIMEOUT_MS } from "./observer.js";
 import type { ClusterObserver } from "./observer.js";
 import { hasRestarted } from "./primary-health.js";
-import { divergedDataset } from "./problems.js";
 import { withRoleChange } from "./role-changes.js";
 import { switchOver } from "./switchover.js";
 import { serverAt } from "./view.js";
@@ -36,19 +35,15 @@ export type ExecutorOptions = {
   readonly leases: Leases;
   readonly observer: ClusterObserver;
   readonly journal: Journal;
-  readonly saveDataset: SaveDataset;
+  readonly backups: ClusterBackups;
+  readonly losses: LossReporter;
   /** Runs the health checks of these nodes now. */
   readonly checkNow: (nodes: readonly NodeRef[]) => void;
-  /** Called when a background backup has finished. */
-  readonly onChange: () => void;
-  readonly signal: AbortSignal;
 };
 
 export type ExecutableAction = Exclude<FailoverAction, { kind: "wait" | "probeAgain" | "refuse" }>;
 
 const BACKOFF = { firstMs: 1_000, maxMs: 60_000 };
-/** A backup reads the whole dataset, so a failed one is repeated less often. */
-const BACKUP_BACKOFF = { firstMs: 5_000, maxMs: 600_000 };
 
 export class Executor {
   readonly #options: ExecutorOptions;
@@ -86,8 +81,11 @@ export class Executor {
       case "switchover":
         observer.noteAttempt(action.choice.addr, { switchoverAtMs: view.nowMs + BACKOFF.maxMs });
         return this.#switchOver(view, action.from, action.choice, caller);
-      case "backUp":
-        return void this.#backUp(view, serverAt(view, action.addr) as LiveServer);
+      case "backUp": {
+        const server = serverAt(view, action.addr) as LiveServer;
+        this.#options.losses.report(view, server);
+        return void this.#options.backups.run(view, server);
+      }
       case "attach":
         return this.#runWithBackoff(view, action.addr, (server) =>
           this.#attach(view, server, action.isConfirmed ? caller : null),
@@ -160,7 +158,7 @@ export class Executor {
     const target = serverAt(view, to);
     if (target !== undefined)
       observer.noteAttempt(to, { roleChanges: withRoleChange(target, to, view.nowMs) });
-    if (lostBytes > 0) journal.recordLoss(lostBytes);
+    if (provesWrites(lostBytes)) journal.recordLoss(lostBytes);
     await this.#complete(view, record, from === null ? outageMs(view, record, clock.monotonicMs()) : null);
   }
 
@@ -277,7 +275,7 @@ export class Executor {
     observer.noteAttached(addr, status);
     await driver.persistConfig();
     if (status.role === "primary") await driver.dropClients();
-    this.#reportLoss(view, server);
+    this.#options.losses.report(view, server);
     if (confirmedBy !== null) journal.attachTo(view.record?.id ?? "");
     journal.step(
       `${addr} replicates from ${primary}${confirmedBy === null ? "" : `; ${confirmedBy.by} agreed to discard its dataset`}`,
@@ -291,57 +289,6 @@ export class Executor {
     checkNow([node]);
   }
 
-  /** Saves a server's dataset in the background, so that a failover does not wait for it. Never rejects. */
-  async #backUp(view: ClusterView, server: LiveServer): Promise<void> {
-    const { observer, journal, replica, clock, logger, saveDataset, signal, onChange } = this.#options;
-    const { addr, status, node } = server;
-    observer.noteAttempt(addr, { isBackingUp: true });
-    this.#reportLoss(view, server);
-    try {
-      const checks = clusterConfig(replica.state, view.name)?.checks ?? [];
-      const isReplaced = addr !== view.record?.to && addr === view.record?.replaced;
-      const kind =
-        isReplaced || divergedBytes(view.evidence?.history ?? [], status) !== null
-          ? "diverged"
-          : "precaution";
-      const file = await saveDataset({ node, checks, policy: view.policy, kind, signal });
-      const atMs = Math.round(clock.wallMs());
-      const text = `The dataset of ${addr} was saved to ${file.path} on coordinator ${file.coordinator}`;
-      await journal.note(view.record?.id ?? "", [{ atMs, text }], {
-        backup: { ...file, addr, keys: status.keys, atMs },
-      });
-      logger.warn("failover.backed_up", { cluster: view.name, addr, path: file.path, keys: status.keys });
-      observer.noteAttempt(addr, { savedDataset: datasetId(status), failures: 0, problem: null });
-    } catch (thrown) {
-      if (!signal.aborted)
-        logger.error("failover.backup_failed", { cluster: view.name, addr, message: messageOf(thrown) });
-      this.#backOff(server, divergedDataset(view, server, messageOf(thrown)), BACKUP_BACKOFF);
-    }
-    observer.noteAttempt(addr, { isBackingUp: false });
-    onChange();
-  }
-
-  /** Records the writes lost in a failover. They are known only when the former primary returns with its offset. */
-  #reportLoss(view: ClusterView, server: LiveServer): void {
-    const { record, formerPrimary, evidence } = view;
-    const { addr, status } = server;
-    const { journal } = this.#options;
-    const bytes = divergedBytes(evidence?.history ?? [], status);
-    if (
-      record === undefined ||
-      record.from !== null ||
-      addr !== (record.replaced ?? formerPrimary) ||
-      bytes === null
-    )
-      return;
-    if (bytes <= (record.lostBytes ?? -1) || mayOverwrite(view, server) || !status.hasBacklog) return;
-    journal.attachTo(record.id);
-    journal.step(
-      `${addr} is back, with ${bytes === 0 ? "no writes" : `${counted(bytes, "byte")} of writes`} that ${record.to} lacks`,
-    );
-    journal.recordLoss(bytes);
-  }
-
   async #runWithBackoff(
     view: ClusterView,
     addr: string,
@@ -353,15 +300,14 @@ export class Executor {
       this.#options.observer.noteAttempt(addr, { failures: 0, problem: null });
     } catch (thrown) {
       // A closed connection is usually the agent fencing the server, and the next cycle shows its state.
-      if (isRejection(thrown))
-        this.#backOff(server, { message: thrown.message, hint: thrown.hint ?? "" }, BACKOFF);
+      if (isRejection(thrown)) this.#backOff(server, { message: thrown.message, hint: thrown.hint ?? "" });
       throw thrown;
     }
   }
 
-  #backOff({ addr, attempts }: LiveServer, problem: FailoverProblem, backoff: Backoff): void {
+  #backOff({ addr, attempts }: LiveServer, problem: FailoverProblem): void {
     const { observer, clock } = this.#options;
-    const retryAtMs = clock.monotonicMs() + backoffMs(backoff, attempts.failures + 1);
+    const retryAtMs = clock.monotonicMs() + backoffMs(BACKOFF, attempts.failures + 1);
     observer.noteAttempt(addr, { failures: attempts.failures + 1, retryAtMs, problem });
   }
 }

@@ -1,5 +1,6 @@
 /** Makes every server replicate from a working primary, without overwriting writes that only that server holds. */
 import { divergedBytes, mayOverwrite } from "./replication-history.js";
+import { backupLimitReason, planComparison } from "./plan-backup.js";
 import { divergedDataset, foreignDataset } from "./problems.js";
 import { nextRoleChangeMs } from "./role-changes.js";
 import { isLive, serverAt, wait } from "./view.js";
@@ -19,7 +20,9 @@ export function planRepairs(view: ClusterView, primary: LiveServer): FailoverAct
 
 function planServer(view: ClusterView, server: LiveServer, primary: LiveServer): FailoverAction {
   const { addr, status, attempts } = server;
-  if (status.isLoading || status.role === "other" || attempts.isBackingUp) return wait();
+  if (status.isLoading || status.role === "other") return wait();
+  if (attempts.isBackingUp && status.role === "fenced")
+    return attempts.problem === null ? wait() : wait(attempts.problem);
   if (server.isForeign && status.role === "primary" && status.keys > 0)
     return wait(foreignDataset(view, server, primary));
   const isAttached = status.role === "replica" && !isMisconfigured(view, server, primary);
@@ -35,17 +38,19 @@ function planServer(view: ClusterView, server: LiveServer, primary: LiveServer):
   // The dataset has to stop changing before it can be compared or saved.
   if (status.role === "primary") return { kind: "fence", addr };
   if (view.nowMs < nextRoleChangeMs(view, server)) return wait();
+  if (mayOverwrite(view, server) && awaitsComparisons(view, primary)) return wait();
   if (!needsBackup(view, server)) return { kind: "attach", addr, isConfirmed: false };
   if (status.role !== "fenced") return { kind: "detach", addr };
-  // Backups are pruned oldest first, and must not displace those of the same failover.
-  const { backups } = view.policy;
-  if ((view.record?.backups?.length ?? 0) < backups) return { kind: "backUp", addr };
-  return wait(
-    divergedDataset(
-      view,
-      server,
-      `failover_policy.backups is ${backups}${backups === 0 ? "" : ", and this failover has reached that limit"}`,
-    ),
+  const limit = backupLimitReason(view);
+  if (limit === null || planComparison(view, server) !== null) return { kind: "backUp", addr };
+  return wait(divergedDataset(view, server, limit));
+}
+
+/** With min-replicas-to-write, the first replica lets writes in, and the other datasets would then differ. */
+function awaitsComparisons({ servers }: ClusterView, primary: LiveServer): boolean {
+  return (
+    primary.status.connectedReplicas === 0 &&
+    servers.filter(isLive).some(({ status, attempts }) => status.isLoading || attempts.isComparing === true)
   );
 }
 

@@ -1,6 +1,8 @@
 /** What `duckctl status` shows when failover needs the operator. No hint here may lead to split brain. */
 import { counted } from "../../common/text/plural.js";
 import { formatUtcTime } from "../../common/text/time-format.js";
+import type { BackupProgress } from "../../common/model/backup.js";
+import { formatBytes } from "../../common/text/format-bytes.js";
 import { ineligibility, rankCandidates } from "./candidates.js";
 import { divergedBytes, positionIn } from "./replication-history.js";
 import { isLive } from "./view.js";
@@ -73,6 +75,26 @@ export function divergedDataset(
   return {
     message: `${addr} stays fenced because it ${holds} that ${primary?.addr} lacks, and its dataset was not backed up: ${reason}`,
     hint: `Save its data with BGSAVE and copy the file if you need it. Then discard it: duckctl nodes resync ${name} ${addr}`,
+  };
+}
+
+/** @param host Where the backup runs, such as "agent a1". */
+export function backupInProgress(
+  { name }: ClusterView,
+  { addr, status }: LiveServer,
+  { phase, keys, bytes }: BackupProgress,
+  host: string,
+): FailoverProblem {
+  const read = `${keys} of ${counted(status.keys, "key")}`;
+  const activity = {
+    queued: `its backup waits to start on ${host}`,
+    comparing: `${host} compares it with the primary, to see whether it needs a backup: ${read}`,
+    saving: `${host} saves a backup of its dataset: ${read}, ${formatBytes(bytes)}`,
+  }[phase];
+  return {
+    severity: "warning",
+    message: `${addr} is fenced while ${activity}`,
+    hint: `It becomes a replica afterwards. To discard its dataset without a backup: duckctl nodes resync ${name} ${addr}`,
   };
 }
 

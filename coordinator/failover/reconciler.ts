@@ -6,6 +6,9 @@ import type { FailoverRecord } from "../state/model.js";
 import { primaryRecord } from "../state/failover/primary.js";
 import type { Requester } from "../state/requests.js";
 import { clusterConfig } from "../state/state.js";
+import { ClusterBackups } from "./cluster-backups.js";
+import type { ClusterBackupsOptions } from "./cluster-backups.js";
+import { LossReporter } from "./data-loss.js";
 import { Executor } from "./executor.js";
 import type { ExecutableAction, ExecutorOptions } from "./executor.js";
 import { identityProblems } from "./identity.js";
@@ -17,7 +20,8 @@ import { isServing } from "./primary-health.js";
 import { roleChangeProblems } from "./role-changes.js";
 import type { FailoverAction, ClusterView, FailoverProblem, OperatorRequest } from "./view.js";
 
-export type ReconcilerOptions = Omit<ExecutorOptions, "observer" | "journal" | "onChange" | "signal"> &
+export type ReconcilerOptions = Omit<ExecutorOptions, "observer" | "journal" | "backups" | "losses"> &
+  Pick<ClusterBackupsOptions, "saveDataset"> &
   Pick<ObserverOptions, "cluster" | "connect">;
 
 const POLL_MS = { auto: 500, manual: 2_000, off: 2_000 };
@@ -42,6 +46,8 @@ export class Reconciler {
   readonly #options: ReconcilerOptions;
   readonly #observer: ClusterObserver;
   readonly #journal: Journal;
+  readonly #backups: ClusterBackups;
+  readonly #losses: LossReporter;
   readonly #executor: Executor;
   readonly #wakeup = new Wakeup();
   readonly #stopping = new AbortController();
@@ -57,19 +63,16 @@ export class Reconciler {
     this.#observer = new ClusterObserver({ ...options, onChange });
     this.#journal = new Journal(options);
     const { signal } = this.#stopping;
-    this.#executor = new Executor({
-      ...options,
-      observer: this.#observer,
-      journal: this.#journal,
-      onChange,
-      signal,
-    });
+    const parts = { ...options, observer: this.#observer, journal: this.#journal };
+    this.#backups = new ClusterBackups({ ...parts, onChange, signal });
+    this.#losses = new LossReporter(options.replica, this.#journal);
+    this.#executor = new Executor({ ...parts, backups: this.#backups, losses: this.#losses });
     this.#running = this.#run(signal);
   }
 
-  /** Problems that only the operator can resolve. */
+  /** Problems that only the operator can resolve, and the progress of backups. */
   get problems(): readonly FailoverProblem[] {
-    return this.#problems;
+    return [...this.#problems, ...this.#backups.progress];
   }
 
   wake(): void {
@@ -128,6 +131,8 @@ export class Reconciler {
     const view = this.#observer.view(
       pending === undefined || this.#isCompleted(pending) ? null : pending.request,
     );
+    this.#backups.observe(view);
+    this.#losses.observe(view);
     for (const { resolve } of inspections) resolve(view);
     // If the primary works again, the failover was a false alarm: renew its lease before any repairs.
     const isIdle = view.inProgress === undefined && view.request === null;

@@ -2,6 +2,7 @@
  * Compares datasets by replication ID and offset. Two servers with the same ID hold the same writes up to the smaller
  * offset. Source: https://redis.io/docs/latest/operate/oss_and_stack/management/replication/
  */
+import { datasetId } from "../../redis/backup/dataset-id.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { ReplicationEpoch } from "../state/model.js";
 import type { ClusterView, LiveServer } from "./view.js";
@@ -58,16 +59,10 @@ export function compareData(history: History, left: ServerStatus, right: ServerS
   return haveOffsets ? left.offset - right.offset : left.keys - right.keys;
 }
 
-/** Identifies the dataset of a fenced server: it changes with a restart, a promotion or a sync. */
-export function datasetId({ runId, replicationId, offset }: ServerStatus): string {
-  return `${runId}/${replicationId}/${offset}`;
-}
-
-/** Whether this leader has saved the server's dataset, or has already allowed the current primary to overwrite it. */
+/** Whether the server's present dataset has a backup, or this leader has allowed the current primary to overwrite it. */
 export function mayOverwrite(view: ClusterView, { status, attempts }: LiveServer): boolean {
-  return (
-    attempts.savedDataset === datasetId(status) || attempts.allowedOverwrite === overwriteId(view, status)
-  );
+  const saved = [attempts.savedDataset, ...(view.record?.backups ?? []).map((backup) => backup.datasetId)];
+  return saved.includes(datasetId(status)) || attempts.allowedOverwrite === overwriteId(view, status);
 }
 
 /** Names a dataset together with the primary that may overwrite it. The next primary may lack writes that this one has. */

@@ -98,9 +98,11 @@ export type ServerAttempts = {
   readonly problem: FailoverProblem | null;
   /** The `datasetId` that was backed up. */
   readonly savedDataset: string;
-  /** The `overwriteId` of the last attach. */
+  /** The `overwriteId` of the last attach, or of a dataset that a comparison found to need no backup. */
   readonly allowedOverwrite: string;
   readonly isBackingUp: boolean;
+  /** The running backup may yet find that the primary holds the same data. */
+  readonly isComparing?: boolean;
   readonly authenticatedMs: number;
   /** How often in a row the server was given the same role under the same primary. */
   readonly roleChanges: { readonly primary: string; readonly count: number; readonly atMs: number } | null;
@@ -111,7 +113,12 @@ export type OperatorRequest =
   | { readonly kind: "switchOverFrom"; readonly addr: string }
   | { readonly kind: "resync"; readonly addr: string };
 
-export type FailoverProblem = { readonly message: string; readonly hint: string };
+export type FailoverProblem = {
+  readonly message: string;
+  readonly hint: string;
+  /** Absent for an error, which needs the operator. */
+  readonly severity?: "warning";
+};
 
 /** Who makes `addr` the primary, and why. `by` is null for the operator's current request. */
 export type PrimaryChoice = {

@@ -42,7 +42,8 @@ type InFlight = { readonly resolve: (reply: RedisReply) => void; readonly reject
 export class RedisConnection {
   readonly #loadEndpoint: () => Promise<RedisEndpoint>;
   readonly #onIdleLoss: () => void;
-  readonly #reader: ReplyReader;
+  readonly #reader = new ReplyReader((reply) => this.#onReply(reply));
+  #onRawBytes: ((bytes: Buffer) => void) | null = null;
   /** One per command in flight, oldest first. Redis replies in the same order. */
   readonly #waiters: InFlight[] = [];
   #socket: Socket | null = null;
@@ -64,14 +65,8 @@ export class RedisConnection {
   /**
    * @param load Reads the endpoint, with its password and TLS files, when the connection opens.
    * @param onIdleLoss Called when the server closes the connection while no command is in flight.
-   * @param replies For large or binary replies.
    */
-  constructor(
-    load: () => Promise<RedisEndpoint>,
-    onIdleLoss: () => void,
-    replies?: { readonly bytesMax: number; readonly encoding: "latin1" },
-  ) {
-    this.#reader = new ReplyReader((reply) => this.#onReply(reply), replies?.bytesMax, replies?.encoding);
+  constructor(load: () => Promise<RedisEndpoint>, onIdleLoss: () => void) {
     this.#loadEndpoint = load;
     this.#onIdleLoss = onIdleLoss;
   }
@@ -122,6 +117,13 @@ export class RedisConnection {
       this.#waiters.push({ resolve, reject });
       socket.write(command);
     });
+  }
+
+  /** Lets the caller write commands and parse replies itself. `onBytes` must copy what it keeps. */
+  takeOver(onBytes: (bytes: Buffer) => void): Socket {
+    if (this.#socket === null || !this.isOpen) throw this.#closeReason();
+    this.#onRawBytes = onBytes;
+    return this.#socket;
   }
 
   /** Closes the connection now. Commands in flight reject with `reason` or a default error. Idempotent. */
@@ -185,6 +187,7 @@ export class RedisConnection {
 
   #onBytes(bytes: Buffer): void {
     if (this.#isEnded) return;
+    if (this.#onRawBytes !== null) return this.#onRawBytes(bytes);
     try {
       this.#reader.push(bytes);
     } catch (thrown) {

@@ -33,8 +33,6 @@ type OpenArray = { readonly items: RedisReply[]; readonly length: number };
 export class ReplyReader {
   readonly #onReply: (reply: RedisReply) => void;
   readonly #bytesMax: number;
-  /** The encoding of bulk strings. latin1 keeps binary data intact. */
-  readonly #encoding: "utf8" | "latin1";
   /** Received bytes that are not parsed yet: the start of a line or of a bulk string. */
   #parts: Buffer[] = [];
   #partsBytes = 0;
@@ -43,12 +41,7 @@ export class ReplyReader {
   readonly #arrays: OpenArray[] = [];
   #receivedBytes = 0;
 
-  constructor(
-    onReply: (reply: RedisReply) => void,
-    bytesMax = MAX_REPLY_BYTES,
-    encoding: "utf8" | "latin1" = "utf8",
-  ) {
-    this.#encoding = encoding;
+  constructor(onReply: (reply: RedisReply) => void, bytesMax = MAX_REPLY_BYTES) {
     this.#onReply = onReply;
     this.#bytesMax = bytesMax;
   }
@@ -136,7 +129,7 @@ export class ReplyReader {
     }
     if (bytes[next - 2] !== CR || bytes[next - 1] !== LF)
       throw protocolError("a bulk string does not match its declared length");
-    this.#emit(bytes.toString(this.#encoding, from, from + length));
+    this.#emit(bytes.toString("utf8", from, from + length));
     return next;
   }
 

@@ -38,9 +38,10 @@ export function failoverView(record: FailoverRecord, { replica, clock }: ViewCon
     ...(pauseMs === null ? {} : { pauseMs }),
     ...(lostBytes === null ? {} : { lostBytes: BigInt(lostBytes) }),
     steps: (record.steps ?? []).map(({ atMs, text }) => ({ at: timestampFromMs(atMs), text })),
-    backups: (record.backups ?? []).map(({ addr, coordinator, path, keys, bytes, atMs }) => ({
+    backups: (record.backups ?? []).map(({ addr, coordinator, agent = "", path, keys, bytes, atMs }) => ({
       addr,
       coordinator,
+      agent,
       path,
       keys: BigInt(keys),
       bytes: BigInt(bytes),
