@@ -27,7 +27,7 @@ export async function buildChecklist(
   inspection: Inspection,
   { replica, fleet, failovers }: ChecklistSources,
 ): Promise<Checklist> {
-  const { primary, wouldPromote, nodes: assessed } = await failovers.assess(cluster.name);
+  const { primary, wouldPromote, nodes: assessed, ...assessment } = await failovers.assess(cluster.name);
   const { state } = replica;
   const nodes = assessed.map((node) => {
     const ref = { cluster: cluster.name, addr: node.addr };
@@ -43,7 +43,7 @@ export async function buildChecklist(
   });
   const policy = failoverPolicyOf(state, cluster.name);
   const items = [
-    ...topologyChecks(cluster, policy, { primary, wouldPromote, nodes }, inspection),
+    ...topologyChecks(cluster, policy, { ...assessment, primary, wouldPromote, nodes }, inspection),
     ...serverChecks(cluster, policy, inspection),
   ];
   return { primary, wouldPromote, items };

@@ -71,6 +71,15 @@ test("a primary without fencing is reported until its agent can fence it again",
   assert.deepEqual(problems(), []);
 });
 
+test("a primary whose agent cannot save its lease terms is reported", async () => {
+  const { clock, world, problems } = await setUp();
+
+  world.hasUnconfirmedTerms = true;
+  await clock.advance(8_000);
+
+  assert.match(problems().join(), /has not saved which replicas are promotable/);
+});
+
 test("an agent that has disconnected is reported as lost before its loss is committed", async () => {
   const { clock, world, problems, replica } = await setUp();
   const agent = { id: "a1", bootId: "b", host: "h", zone: "", labels: {}, version: "", proxies: [] };
@@ -161,6 +170,7 @@ async function setUp() {
   await configure("auto");
   const world = {
     isEligible: true,
+    hasUnconfirmedTerms: false,
     isConnected: true,
     isProcessVisible: true,
     fencing: "agent" as Assessment["nodes"][number]["fencing"],
@@ -173,6 +183,7 @@ async function setUp() {
     const node = { isProcessVisible, ineligibleBecause: "first sync" };
     return {
       primary: PRIMARY,
+      hasUnconfirmedTerms: world.hasUnconfirmedTerms,
       wouldPromote: isEligible ? REPLICA : null,
       nodes: [
         { ...node, addr: PRIMARY, isEligible: false, fencing },
