@@ -19,6 +19,7 @@ import type { Journal } from "./journal.js";
 import { firstTerms } from "./lease-terms.js";
 import type { Leases } from "./leases.js";
 import { overwriteId } from "./replication-history.js";
+import { dropLateClients } from "./late-clients.js";
 import { COMMAND_TIMEOUT_MS } from "./observer.js";
 import type { ClusterObserver } from "./observer.js";
 import { hasRestarted } from "./primary-health.js";
@@ -223,6 +224,8 @@ export class Executor {
       const old = observer.driverOf(from);
       // Most clients retry a write when the connection closes, but report READONLY to the application.
       await old.dropClients();
+      const runId = serverAt(view, from)?.status?.runId;
+      void dropLateClients(old, { cluster: view.name, runId }, this.#options);
       await old.resumeWrites().catch(() => undefined);
       await old.persistConfig();
       journal.step(`${from} closed its client connections`);
