@@ -16,6 +16,7 @@ import { reloadActionFor } from "./config-change.js";
 import { RefusedWriteLog } from "./consul/refused-writes.js";
 import { CoordinatorStreams } from "./stream/coordinators.js";
 import { KnownServices } from "./discovery/known-services.js";
+import { FenceLog } from "./fence-log.js";
 import { Fencers } from "./fencing/fencers.js";
 import { agentIdentity, buildHello } from "./identity.js";
 import { LocalProxies } from "./proxies/local-proxies.js";
@@ -38,6 +39,7 @@ import { PrimariesCache } from "./primaries-cache.js";
 import { TriggerRuns } from "./trigger-runs.js";
 
 const ADDRESS_POLL_MS = 5_000;
+const FENCE_POLL_MS = 1_000;
 
 /** Connects the agent's components to each other and to the coordinators' streams. `run-agent.ts` starts it. */
 export class Agent {
@@ -52,6 +54,7 @@ export class Agent {
   readonly #primaries: PrimariesCache;
   readonly #proxies: LocalProxies;
   readonly #fencers: Fencers;
+  readonly #fenceLog: FenceLog;
   readonly #hostServers: HostServers;
   readonly #triggerRuns: TriggerRuns;
   readonly #pool: PoolServers;
@@ -90,6 +93,7 @@ export class Agent {
         nodes: this.#nodes,
         coordinators: this.#coordinators.discovered(),
         fencing: Object.fromEntries(this.#fencers.memories),
+        fences: this.#fenceLog.stored,
         primaries: this.#primaries.stored,
         addresses: this.#addresses,
       }),
@@ -98,11 +102,21 @@ export class Agent {
       ...options,
       onOutcome: (outcome) => broadcast((session) => session.sendApplyOutcome(outcome)),
     });
+    this.#fenceLog = new FenceLog(state.fences ?? [], {
+      clock,
+      save: () => void this.#saver.saveState(),
+      onChange: () => {
+        this.#primaries.withhold(this.#fenceLog.fencedNodes, this.hasLeader);
+        broadcast((session) => session.sendFences());
+      },
+    });
+    this.#primaries.withhold(this.#fenceLog.fencedNodes, false);
     this.#fencers = new Fencers({
       clock,
       random,
       logger: logger.child("guard"),
       requestLeases: () => broadcast((session) => session.requestLease()),
+      onFenceChange: (node, change) => this.#fenceLog.onFenceChange(node, change),
       memories: new Map(Object.entries(state.fencing)),
       onMemoryChange: () => this.#saver.saveStateDurably(),
     });
@@ -179,6 +193,7 @@ export class Agent {
         this.#coordinators.run(streams.signal),
         this.#proxies.run(signal),
         this.#watchAddresses(signal),
+        this.#watchFences(signal),
         this.#fencers.run(signal).finally(() => streams.abort()),
         this.#hostServers.run(signal),
         reportProcesses(
@@ -216,6 +231,11 @@ export class Agent {
         const isRegistered = this.#findNode(nodeKey({ cluster, addr })) !== null;
         return { name, cluster, addr, phase, isRegistered };
       }),
+      fences: this.#fenceLog.stored.map(({ node, sinceMs, ...fence }) => ({
+        ...node,
+        since: new Date(sinceMs).toISOString(),
+        ...fence,
+      })),
       sources: this.#sources.listings.map(({ name, nodes }) => ({ name, nodes: nodes?.length ?? 0 })),
       sourceProblems: this.#declaration.problems.flatMap(({ message, hint, needsOtherHosts }) =>
         needsOtherHosts === true ? [] : { message, hint },
@@ -283,7 +303,13 @@ export class Agent {
       },
       latest: () => this.#schedule.latest(),
       services: () => this.services.stored?.services ?? null,
-      leaseRequest: () => this.#fencers.leaseRequest(),
+      leaseRequest: () => {
+        // The leader may lift a fence in response, before the next poll has seen it.
+        this.#fenceLog.observe(this.#fencers.reports());
+        return this.#fencers.leaseRequest();
+      },
+      fences: () => this.#fenceLog.unreported,
+      onFencesRecorded: (recorded) => this.#fenceLog.onRecorded(recorded),
       onWelcome: (address, welcome) => this.#onWelcome(address, welcome),
       onMembers: (address, members) => this.#coordinators.onWelcome(address, members),
       onPrimaries: (primaries) => {
@@ -357,6 +383,14 @@ export class Agent {
       const relevant = (addresses: readonly string[]): string =>
         addresses.filter((address) => !ignored.has(address)).join();
       if (relevant(before) !== relevant(this.#addresses.current)) this.#coordinators.resendHello();
+    }
+  }
+
+  async #watchFences(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      this.#fenceLog.observe(this.#fencers.reports());
+      this.#primaries.withhold(this.#fenceLog.fencedNodes, this.hasLeader);
+      await this.#options.clock.sleep(FENCE_POLL_MS, signal);
     }
   }
 

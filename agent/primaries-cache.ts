@@ -2,8 +2,11 @@ import { isDeepStrictEqual } from "node:util";
 
 import { isOlderToken } from "../appliers/file/apply-queue.js";
 import type { Clock } from "../common/async/clock.js";
+import { formatAddress } from "../common/model/address.js";
 import type { FencingToken } from "../common/model/delivery.js";
+import type { NodeRef } from "../common/model/node.js";
 import { KnownClusters, withoutProgress } from "../sentinel/known-clusters.js";
+import type { Instance, MasterGroup } from "../sentinel/known-clusters.js";
 import { reachableFrom } from "../sentinel/records.js";
 import type { SentinelTier } from "../sentinel/records.js";
 import type { PrimariesSnapshot } from "../sentinel/wire.js";
@@ -22,7 +25,10 @@ type StreamState = {
 
 /** The Redis clusters as the coordinators last reported them. The view stays valid while no coordinator is reachable. */
 export class PrimariesCache {
+  /** What clients are told: the reported view, corrected by `withhold`. */
   readonly clusters: KnownClusters;
+  readonly #reported: KnownClusters;
+  #local = { fenced: [] as readonly NodeRef[], hasLeader: false };
   readonly #clock: Pick<Clock, "monotonicMs">;
   /** When a Sentinel query first found the stream to a coordinator disconnected, by coordinator ID. */
   readonly #disconnectedAtMs = new Map<string, number>();
@@ -32,7 +38,8 @@ export class PrimariesCache {
   constructor(stored: StoredPrimaries, clock: Pick<Clock, "monotonicMs">) {
     this.#stored = stored;
     this.#clock = clock;
-    this.clusters = new KnownClusters(clock, stored.clusters);
+    this.#reported = new KnownClusters(clock, stored.clusters);
+    this.clusters = new KnownClusters(clock, this.#corrected());
   }
 
   get stored(): StoredPrimaries {
@@ -44,9 +51,17 @@ export class PrimariesCache {
     if (isOlderToken(position, this.#position)) return false;
     const before = this.#stored;
     this.#position = position;
-    this.clusters.update(snapshot.clusters);
-    this.#stored = { ...snapshot, clusters: withoutProgress(this.clusters.all) };
+    this.#reported.update(snapshot.clusters);
+    this.clusters.update(this.#corrected());
+    this.#stored = { ...snapshot, clusters: withoutProgress(this.#reported.all) };
     return !isDeepStrictEqual(before, this.#stored);
+  }
+
+  /** Keeps clients away from the local servers that are `fenced`, which the coordinators may not know of. */
+  withhold(fenced: readonly NodeRef[], hasLeader: boolean): void {
+    if (isDeepStrictEqual(this.#local, { fenced, hasLeader })) return;
+    this.#local = { fenced, hasLeader };
+    this.clusters.update(this.#corrected());
   }
 
   /** Describes the coordinators as the other sentinels, for replies to Redis Sentinel clients. */
@@ -63,6 +78,24 @@ export class PrimariesCache {
       downMs: this.#trackDowntimeMs(sentinel.id, streams),
     }));
     return { id: self.id, others, quorum, usable };
+  }
+
+  #corrected(): readonly MasterGroup[] {
+    const { fenced, hasLeader } = this.#local;
+    return this.#reported.all.map((group) => {
+      const mark = (instance: Instance): Instance => {
+        const addr = formatAddress({ kind: "tcp", host: instance.host, port: instance.port });
+        const isFenced = fenced.some((node) => node.cluster === group.name && node.addr === addr);
+        return isFenced ? { ...instance, isFenced } : instance;
+      };
+      // A primary can resume without the coordinators, and their last report must not hide it then.
+      const { isFenced: _, ...unfenced } = group.primary;
+      return {
+        ...group,
+        primary: mark(hasLeader ? group.primary : unfenced),
+        replicas: group.replicas.map(mark),
+      };
+    });
   }
 
   #trackDowntimeMs(id: string, streams: readonly StreamState[]): number | null {

@@ -9,7 +9,9 @@ import type { StoredCatalog } from "./discovery/known-catalog.js";
 import type { StoredServices } from "./discovery/known-services.js";
 import { CONFIG_DEFAULTS } from "../common/config/defaults.js";
 import type { CheckType, ClusterType } from "../common/config/model.js";
+import { FENCE_CAUSES, FENCE_OUTCOMES } from "../common/model/fence.js";
 import { syncDirectory } from "../common/system/sync-directory.js";
+import type { StoredFence } from "./fence-log.js";
 import type { FencingMemory } from "./fencing/memory.js";
 import { NO_PRIMARIES } from "./primaries-cache.js";
 import type { StoredPrimaries } from "./primaries-cache.js";
@@ -23,6 +25,7 @@ export type AgentState = {
   readonly coordinators: readonly string[];
   /** What fencing remembers about each local Redis server, by node key. */
   readonly fencing: Readonly<Record<string, FencingMemory>>;
+  readonly fences?: readonly StoredFence[];
   /** Served to Redis Sentinel clients. */
   readonly primaries: StoredPrimaries;
   readonly addresses: AddressHistory;
@@ -54,6 +57,7 @@ const endpointSchema = z.object({ host: z.string(), port: z.int() });
 const instanceSchema = endpointSchema.extend({
   isDown: z.boolean(),
   isForeign: z.literal(true).exactOptional(),
+  isFenced: z.literal(true).exactOptional(),
   isSilent: z.literal(true).exactOptional(),
   info: z
     .object({
@@ -83,6 +87,15 @@ const primariesSchema = z.object({
   ),
   quorum: z.int(),
 });
+const fenceSchema = z.object({
+  id: z.string().min(1),
+  node: z.object({ cluster: z.string(), addr: z.string() }),
+  reason: z.enum(FENCE_CAUSES).catch("external"),
+  sinceMs: z.number(),
+  durationMs: z.number().nonnegative(),
+  outcome: z.enum(FENCE_OUTCOMES).catch("unknown"),
+  isReported: z.boolean(),
+});
 /** This schema is the migration step for agent state: a field that is added later needs a default here. */
 const stateSchema = z.object({
   version: z.literal(FORMAT),
@@ -90,6 +103,7 @@ const stateSchema = z.object({
   /** Absent in files written by older agents, like `primaries` and `addresses`. */
   coordinators: z.array(z.string()).default([]),
   primaries: primariesSchema.optional(),
+  fences: z.array(fenceSchema).optional(),
   addresses: z.object({ current: z.array(z.string()), former: z.array(z.string()) }).optional(),
   nodes: z.array(
     z.object({
@@ -205,6 +219,7 @@ export class StateStore {
       fencing: Object.fromEntries(
         Object.entries(saved?.runs ?? {}).map(([key, runId]) => [key, { ...saved?.fencing[key], runId }]),
       ),
+      ...(saved?.fences === undefined ? {} : { fences: saved.fences }),
       primaries: saved?.primaries ?? NO_PRIMARIES,
       addresses: saved?.addresses ?? { current: [], former: [] },
     };

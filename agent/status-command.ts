@@ -2,12 +2,17 @@ import Table from "cli-table3";
 import prettyMilliseconds from "pretty-ms";
 import { readFileConfig } from "../common/config/load.js";
 import type { CommonFlags, DaemonCommands } from "../common/daemon/command-line.js";
+import { FENCE_CAUSE_TEXTS } from "../common/display/fence-text.js";
 import { EXIT } from "../common/exit-code.js";
 import { ABSTAIN_LEVEL } from "../common/model/assignment.js";
+import { formatOutage } from "../common/text/duration.js";
 import { counted } from "../common/text/plural.js";
 import { sanitize } from "../common/text/sanitize.js";
 import { readStatus } from "./status.js";
 import type { AgentStatus } from "./status.js";
+
+/** The JSON output has all of them. */
+const LISTED_FENCES_MAX = 10;
 
 /** `duck-agent status`: shows the streams, checks and overload level of the running agent. */
 export function addAgentStatusCommand({ program, io, exit, withCommonFlags }: DaemonCommands): void {
@@ -21,11 +26,12 @@ export function addAgentStatusCommand({ program, io, exit, withCommonFlags }: Da
     });
 }
 
-/** Whether all coordinators are connected, overload is below its highest level, and no proxy or source has an error. */
+/** Whether all coordinators are connected, overload is below its highest level, and nothing is fenced or has an error. */
 function isHealthy(status: AgentStatus): boolean {
   return (
     status.streams.every(({ state }) => state === "connected") &&
     status.selfDoubt.level < ABSTAIN_LEVEL &&
+    (status.fences ?? []).every(({ outcome }) => outcome !== "fenced") &&
     status.proxies.every(({ error }) => error === "") &&
     (status.sourceProblems ?? []).length === 0
   );
@@ -48,6 +54,7 @@ function describeStatus(status: AgentStatus): string {
     streamsTable(status),
     ...(status.proxies.length === 0 ? [] : ["", proxiesTable(status)]),
     ...(status.servers.length === 0 ? [] : ["", serversTable(status)]),
+    ...fenceLines(status),
     ...sourceLines(status),
     "",
   ].join("\n");
@@ -95,6 +102,32 @@ function serversTable(status: AgentStatus): string {
     isRegistered ? "yes" : "no",
   ]);
   return renderTable(["SERVER", "CLUSTER", "ADDR", "PHASE", "REGISTERED"], rows);
+}
+
+function fenceLines({ fences = [] }: AgentStatus): readonly string[] {
+  if (fences.length === 0) return [];
+  const rows = fences
+    .slice(-LISTED_FENCES_MAX)
+    .map((fence) => [
+      fence.since,
+      fence.cluster,
+      fence.addr,
+      fence.reason,
+      formatOutage(fence.durationMs),
+      fence.outcome,
+      fence.isReported ? "yes" : "no",
+    ]);
+  const warnings = fences
+    .filter(({ outcome }) => outcome === "fenced")
+    .map(
+      ({ cluster, addr, reason }) =>
+        `warning: ${cluster}/${addr} is fenced and rejects writes: ${FENCE_CAUSE_TEXTS[reason]}`,
+    );
+  return [
+    "",
+    renderTable(["FENCED", "CLUSTER", "ADDR", "REASON", "DURATION", "OUTCOME", "REPORTED"], rows),
+    ...warnings,
+  ];
 }
 
 function sourceLines({ sources = [], sourceProblems = [] }: AgentStatus): readonly string[] {

@@ -8,7 +8,9 @@ import type { ScheduleStats, ObserverOverload } from "../checks/schedule.js";
 import { systemClock } from "../common/async/clock.js";
 import { withDeadline } from "../common/async/deadline.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
+import type { NodeRef } from "../common/model/node.js";
 import { probeSocket } from "../common/net/dead-sockets.js";
+import type { StoredFence } from "./fence-log.js";
 import type { ProxyState } from "./proxies/bundle-dispatcher.js";
 import type { ServerNote } from "./servers/server-notes.js";
 import type { StreamStatus } from "./stream/stream.js";
@@ -27,6 +29,8 @@ export type AgentStatus = {
   readonly selfDoubt: ObserverOverload;
   readonly proxies: readonly ProxyState[];
   readonly servers: readonly ServerState[];
+  /** The recent fences of local Redis primaries, oldest first. `since` is in ISO 8601. Absent from older agents. */
+  readonly fences?: readonly (NodeRef & Omit<StoredFence, "node" | "sinceMs"> & { readonly since: string })[];
   /** Absent from older agents, like `sourceProblems`. */
   readonly sources?: readonly { readonly name: string; readonly nodes: number }[];
   readonly sourceProblems?: readonly { readonly message: string; readonly hint: string }[];

@@ -1,5 +1,5 @@
 /** The reply to INFO. Fields that describe Redis's own build, keyspace or event loop are left out. */
-import { clientEndpoint, instanceName } from "./known-clusters.js";
+import { clientEndpoint, instanceName, isDownForClients } from "./known-clusters.js";
 import { runIdOf } from "./records.js";
 import type { SentinelView } from "./records.js";
 
@@ -37,7 +37,7 @@ function sectionsOf(
   const cpu = process.cpuUsage();
   const primaries = clusters.all.map((cluster, at): [string, string] => {
     const { name, primary, replicas } = cluster;
-    const state = `status=${primary.isDown ? "odown" : "ok"},address=${instanceName(clientEndpoint(primary, cluster))}`;
+    const state = `status=${isDownForClients(primary) ? "odown" : "ok"},address=${instanceName(clientEndpoint(primary, cluster))}`;
     return [`master${at}`, `name=${name},${state},slaves=${replicas.length},sentinels=${others.length + 1}`];
   });
   return {

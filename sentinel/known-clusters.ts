@@ -12,6 +12,8 @@ export type Instance = HostAndPort & {
   readonly isSilent?: true;
   /** It is down because another Redis process responds at its address. */
   readonly isForeign?: true;
+  /** It is fenced. Clients see it as down, although it may respond. */
+  readonly isFenced?: true;
   /** Absent until an `info` health check has reached the server. */
   readonly info?: ServerInfo;
   readonly progress?: Progress;
@@ -113,6 +115,10 @@ export class KnownClusters {
   }
 }
 
+export function isDownForClients({ isDown, isFenced }: Instance): boolean {
+  return isDown || isFenced === true;
+}
+
 export function instanceName({ host, port }: HostAndPort): string {
   return `${host}:${port}`;
 }
@@ -144,12 +150,12 @@ function keyOf(cluster: string, instance: Instance): string {
 
 function track(last: TrackedInstance | undefined, reported: Instance, nowMs: number): TrackedInstance {
   if (last === undefined) return { instance: reported, stateMs: nowMs, roleMs: nowMs };
-  const { info, isDown } = last.instance;
+  const { info } = last.instance;
   // A coordinator that has just started has no INFO yet. That must not reveal hidden replicas or change addresses.
   const instance = info === undefined ? reported : { ...reported, info: reported.info ?? info };
   return {
     instance,
-    stateMs: isDown === instance.isDown ? last.stateMs : nowMs,
+    stateMs: isDownForClients(last.instance) === isDownForClients(instance) ? last.stateMs : nowMs,
     roleMs: info?.isPrimary === instance.info?.isPrimary ? last.roleMs : nowMs,
   };
 }
@@ -162,7 +168,7 @@ function eventsOf(last: MasterGroup | undefined, current: MasterGroup): readonly
   return [current.primary, ...current.replicas].flatMap((instance): readonly SentinelEvent[] => {
     const known = before.get(instanceName(instance));
     if (known === undefined) return [{ kind: "joined", instance, cluster: current }];
-    if (known.isDown === instance.isDown) return [];
-    return [{ kind: instance.isDown ? "down" : "up", instance, cluster: current }];
+    if (isDownForClients(known) === isDownForClients(instance)) return [];
+    return [{ kind: isDownForClients(instance) ? "down" : "up", instance, cluster: current }];
   });
 }

@@ -3,7 +3,7 @@
  */
 import { OK } from "./resp-value.js";
 import type { RespValue } from "./resp-value.js";
-import { clientEndpoint, instanceName } from "./known-clusters.js";
+import { clientEndpoint, instanceName, isDownForClients } from "./known-clusters.js";
 import type { MasterGroup } from "./known-clusters.js";
 import { matchesGlob } from "./pattern.js";
 import { masterRecord, replicaRecords, runIdOf, sentinelRecords } from "./records.js";
@@ -19,8 +19,11 @@ export function runQuery(name: QueryName, args: readonly string[], view: Sentine
   const cluster = view.clusters.all.find((each) => each.name === args[0]);
   switch (name) {
     case "sentinel|get-master-addr-by-name":
-      // This reply has no flags, so clients would write to whatever responds at the address.
-      return cluster === undefined || cluster.primary.isForeign === true ? null : primaryAddress(cluster);
+      // This reply has no flags, so clients would write to whatever responds at the address. Without an
+      // address they try the next Sentinel, which may know the successor of a fenced primary.
+      return cluster === undefined || cluster.primary.isForeign === true || cluster.primary.isFenced === true
+        ? null
+        : primaryAddress(cluster);
     case "sentinel|masters":
       return view.clusters.all.map((each) => masterRecord(each, view));
     case "sentinel|master":
@@ -70,7 +73,8 @@ function primaryDownReply(
   if (!isInteger(port) || !isInteger(epoch)) return { error: "ERR value is not an integer or out of range" };
   const isDown = all.some(
     (cluster) =>
-      cluster.primary.isDown && instanceName(clientEndpoint(cluster.primary, cluster)) === `${host}:${port}`,
+      isDownForClients(cluster.primary) &&
+      instanceName(clientEndpoint(cluster.primary, cluster)) === `${host}:${port}`,
   );
   return [isDown ? 1 : 0, "*", 0];
 }

@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 
 import { isLoopbackHost } from "../common/net/loopback.js";
-import { clientEndpoint, instanceName } from "./known-clusters.js";
+import { clientEndpoint, instanceName, isDownForClients } from "./known-clusters.js";
 import type { HostAndPort, Instance, KnownClusters, MasterGroup } from "./known-clusters.js";
 
 /** A coordinator that serves the Sentinel protocol. */
@@ -112,11 +112,11 @@ export function reachableFrom(
 const LINK = { "link-pending-commands": 0, "link-refcount": 1 };
 
 function serverFields(instance: Instance, cluster: MasterGroup, { clusters, nowMs }: SentinelView): Fields {
-  const { isDown, info, progress } = instance;
+  const { info, progress } = instance;
   const isPrimary = instance === cluster.primary;
   const endpoint = clientEndpoint(instance, cluster);
   const since = clusters.since(cluster.name, instance);
-  const downMs = isDown ? nowMs - since.stateMs : null;
+  const downMs = isDownForClients(instance) ? nowMs - since.stateMs : null;
   const replyAgeMs = progress === undefined ? (downMs ?? 0) : nowMs - progress.repliedAtMs;
   return {
     name: isPrimary ? cluster.name : instanceName(endpoint),
@@ -145,7 +145,7 @@ function pingFields(replyAgeMs: number, downMs: number | null): Fields {
 }
 
 function flagsOf(instance: Instance, { primary, failover }: MasterGroup): string {
-  const { isDown, isSilent } = instance;
+  const isDown = isDownForClients(instance);
   const isPrimary = instance === primary;
   const flags = {
     s_down: isDown,
@@ -153,7 +153,7 @@ function flagsOf(instance: Instance, { primary, failover }: MasterGroup): string
     o_down: isDown && isPrimary,
     master: isPrimary,
     slave: !isPrimary,
-    disconnected: isDown && isSilent !== true,
+    disconnected: isDown && instance.isSilent !== true,
     failover_in_progress: isPrimary && failover !== undefined,
     promoted: failover?.to === instanceName(instance),
     force_failover: isPrimary && failover?.isPlanned === true,

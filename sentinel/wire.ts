@@ -100,11 +100,12 @@ function fromCluster(wire: RedisCluster, nowMs: number): MasterGroup {
 
 function fromInstance(wire: RedisInstance | undefined, nowMs: number): Instance {
   if (wire === undefined) throw invalidMessage("a Redis cluster without a primary");
-  const { host, port, isDown, isSilent, isForeign, info, progress } = wire;
+  const { host, port, isDown, isSilent, isForeign, isFenced, info, progress } = wire;
   return {
     host,
     port,
     isDown,
+    ...(isFenced ? { isFenced } : {}),
     ...(isSilent ? { isSilent } : {}),
     ...(isForeign ? { isForeign } : {}),
     ...(info && { info: fromInfo(info) }),

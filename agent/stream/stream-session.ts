@@ -15,9 +15,11 @@ import type { Clock } from "../../common/async/clock.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { ApplyOutcome, ProxyHealth } from "../../common/model/delivery.js";
+import type { LoggedFence } from "../../common/model/fence.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import type { PoolServerReport } from "../../common/model/pool.js";
 import { encodeApplyOutcome } from "../../common/wire/bundle.js";
+import { encodeFences } from "../../common/wire/fences.js";
 import { encodePoolReports } from "../../common/wire/pool.js";
 import { proxyHealthToWire } from "../../common/wire/proxy-health.js";
 import { toUint32, toUint64 } from "../../common/wire/values.js";
@@ -55,6 +57,8 @@ export type StreamSessionOptions = {
   };
   /** Builds the lease request at send time, because the lease counts from then. Null if no lease is needed. */
   readonly leaseRequest: () => MessageInitShape<typeof LeaseRequestSchema> | null;
+  /** The fences that the coordinators have not recorded yet. */
+  readonly fences?: (() => readonly LoggedFence[]) | undefined;
   readonly clock: Clock;
   /** Aborts when the agent stops. */
   readonly signal: AbortSignal;
@@ -72,6 +76,7 @@ export class StreamSession {
   isWelcomed = false;
   failure: ClusterduckError | null = null;
   #heartbeatSequence = 0;
+  #fenceChallengeMs = 0;
   readonly #time: RunningTime;
   /** When the last message arrived, measured by `#time`. */
   #lastReceivedMs: number;
@@ -95,6 +100,11 @@ export class StreamSession {
       message: { case: "declaration", value: { nodes, hasPartialNodes, sourceProblems } },
     }),
   );
+  readonly sendFences = this.#outbox.addFlag(() => {
+    const batch = { fences: this.#options.fences?.() ?? [], challengeMs: this.#fenceChallengeMs };
+    if (batch.fences.length === 0) return null;
+    return { message: { case: "fences", value: encodeFences(batch, this.#options.clock.monotonicMs()) } };
+  });
   readonly #sendHeartbeat = this.#outbox.addFlag(() => this.#buildHeartbeat());
   readonly #sendObservations = this.#outbox.addLane(() => this.#takeObservations());
 
@@ -137,6 +147,11 @@ export class StreamSession {
     buffer.acknowledge(sequence);
     if (needsSnapshot) buffer.addSnapshot(latest());
     this.#outbox.isPaused = false;
+  }
+
+  onFenceChallenge(challengeMs: number): void {
+    this.#fenceChallengeMs = challengeMs;
+    this.sendFences();
   }
 
   scheduleFlush(isUrgent: boolean): void {
@@ -201,6 +216,7 @@ export class StreamSession {
   #runHeartbeat(intervalMs: number): void {
     const { clock } = this.#options;
     this.#time.tick(intervalMs);
+    this.sendFences();
     this.#sendHeartbeat();
     this.#cancelTimer = clock.after(intervalMs, () => {
       const silentMs = this.#time.nowMs() - this.#lastReceivedMs;

@@ -14,6 +14,7 @@ import type { ErrorCode } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { ApplyOutcome } from "../../common/model/delivery.js";
+import type { FenceReceipt } from "../../common/model/fence.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import type { PoolOrders } from "../../common/model/pool.js";
 import type { Random } from "../../common/async/random.js";
@@ -90,6 +91,8 @@ export type StreamHandlers = {
   readonly latest: () => readonly ObservationReport[];
   readonly heartbeat: StreamSessionOptions["heartbeat"];
   readonly leaseRequest: StreamSessionOptions["leaseRequest"];
+  readonly fences?: StreamSessionOptions["fences"];
+  readonly onFencesRecorded?: (recorded: FenceReceipt["recorded"]) => void;
   readonly onLease: (lease: Lease) => void;
   readonly onRun: (order: RunOrder) => void;
 };
@@ -261,6 +264,7 @@ export class CoordinatorStream {
       buffer: this.#buffer,
       heartbeat: handlers.heartbeat,
       leaseRequest: handlers.leaseRequest,
+      fences: handlers.fences,
       clock,
       signal,
     });
@@ -359,6 +363,10 @@ export class CoordinatorStream {
         return;
       case "lease":
         handlers.onLease(message.value);
+        return;
+      case "fencesRecorded":
+        handlers.onFencesRecorded?.(message.value.recorded);
+        if (message.value.challengeMs !== 0) session.onFenceChallenge(message.value.challengeMs);
         return;
       case "run":
         handlers.onRun(decodeRunOrder(message.value));

@@ -42,7 +42,7 @@ function formatExplanation(
   ];
   const changes = events.map(
     (event) =>
-      `${age(event.at, io)} ago: ${event.addr === "" || event.type.startsWith("failover") ? "" : `${event.addr} `}${event.message}`,
+      `${age(event.at, io)} ago: ${event.addr === "" || /^(failover|fence)/.test(event.type) ? "" : `${event.addr} `}${event.message}`,
   );
   const lines = [
     `${paint(cluster.name, "bold", io)} (${cluster.type}): ${describeCounts(counts)}`,

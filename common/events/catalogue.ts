@@ -298,6 +298,25 @@ export const EVENTS = {
       backup: "a saved dataset: `addr`, `coordinator`, `path`, `keys`, `bytes` and `atMs`",
     },
   },
+  "fence.started": {
+    when: "An agent reported that a Redis primary was fenced. If no coordinator was reachable, the event is later than the fence",
+    data: {
+      id: "the fence's ID",
+      reason: "`expired` (the lease), `replaced`, `restarted` or `external` (by the leader or an operator)",
+      since: "when the fence began",
+      isPrimary: "false if the server was already replaced, so the fence is no downtime",
+    },
+  },
+  "fence.ended": {
+    when: "A cluster whose primary was fenced accepts writes again",
+    data: {
+      id: "the fence's ID",
+      reason: "as in `fence.started`",
+      since: "when the fence began",
+      durationMs: "the time until writes resumed",
+      primary: "the node that accepts writes",
+    },
+  },
 } as const satisfies Readonly<
   Record<string, { readonly when: string; readonly data: Readonly<Record<string, string>> }>
 >;

@@ -3,6 +3,7 @@ import type { ScheduledNode } from "../../checks/schedule.js";
 import { Outbox } from "../../common/async/outbox.js";
 import type { ClusterduckError } from "../../common/errors.js";
 import type { Bundle } from "../../common/model/delivery.js";
+import type { FenceReceipt } from "../../common/model/fence.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import { encodeScheduledNode } from "../../common/wire/assignment.js";
 import { encodeBundle } from "../../common/wire/bundle.js";
@@ -66,6 +67,10 @@ export class AgentConnection {
     },
   }));
   readonly sendAssignment = this.#outbox.addFlag(() => this.#sources.assignment());
+  /** Only the newest receipt is sent, so the key is constant. */
+  readonly fenceReceipts = this.#outbox.addKeyed(({ recorded, challengeMs }: FenceReceipt) => ({
+    message: { case: "fencesRecorded", value: { recorded: [...recorded], challengeMs } },
+  }));
   readonly sendMembers = this.#outbox.addFlag(() => this.#sources.members());
   readonly #sendAcknowledgement = this.#outbox.addFlag(() => {
     const sequence = this.#sequenceToAcknowledge;

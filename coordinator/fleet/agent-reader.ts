@@ -5,6 +5,7 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { nodeKey } from "../../common/model/node.js";
 import { decodeApplyOutcome } from "../../common/wire/bundle.js";
+import { decodeFences } from "../../common/wire/fences.js";
 import { decodeLeaseRequest } from "../../common/wire/lease.js";
 import { invalidMessage } from "../../common/wire/values.js";
 import type { ConnectRequest } from "../../proto/gen/clusterduck/v1/agent_pb.js";
@@ -86,6 +87,12 @@ function handleMessage(agent: FleetAgent, { message }: ConnectRequest, options: 
       const local = nodes.filter(({ node }) => plan.localAgentOf(node) === id);
       agent.guards = local.flatMap(({ node, state }) => (state === "unable" ? [] : [nodeKey(node)]));
       for (const listener of listeners) listener.onLeaseRequest?.(id, askedAtMs, local);
+      return;
+    }
+    case "fences": {
+      const batch = decodeFences(message.value, agent.lastMessageAtMs);
+      for (const listener of listeners)
+        listener.onFences?.(id, batch, (receipt) => agent.connection?.fenceReceipts.set("", receipt));
       return;
     }
     case "runEnded": {

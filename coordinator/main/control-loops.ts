@@ -13,6 +13,7 @@ import { EnvoyService } from "../deliver/envoy/service.js";
 import { ServiceCatalog } from "../discovery/service-catalog.js";
 import { backupSaver } from "../failover/backups.js";
 import { FailoverManager } from "../failover/failover-manager.js";
+import { FenceRecorder } from "../failover/fence-recorder.js";
 import { runOwnerOf } from "../members/identity.js";
 import type { OwnIdentity } from "../members/identity.js";
 import { FleetServer } from "../fleet/agent-streams.js";
@@ -144,6 +145,15 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers): 
     saveDataset: backupSaver(config.dataDir, config.id, options.clock, logger.child("failover")),
   });
   closers.add(() => failovers.close());
+  const fences = new FenceRecorder({
+    replica,
+    fleet,
+    clock,
+    isLeader: () => log.leadership().isLeader,
+    checkNow: (nodes) => loop.checkNow(nodes),
+    logger: logger.child("failover"),
+  });
+  closers.add(() => fences.close());
   const readiness = new Readiness({
     replica,
     log,

@@ -144,7 +144,7 @@ function checkReadOnly({ settings, info, rights, user }: InspectedServer): Check
       `replica-read-only is "no" on ${AFFECTED} and CONFIG SET is denied: fencing cannot stop writes, so two nodes could accept them`,
       `${hint}, or allow the change: ACL SETUSER ${user} +config|set`,
     );
-  return advice(
+  return warning(
     `replica-read-only is "no" on ${AFFECTED}. It is set to "yes" while a node is fenced, but writes sent to a replica are lost`,
     hint,
   );

@@ -7,6 +7,7 @@ import { failoverInProgress } from "../state/failover/failovers.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import { currentPrimary, failoverPolicyOf, primaryRecord } from "../state/failover/primary.js";
 import { heldStateOf, clusterNodes } from "../state/state.js";
+import { isPrimaryFenced, isReplicaFenced } from "./fenced-servers.js";
 import type { ServerReport } from "./server-reports.js";
 
 type State = Pick<StateView, "config" | "nodes" | "failovers">;
@@ -48,10 +49,23 @@ function groupOf(
     hasReplacedPrimary || last?.isPromoted === true || (last !== undefined && primary !== lastPrimary);
   const pending = failoverInProgress(state, name);
   const target = pending === undefined ? undefined : instances.get(pending.to);
+  const reportOf = (addr = ""): ServerReport | undefined => reports.get(nodeKey({ cluster: name, addr }));
+  const lastReplicas = new Map(last?.replicas.map((each) => [instanceName(each), each]));
+  const replicas = [...instances].flatMap(([addr, instance]) => {
+    if (instance === primary) return [];
+    const seen = { own: reportOf(addr), primary: reportOf(current) };
+    const isFenced = isReplicaFenced(
+      state,
+      { cluster: name, addr },
+      seen,
+      lastReplicas.get(instanceName(instance)),
+    );
+    return isFenced ? { ...instance, isFenced } : instance;
+  });
   return {
     name,
-    primary,
-    replicas: [...instances.values()].filter((each) => each !== primary),
+    primary: isPrimaryFenced(state, name, reportOf(current), last) ? { ...primary, isFenced: true } : primary,
+    replicas,
     epoch: Number(record?.id ?? 0),
     downAfterMs: failoverPolicyOf(state, name).downAfterMs,
     ...(isPromoted ? { isPromoted } : {}),
@@ -66,13 +80,14 @@ function entriesOf(node: NodeRecord, reports: Reports): readonly (readonly [addr
   const address = parseAddress(node.addr);
   if (address.kind !== "tcp") return [];
   const isDown = heldStateOf(node) === "down";
+  const report = reports.get(nodeKey(node));
   const instance: Instance = {
     host: address.host,
     port: address.port,
     isDown,
     ...(isDown && !node.isConclusive ? { isSilent: true } : {}),
     ...(node.symptom === "foreign" ? { isForeign: true } : {}),
-    ...reports.get(nodeKey(node)),
+    ...(report === undefined ? {} : { info: report.info, progress: report.progress }),
   };
   return [[node.addr, instance]];
 }

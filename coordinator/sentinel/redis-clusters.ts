@@ -71,7 +71,7 @@ export class RedisClusters {
           replies.length === 0
             ? (last?.progress.repliedAtMs ?? nowMs)
             : nowMs - Math.min(...replies.map(({ ageMs }) => ageMs));
-        const report = serverReport(node, checks.factsOf(node), repliedAtMs) ?? last;
+        const report = serverReport(node, checks.factsOf(node), repliedAtMs, last) ?? last;
         if (report !== undefined) reports.set(nodeKey(node), report);
       }
     }

@@ -2,18 +2,31 @@
 import type { NodeRef } from "../../common/model/node.js";
 import type { Facts } from "../../common/model/observation.js";
 import { parseAddress } from "../../common/model/address.js";
+import { FENCE_ADDR } from "../../redis/status.js";
 import type { HostAndPort, Progress, ServerInfo } from "../../sentinel/known-clusters.js";
 
-export type ServerReport = { readonly info: ServerInfo; readonly progress: Progress };
+export type ServerReport = {
+  readonly info: ServerInfo;
+  readonly progress: Progress;
+  /** When a check first found the server fenced or detached, on the monotonic clock. Absent if it is neither. */
+  readonly detachedAtMs?: number;
+};
 
 /** Builds the report for one server. Null if no `info` health check has reached it. */
-export function serverReport(node: NodeRef, facts: Facts, repliedAtMs: number): ServerReport | null {
+export function serverReport(
+  node: NodeRef,
+  facts: Facts,
+  repliedAtMs: number,
+  last?: ServerReport,
+): ServerReport | null {
   const runId = facts["run_id"];
   if (runId === undefined) return null;
   const isPrimary = facts["role"] !== "replica";
   const isLinkUp = !isPrimary && facts["master_link_status"] === "up";
   const linkDownSeconds = isPrimary || isLinkUp ? 0 : integerOf(facts["master_link_down_since_seconds"], 0);
+  const isDetached = !isPrimary && facts["primary"] === FENCE_ADDR;
   return {
+    ...(isDetached ? { detachedAtMs: last?.detachedAtMs ?? repliedAtMs } : {}),
     info: {
       runId,
       isPrimary,

@@ -16,6 +16,7 @@ import type { ApplyContext } from "./context.js";
 import { applyDecision, reevaluateClusters } from "./nodes/decisions.js";
 import { recordDelivery } from "./proxies/deliveries.js";
 import { beginFailover, endFailover, noteFailover } from "./failover/failovers.js";
+import { noteFence, reviewFence } from "./failover/fences.js";
 import { allows } from "./features.js";
 import { drainAgent, noteHandOver, undrainAgent } from "./agents/host-drains.js";
 import { acknowledgeIncident } from "./triggers/incidents.js";
@@ -227,6 +228,18 @@ const COMMANDS = {
     audit: null,
     touches: NONE,
     updates: { observers: false, decider: true, runHosts: false, pools: false, agents: false },
+  }),
+  noteFence: define({
+    apply: noteFence,
+    audit: null,
+    touches: NONE,
+    updates: { observers: false, decider: false, runHosts: false, pools: false, agents: false },
+  }),
+  reviewFence: define({
+    apply: reviewFence,
+    audit: null,
+    touches: NONE,
+    updates: { observers: false, decider: false, runHosts: false, pools: false, agents: false },
   }),
   acknowledgeIncident: define({
     apply: acknowledgeIncident,

@@ -8,6 +8,7 @@ import type { EventType } from "../../common/events/catalogue.js";
 import type { Transition } from "../../common/model/decision.js";
 import type { FailoverReport } from "../../common/model/failover.js";
 import type { CommittedTerms } from "../../common/model/lease.js";
+import type { FenceCause, FenceReport } from "../../common/model/fence.js";
 import type {
   Acknowledgement,
   AffectedCluster,
@@ -329,7 +330,7 @@ export type RunRecord = {
 
 /** The event that a trigger's actions receive, as environment variables and as JSON. */
 export type TriggerEventData = {
-  readonly type: "nodes" | "active" | "state" | "primary" | "incident" | "failover" | "certificate";
+  readonly type: "nodes" | "active" | "state" | "primary" | "incident" | "failover" | "certificate" | "fence";
   readonly cluster: string;
   readonly index: number;
   readonly atMs: number;
@@ -344,6 +345,7 @@ export type TriggerEventData = {
   /** For `failover` and `primary`. Absent in older records. */
   readonly failover?: FailoverReport;
   readonly certificate?: CertificateReport;
+  readonly fence?: FenceReport;
 };
 
 /** The committed delivery status of one proxy (`target`), so that a new leader knows it. */
@@ -404,6 +406,22 @@ export type FailoverRecord = {
   readonly backups?: readonly DatasetBackup[];
   /** The evidence for the next failover. Absent until the leader has observed this record's primary. */
   readonly replication?: ReplicationEvidence;
+  /** The fences that began while `to` was the primary. Oldest first, bounded. */
+  readonly fences?: readonly FenceRecord[];
+};
+
+export type FenceRecord = {
+  /** Chosen by the agent that reported it. */
+  readonly id: string;
+  readonly addr: string;
+  readonly reason: FenceCause;
+  readonly sinceMs: number;
+  /** False if the server had been replaced already, so that the fence caused no downtime. */
+  readonly isPrimary: boolean;
+  /** When the cluster accepted writes again. Only with `isPrimary`. */
+  readonly untilMs?: number;
+  /** Receivers were notified while the fence lasted. */
+  readonly isNotified?: true;
 };
 
 /** An RDB file with the dataset of a server that may have held writes the primary lacks. */

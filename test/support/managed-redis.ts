@@ -22,11 +22,13 @@ type Options = {
   readonly policy?: string;
   readonly check?: string;
   readonly more?: string;
+  /** More keys of the agent. */
+  readonly agent?: string;
 };
 
 export async function startManagedRedis(
   t: TestContext,
-  { config = {}, policy = "{}", check = "", more = "" }: Options = {},
+  { config = {}, policy = "{}", check = "", more = "", agent: agentKeys = "" }: Options = {},
 ) {
   const folder = await mkdtemp(join(DATA_PARENT, "duck-managed-"));
   atEnd(t, () => rm(folder, { recursive: true, force: true, maxRetries: 20 }));
@@ -48,11 +50,11 @@ export async function startManagedRedis(
     health_checks: [{type: info, require_role: primary, every: 300ms, ${check}}]
     ${more}
 coordinator: {id: c1, data_dir: coordinator, listen: "${listen}", http: "127.0.0.1:0"}
-agent: {id: a1, state_dir: agent, coordinators: ["${listen}"], dns: false, http: false}
+agent: {id: a1, state_dir: agent, coordinators: ["${listen}"], dns: false, http: false, ${agentKeys}}
 `,
   );
   let coordinator = runProgram("duck-coordinator", ["-c", file]);
-  const agent = runProgram("duck-agent", ["-c", file]);
+  let agent = runProgram("duck-agent", ["-c", file]);
   atEnd(t, () => Promise.all([coordinator.kill(), agent.kill()]));
   const duckctl = (...args: readonly string[]) => runDuckctl(args, { env: { DUCK_SERVER: listen } });
   const sees = async (args: readonly string[], pattern: RegExp): Promise<void> => {
@@ -82,6 +84,11 @@ agent: {id: a1, state_dir: agent, coordinators: ["${listen}"], dns: false, http:
       await primary.call("WAIT", "1", "0");
       await replica.call("CONFIG", "SET", "masteruser", "gone", "masterauth", "gone");
       await primary.call("CLIENT", "KILL", "TYPE", "replica");
+    },
+    restartAgent: async (): Promise<void> => {
+      await agent.kill();
+      agent = runProgram("duck-agent", ["-c", file]);
+      await agent.event(({ event }) => event === "agent.started");
     },
     stopCoordinator: () => coordinator.kill(),
     /** @param snapshot A backup to restore first. */

@@ -69,12 +69,18 @@ const PAGERDUTY_ACTIONS: Readonly<Record<IncidentPhase, PagerdutyAction>> = {
   over: "resolve",
 };
 
-function pagerdutyActions({ incident, failover, certificate, isTest }: Notice): readonly PagerdutyAction[] {
+function pagerdutyActions({
+  incident,
+  failover,
+  certificate,
+  fence,
+  isTest,
+}: Notice): readonly PagerdutyAction[] {
   // Resolving an alert that was never triggered validates the routing key without paging.
   if (isTest) return ["resolve"];
   if (certificate !== undefined) return [certificate.phase === "resolved" ? "resolve" : "trigger"];
   // PagerDuty alerts do not expire, and no later notice would resolve this one.
-  if (failover !== undefined) return ["trigger", "resolve"];
+  if (failover !== undefined || fence !== undefined) return ["trigger", "resolve"];
   return [PAGERDUTY_ACTIONS[incident?.phase ?? "opened"]];
 }
 

@@ -1,7 +1,9 @@
 import { certificateText } from "../../common/display/certificate-text.js";
 import { failoverText, failoverTitle } from "../../common/display/failover-text.js";
+import { fenceText } from "../../common/display/fence-text.js";
 import { shortList, shortCause, incidentText } from "../../common/display/incident-text.js";
 import type { FailoverReport } from "../../common/model/failover.js";
+import type { FenceReport } from "../../common/model/fence.js";
 import type { IncidentReport } from "../../common/model/incident.js";
 import type { CertificateReport } from "../../common/model/node-certificate.js";
 import { counted } from "../../common/text/plural.js";
@@ -20,6 +22,8 @@ export type Notice = {
   readonly failover?: FailoverReport;
   /** Set when the notice reports that certificates of nodes expire, or were renewed. */
   readonly certificate?: CertificateReport;
+  /** Set when the notice reports that the primary is or was fenced. */
+  readonly fence?: FenceReport;
   readonly isTest: boolean;
   /** Groups all notifications about one incident. Unique across installations. */
   readonly thread: string;
@@ -42,6 +46,7 @@ type ActionEvent = {
   readonly incident?: IncidentReport;
   readonly failover?: FailoverReport;
   readonly certificate?: CertificateReport;
+  readonly fence?: FenceReport;
   /** The text of a test notification. */
   readonly test?: string;
 };
@@ -59,7 +64,7 @@ export function noticeOf(input: string): Notice {
 }
 
 function contentOf(event: ActionEvent): Omit<Notice, "event" | "addrs"> {
-  const { atMs, incident, failover, certificate } = event;
+  const { atMs, incident, failover, certificate, fence } = event;
   // Receivers identify an incident by the cluster in which it began, so the notice always names that one.
   const cluster = incident?.began ?? event.cluster;
   if (failover !== undefined && event.test === undefined) {
@@ -67,6 +72,10 @@ function contentOf(event: ActionEvent): Omit<Notice, "event" | "addrs"> {
     const text = failoverText(failover, atMs);
     const thread = `clusterduck-${cluster}-failover-${failover.id}-${failover.atMs}`;
     return { title, text, cluster, atMs, incident: null, failover, isTest: false, thread };
+  }
+  if (fence !== undefined) {
+    const thread = `clusterduck-${cluster}-fence-${fence.id}`;
+    return { ...fenceText(fence, atMs), cluster, atMs, incident: null, fence, isTest: false, thread };
   }
   if (certificate !== undefined) {
     const thread = `clusterduck-${cluster}-certificate-${certificate.endsAtMs}-${certificate.sinceMs}`;

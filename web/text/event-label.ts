@@ -13,6 +13,7 @@ export const EVENT_KINDS: Readonly<Record<string, string>> = {
   panic: "Panic mode",
   incident: "Incident",
   failover: "Failover",
+  fence: "Fencing",
   config: "Configuration",
   delivery: "Load balancer",
   run: "Trigger",
@@ -46,11 +47,13 @@ const TYPE_TONES: Readonly<Record<string, Tone>> = {
   "node_certificate.expiring": "degraded",
   "failover.started": "degraded",
   failover: "degraded",
+  "fence.ended": "healthy",
 };
 
 /** The colour that makes failures and recoveries stand out in a list. Other events are neutral. */
 export function eventTone({ type, data }: Event): Tone {
   if (type === "state") return stateTone(String(data["to"]));
+  if (type === "fence.started") return data["isPrimary"] === true ? "down" : "degraded";
   if (type === "panic") return data["isPanic"] === true ? "down" : "healthy";
   if (type !== "incident") return TYPE_TONES[type] ?? "unknown";
   return data["phase"] === "over" ? "healthy" : data["phase"] === "acknowledged" ? "degraded" : "down";

@@ -1,6 +1,7 @@
 import type { ClusterConfig } from "../../../common/config/model.js";
 import type { EventType } from "../../../common/events/catalogue.js";
 import type { ProxySyncStatus } from "../../deliver/sync-status.js";
+import { openFenceOf } from "../../state/failover/open-fence.js";
 import type { NodeRecord } from "../../state/model.js";
 import { heldStateOf, isAssessed, clusterNodes, nodeCounts } from "../../state/state.js";
 import { floorToSecond } from "../../../common/text/time-format.js";
@@ -46,7 +47,9 @@ export function headlineInputOf(context: ControlContext, problems: readonly Prob
     clusters: Object.values(config.value.clusters).map((cluster) => {
       const nodes = clusterNodes(replica.state, cluster.name);
       const health = clusterHealthOf(cluster, nodes, nowMs);
-      const lacksPrimary = health.lacksPrimary && !isInSwitchoverGap(replica.state, cluster.name, nowMs);
+      const isFenced = cluster.failover === "auto" && openFenceOf(replica.state, cluster.name) !== undefined;
+      const lacksPrimary =
+        isFenced || (health.lacksPrimary && !isInSwitchoverGap(replica.state, cluster.name, nowMs));
       return { ...health, lacksPrimary, loss: lossOf(nodes, context) };
     }),
     lateProxies: balancers.balancers().flatMap(({ name, proxies }) =>

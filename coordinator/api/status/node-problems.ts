@@ -12,7 +12,7 @@ import { heldStateOf, isActive, isAssessed, nodeCounts } from "../../state/state
 import { checkedRoleProblems } from "./checked-role-problems.js";
 import { consequenceOfState } from "./consequences.js";
 import type { ControlContext, Problem } from "../context.js";
-import { failoverProblems, replicaProblems } from "./role-problems.js";
+import { failoverProblems, fenceProblems, replicaProblems } from "./role-problems.js";
 import { rotationReasonText } from "./rotation-text.js";
 import { routedRole } from "./routed-role.js";
 import { isInSwitchoverGap } from "./switchover-gap.js";
@@ -41,6 +41,7 @@ export function nodeProblems(context: ControlContext): Problem[] {
     return [
       ...outageProblems(cluster, nodes, context),
       ...(CLUSTER_TYPES[cluster.type].hasFailover ? failoverProblems(cluster, context) : []),
+      ...(CLUSTER_TYPES[cluster.type].hasFailover ? fenceProblems(cluster, context) : []),
       ...(cluster.failover === "auto" ? [] : splitBrainProblems(cluster, inUse)),
       ...(hasRoleCheck(cluster) ? checkedRoleProblems(context.replica.state, cluster.name) : []),
       ...readinessProblems(cluster, context),

@@ -1,4 +1,8 @@
 import type { ClusterConfig } from "../../../common/config/model.js";
+import { FENCE_CAUSE_TEXTS } from "../../../common/display/fence-text.js";
+import { FENCE_ADDR } from "../../../redis/status.js";
+import { openFenceOf } from "../../state/failover/open-fence.js";
+import { currentPrimary } from "../../state/failover/primary.js";
 import type { NodeRecord } from "../../state/model.js";
 import type { ControlContext, Problem } from "../context.js";
 import { roleAnomalyOf } from "./role-anomaly.js";
@@ -8,6 +12,20 @@ export function failoverProblems({ name }: ClusterConfig, { failovers }: Control
   return failovers
     .problemsOf(name)
     .map((problem) => ({ ...problem, severity: "error", subject: `cluster ${name}` }));
+}
+
+/** A fenced primary. Its agent reports that before a health check can, and a health check also without the agent. */
+export function fenceProblems({ name }: ClusterConfig, { replica, knowledge }: ControlContext): Problem[] {
+  const primary = currentPrimary(replica.state, name);
+  if (primary === null) return [];
+  const { node, isServing } = primary;
+  const fence = openFenceOf(replica.state, name);
+  const isSeenFenced =
+    !isServing && node.state !== "down" && knowledge.factsOf(node)["primary"] === FENCE_ADDR;
+  if (fence?.addr !== node.addr && !isSeenFenced) return [];
+  const reason = fence === undefined ? "" : `: ${FENCE_CAUSE_TEXTS[fence.reason]}`;
+  const message = `The primary ${node.addr} is fenced and rejects writes${reason}`;
+  return [{ severity: "error", subject: `cluster ${name}`, message, hint: `duckctl explain ${name}` }];
 }
 
 /** Replicas that do not replicate directly from the primary. A failover would skip them. */

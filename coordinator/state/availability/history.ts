@@ -26,8 +26,11 @@ const SUMS = ["healthy", "degraded", "down", "maintenance", "recoveries", "recov
 const PERIOD_SIZE = 1 + SUMS.length;
 /** A stored change is `atMs * STATUS_SLOTS + status`. */
 const STATUS_SLOTS = 8;
-/** The order is stored and must not change. `paused` is the write pause of a switchover: downtime, but no outage. */
-const STORED_STATUSES = ["healthy", "degraded", "down", "maintenance", "noData", "paused"] as const;
+/**
+ * The order is stored and must not change. `paused` is the write pause of a switchover: downtime, but no outage. `fenced`
+ * is downtime that an agent has measured, so it also counts inside a gap.
+ */
+const STORED_STATUSES = ["healthy", "degraded", "down", "maintenance", "noData", "paused", "fenced"] as const;
 export type StoredStatus = (typeof STORED_STATUSES)[number];
 
 export const NO_HISTORY: AvailabilityRecord = { totals: [], changes: [], outageMs: null };
@@ -37,6 +40,8 @@ export type StatusSpan = {
   readonly fromMs: number;
   readonly untilMs: number;
   readonly status: AvailabilityStatus;
+  /** The gaps during which the status is not known. */
+  readonly gaps: readonly DataGap[];
   /** The downtime of the outage that ended at `fromMs`. Null if none did. */
   readonly recoveryMs: number | null;
   /** The downtime of the current outage up to `untilMs`. Null if there is none. Time without data ends no outage. */
@@ -71,24 +76,49 @@ export function withStatus(
   const previous = earlier.at(-1);
   const isRepeated = previous !== undefined && statusOf(previous) === status;
   // Unlike a spread, `concat` allocates no spare capacity.
-  const change = sinceMs * STATUS_SLOTS + STORED_STATUSES.indexOf(status);
+  const change = changeOf(sinceMs, status);
   return { ...record, changes: isRepeated ? earlier : earlier.concat(change) };
+}
+
+/** Overwrites a past period of the exact history, except its maintenance and fences. Overlaps therefore count once. */
+export function withDowntime(
+  record: AvailabilityRecord,
+  status: "down" | "fenced",
+  period: { readonly fromMs: number; readonly untilMs: number },
+): AvailabilityRecord {
+  const [fromMs, untilMs] = [Math.round(period.fromMs), Math.round(period.untilMs)];
+  const changes = record.changes.flatMap((change, at) => {
+    const [startMs, endMs] = [timeOf(change), timeOf(record.changes[at + 1] ?? Infinity)];
+    const before = statusOf(change);
+    const overlaps = Math.max(startMs, fromMs) < Math.min(endMs, untilMs);
+    if (!overlaps || before === "maintenance" || before === "fenced") return change;
+    return [
+      ...(startMs < fromMs ? [change] : []),
+      changeOf(Math.max(startMs, fromMs), status),
+      ...(untilMs < endMs ? [changeOf(untilMs, before)] : []),
+    ];
+  });
+  const isNew = (change: number, at: number): boolean =>
+    at === 0 || statusOf(change) !== statusOf(changes[at - 1] ?? 0);
+  return { ...record, changes: changes.filter(isNew) };
 }
 
 /** The exact part of a history, oldest first. The last span never ends. */
 export function statusSpansOf(
   { changes, outageMs: carriedMs }: AvailabilityRecord,
-  gaps: readonly DataGap[],
+  allGaps: readonly DataGap[],
 ): StatusSpan[] {
   let outageMs = carriedMs;
   return changes.map((change, at) => {
     const next = changes[at + 1];
     const [fromMs, untilMs] = [timeOf(change), next === undefined ? Infinity : timeOf(next)];
-    const status = statusOf(change);
+    const stored = statusOf(change);
+    const status = stored === "fenced" ? "down" : stored;
+    const gaps = stored === "fenced" ? [] : allGaps;
     const recoveryMs = status === "down" || status === "noData" ? null : outageMs;
     if (status === "down") outageMs = (outageMs ?? 0) + observedMs(gaps, fromMs, untilMs);
     else if (status !== "noData") outageMs = null;
-    return { fromMs, untilMs, status: status === "paused" ? "down" : status, recoveryMs, outageMs };
+    return { fromMs, untilMs, status: status === "paused" ? "down" : status, gaps, recoveryMs, outageMs };
   });
 }
 
@@ -145,9 +175,9 @@ export function compactHistory(
   nowMs: number,
 ): AvailabilityRecord {
   const spans = statusSpansOf(record, gaps).slice(0, -Math.floor(size * CHANGES_SHARE));
-  const periods = spans.map(({ fromMs, untilMs, status, recoveryMs }) => {
+  const periods = spans.map(({ fromMs, untilMs, status, gaps: unknown, recoveryMs }) => {
     const period = emptyPeriod(fromMs, untilMs);
-    if (status !== "noData") period[status] = observedMs(gaps, fromMs, untilMs);
+    if (status !== "noData") period[status] = observedMs(unknown, fromMs, untilMs);
     period.recoveries = recoveryMs === null ? 0 : 1;
     period.recoveryMs = recoveryMs ?? 0;
     return period;
@@ -191,6 +221,10 @@ function storedTotals(periods: readonly PeriodTotals[]): readonly number[] {
 
 function emptyPeriod(fromMs: number, untilMs: number): PeriodTotals {
   return { fromMs, untilMs, healthy: 0, degraded: 0, down: 0, maintenance: 0, recoveries: 0, recoveryMs: 0 };
+}
+
+function changeOf(atMs: number, status: StoredStatus): number {
+  return atMs * STATUS_SLOTS + STORED_STATUSES.indexOf(status);
 }
 
 function timeOf(change: number): number {

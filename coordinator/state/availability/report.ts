@@ -64,7 +64,7 @@ function timeByBucket({ periods, spans }: History, query: AvailabilityQuery): Ms
       time[status] += addedMs;
     };
     for (const span of spansIn(startMs, endMs))
-      add(span.status, observedMs(gaps, Math.max(span.fromMs, startMs), Math.min(span.untilMs, endMs)));
+      add(span.status, observedMs(span.gaps, Math.max(span.fromMs, startMs), Math.min(span.untilMs, endMs)));
     for (const period of periodsIn(startMs, endMs)) {
       const share = shareOf(period, startMs, endMs, gaps);
       // Rounding the running sum instead of each part keeps the parts from adding up to less than the whole.

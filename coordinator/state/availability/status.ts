@@ -1,6 +1,7 @@
 /** How the committed state of a node or cluster counts for availability. See docs/explanation/availability.md. */
 import { hasRoleCheck } from "../../../common/config/cluster-types.js";
 import { failoverInProgress } from "../failover/failovers.js";
+import { openFenceOf } from "../failover/open-fence.js";
 import { currentPrimary, primaryRecord } from "../failover/primary.js";
 import type { NodeRecord, StateView } from "../model.js";
 import { isRestartSwitchingOver } from "../restarts/switchover.js";
@@ -10,7 +11,7 @@ export type AvailabilityStatus = "healthy" | "degraded" | "down" | "maintenance"
 
 type ClusterState = Pick<StateView, "config" | "nodes" | "failovers" | "restarts">;
 
-export function isAvailable(status: AvailabilityStatus | "paused"): boolean {
+export function isAvailable(status: AvailabilityStatus | "paused" | "fenced"): boolean {
   return status === "healthy" || status === "degraded";
 }
 
@@ -44,6 +45,7 @@ function writeAvailability(
       nodes.some(({ role }) => role === "replica") || primaryRecord(state, cluster) !== undefined;
     return notServingStatus(isReplicated ? [primary.node] : nodes);
   }
+  if (openFenceOf(state, cluster)?.addr === primary.node.addr) return "down";
   // During a failover the old primary is fenced, even if it passes its checks again.
   const change = failoverInProgress(state, cluster);
   if (change?.from === null && change.replaced === primary.node.addr && change.to !== change.replaced)

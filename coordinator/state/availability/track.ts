@@ -5,6 +5,7 @@ import { MAX_AVAILABILITY_SIZE, OWN_AVAILABILITY_SIZE, SHARED_AVAILABILITY_SIZE 
 import type { Command } from "../commands.js";
 import type { ApplyContext } from "../context.js";
 import { failoverInProgress } from "../failover/failovers.js";
+import { fencedPeriodOf } from "../failover/fences.js";
 import { allows } from "../features.js";
 import type { AvailabilityRecord, StateView } from "../model.js";
 import { allAddrs, clusterConfig } from "../state.js";
@@ -13,6 +14,7 @@ import {
   historySize,
   latestStatus,
   NO_HISTORY,
+  withDowntime,
   withoutExpired,
   withStatus,
 } from "./history.js";
@@ -47,6 +49,29 @@ export function trackAvailability(context: ApplyContext, command: Command): void
     if (clusterConfig(state, cluster) === undefined) store(state.clusterAvailability, cluster, null);
     else append(context, state.clusterAvailability, cluster, clusterStatus(state, cluster));
   }
+  if (allows(state, "fenceReports")) trackPastDowntime(context, command);
+}
+
+/** Writes stop before a primary is marked down, and a fence may be reported long after it has ended. */
+function trackPastDowntime(context: ApplyContext, command: Command): void {
+  const { state, index, atMs } = context;
+  const overwrite = (cluster: string, status: "down" | "fenced", fromMs: number, untilMs: number): void => {
+    const before = state.clusterAvailability.get(cluster);
+    if (before === undefined) return;
+    storeBounded(
+      context,
+      state.clusterAvailability,
+      cluster,
+      withDowntime(before, status, { fromMs, untilMs }),
+    );
+  };
+  if (command.type === "noteFence") {
+    const period = fencedPeriodOf(state, command.fence);
+    if (period !== null) overwrite(command.fence.node.cluster, "fenced", period.fromMs, period.untilMs);
+  }
+  const failover = command.type === "endFailover" ? state.failovers.get(command.id) : undefined;
+  if (failover?.end?.index === index && failover.from === null && failover.end.pauseMs !== null)
+    overwrite(failover.cluster, "down", atMs - Math.ceil(failover.end.pauseMs), atMs);
 }
 
 /** A check can see that a switchover has demoted the primary before the switchover ends. That is not an outage. */
@@ -60,7 +85,8 @@ function clusterStatus(state: StateView, cluster: string): StoredStatus {
 /** The clusters whose status a command can change without changing a node. */
 function untouchedClustersOf({ state }: ApplyContext, command: Command): readonly string[] {
   if (command.type === "applyConfig") return [...state.clusterAvailability.keys()];
-  if (command.type === "beginFailover") return [command.cluster];
+  if (command.type === "beginFailover" || command.type === "reviewFence") return [command.cluster];
+  if (command.type === "noteFence") return [command.fence.node.cluster];
   const failover = command.type === "endFailover" ? state.failovers.get(command.id) : undefined;
   return failover === undefined ? [] : [failover.cluster];
 }
@@ -77,15 +103,24 @@ function trackWritePause(context: ApplyContext, id: string): void {
 }
 
 function append(
-  { state, atMs }: ApplyContext,
+  context: ApplyContext,
   histories: Histories,
   key: string,
   status: StoredStatus,
-  sinceMs = atMs,
+  sinceMs = context.atMs,
 ): void {
   const before = histories.get(key) ?? NO_HISTORY;
   if (latestStatus(before) === status) return;
-  const record = withoutExpired(withStatus(before, status, sinceMs), state.dataGaps, atMs);
+  storeBounded(context, histories, key, withStatus(before, status, sinceMs));
+}
+
+function storeBounded(
+  { state, atMs }: ApplyContext,
+  histories: Histories,
+  key: string,
+  changed: AvailabilityRecord,
+): void {
+  const record = withoutExpired(changed, state.dataGaps, atMs);
   const size = historySize(record);
   const limit =
     sharedSizeOf(histories) < SHARED_AVAILABILITY_SIZE ? MAX_AVAILABILITY_SIZE : OWN_AVAILABILITY_SIZE;

@@ -1,5 +1,6 @@
 /** The events and trigger runs that report a change of the primary. */
 import { failoverText } from "../../../common/display/failover-text.js";
+import type { FailoverReport } from "../../../common/model/failover.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { formatBytes } from "../../../common/text/format-bytes.js";
 import type { ApplyContext } from "../context.js";
@@ -40,9 +41,12 @@ export function reportEnd(
     const details = allows(state, "failoverReports") ? { failover } : {};
     createRuns(context, [{ type: "primary", cluster, node, ...details }]);
   }
-  // Operators cause switchovers and manual role changes themselves. A long wait for the same primary is an incident.
-  if (failover.kind === "failover" || (failover.lostBytes ?? 0) > 0 || failover.backups.length > 0)
-    createFailoverRuns(context, failover);
+  if (isNotifiedChange(failover)) createFailoverRuns(context, failover);
+}
+
+/** Operators cause switchovers and manual role changes themselves. A primary that resumes is reported by its fence. */
+export function isNotifiedChange({ kind, lostBytes, backups }: FailoverReport): boolean {
+  return kind === "failover" || (lostBytes ?? 0) > 0 || backups.length > 0;
 }
 
 /** Reports lost writes or a backup. Both may become known long after the change, when the old primary returns. */

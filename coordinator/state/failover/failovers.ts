@@ -4,6 +4,7 @@ import { MAX_FINISHED_FAILOVERS, MAX_FAILOVER_STEPS } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import { reportBegin, reportEnd, reportLoss } from "./failover-events.js";
+import { endFencesBy } from "./fences.js";
 import { allows } from "../features.js";
 import type {
   CommandResult,
@@ -114,6 +115,7 @@ export function endFailover(
   if (end.isDone && primary !== undefined && allows(state, "bootstrap"))
     context.replaceNode({ ...primary, hasJoined: true });
   reportEnd(context, record, { end, isNewPrimary });
+  if (end.isDone) endFencesBy(context, record);
   return ACCEPTED;
 }
 

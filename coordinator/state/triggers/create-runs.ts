@@ -1,6 +1,7 @@
 /** Creates runs (executions of triggers) for events. Deterministic, so every coordinator has the same runs. */
 import type { TriggerConfig } from "../../../common/config/model.js";
 import type { FailoverReport } from "../../../common/model/failover.js";
+import type { FenceReport } from "../../../common/model/fence.js";
 import type { IncidentReport } from "../../../common/model/incident.js";
 import type { CertificateReport } from "../../../common/model/node-certificate.js";
 import { nodeKey } from "../../../common/model/node.js";
@@ -146,7 +147,7 @@ export function createIncidentRuns(
     const isNotifyOnly = actions.every(({ type }) => type === "notify");
     for (const action of isNotifyOnly ? actions.keys() : [undefined]) {
       const queue = pendingRuns(state, { cluster, trigger, action }).filter(
-        (run) => run.event.type !== "failover" && run.event.type !== "certificate",
+        ({ event: { type } }) => type !== "failover" && type !== "certificate" && type !== "fence",
       );
       const last = queue.at(-1);
       const isSuperseded = isNotifyOnly && last?.event.incident?.id === incident.id;
@@ -175,6 +176,18 @@ export function createFailoverRuns(context: ApplyContext, failover: FailoverRepo
     event,
     (waiting) =>
       waiting.find((run) => run.event.failover?.id === failover.id) ??
+      (waiting.length >= MAX_PENDING_TRIGGER_RUNS ? waiting.at(-1) : undefined),
+  );
+}
+
+/** Reports a fence of the primary to the same receivers as failovers. */
+export function createFenceRuns(context: ApplyContext, fence: FenceReport): void {
+  const event = { ...newEvent(context, { type: "fence", cluster: fence.cluster }), fence };
+  createReportRuns(
+    context,
+    event,
+    (waiting) =>
+      waiting.find((run) => run.event.fence?.id === fence.id) ??
       (waiting.length >= MAX_PENDING_TRIGGER_RUNS ? waiting.at(-1) : undefined),
   );
 }

@@ -200,6 +200,12 @@ export declare type ConnectRequest = Message<"clusterduck.v1.ConnectRequest"> & 
      */
     value: BackupReport;
     case: "backupReport";
+  } | {
+    /**
+     * @generated from field: clusterduck.v1.Fences fences = 10;
+     */
+    value: Fences;
+    case: "fences";
   } | { case: undefined; value?: undefined };
 };
 
@@ -306,6 +312,12 @@ export declare type ConnectResponse = Message<"clusterduck.v1.ConnectResponse"> 
      */
     value: BackupOrder;
     case: "backupOrder";
+  } | {
+    /**
+     * @generated from field: clusterduck.v1.FencesRecorded fences_recorded = 16;
+     */
+    value: FencesRecorded;
+    case: "fencesRecorded";
   } | { case: undefined; value?: undefined };
 };
 
@@ -1103,6 +1115,13 @@ export declare type RedisInstance = Message<"clusterduck.v1.RedisInstance"> & {
    * @generated from field: bool is_foreign = 7;
    */
   isForeign: boolean;
+
+  /**
+   * It responds, but is fenced, and must not be offered to clients.
+   *
+   * @generated from field: bool is_fenced = 8;
+   */
+  isFenced: boolean;
 };
 
 /**
@@ -1995,6 +2014,124 @@ export declare type LeaseRequest = Message<"clusterduck.v1.LeaseRequest"> & {
  * Use `create(LeaseRequestSchema)` to create a new message.
  */
 export declare const LeaseRequestSchema: GenMessage<LeaseRequest>;
+
+/**
+ * The fences of the agent's Redis primaries that are not recorded yet. The agent repeats them until they are.
+ *
+ * @generated from message clusterduck.v1.Fences
+ */
+export declare type Fences = Message<"clusterduck.v1.Fences"> & {
+  /**
+   * @generated from field: repeated clusterduck.v1.Fence fences = 1;
+   */
+  fences: Fence[];
+
+  /**
+   * Echoed from FencesRecorded; 0 if this stream has carried none. It proves that the ages are recent.
+   *
+   * @generated from field: double challenge_ms = 2;
+   */
+  challengeMs: number;
+};
+
+/**
+ * Describes the message clusterduck.v1.Fences.
+ * Use `create(FencesSchema)` to create a new message.
+ */
+export declare const FencesSchema: GenMessage<Fences>;
+
+/**
+ * @generated from message clusterduck.v1.Fence
+ */
+export declare type Fence = Message<"clusterduck.v1.Fence"> & {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * @generated from field: clusterduck.v1.NodeRef node = 2;
+   */
+  node?: NodeRef | undefined;
+
+  /**
+   * "expired", "replaced", "restarted" or "external".
+   *
+   * @generated from field: string reason = 3;
+   */
+  reason: string;
+
+  /**
+   * The time since the fence began.
+   *
+   * @generated from field: double age_ms = 4;
+   */
+  ageMs: number;
+
+  /**
+   * @generated from field: double duration_ms = 5;
+   */
+  durationMs: number;
+
+  /**
+   * "fenced" while it lasts, then "primary", "replica" or "unknown".
+   *
+   * @generated from field: string outcome = 6;
+   */
+  outcome: string;
+};
+
+/**
+ * Describes the message clusterduck.v1.Fence.
+ * Use `create(FenceSchema)` to create a new message.
+ */
+export declare const FenceSchema: GenMessage<Fence>;
+
+/**
+ * The leader's response to Fences.
+ *
+ * @generated from message clusterduck.v1.FencesRecorded
+ */
+export declare type FencesRecorded = Message<"clusterduck.v1.FencesRecorded"> & {
+  /**
+   * @generated from field: repeated clusterduck.v1.FencesRecorded.Recorded recorded = 1;
+   */
+  recorded: FencesRecorded_Recorded[];
+
+  /**
+   * Unless it is 0, the agent must send its fences again with this value.
+   *
+   * @generated from field: double challenge_ms = 2;
+   */
+  challengeMs: number;
+};
+
+/**
+ * Describes the message clusterduck.v1.FencesRecorded.
+ * Use `create(FencesRecordedSchema)` to create a new message.
+ */
+export declare const FencesRecordedSchema: GenMessage<FencesRecorded>;
+
+/**
+ * @generated from message clusterduck.v1.FencesRecorded.Recorded
+ */
+export declare type FencesRecorded_Recorded = Message<"clusterduck.v1.FencesRecorded.Recorded"> & {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * @generated from field: string outcome = 2;
+   */
+  outcome: string;
+};
+
+/**
+ * Describes the message clusterduck.v1.FencesRecorded.Recorded.
+ * Use `create(FencesRecorded_RecordedSchema)` to create a new message.
+ */
+export declare const FencesRecorded_RecordedSchema: GenMessage<FencesRecorded_Recorded>;
 
 /**
  * @generated from message clusterduck.v1.GuardedNode

@@ -1,0 +1,32 @@
+/** Fences travel with their age instead of a timestamp, so the hosts' clocks need not agree. `nowMs` is monotonic. */
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import type { Fences, FencesSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import { FENCE_CAUSES, FENCE_OUTCOMES, MAX_LOGGED_FENCES } from "../model/fence.js";
+import type { FenceBatch } from "../model/fence.js";
+import { fromDuration, fromName, fromNodeRef } from "./values.js";
+
+export function encodeFences(
+  { fences, challengeMs }: FenceBatch,
+  nowMs: number,
+): MessageInitShape<typeof FencesSchema> {
+  return {
+    challengeMs,
+    fences: fences.map(({ sinceMs, ...fence }) => ({ ...fence, ageMs: nowMs - sinceMs })),
+  };
+}
+
+/** @throws ClusterduckError INVALID_ARGUMENT */
+export function decodeFences({ fences, challengeMs }: Fences, nowMs: number): FenceBatch {
+  return {
+    challengeMs,
+    fences: fences.slice(0, MAX_LOGGED_FENCES).map((fence) => ({
+      id: fromName(fence.id, "a fence's ID"),
+      node: fromNodeRef(fence.node),
+      // A newer agent may send values that this version does not know.
+      reason: FENCE_CAUSES.find((each) => each === fence.reason) ?? "external",
+      outcome: FENCE_OUTCOMES.find((each) => each === fence.outcome) ?? "unknown",
+      sinceMs: nowMs - fromDuration(fence.ageMs, "a fence's age"),
+      durationMs: fromDuration(fence.durationMs, "a fence's duration"),
+    })),
+  };
+}
