@@ -40,6 +40,7 @@ export type ExecutorOptions = {
   readonly losses: LossReporter;
   /** Runs the health checks of these nodes now. */
   readonly checkNow: (nodes: readonly NodeRef[]) => void;
+  readonly signal: AbortSignal;
 };
 
 export type ExecutableAction = Exclude<FailoverAction, { kind: "wait" | "probeAgain" | "refuse" }>;

@@ -20,7 +20,10 @@ import { isServing } from "./primary-health.js";
 import { roleChangeProblems } from "./role-changes.js";
 import type { FailoverAction, ClusterView, FailoverProblem, OperatorRequest } from "./view.js";
 
-export type ReconcilerOptions = Omit<ExecutorOptions, "observer" | "journal" | "backups" | "losses"> &
+export type ReconcilerOptions = Omit<
+  ExecutorOptions,
+  "observer" | "journal" | "backups" | "losses" | "signal"
+> &
   Pick<ClusterBackupsOptions, "saveDataset"> &
   Pick<ObserverOptions, "cluster" | "connect">;
 
@@ -66,7 +69,7 @@ export class Reconciler {
     const parts = { ...options, observer: this.#observer, journal: this.#journal };
     this.#backups = new ClusterBackups({ ...parts, onChange, signal });
     this.#losses = new LossReporter(options.replica, this.#journal);
-    this.#executor = new Executor({ ...parts, backups: this.#backups, losses: this.#losses });
+    this.#executor = new Executor({ ...parts, backups: this.#backups, losses: this.#losses, signal });
     this.#running = this.#run(signal);
   }
 
