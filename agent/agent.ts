@@ -8,6 +8,7 @@ import { refusedWritesWarning } from "../common/model/refused-writes.js";
 import type { ObservationReport } from "../common/model/observation.js";
 import { COMMIT, VERSION } from "../common/version.js";
 import type { Welcome } from "../proto/gen/clusterduck/v1/agent_pb.js";
+import { BackupQueue } from "../redis/backup/backup-queue.js";
 import type { SentinelTier } from "../sentinel/records.js";
 import { containerBridgeAddresses, withLocalAddresses } from "./address-history.js";
 import type { AddressHistory } from "./address-history.js";
@@ -55,6 +56,7 @@ export class Agent {
   readonly #proxies: LocalProxies;
   readonly #fencers: Fencers;
   readonly #fenceLog: FenceLog;
+  readonly #backups: BackupQueue;
   readonly #hostServers: HostServers;
   readonly #triggerRuns: TriggerRuns;
   readonly #pool: PoolServers;
@@ -119,6 +121,12 @@ export class Agent {
       onFenceChange: (node, change) => this.#fenceLog.onFenceChange(node, change),
       memories: new Map(Object.entries(state.fencing)),
       onMemoryChange: () => this.#saver.saveStateDurably(),
+    });
+    this.#backups = new BackupQueue({
+      dir: config.stateDir,
+      clock,
+      logger: logger.child("failover"),
+      onUpdate: (update) => broadcast((session) => session.sendBackupUpdate(update)),
     });
     this.#hostServers = new HostServers({
       clock,
@@ -206,6 +214,7 @@ export class Agent {
       this.#schedule.close();
       this.#fencers.close();
       this.#triggerRuns.close();
+      await this.#backups.close();
       await this.#sources.close();
       await this.#pool.close();
       await this.#saver.flush();
@@ -331,6 +340,7 @@ export class Agent {
       onProbe: (node, durationMs) => this.#schedule.probe(node, durationMs),
       onBundle: (message) => dispatcher.receive(message),
       onLease: (lease) => this.#fencers.onLease(lease),
+      onBackup: (order) => this.#backups.handleOrder(order, this.#findNode(nodeKey(order.node))?.checks),
       onRun: (order) => this.#triggerRuns.handleOrder(order),
     };
   }

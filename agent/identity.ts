@@ -66,6 +66,7 @@ export function buildHello(
       ports === null ? [] : name,
     ),
     answersDiscovery: config.dns !== null || config.http !== null || config.consulApi !== null,
+    runsBackups: true,
     wantsCatalog: config.consulApi !== null,
   };
 }

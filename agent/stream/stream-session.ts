@@ -23,6 +23,8 @@ import { encodeFences } from "../../common/wire/fences.js";
 import { encodePoolReports } from "../../common/wire/pool.js";
 import { proxyHealthToWire } from "../../common/wire/proxy-health.js";
 import { toUint32, toUint64 } from "../../common/wire/values.js";
+import type { BackupUpdate } from "../../common/model/backup.js";
+import { encodeBackupReport } from "../../common/wire/backup.js";
 import { encodeRunEnd } from "../../triggers/order.js";
 import type { RunEnd } from "../../triggers/order.js";
 import { BatchEncoder } from "./batch-encoder.js";
@@ -94,6 +96,9 @@ export class StreamSession {
   }));
   readonly #runEnds = this.#outbox.addKeyed((end: RunEnd) => ({
     message: { case: "runEnded", value: encodeRunEnd(end) },
+  }));
+  readonly #backupUpdates = this.#outbox.addKeyed((update: BackupUpdate) => ({
+    message: { case: "backupReport", value: encodeBackupReport(update) },
   }));
   readonly #declarations = this.#outbox.addKeyed(
     ({ nodes = [], hasPartialNodes = false, sourceProblems = [] }: StreamSessionOptions["hello"]) => ({
@@ -167,6 +172,10 @@ export class StreamSession {
   /** Sends the nodes of a current hello. They replace any that are not sent yet. */
   sendDeclaration(hello: StreamSessionOptions["hello"]): void {
     this.#declarations.set("", hello);
+  }
+
+  sendBackupUpdate(update: BackupUpdate): void {
+    this.#backupUpdates.set(update.id, update);
   }
 
   sendApplyOutcome(outcome: ApplyOutcome): void {

@@ -29,6 +29,8 @@ import { NO_SERVICES } from "../../common/model/services.js";
 import type { Services } from "../../common/model/services.js";
 import { catalogDigest, decodeCatalog } from "../../common/wire/catalog.js";
 import { decodeServices, servicesDigest } from "../../common/wire/services.js";
+import type { DatasetOrder } from "../../common/model/backup.js";
+import { decodeBackupOrder } from "../../common/wire/backup.js";
 import { decodePrimaries } from "../../sentinel/wire.js";
 import type { PrimariesSnapshot } from "../../sentinel/wire.js";
 import { decodeRunOrder } from "../../triggers/order.js";
@@ -94,6 +96,7 @@ export type StreamHandlers = {
   readonly fences?: StreamSessionOptions["fences"];
   readonly onFencesRecorded?: (recorded: FenceReceipt["recorded"]) => void;
   readonly onLease: (lease: Lease) => void;
+  readonly onBackup: (order: DatasetOrder) => void;
   readonly onRun: (order: RunOrder) => void;
 };
 
@@ -367,6 +370,9 @@ export class CoordinatorStream {
       case "fencesRecorded":
         handlers.onFencesRecorded?.(message.value.recorded);
         if (message.value.challengeMs !== 0) session.onFenceChallenge(message.value.challengeMs);
+        return;
+      case "backupOrder":
+        handlers.onBackup(decodeBackupOrder(message.value));
         return;
       case "run":
         handlers.onRun(decodeRunOrder(message.value));

@@ -138,6 +138,7 @@ function handlersOf({ id, nodes }: FleetAgent): StreamHandlers {
     onProbe: ignore,
     onBundle: ignore,
     onLease: ignore,
+    onBackup: ignore,
     onRun: ignore,
   };
 }

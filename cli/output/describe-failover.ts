@@ -42,6 +42,6 @@ function describeLoss({ kind, outcome, lostBytes }: Failover): string {
   if (lostBytes !== undefined) return formatLoss(Number(lostBytes));
   const isMeasurable = kind === "failover" && outcome === "done";
   return isMeasurable
-    ? "unknown; the old primary has not reported its last replication offset, which a restart can erase"
+    ? "unknown; the old primary has not returned, or its replication offset is inconclusive, as after a restart"
     : "";
 }

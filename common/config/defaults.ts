@@ -50,9 +50,9 @@ export const CONFIG_DEFAULTS = {
     maxDisconnectMs: 10_000,
     /** Diverged writes that are discarded without a backup, in replication bytes. Raise it for caches. */
     maxDiscardBytes: 0,
-    /** Backups of diverged data per cluster and coordinator. A full restart can need one for each replica. */
+    /** Backups of diverged data per cluster and host. A full restart can need one for each replica. */
     backups: 3,
-    /** The largest dataset that is backed up. Backups share the coordinator's disk with its log. */
+    /** The largest dataset that is backed up. Backups may share a disk with Redis. */
     maxBackupBytes: 2 ** 30,
   },
   trigger: { throttleMs: 0 },

@@ -295,7 +295,8 @@ export const EVENTS = {
       pauseMs: "how long writes were unavailable; null if unknown",
       run: "identifies the new primary's process",
       lostBytes: "replication bytes that never reached the new primary",
-      backup: "a saved dataset: `addr`, `coordinator`, `path`, `keys`, `bytes` and `atMs`",
+      backup:
+        "a saved dataset: `addr`, `agent` or `coordinator`, `datasetId`, `path`, `keys`, `bytes` and `atMs`",
     },
   },
   "fence.started": {

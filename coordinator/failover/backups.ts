@@ -1,17 +1,22 @@
-/** Runs backups in child processes of this coordinator. */
+/** Sends each backup to the node's agent and follows it. Without an agent that can run it, this coordinator does. */
 import { randomUUID } from "node:crypto";
 import type { Clock } from "../../common/async/clock.js";
-import type { CheckConfig } from "../../common/config/model.js";
+import { Wakeup } from "../../common/async/wakeup.js";
+import { backupHostName } from "../../common/display/failover-text.js";
 import type { Logger } from "../../common/logging/logger.js";
+import { isBackupRunning } from "../../common/model/backup.js";
 import type { BackupProgress, BackupState, DatasetOrder } from "../../common/model/backup.js";
 import { BackupQueue } from "../../redis/backup/backup-queue.js";
+import type { FleetServer } from "../fleet/agent-streams.js";
+import type { Replica } from "../replica/replica.js";
+import { allows } from "../state/features.js";
 import type { DatasetBackup } from "../state/model.js";
+import { clusterConfig } from "../state/state.js";
 
 type BackupHost = Pick<DatasetBackup, "coordinator" | "agent">;
 
 export type BackupRequest = Omit<DatasetOrder, "id"> & {
   readonly onProgress: (progress: BackupProgress, host: BackupHost) => void;
-  readonly checks: readonly CheckConfig[];
   readonly signal: AbortSignal;
 };
 
@@ -20,27 +25,95 @@ export type SaveDataset = (
   request: BackupRequest,
 ) => Promise<(BackupHost & Pick<DatasetBackup, "path" | "bytes">) | { readonly differingBytes: number }>;
 
-const POLL_MS = 200;
+type BackupDispatcherOptions = {
+  readonly coordinatorId: string;
+  readonly dataDir: string;
+  readonly replica: Pick<Replica, "state">;
+  readonly fleet: Pick<FleetServer, "localAgentOf" | "backUp" | "listen">;
+  readonly clock: Clock;
+  readonly logger: Logger;
+};
 
-export function backupSaver(dir: string, coordinator: string, clock: Clock, logger: Logger): SaveDataset {
-  const states = new Map<string, BackupState>();
-  const queue = new BackupQueue({ dir, clock, logger, onUpdate: ({ id, state }) => states.set(id, state) });
-  return async ({ checks, onProgress, signal, ...order }) => {
+const ORDER_EVERY_MS = 1_000;
+/** How long a disconnected agent may take to restart before the coordinator takes its backup over. */
+const AGENT_WAIT_MS = 10_000;
+
+export class BackupDispatcher {
+  readonly #options: BackupDispatcherOptions;
+  readonly #queue: BackupQueue;
+  /** Key: order ID. `agent` is the sender, or undefined for this coordinator's queue. */
+  readonly #receivers = new Map<string, (state: BackupState, agent?: string) => void>();
+  readonly #unsubscribe: () => void;
+
+  constructor(options: BackupDispatcherOptions) {
+    const { dataDir: dir, fleet, clock, logger } = options;
+    this.#options = options;
+    this.#queue = new BackupQueue({
+      dir,
+      clock,
+      logger,
+      onUpdate: ({ id, state }) => this.#receivers.get(id)?.(state),
+    });
+    this.#unsubscribe = fleet.listen({
+      onBackupReport: (agent, { id, state }) => this.#receivers.get(id)?.(state, agent),
+    });
+  }
+
+  readonly saveDataset: SaveDataset = async (request) => {
+    const { coordinatorId, replica, fleet, clock } = this.#options;
+    const { node } = request;
+    const agent = allows(replica.state, "agentBackups") ? fleet.localAgentOf(node) : null;
+    if (agent !== null) {
+      let sentMs = clock.monotonicMs();
+      const result = await this.#follow(request, { coordinator: "", agent }, (order) => {
+        const delivery = fleet.backUp(agent, order);
+        if (delivery === "sent") sentMs = clock.monotonicMs();
+        return delivery !== "unsupported" && clock.monotonicMs() - sentMs < AGENT_WAIT_MS;
+      });
+      if (result !== null) return result;
+    }
+    const result = await this.#follow(request, { coordinator: coordinatorId }, (order) => {
+      const checks = clusterConfig(replica.state, node.cluster)?.checks;
+      if (checks !== undefined) this.#queue.handleOrder(order, checks);
+      return checks !== undefined;
+    }).finally(() => this.#queue.cancel(node));
+    if (result === null) throw new Error("its cluster was removed");
+    return result;
+  };
+
+  close(): Promise<void> {
+    this.#unsubscribe();
+    return this.#queue.close();
+  }
+
+  /** Repeats the order until it has an outcome, because an agent may restart. Null once `send` returns false. */
+  async #follow(
+    { onProgress, signal, ...work }: BackupRequest,
+    host: BackupHost,
+    send: (order: DatasetOrder) => boolean,
+  ): Promise<Awaited<ReturnType<SaveDataset>> | null> {
     const id = randomUUID();
+    const wakeup = new Wakeup();
+    let state = { phase: "queued", keys: 0, bytes: 0 } as BackupState;
+    this.#receivers.set(id, (next, sender) => {
+      if (sender !== host.agent || !isBackupRunning(state)) return;
+      state = next;
+      if (isBackupRunning(next)) onProgress(next, host);
+      else wakeup.wake();
+    });
     try {
-      for (;;) {
+      while (isBackupRunning(state)) {
         signal.throwIfAborted();
-        queue.handleOrder({ ...order, id }, checks);
-        const state = states.get(id) as BackupState;
-        if (state.phase === "failed") throw new Error(state.message);
-        if (state.phase === "unneeded") return { differingBytes: state.bytes };
-        if (state.phase === "saved") return { coordinator, path: state.path, bytes: state.bytes };
-        onProgress(state, { coordinator });
-        await clock.sleep(POLL_MS, signal);
+        onProgress(state, host);
+        if (!send({ ...work, id })) return null;
+        await wakeup.wait(signal).finally(this.#options.clock.after(ORDER_EVERY_MS, () => wakeup.wake()));
       }
     } finally {
-      queue.cancel(order.node);
-      states.delete(id);
+      this.#receivers.delete(id);
     }
-  };
+    if (state.phase === "failed") throw new Error(`${state.message} (reported by ${backupHostName(host)})`);
+    return state.phase === "saved"
+      ? { ...host, path: state.path, bytes: state.bytes }
+      : { differingBytes: state.bytes };
+  }
 }

@@ -11,7 +11,6 @@ import { formatBytes } from "../../common/text/format-bytes.js";
 import { datasetId } from "../../redis/backup/dataset-id.js";
 import type { Replica } from "../replica/replica.js";
 import { allows } from "../state/features.js";
-import { clusterConfig } from "../state/state.js";
 import type { BackupRequest, SaveDataset } from "./backups.js";
 import type { Journal } from "./journal.js";
 import type { ClusterObserver } from "./observer.js";
@@ -88,16 +87,7 @@ export class ClusterBackups {
     };
     await withAnySignal([this.#options.signal, backup.stopping.signal], async (signal) => {
       try {
-        await this.#commit(
-          view,
-          server,
-          await saveDataset({
-            ...order,
-            checks: clusterConfig(this.#options.replica.state, view.name)?.checks ?? [],
-            onProgress,
-            signal,
-          }),
-        );
+        await this.#commit(view, server, await saveDataset({ ...order, onProgress, signal }));
         observer.noteAttempt(addr, { failures: 0, problem: null });
       } catch (thrown) {
         if (!signal.aborted) this.#backOff(view, server, messageOf(thrown));

@@ -11,6 +11,8 @@ import { encodeLease } from "../../common/wire/lease.js";
 import { decodeObservationReport } from "../../common/wire/observation.js";
 import type { LeaseResponse } from "../../common/model/lease.js";
 import { fromDuration, invalidMessage, toUint64 } from "../../common/wire/values.js";
+import type { DatasetOrder } from "../../common/model/backup.js";
+import { encodeBackupOrder } from "../../common/wire/backup.js";
 import { encodeRunOrder } from "../../triggers/order.js";
 import type { RunOrder } from "../../triggers/order.js";
 import { sizeOf } from "../state/bounds.js";
@@ -70,6 +72,10 @@ export class AgentConnection {
   /** Only the newest receipt is sent, so the key is constant. */
   readonly fenceReceipts = this.#outbox.addKeyed(({ recorded, challengeMs }: FenceReceipt) => ({
     message: { case: "fencesRecorded", value: { recorded: [...recorded], challengeMs } },
+  }));
+  /** Unsent backup orders. They follow the assignment, which has the node's credentials. Key: node key. */
+  readonly backups = this.#outbox.addKeyed((order: DatasetOrder) => ({
+    message: { case: "backupOrder", value: encodeBackupOrder(order) },
   }));
   readonly sendMembers = this.#outbox.addFlag(() => this.#sources.members());
   readonly #sendAcknowledgement = this.#outbox.addFlag(() => {

@@ -8,6 +8,7 @@ import { decodeApplyOutcome } from "../../common/wire/bundle.js";
 import { decodeFences } from "../../common/wire/fences.js";
 import { decodeLeaseRequest } from "../../common/wire/lease.js";
 import { invalidMessage } from "../../common/wire/values.js";
+import { decodeBackupReport } from "../../common/wire/backup.js";
 import type { ConnectRequest } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { decodeRunEnd } from "../../triggers/order.js";
 import { PER_AGENT_RATE } from "./agent-admission.js";
@@ -93,6 +94,11 @@ function handleMessage(agent: FleetAgent, { message }: ConnectRequest, options: 
       const batch = decodeFences(message.value, agent.lastMessageAtMs);
       for (const listener of listeners)
         listener.onFences?.(id, batch, (receipt) => agent.connection?.fenceReceipts.set("", receipt));
+      return;
+    }
+    case "backupReport": {
+      const update = decodeBackupReport(message.value);
+      for (const listener of listeners) listener.onBackupReport?.(id, update);
       return;
     }
     case "runEnded": {

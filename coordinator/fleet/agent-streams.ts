@@ -12,6 +12,8 @@ import type { Bundle } from "../../common/model/delivery.js";
 import type { LeaseResponse } from "../../common/model/lease.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { localAddresses } from "../../common/net/host-identity.js";
+import type { DatasetOrder } from "../../common/model/backup.js";
+import { nodeKey } from "../../common/model/node.js";
 import { AgentService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { RunOrder } from "../../triggers/order.js";
 import type { AppliedEntry, Replica } from "../replica/replica.js";
@@ -134,6 +136,15 @@ export class FleetServer implements Fleet {
     const connection = this.#connectionOf(agentId);
     connection?.runs.set(order.start.trigger, order);
     return connection !== null;
+  }
+
+  /** Orders a backup of a Redis server from its agent. The response arrives at `onBackupReport`. */
+  backUp(agentId: string, order: DatasetOrder): "sent" | "disconnected" | "unsupported" {
+    const agent = this.#agents.get(agentId);
+    if (agent !== undefined && agent.hello.runsBackups !== true) return "unsupported";
+    const connection = this.#connectionOf(agentId);
+    connection?.backups.set(nodeKey(order.node), order);
+    return connection === null ? "disconnected" : "sent";
   }
 
   lease(agentId: string, lease: LeaseResponse): void {

@@ -10,6 +10,7 @@ import type { ObservationReport } from "../../common/model/observation.js";
 import type { Certificate } from "../../common/tls/certificate.js";
 import type { RunEnd, RunOrder } from "../../triggers/order.js";
 import type { PoolServerReport } from "../../common/model/pool.js";
+import type { BackupUpdate } from "../../common/model/backup.js";
 import type { ObserverCandidate } from "./observers.js";
 
 /** This coordinator's current view of an agent. The committed record is in the replicated state. */
@@ -72,6 +73,7 @@ export type FleetListener = {
   readonly onFences?: (agentId: string, batch: FenceBatch, respond: (receipt: FenceReceipt) => void) => void;
   /** Called for each new stream, even one that replaces another. Messages in flight on the old stream may be lost. */
   readonly onStream?: (agentId: string) => void;
+  readonly onBackupReport?: (agentId: string, update: BackupUpdate) => void;
   readonly onRunEnded?: (agentId: string, end: RunEnd) => void;
 };
 

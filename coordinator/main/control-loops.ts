@@ -11,7 +11,7 @@ import { startDelivery } from "../deliver/delivery.js";
 import type { Delivery } from "../deliver/delivery.js";
 import { EnvoyService } from "../deliver/envoy/service.js";
 import { ServiceCatalog } from "../discovery/service-catalog.js";
-import { backupSaver } from "../failover/backups.js";
+import { BackupDispatcher } from "../failover/backups.js";
 import { FailoverManager } from "../failover/failover-manager.js";
 import { FenceRecorder } from "../failover/fence-recorder.js";
 import { runOwnerOf } from "../members/identity.js";
@@ -135,6 +135,15 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers): 
     createApplier: createAppliers({ stateDir: config.dataDir, clock: options.clock }),
   });
   closers.add(() => delivery.close());
+  const backups = new BackupDispatcher({
+    coordinatorId: config.id,
+    dataDir: config.dataDir,
+    replica,
+    fleet,
+    clock: options.clock,
+    logger: logger.child("failover"),
+  });
+  closers.add(() => backups.close());
   const failovers = new FailoverManager({
     replica,
     log,
@@ -142,7 +151,7 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers): 
     clock: options.clock,
     logger: logger.child("failover"),
     checkNow: (nodes) => loop.checkNow(nodes),
-    saveDataset: backupSaver(config.dataDir, config.id, options.clock, logger.child("failover")),
+    saveDataset: backups.saveDataset,
   });
   closers.add(() => failovers.close());
   const fences = new FenceRecorder({

@@ -27,7 +27,7 @@ type Options = {
 };
 
 export async function startManagedRedis(
-  t: TestContext,
+  t: Pick<TestContext, "after">,
   { config = {}, policy = "{}", check = "", more = "", agent: agentKeys = "" }: Options = {},
 ) {
   const folder = await mkdtemp(join(DATA_PARENT, "duck-managed-"));
@@ -85,6 +85,8 @@ agent: {id: a1, state_dir: agent, coordinators: ["${listen}"], dns: false, http:
       await replica.call("CONFIG", "SET", "masteruser", "gone", "masterauth", "gone");
       await primary.call("CLIENT", "KILL", "TYPE", "replica");
     },
+    pids: () => ({ agent: agent.pid, coordinator: coordinator.pid }),
+    stopAgent: () => agent.kill(),
     restartAgent: async (): Promise<void> => {
       await agent.kill();
       agent = runProgram("duck-agent", ["-c", file]);
@@ -103,7 +105,7 @@ agent: {id: a1, state_dir: agent, coordinators: ["${listen}"], dns: false, http:
   };
 }
 
-async function restartable(t: TestContext, dir: string, config: Config) {
+async function restartable(t: Pick<TestContext, "after">, dir: string, config: Config) {
   let server = await startRedis({ dir, config, waitFor: "ready" });
   atEnd(t, () => server.stop());
   const { port, addr } = server;

@@ -46,7 +46,7 @@ export const failoverPolicy = z
       .max(100)
       .default(DEFAULTS.backups)
       .describe(
-        "Number of backups of diverged datasets that each coordinator keeps. With 0, an operator must confirm each resync",
+        "Number of backups of diverged datasets that each host keeps. With 0, a diverged server waits for an operator",
       ),
     max_backup_size: size
       .prefault(`${DEFAULTS.maxBackupBytes / 2 ** 30}GiB`)

@@ -7,11 +7,11 @@ import type { NodeRecord } from "../../state/model.js";
 import type { ControlContext, Problem } from "../context.js";
 import { roleAnomalyOf } from "./role-anomaly.js";
 
-/** Failovers that are waiting for an operator, with the reason and the options. */
+/** Failovers that are waiting for an operator, with the reason and the options, and running backups. */
 export function failoverProblems({ name }: ClusterConfig, { failovers }: ControlContext): Problem[] {
   return failovers
     .problemsOf(name)
-    .map((problem) => ({ ...problem, severity: "error", subject: `cluster ${name}` }));
+    .map((problem) => ({ severity: "error", ...problem, subject: `cluster ${name}` }));
 }
 
 /** A fenced primary. Its agent reports that before a health check can, and a health check also without the agent. */
