@@ -12,6 +12,8 @@ export type NetworkFaults = {
   readonly cuts: readonly (readonly [from: string, to: string])[];
   /** Random packet loss between hosts, from 0 to 100. */
   readonly lossPercent: number;
+  /** Hosts whose firewall answers every TCP packet from the other hosts with a reset. */
+  readonly resetting?: readonly string[];
 };
 
 export const NO_NETWORK_FAULTS: NetworkFaults = { cuts: [], lossPercent: 0 };
@@ -23,8 +25,10 @@ export type Network = {
   readonly on: (host: string) => readonly string[];
   /** Replaces the current faults, and resolves when the new ones are in effect. */
   readonly become: (faults: NetworkFaults) => Promise<void>;
-  /** Takes the host's link down permanently, so that the host sends nothing more, not even a TCP reset. */
+  /** Takes the host's link down, so that the host sends nothing more, not even a TCP reset. */
   readonly unplug: (host: string) => Promise<void>;
+  /** Connects an unplugged host with a new network stack, which knows none of the earlier connections. */
+  readonly reboot: (host: string) => Promise<void>;
   /** Removes everything. Idempotent. */
   readonly close: () => Promise<void>;
 };
@@ -56,12 +60,17 @@ export async function namespacesProblem(): Promise<string | null> {
 
 /** Gives each network of this process its own names. */
 let networkCount = 0;
+/** Networks are created in turn, because each one searches for a subnet that is not in use. */
+let creating: Promise<unknown> = Promise.resolve();
 
-/**
- * A process may have several networks, but must create them one at a time.
- * @throws Error with the output of the command that failed, after cleaning up.
- */
-export async function createNetwork(hosts: readonly string[]): Promise<Network> {
+/** @throws Error with the output of the command that failed, after cleaning up. */
+export function createNetwork(hosts: readonly string[]): Promise<Network> {
+  const network = creating.then(() => buildNetwork(hosts));
+  creating = network.catch(() => undefined);
+  return network;
+}
+
+async function buildNetwork(hosts: readonly string[]): Promise<Network> {
   await removeOrphans();
   const id = `${process.pid}-${networkCount++}`;
   const namePrefix = `${PREFIX}${id}-`;
@@ -72,6 +81,20 @@ export async function createNetwork(hosts: readonly string[]): Promise<Network> 
   const addressOf = (host: string): string => `${subnet}.${hosts.indexOf(host) + 11}`;
   const ipIn = (name: string, ...command: readonly string[]): Promise<void> =>
     run(["ip", "-n", name, ...command]);
+  const addHost = async (host: string): Promise<void> => {
+    const name = namespaceOf(host);
+    // The same address after a reboot keeps the peers' ARP entries valid.
+    const mac = `02:00:00:00:00:${(hosts.indexOf(host) + 16).toString(16)}`;
+    await run(["ip", "netns", "add", name]);
+    await run(
+      ["ip", "-n", hub, "-batch", "-"],
+      `link add ${host} type veth peer name eth0 address ${mac} netns ${name}\nlink set ${host} master bridge up\n`,
+    );
+    await run(
+      ["ip", "-n", name, "-batch", "-"],
+      `address add ${addressOf(host)}/24 dev eth0\nlink set eth0 up\nlink set lo up\n`,
+    );
+  };
   let isClosed = false;
   const close = async (): Promise<void> => {
     if (isClosed) return;
@@ -88,15 +111,7 @@ export async function createNetwork(hosts: readonly string[]): Promise<Network> 
     await run(["ip", "address", "add", `${subnet}.1/24`, "dev", hostLink]);
     await run(["ip", "link", "set", hostLink, "up"]);
     await ipIn(hub, "link", "set", "test", "master", "bridge", "up");
-    for (const host of hosts) {
-      const name = namespaceOf(host);
-      await run(["ip", "netns", "add", name]);
-      await ipIn(hub, "link", "add", host, "type", "veth", "peer", "name", "eth0", "netns", name);
-      await ipIn(hub, "link", "set", host, "master", "bridge", "up");
-      await ipIn(name, "address", "add", `${addressOf(host)}/24`, "dev", "eth0");
-      await ipIn(name, "link", "set", "eth0", "up");
-      await ipIn(name, "link", "set", "lo", "up");
-    }
+    for (const host of hosts) await addHost(host);
   } catch (thrown) {
     await close();
     throw thrown;
@@ -104,26 +119,37 @@ export async function createNetwork(hosts: readonly string[]): Promise<Network> 
   return {
     addressOf,
     on: (host) => ["ip", "netns", "exec", namespaceOf(host)],
-    become: async ({ cuts, lossPercent }) => {
+    become: async ({ cuts, lossPercent, resetting = [] }) => {
       await Promise.all(
         hosts.map((host) => {
           const peers = hosts.filter((other) => other !== host).map(addressOf);
           const blocked = cuts.filter(([, to]) => to === host).map(([from]) => addressOf(from));
           return run(
             [...["ip", "netns", "exec", namespaceOf(host)], "nft", "-f", "-"],
-            rulesFor(peers, blocked, lossPercent),
+            rulesFor(peers, blocked, lossPercent, resetting.includes(host)),
           );
         }),
       );
     },
     unplug: (host) => ipIn(hub, "link", "set", host, "down"),
+    reboot: async (host) => {
+      await ipIn(hub, "link", "delete", host);
+      await run(["ip", "netns", "del", namespaceOf(host)]);
+      await addHost(host);
+    },
     close,
   };
 }
 
 /** The nftables rules for one host. They replace the old ones in one transaction, so no packet slips through. */
-function rulesFor(peers: readonly string[], blocked: readonly string[], lossPercent: number): string {
+function rulesFor(
+  peers: readonly string[],
+  blocked: readonly string[],
+  lossPercent: number,
+  resets = false,
+): string {
   const drops = [
+    ...(resets ? [`ip saddr { ${peers.join(", ")} } meta l4proto tcp reject with tcp reset`] : []),
     ...blocked.map((address) => `ip saddr ${address} drop`),
     ...(lossPercent > 0
       ? [`ip saddr { ${peers.join(", ")} } numgen random mod 1000 < ${Math.round(lossPercent * 10)} drop`]
@@ -144,8 +170,9 @@ function freeSubnet(): string {
   const taken = new Set(
     Object.values(networkInterfaces()).flatMap((each) => each?.map(({ address }) => address) ?? []),
   );
-  for (let tried = 0; tried < 256; tried++) {
-    const subnet = `${SUBNETS}.${(process.pid + tried) % 256}`;
+  for (let tried = 0; tried < 251; tried++) {
+    // Processes with consecutive IDs start far apart, because each may create several networks at the same time.
+    const subnet = `${SUBNETS}.${(process.pid * 16 + networkCount + tried) % 251}`;
     if (!taken.has(`${subnet}.1`)) return subnet;
   }
   throw new Error(`All of ${SUBNETS}.0.0/16 is in use on this host`);

@@ -1,0 +1,113 @@
+/** Runs clusterduck on `RedisHosts`: an agent on every host, and the cluster `cache` under `failover: auto`. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+
+import type { FencingMemory } from "../../agent/fencing/memory.js";
+import { atEnd } from "./at-end.js";
+import { runDuckctl } from "./duckctl.js";
+import { runProgram } from "./program.js";
+import { SENTINEL_PORT } from "./redis-hosts.js";
+import type { CleanupContext, RedisHost, RedisHosts } from "./redis-hosts.js";
+import { createTlsTier } from "./tls.js";
+import { until } from "./until.js";
+
+const GRPC_PORT = 7400;
+const RAFT_PORT = 9910;
+
+export type ManagedHostsOptions = {
+  /** The indexes of the hosts that run a coordinator. Default: all. */
+  readonly coordinatorsOn?: readonly number[];
+  /** The cluster's `failover_policy`, and the section `balancers`. */
+  readonly policy?: Readonly<Record<string, string>>;
+  readonly balancers?: object;
+};
+
+/** Resolves when both replicas can be promoted. */
+export async function manageHosts(
+  context: CleanupContext,
+  { hosts }: RedisHosts,
+  { coordinatorsOn = [0, 1, 2], policy = {}, balancers = {} }: ManagedHostsOptions,
+) {
+  const authority = await createTlsTier();
+  atEnd(context, () => authority.remove());
+  const members = hosts.filter((_host, at) => coordinatorsOn.includes(at));
+  const coordinators = members.map(({ ip }) => `${ip}:${GRPC_PORT}`);
+  const bootstrap = members.map(({ ip }) => `${ip}:${RAFT_PORT}`);
+  const cache = {
+    type: "redis",
+    failover: "auto",
+    failover_policy: policy,
+    nodes: hosts.map(({ addr }) => addr),
+    health_checks: [{ type: "info" }],
+  };
+  for (const host of members) {
+    const { name: id, ip } = host;
+    const tls = await authority.issue("member", id, { hosts: [ip] });
+    const addresses = { listen: `${ip}:${GRPC_PORT}`, http: "off", sentinel: `${ip}:${SENTINEL_PORT}` };
+    install(host, "coordinator", {
+      clusters: { cache },
+      balancers,
+      coordinator: { id, data_dir: "coordinator", tls, ...addresses },
+      transports: [{ type: "raft", address: `${ip}:${RAFT_PORT}`, bootstrap }],
+    });
+  }
+  for (const host of hosts) {
+    const tls = await authority.issue("agent", host.name, { hosts: [host.ip] });
+    install(host, "agent", { agent: { id: host.name, state_dir: "agent", coordinators, tls } });
+  }
+
+  const { ca, cert, key } = await authority.issue("client", "admin");
+  // The first host is listed last, because most faults hit it.
+  const env = {
+    DUCK_SERVER: coordinators.toReversed().join(),
+    DUCK_CACERT: ca,
+    DUCK_CERT: cert,
+    DUCK_KEY: key,
+  };
+  const duckctl = (...args: readonly string[]) => runDuckctl(args, { env });
+  const sees = async (args: readonly string[], pattern: RegExp): Promise<void> => {
+    let out = "";
+    await until(
+      async () => pattern.test((out = (await duckctl(...args)).out)),
+      () => `duckctl ${args.join(" ")} shows ${pattern}:\n${out}`,
+    );
+  };
+  /** Waits until exactly these replicas can replace the primary. */
+  const untilPromotable = async (primary: RedisHost, replicas: readonly RedisHost[]): Promise<void> => {
+    const wanted = replicas.map(({ addr }) => addr).join();
+    await until(
+      () => watchedBy(primary) === wanted,
+      () => `the agent on ${primary.name} watches ${wanted}, not ${watchedBy(primary)}`,
+    );
+    await sees(["failovers", "check", "cache"], /Would promote: \d/);
+  };
+  const moveLeaderTo = ({ name }: RedisHost) =>
+    until(async () => {
+      if ((await duckctl("status", "-o", "json")).out.includes(`"leaderId": "${name}"`)) return true;
+      await duckctl("coordinators", "transfer-leader", name);
+      return false;
+    }, `${name} is the Raft leader`);
+
+  await untilPromotable(hosts[0], hosts.slice(1));
+  for (const { addr } of hosts) await sees(["nodes", "list"], new RegExp(`${addr} +healthy `));
+  return { authority, coordinators, cache, duckctl, sees, untilPromotable, moveLeaderTo };
+}
+
+function install(host: RedisHost, service: "agent" | "coordinator", config: object): void {
+  const file = join(host.folder, `${service}.yaml`);
+  writeFileSync(file, JSON.stringify(config));
+  host.install(service, () => runProgram(`duck-${service}`, ["-c", file], process.env, host.prefix));
+}
+
+/** The replicas in the lease terms that the host's agent has stored. */
+function watchedBy({ folder }: RedisHost): string {
+  try {
+    const text = readFileSync(join(folder, "agent", "assignment.json"), "utf8");
+    const [memory] = Object.values((JSON.parse(text) as { fencing: Record<string, FencingMemory> }).fencing);
+    return Object.keys(memory?.terms?.watched ?? {})
+      .sort()
+      .join();
+  } catch {
+    return "";
+  }
+}
