@@ -1,148 +1,116 @@
 /**
- * Measures what happens to writes when a Redis primary fails, with clusterduck and with Redis Sentinel. Each side has three
- * hosts (network namespaces) with one primary and two replicas. Needs root, redis-server and haproxy.
+ * Measures what failures and harmless faults do to Redis writes, with clusterduck and with Redis Sentinel. Each side has
+ * three hosts (network namespaces) with one primary and two replicas. Needs root, redis-server and haproxy.
  *
- *     node --import tsx bench/failover.ts [--rounds 3] [--rows kill,power-off] [--down-after 1000] [--in-turns] [--json]
- *     node --import tsx bench/failover.ts --saturate SECONDS
+ *     node --import tsx bench/failover.ts [--rounds 3] [--rows kill,harmless] [--down-after 1000,5000] [--parallel 1] [--in-turns] [--json]
  */
-import { spawn } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { availableParallelism, tmpdir } from "node:os";
-import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { parseArgs } from "node:util";
 
-import { median, textTable } from "./support/figures.js";
+import type { CleanupContext } from "../test/support/redis-hosts.js";
+import { watchCpuLoad } from "./support/cpu-load.js";
+import { failoverReport } from "./support/failover-report.js";
+import type { FailoverResult } from "./support/failover-report.js";
 import { startClients } from "./support/redis-clients.js";
 import type { FailoverClients, FailoverSample } from "./support/redis-clients.js";
 import { REDIS_FAULTS } from "./support/redis-faults.js";
 import type { RedisFault } from "./support/redis-faults.js";
-import { startRedisHosts, watchWithClusterduck, watchWithSentinels } from "./support/redis-hosts.js";
-import type { CleanupContext, RedisHosts, FailoverManager } from "./support/redis-hosts.js";
+import { startClusterduckSide, startSentinelSide, withCleanup } from "./support/redis-sides.js";
+import type { RedisSide } from "./support/redis-sides.js";
 
-type Watch = (context: CleanupContext, hosts: RedisHosts) => Promise<FailoverManager>;
-type Side = {
-  readonly hosts: RedisHosts;
-  readonly watcher: FailoverManager;
-  readonly clients: FailoverClients;
-};
-type Result = {
-  readonly fault: RedisFault;
-  readonly clusterduck: FailoverSample[];
-  readonly sentinel: FailoverSample[];
-};
+const SIDES = { clusterduck: startClusterduckSide, sentinel: startSentinelSide };
+type Trial = { readonly result: FailoverResult; readonly name: keyof typeof SIDES; readonly delayMs: number };
 
 /** Lets leases and replication settle after the start, so that the fault hits a steady system. */
 const WARM_UP_MS = 2_000;
+/** Separates the faults of parallel trials, so that their failovers do not all compete for the CPUs. */
+const STAGGER_MS = 700;
 /** A trial ends when the cluster has been recovered for this long ... */
 const STABLE_MS = 1_500;
 /** ... or this long after the fault. Sentinel demotes a returned primary after about ten seconds. */
 const RECOVERY_MAX_MS = 20_000;
-const COLUMNS = {
-  announcedMs: "announced ms",
-  ioredisMs: "ioredis ms",
-  haproxyMs: "HAProxy ms",
-  lostWrites: "lost writes",
-  twoPrimariesMs: "two primaries ms",
-} as const;
+/** A harmless fault is watched for this long beyond `down_after`, because a needless fence or failover comes late. */
+const AFTERMATH_MS = 4_000;
 
 const { values: options } = parseArgs({
   options: {
     rounds: { type: "string", default: "3" },
-    rows: { type: "string", default: Object.keys(REDIS_FAULTS).join() },
-    "down-after": { type: "string", default: "1000" },
+    rows: { type: "string", default: "failures,harmless" },
+    "down-after": { type: "string", default: "1000,5000" },
+    parallel: { type: "string", default: "1" },
     "in-turns": { type: "boolean", default: false },
-    saturate: { type: "string" },
     json: { type: "boolean", default: false },
   },
 });
+const [rounds, parallel] = [positive("rounds", options.rounds), positive("parallel", options.parallel)];
+const downAftersMs = options["down-after"].split(",").map((text) => positive("down-after", text));
+const results = [...new Set(options.rows.split(",").flatMap(faultsNamed))].flatMap((fault) =>
+  downAftersMs.map((downAfterMs): FailoverResult => ({ fault, downAfterMs, clusterduck: [], sentinel: [] })),
+);
 
-if (options.saturate === undefined) await compare(options.rows.split(",").map(faultNamed));
-else await saturate(positive("saturate"));
-
-async function compare(faults: readonly RedisFault[]): Promise<void> {
-  const rounds = positive("rounds");
-  const watches = [watchWithClusterduck, watchWithSentinels(positive("down-after"))];
-  // By default both sides get the fault at the same moment: they share the machine's load, and the run takes half as long.
-  const groups = options["in-turns"] ? watches.map((watch) => [watch]) : [watches];
-  const results: Result[] = [];
-  for (const fault of faults) {
-    const result: Result = { fault, clusterduck: [], sentinel: [] };
-    results.push(result);
-    for (let round = 1; round <= rounds; round++) {
-      const samples: FailoverSample[] = [];
-      for (const group of groups)
-        samples.push(...(await withSides(group, fault.leaderHost ?? 1, (side) => measure(side, fault))));
-      result.clusterduck.push(...samples.slice(0, 1));
-      result.sentinel.push(...samples.slice(1));
-      const text = JSON.stringify(samples, (_key, value: unknown) =>
-        typeof value === "number" ? Math.round(value) : value,
-      );
-      process.stderr.write(`${fault.title}, round ${round}: ${text}\n`);
-    }
-  }
-  process.stdout.write(options.json ? `${JSON.stringify(results)}\n` : tableOf(results) + goalsOf(results));
+const queue = results.flatMap((result) => Array.from({ length: rounds }, () => result));
+while (queue.length > 0) {
+  // The random part keeps the fault from always hitting the same phase of the one-second timers.
+  const firstMs = WARM_UP_MS + Math.random() * 1_000;
+  const batch = queue.splice(0, parallel);
+  const sides = (["clusterduck", "sentinel"] as const).map((name) =>
+    batch.map((result, at): Trial => ({ result, name, delayMs: firstMs + at * STAGGER_MS })),
+  );
+  // By default both sides get the fault at the same moment, so they share the machine's load.
+  for (const trials of options["in-turns"] ? sides : [sides.flat()])
+    await withCleanup((context) => runTrials(context, trials));
 }
+process.stdout.write(options.json ? `${JSON.stringify(results)}\n` : failoverReport(results, rounds));
 
-/** Saturates every core while a healthy cluster runs. Exits with 1 if the primary changes. */
-async function saturate(seconds: number): Promise<void> {
-  await withSides([watchWithClusterduck], 1, async ({ clients }, context) => {
-    const cores = availableParallelism();
-    for (let core = 0; core < cores; core++) {
-      // The loop has its own deadline, so that it also ends when this process is killed.
-      const loop = `for (const end = Date.now() + ${seconds * 1_000}; Date.now() < end; );`;
-      const burner = spawn(process.execPath, ["-e", loop], { stdio: "ignore" });
-      context.after(() => burner.kill("SIGKILL"));
-    }
-    clients.begin();
-    await delay(seconds * 1_000);
-    const failovers = clients.announcements();
-    const { ioredisMs, haproxyMs } = await clients.finish();
-    const longestPauseMs = Math.round(Math.max(ioredisMs, haproxyMs));
-    const text = `Failovers in ${seconds} s with ${cores} cores saturated: ${failovers}. Longest pause of writes: ${longestPauseMs} ms.`;
-    process.stdout.write(
-      `${options.json ? JSON.stringify({ seconds, cores, failovers, longestPauseMs }) : text}\n`,
-    );
-    if (failovers > 0) process.exitCode = 1;
+/** Each step ends for all trials before the next begins, so that no start-up disturbs a measurement. */
+async function runTrials(context: CleanupContext, trials: readonly Trial[]): Promise<void> {
+  const started = await step(trials, async ({ name, result }) => ({
+    side: await SIDES[name](context, result.downAfterMs),
+  }));
+  const writing = await step(started, async ({ side, result: { fault } }) => {
+    await side.moveLeaderTo(side.hosts[fault.leaderHost ?? 1]);
+    if (fault.isReplicaDown) await side.loseReplica();
+    return { clients: await startClients(context, side) };
   });
-}
-
-/** Starts one side per watch, runs `trial` on all of them concurrently, and removes everything. */
-async function withSides<Outcome>(
-  watches: readonly Watch[],
-  leaderHost: number,
-  trial: (side: Side, context: CleanupContext) => Promise<Outcome>,
-): Promise<Outcome[]> {
-  const folder = mkdtempSync(join(tmpdir(), "duck-failover-"));
-  const cleanups: (() => unknown)[] = [
-    () => rmSync(folder, { recursive: true, force: true, maxRetries: 20 }),
-  ];
-  const context: CleanupContext = { after: (cleanup) => void cleanups.push(cleanup) };
-  try {
-    const unwatched: { readonly watch: Watch; readonly hosts: RedisHosts }[] = [];
-    for (const watch of watches)
-      unwatched.push({ watch, hosts: await startRedisHosts(context, mkdtempSync(join(folder, "side-"))) });
-    const watched = await Promise.all(
-      unwatched.map(async ({ watch, hosts }) => ({ hosts, watcher: await watch(context, hosts) })),
-    );
-    for (const { watcher } of watched) await watcher.moveLeaderTo(leaderHost);
-    const sides = await Promise.all(
-      watched.map(async ({ hosts, watcher }) => {
-        return { hosts, watcher, clients: await startClients(context, hosts.addresses, watcher.proxyPort) };
-      }),
-    );
-    // The random part keeps the fault from always hitting the same phase of the one-second timers.
-    await delay(WARM_UP_MS + Math.random() * 1_000);
-    return await Promise.all(sides.map((side) => trial(side, context)));
-  } finally {
-    for (const cleanup of cleanups.reverse()) await cleanup();
+  const cpuPercent = watchCpuLoad();
+  const measured = await step(writing, async ({ side, clients, result, delayMs }) => {
+    await delay(delayMs);
+    if (!(await side.hosts[0].isWritable())) throw new Error("The primary was lost before the fault");
+    return { sample: await measure(side, clients, result) };
+  });
+  for (const trial of measured) {
+    trial.result[trial.name].push(trial.sample);
+    const figures = Object.entries(trial.sample).map(([key, value]) => `${key}=${Math.round(value)}`);
+    log(trial, figures.join(" "));
   }
+  process.stderr.write(`The CPUs were ${cpuPercent()}% busy. ${Math.round(process.uptime())} s so far.\n`);
 }
 
-async function measure({ hosts, watcher, clients }: Side, fault: RedisFault): Promise<FailoverSample> {
+/** Adds the outcome of `run` to each trial. A trial that fails is reported and left out, and the exit code becomes 1. */
+async function step<Before extends Trial, Added>(
+  trials: readonly Before[],
+  run: (trial: Before) => Promise<Added>,
+): Promise<(Before & Added)[]> {
+  const outcomes = trials.map(async (trial) => {
+    try {
+      return [{ ...trial, ...(await run(trial)) }];
+    } catch (thrown) {
+      log(trial, `not measured: ${String(thrown)}`);
+      process.exitCode = 1;
+      return [];
+    }
+  });
+  return (await Promise.all(outcomes)).flat();
+}
+
+async function measure(
+  side: RedisSide,
+  clients: FailoverClients,
+  { fault, downAfterMs }: FailoverResult,
+): Promise<FailoverSample> {
   clients.begin();
-  await fault.inject(hosts, watcher);
-  const survivors = fault.isPermanent === true ? [1, 2] : [0, 1, 2];
+  await Promise.all([fault.inject(side), delay(fault.isHarmless ? downAfterMs + AFTERMATH_MS : 0)]);
+  const survivors = (fault.isReplicaDown ? [0, 1] : [0, 1, 2]).filter((host) => host !== fault.lostHost);
   const deadlineMs = performance.now() + RECOVERY_MAX_MS;
   let unsettledMs = performance.now();
   while (performance.now() < Math.min(deadlineMs, unsettledMs + STABLE_MS)) {
@@ -152,51 +120,25 @@ async function measure({ hosts, watcher, clients }: Side, fault: RedisFault): Pr
   return clients.finish();
 }
 
-function tableOf(results: readonly Result[]): string {
-  const keys = Object.keys(COLUMNS) as (keyof FailoverSample)[];
-  const cell = (samples: readonly FailoverSample[], key: keyof FailoverSample): string => {
-    const values = samples.map((sample) => sample[key]).filter((value) => !Number.isNaN(value));
-    if (values.length === 0) return "-";
-    const partial = values.length < samples.length ? ` in ${values.length} of ${samples.length}` : "";
-    return `${median(values).toFixed(0)} (${Math.max(...values).toFixed(0)})${partial}`;
-  };
-  const rows = results.flatMap(({ fault, clusterduck, sentinel }) => [
-    [fault.title, "clusterduck", ...keys.map((key) => cell(clusterduck, key))],
-    ["", "Sentinel", ...keys.map((key) => cell(sentinel, key))],
+function log({ result, name }: Trial, text: string): void {
+  process.stderr.write(`${result.fault.title}, down_after ${result.downAfterMs} ms, ${name}: ${text}\n`);
+}
+
+function faultsNamed(name: string): readonly RedisFault[] {
+  const all = Object.values(REDIS_FAULTS);
+  const groups = new Map<string, readonly RedisFault[]>([
+    ["failures", all.filter(({ isHarmless }) => !isHarmless)],
+    ["harmless", all.filter(({ isHarmless }) => isHarmless)],
+    ["ratios", all.filter(({ ratiosMax }) => ratiosMax !== undefined)],
+    ...Object.entries(REDIS_FAULTS).map(([key, fault]) => [key, [fault]] as const),
   ]);
-  return textTable(["median (worst)", "", ...Object.values(COLUMNS)], rows);
+  const faults = groups.get(name);
+  if (faults !== undefined) return faults;
+  throw new Error(`--rows has "${name}": expected some of ${[...groups.keys()].join(", ")}`);
 }
 
-function goalsOf(results: readonly Result[]): string {
-  const rows = results.flatMap(({ fault: { title, goals }, clusterduck, sentinel }) => {
-    if (goals === undefined) return [];
-    // A round without an announcement counts as the slowest one.
-    const of = (samples: readonly FailoverSample[], key: keyof FailoverSample): number =>
-      median(samples.map((sample) => (Number.isNaN(sample[key]) ? Infinity : sample[key])));
-    const ratio = (key: keyof FailoverSample): number => of(clusterduck, key) / of(sentinel, key);
-    const row = (what: string, value: number, goal: number, digits: number): string[] => [
-      `${title}: ${what}`,
-      value.toFixed(digits),
-      goal.toFixed(digits),
-      value <= goal ? "met" : "missed",
-    ];
-    return [
-      row("announced, ms", of(clusterduck, "announcedMs"), goals.announcedMs, 0),
-      row("ioredis, ratio to Sentinel", ratio("ioredisMs"), goals.ioredisRatio, 2),
-      row("HAProxy, ratio to Sentinel", ratio("haproxyMs"), goals.haproxyRatio, 2),
-    ];
-  });
-  return rows.length === 0 ? "" : `\n${textTable(["goal", "median", "at most", ""], rows)}`;
-}
-
-function faultNamed(name: string): RedisFault {
-  const fault = Object.hasOwn(REDIS_FAULTS, name) ? REDIS_FAULTS[name] : undefined;
-  if (fault !== undefined) return fault;
-  throw new Error(`--rows has "${name}": expected some of ${Object.keys(REDIS_FAULTS).join(", ")}`);
-}
-
-function positive(name: "rounds" | "down-after" | "saturate"): number {
-  const value = Number(options[name]);
+function positive(name: string, text: string): number {
+  const value = Number(text);
   if (Number.isInteger(value) && value > 0) return value;
-  throw new Error(`--${name} is "${options[name]}": expected a whole number above 0`);
+  throw new Error(`--${name} has "${text}": expected a whole number above 0`);
 }

@@ -1,7 +1,7 @@
 /**
  * Compares how Sentinel client libraries get through a killed primary and a switchover, with clusterduck and with Redis
  * Sentinel. Each client is set up as its manual recommends and writes keys sequentially; all run concurrently.
- * Run: node --import tsx bench/sentinel-clients.ts [--rounds 3] [--down-after 1000]
+ * Run: node --import tsx bench/sentinel-clients.ts [--rounds 3] [--down-after 1000]. Both sides get that `down_after`.
  * Needs redis-server, npm, python3, go, mvn and Java 17, and downloads the clients from their registries.
  */
 import { execFileSync, spawn } from "node:child_process";

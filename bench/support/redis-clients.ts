@@ -2,9 +2,11 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { Redis } from "ioredis";
 
+import { atEnd } from "../../test/support/at-end.js";
+import { REDIS_PORT, SENTINEL_PORT } from "../../test/support/redis-hosts.js";
+import type { CleanupContext } from "../../test/support/redis-hosts.js";
 import { until } from "../../test/support/until.js";
-import { REDIS_PORT, SENTINEL_PORT } from "./redis-hosts.js";
-import type { CleanupContext } from "./redis-hosts.js";
+import type { RedisSide } from "./redis-sides.js";
 
 export type FailoverSample = {
   /** From the fault to the first `+switch-master` on a surviving host; NaN if there was none. */
@@ -17,13 +19,17 @@ export type FailoverSample = {
   readonly lostWrites: number;
   /** How long more than one server acknowledged writes. */
   readonly twoPrimariesMs: number;
+  /** Failed writes of the Sentinel client and the HAProxy client. A client's own timeout does not count. */
+  readonly refusedWrites: number;
+  /** How often these two clients lost a working connection. */
+  readonly closedConnections: number;
+  /** Distinct primary changes that were announced. */
+  readonly failovers: number;
 };
 
 export type FailoverClients = {
   /** Call immediately before the fault. */
   readonly begin: () => void;
-  /** The number of distinct primary changes announced since `begin`. */
-  readonly announcements: () => number;
   /** Whether the given hosts have one primary and connected replicas, and both routed clients write. */
   readonly isRecovered: (hosts: readonly number[]) => Promise<boolean>;
   readonly finish: () => Promise<FailoverSample>;
@@ -32,19 +38,18 @@ export type FailoverClients = {
 const RECONNECT = { retryStrategy: () => 10, maxRetriesPerRequest: 0 };
 /** A writer counts as working if it had a write acknowledged within this time. */
 const RECENT_MS = 200;
+/** The pause between writes, which is also the resolution of an outage. */
+const WRITE_EVERY_MS = 10;
 const OVERLAP_SAMPLE_MS = 20;
 
 /**
  * One writer uses the Sentinel protocol, one goes through HAProxy, and one stays connected to each server, like a
- * client in the same partition. Each writes up to 1,000 keys per second. Resolves when the first two are writing.
+ * client in the same partition. Each writes up to 100 keys per second. Resolves when the first two are writing.
  */
-export async function startClients(
-  context: CleanupContext,
-  addresses: readonly string[],
-  proxyPort: number,
-): Promise<FailoverClients> {
+export async function startClients(context: CleanupContext, side: RedisSide): Promise<FailoverClients> {
+  const addresses = side.hosts.map(({ ip }) => ip);
   const open = (client: Redis): Redis => {
-    context.after(() => client.disconnect());
+    atEnd(context, () => client.disconnect());
     return client.on("error", () => undefined);
   };
   const servers = addresses.map((host) =>
@@ -65,12 +70,12 @@ export async function startClients(
   );
   // The timeout is longer than HAProxy's own connection attempts.
   const proxied = open(
-    new Redis({ ...RECONNECT, host: "127.0.0.1", port: proxyPort, commandTimeout: 5_000 }),
+    new Redis({ ...RECONNECT, host: "127.0.0.1", port: side.proxyPort, commandTimeout: 5_000 }),
   );
   const routed = [new Writer(discovering, "ioredis"), new Writer(proxied, "haproxy")] as const;
   const direct = servers.map((server, host) => new Writer(server, `direct${host}`));
   const writers = [...routed, ...direct];
-  for (const writer of writers) context.after(() => writer.stop());
+  for (const writer of writers) atEnd(context, () => writer.stop());
 
   let [beganMs, announcedMs, twoPrimariesMs, sampledMs] = [Infinity, Number.NaN, 0, performance.now()];
   const announced = new Set<string>();
@@ -88,15 +93,14 @@ export async function startClients(
     if (direct.filter(({ lastMs }) => lastMs > sampledMs).length > 1) twoPrimariesMs += nowMs - sampledMs;
     sampledMs = nowMs;
   }, OVERLAP_SAMPLE_MS);
-  context.after(() => clearInterval(sampler));
-  await until(() => routed.every(({ written }) => written.length > 500), "both clients write");
+  atEnd(context, () => clearInterval(sampler));
+  await until(() => routed.every(({ written }) => written.length > 50), "both clients write");
 
   return {
     begin: () => {
       beganMs = performance.now();
-      for (const writer of routed) writer.forgetGaps();
+      for (const writer of routed) writer.resetCounters();
     },
-    announcements: () => announced.size,
     isRecovered: async (hosts) => {
       const infos = await Promise.all(
         hosts.map(async (host) => servers[host]?.info("replication").catch(() => "")),
@@ -110,6 +114,8 @@ export async function startClients(
     },
     finish: async () => {
       const [ioredisMs, haproxyMs] = [routed[0].longestGapMs(), routed[1].longestGapMs()];
+      const refusedWrites = routed[0].refused + routed[1].refused;
+      const closedConnections = routed[0].closed + routed[1].closed;
       const written = writers.flatMap((writer) => writer.written);
       // Without a primary the loss is unknown, not zero.
       const survivingWrites = await countKeys(discovering, written).catch(() => Number.NaN);
@@ -120,6 +126,9 @@ export async function startClients(
         haproxyMs,
         lostWrites: written.length - survivingWrites,
         twoPrimariesMs,
+        refusedWrites,
+        closedConnections,
+        failovers: announced.size,
       };
     },
   };
@@ -129,6 +138,8 @@ class Writer {
   readonly written: string[] = [];
   /** When the last write was acknowledged. */
   lastMs = performance.now();
+  refused = 0;
+  closed = 0;
   #gapMs = 0;
   #isStopped = false;
 
@@ -137,11 +148,14 @@ class Writer {
     client.on("end", () => {
       if (!this.#isStopped) void client.connect().catch(() => undefined);
     });
+    client.on("ready", () => client.once("close", () => this.closed++));
     void this.#write(client, prefix);
   }
 
-  forgetGaps(): void {
+  resetCounters(): void {
     this.#gapMs = 0;
+    this.refused = 0;
+    this.closed = 0;
   }
 
   longestGapMs(): number {
@@ -155,12 +169,13 @@ class Writer {
   async #write(client: Redis, prefix: string): Promise<void> {
     for (let next = 0; !this.#isStopped; next++) {
       const key = `${prefix}-${next}`;
-      if ((await client.set(key, "1").catch(() => null)) === "OK") {
+      const reply = await client.set(key, "1").catch((thrown: Error) => thrown.message);
+      if (reply === "OK") {
         this.written.push(key);
         this.#gapMs = this.longestGapMs();
         this.lastMs = performance.now();
-      }
-      await delay(1);
+      } else if (reply !== "Command timed out") this.refused++;
+      await delay(WRITE_EVERY_MS);
     }
   }
 }

@@ -1,72 +1,93 @@
-/** The rows of the failover benchmark. Each fault hits host 0, which has the primary. */
+/** The rows of the failover benchmark. The first host has the primary. A fault of an agent or coordinator also hits that host's Sentinel. */
 import { setTimeout as delay } from "node:timers/promises";
 
-import type { RedisHosts, FailoverManager } from "./redis-hosts.js";
+import type { RedisSide } from "./redis-sides.js";
 
 export type RedisFault = {
   readonly title: string;
-  readonly inject: (hosts: RedisHosts, watcher: FailoverManager) => Promise<unknown>;
-  /** The host of the Raft leader. Default: 1, so that the leader survives. */
-  readonly leaderHost?: number;
-  /** The Redis of host 0 does not come back. */
-  readonly isPermanent?: true;
-  /** Upper bounds for clusterduck's medians; the ratios are to Sentinel's medians. */
-  readonly goals?: {
-    readonly announcedMs: number;
-    readonly ioredisRatio: number;
-    readonly haproxyRatio: number;
-  };
+  readonly inject: (side: RedisSide) => Promise<unknown>;
+  /** The host of the Raft leader. Default: 1. */
+  readonly leaderHost?: 0 | 1;
+  /** The Redis of the third host is down before the fault, and stays down. */
+  readonly isReplicaDown?: true;
+  /** The host whose Redis does not come back. */
+  readonly lostHost?: number;
+  /** The primary can safely go on, so no write should be refused. */
+  readonly isHarmless?: true;
+  /** Upper bounds for clusterduck's median outage divided by Sentinel's. */
+  readonly ratiosMax?: { readonly ioredisMs: number; readonly haproxyMs: number };
 };
 
-/** How long a server is frozen or a host is partitioned. */
-const OUTAGE_MS = 20_000;
-const RATIO_GOALS = { ioredisRatio: 1, haproxyRatio: 0.6 };
+/** Long enough for both sides and their clients to fail over with a `down_after` of 5 s. */
+const OUTAGE_MS = 12_000;
+const HICCUP_MS = 3_000;
+const POWER_OFF = {
+  inject: ({ hosts }: RedisSide) => hosts[0].powerOff(),
+  lostHost: 0,
+  ratiosMax: { ioredisMs: 1.1, haproxyMs: 0.8 },
+};
 
 /** Key: the name for `--rows`. */
 export const REDIS_FAULTS: Readonly<Record<string, RedisFault>> = {
-  kill: { title: "kill -9", inject: async (hosts) => hosts.signal(0, "SIGKILL"), isPermanent: true },
-  switchover: { title: "planned switchover", inject: (_hosts, { promote }) => promote() },
-  freeze: {
-    title: "frozen for 20 s",
-    inject: async (hosts) => {
-      hosts.signal(0, "SIGSTOP");
-      await delay(OUTAGE_MS);
-      hosts.signal(0, "SIGCONT");
-    },
+  kill: {
+    title: "kill -9",
+    inject: ({ hosts }) => hosts[0].stop("SIGKILL", "redis"),
+    lostHost: 0,
+    ratiosMax: { ioredisMs: 0.2, haproxyMs: 0.2 },
   },
-  partition: {
-    title: "host partitioned for 20 s",
-    inject: async (hosts) => {
-      await hosts.partition(0);
-      await delay(OUTAGE_MS);
-      await hosts.heal();
-    },
-  },
-  restart: {
-    title: "restarted without data",
-    inject: async (hosts) => {
-      hosts.signal(0, "SIGKILL");
-      await hosts.restart(0);
-    },
-  },
+  switchover: { title: "planned switchover", inject: ({ promote }) => promote() },
+  freeze: { title: "frozen for 12 s", inject: ({ hosts }) => hosts[0].pause(OUTAGE_MS, "redis") },
+  partition: { title: "host partitioned for 12 s", inject: (side) => partitionFor(side, OUTAGE_MS) },
+  restart: { title: "restarted without data", inject: (side) => restartEmpty(side) },
   "restart-fenced": {
     title: "restarted without data, fenced",
-    inject: async (hosts) => {
-      hosts.signal(0, "SIGKILL");
-      await hosts.restart(0, "--replicaof", "127.0.0.1", "0");
-    },
+    inject: (side) => restartEmpty(side, "--replicaof", "127.0.0.1", "0"),
   },
-  "power-off": {
-    title: "host powered off",
-    inject: (hosts) => hosts.powerOff(0),
-    isPermanent: true,
-    goals: { announcedMs: 2_500, ...RATIO_GOALS },
+  "power-off": { ...POWER_OFF, title: "host powered off" },
+  "power-off-leader": { ...POWER_OFF, title: "host powered off, with the Raft leader", leaderHost: 0 },
+  stall: {
+    title: "primary stalled for 3 s",
+    inject: ({ hosts }) => hosts[0].pause(HICCUP_MS, "redis"),
+    isHarmless: true,
   },
-  "power-off-leader": {
-    title: "host powered off, with the Raft leader",
-    inject: (hosts) => hosts.powerOff(0),
-    leaderHost: 0,
-    isPermanent: true,
-    goals: { announcedMs: 3_500, ...RATIO_GOALS },
+  "host-pause": {
+    title: "host paused for 3 s",
+    inject: ({ hosts }) => hosts[0].pause(HICCUP_MS, "redis", "agent", "coordinator", "sentinel"),
+    isHarmless: true,
+  },
+  "network-gap": {
+    title: "host partitioned for 3 s",
+    inject: (side) => partitionFor(side, HICCUP_MS),
+    isHarmless: true,
+  },
+  "replica-host-off": {
+    title: "replica's host powered off, with the Raft leader",
+    inject: ({ hosts }) => hosts[1].powerOff(),
+    lostHost: 1,
+    isHarmless: true,
+  },
+  "agent-restart": {
+    title: "agent restarted, one replica down",
+    inject: ({ hosts }) => hosts[0].restart("agent", "sentinel"),
+    isReplicaDown: true,
+    isHarmless: true,
+  },
+  "coordinators-stop": {
+    title: "all coordinators stopped, one replica down",
+    inject: ({ hosts }) => Promise.all(hosts.map((host) => host.stop("SIGTERM", "coordinator", "sentinel"))),
+    isReplicaDown: true,
+    isHarmless: true,
   },
 };
+
+async function partitionFor({ hosts, partition, heal }: RedisSide, durationMs: number): Promise<void> {
+  await partition(hosts[0]);
+  await delay(durationMs);
+  await heal();
+}
+
+async function restartEmpty({ hosts: [primary] }: RedisSide, ...options: readonly string[]): Promise<void> {
+  await primary.stop("SIGKILL", "redis");
+  primary.deleteSnapshot();
+  await primary.startRedis(...options);
+}

@@ -36,13 +36,16 @@ export async function startReplicated(): Promise<readonly RedisServer[]> {
   return [primary, await startRedis({ config }), await startRedis({ config })];
 }
 
-async function watchWithClusterduck(servers: readonly RedisServer[]): Promise<SentinelProvider> {
+async function watchWithClusterduck(
+  servers: readonly RedisServer[],
+  { downAfterMs }: { readonly downAfterMs: number },
+): Promise<SentinelProvider> {
   const cleanups: (() => unknown)[] = [];
   const ports = await freePorts(3);
   const tier = await startCoordinatorTier(
     { after: (cleanup) => void cleanups.push(cleanup as () => unknown) },
     {
-      yaml: `clusters: {cache: {type: redis, failover: auto, nodes: ${JSON.stringify(servers.map(({ addr }) => addr))}, health_checks: [{type: info, every: 1s}]}}`,
+      yaml: `clusters: {cache: {type: redis, failover: auto, failover_policy: {down_after: ${downAfterMs}ms}, nodes: ${JSON.stringify(servers.map(({ addr }) => addr))}, health_checks: [{type: info, every: 1s}]}}`,
       coordinator: (id) => `, sentinel: ${ports[Number(id.slice(1)) - 1]}`,
     },
   );

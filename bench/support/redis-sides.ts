@@ -1,0 +1,143 @@
+/** The sides of the failover benchmarks: three Redis hosts and HAProxy, managed by clusterduck or by Redis Sentinel. */
+import { existsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { Redis } from "ioredis";
+
+import { atEnd } from "../../test/support/at-end.js";
+import { succeed } from "../../test/support/duckctl.js";
+import { freePort } from "../../test/support/free-port.js";
+import { startHaproxy } from "../../test/support/haproxy.js";
+import { manageHosts } from "../../test/support/managed-hosts.js";
+import { runProgram } from "../../test/support/program.js";
+import { REDIS_PORT, SENTINEL_PORT, startRedisHosts } from "../../test/support/redis-hosts.js";
+import type { CleanupContext, RedisHost, RedisHosts } from "../../test/support/redis-hosts.js";
+import { until } from "../../test/support/until.js";
+
+export type RedisSide = RedisHosts & {
+  /** Starts a planned switchover to a replica. */
+  readonly promote: () => Promise<unknown>;
+  /** Makes the coordinator on this host the Raft leader. Sentinel elects a leader per failover, so there it does nothing. */
+  readonly moveLeaderTo: (host: RedisHost) => Promise<unknown>;
+  /** Kills the Redis of the third host, and resolves when the side has noticed. */
+  readonly loseReplica: () => Promise<unknown>;
+  /** The loopback port on which HAProxy routes writes to the primary. */
+  readonly proxyPort: number;
+};
+
+/** Runs the cleanups that `run` registers with `atEnd`, also if it fails. */
+export async function withCleanup<Value>(run: (context: CleanupContext) => Promise<Value>): Promise<Value> {
+  const cleanups: (() => unknown)[] = [];
+  try {
+    return await run({ after: (cleanup) => void cleanups.push(cleanup as () => unknown) });
+  } finally {
+    for (const cleanup of cleanups) await cleanup();
+  }
+}
+
+export async function startClusterduckSide(context: CleanupContext, downAfterMs: number): Promise<RedisSide> {
+  const network = await startRedisHosts(context);
+  const [primary, second, third] = network.hosts;
+  const proxyPort = await freePort();
+  const frontends = { writes: { cluster: "cache", role: "primary", bind: `127.0.0.1:${proxyPort}` } };
+  const edge = { type: "haproxy", mode: "file", deliver: "agents", clusters: ["cache"], frontends };
+  const policy = { down_after: `${downAfterMs}ms` };
+  const managed = await manageHosts(context, network, { policy, balancers: { edge } });
+  const { coordinators, authority, moveLeaderTo } = managed;
+  await startManagedHaproxy(context, network, { coordinators, tls: await authority.issue("agent", "edge") });
+  return {
+    ...network,
+    proxyPort,
+    moveLeaderTo,
+    promote: () => succeed(managed, "nodes", "promote", "cache", second.addr),
+    loseReplica: async () => {
+      await third.stop("SIGKILL", "redis");
+      await managed.untilPromotable(primary, [second]);
+    },
+  };
+}
+
+/** Starts HAProxy and its agent next to the clients, outside the three hosts. */
+async function startManagedHaproxy(
+  context: CleanupContext,
+  { folder }: RedisHosts,
+  agent: object,
+): Promise<void> {
+  const [path, master, stats] = ["haproxy.cfg", "m.sock", "s.sock"].map((name) => join(folder, name));
+  const proxies = { edge: { path, reload: { master }, stats_socket: stats } };
+  const file = join(folder, "edge.yaml");
+  const all = { ...agent, id: "edge", state_dir: join(folder, "edge"), dns: false, http: false, proxies };
+  writeFileSync(file, `agent: ${JSON.stringify(all)}\n`);
+  const running = runProgram("duck-agent", ["-c", file]);
+  atEnd(context, () => running.kill());
+  await until(() => existsSync(path ?? ""), "HAProxy's file");
+  const haproxy = await startHaproxy({ files: [path ?? ""], masterSocket: master ?? "" });
+  atEnd(context, () => haproxy.stop());
+}
+
+export async function startSentinelSide(context: CleanupContext, downAfterMs: number): Promise<RedisSide> {
+  const network = await startRedisHosts(context);
+  const { hosts } = network;
+  // Sentinel searches for replicas only every ten seconds.
+  for (const replica of hosts.slice(1)) await until(() => replica.replicatesFrom(hosts[0]), "replication");
+  const sentinels = hosts.map((host) => {
+    const file = join(host.folder, "sentinel.conf");
+    writeFileSync(
+      file,
+      `port ${SENTINEL_PORT}
+dir ${host.folder}
+protected-mode no
+sentinel monitor cache ${hosts[0].ip} ${REDIS_PORT} 2
+sentinel down-after-milliseconds cache ${downAfterMs}
+`,
+    );
+    host.installCommand("sentinel", ["redis-server", file, "--sentinel"]);
+    const client = new Redis({ host: host.ip, port: SENTINEL_PORT });
+    atEnd(context, () => client.disconnect());
+    return client.on("error", () => undefined);
+  });
+  const untilAllReport = async (text: string, command: string, ...args: readonly string[]): Promise<void> => {
+    for (const sentinel of sentinels)
+      await until(
+        async () => String(await sentinel.call(command, ...args).catch(() => "")).includes(text),
+        `the Sentinels report ${text}`,
+      );
+  };
+  // A Sentinel that has not discovered the others cannot win an election.
+  await untilAllReport("slaves=2,sentinels=3", "INFO", "sentinel");
+  return {
+    ...network,
+    proxyPort: await startCheckingHaproxy(context, network),
+    promote: async () => sentinels[0]?.call("SENTINEL", "FAILOVER", "cache"),
+    moveLeaderTo: async () => undefined,
+    loseReplica: async () => {
+      await hosts[2].stop("SIGKILL", "redis");
+      await untilAllReport("disconnected", "SENTINEL", "REPLICAS", "cache");
+    },
+  };
+}
+
+/** The usual setup with Redis Sentinel: HAProxy finds the primary with its own checks. */
+async function startCheckingHaproxy(context: CleanupContext, { folder, hosts }: RedisHosts): Promise<number> {
+  const port = await freePort();
+  const [file, masterSocket] = [join(folder, "haproxy.cfg"), join(folder, "m.sock")];
+  const servers = hosts.map(({ name, addr }) => `  server ${name} ${addr} check inter 1s`);
+  writeFileSync(
+    file,
+    `defaults
+  mode tcp
+  timeout connect 1s
+  timeout client 1h
+  timeout server 1h
+listen writes
+  bind 127.0.0.1:${port}
+  option tcp-check
+  tcp-check send info\\ replication\\r\\n
+  tcp-check expect string role:master
+  default-server on-marked-down shutdown-sessions
+${servers.join("\n")}
+`,
+  );
+  const haproxy = await startHaproxy({ files: [file], masterSocket });
+  atEnd(context, () => haproxy.stop());
+  return port;
+}
