@@ -209,7 +209,7 @@ async function startFencedCluster(t: TestContext): Promise<{
   atEnd(t, () => Promise.all(servers.map((server) => server.stop())));
   const tier = await startCoordinatorTier(t, {
     yaml: `clusters:
-  cache: {type: redis, failover: auto, health_checks: [{type: info, every: 500ms}]}`,
+  cache: {type: redis, failover: auto, failover_policy: {down_after: 1s}, health_checks: [{type: info, every: 500ms}]}`,
   });
   // Simulates two hosts: the first server has its own agent.
   const agents: readonly [RunningProgram, RunningProgram] = [

@@ -13,6 +13,7 @@ import { until } from "../support/until.js";
 const AOF = { appendonly: "yes", appendfsync: "always" };
 /** Longer than a lease plus the failsafe. A fixed wait, because no event signals that something did not happen. */
 const LEASES_OVER_MS = 4_000;
+const SHORT_LEASE = "{down_after: 1s}";
 
 async function listFailovers(cluster: { succeed(...args: string[]): Promise<string> }) {
   const json = await cluster.succeed("failovers", "list", "-o", "json");
@@ -134,7 +135,10 @@ describe("failover", { concurrency: 2 }, () => {
   });
 
   test("a primary that runs a long script is not replaced, and its write lasts", async (t) => {
-    const cluster = await startManagedRedis(t, { config: { "busy-reply-threshold": "3000" } });
+    const cluster = await startManagedRedis(t, {
+      config: { "busy-reply-threshold": "3000" },
+      policy: SHORT_LEASE,
+    });
     const script =
       "local t = redis.call('time')[1] redis.call('set', 'job', 'done') while redis.call('time')[1] - t < 6 do end";
 
@@ -191,6 +195,7 @@ describe("fencing without coordinators", { concurrency: 2 }, () => {
   test("a primary with replica-read-only no is fenced, and gets its setting back", async (t) => {
     const cluster = await startManagedRedis(t, {
       config: { "replica-read-only": "no" },
+      policy: SHORT_LEASE,
       more: "failsafe: false",
     });
     const { primary } = cluster;
@@ -212,7 +217,10 @@ describe("fencing without coordinators", { concurrency: 2 }, () => {
   });
 
   test("a primary whose replica announces a name keeps accepting writes, and resumes after that replica restarts", async (t) => {
-    const cluster = await startManagedRedis(t, { config: { "replica-announce-ip": "cache.example" } });
+    const cluster = await startManagedRedis(t, {
+      config: { "replica-announce-ip": "cache.example" },
+      policy: SHORT_LEASE,
+    });
     const { primary, replica } = cluster;
     await cluster.stopCoordinator();
     await delay(LEASES_OVER_MS);

@@ -83,7 +83,7 @@ async function prepare(
   const checks = `[{type: info, every: 300ms${check}}]`;
   await writeFile(
     file,
-    `clusters: {${cluster}: {type: redis, failover: auto, nodes: ${JSON.stringify(addrs)}, health_checks: ${checks}}}\n`,
+    `clusters: {${cluster}: {type: redis, failover: auto, failover_policy: {down_after: 1s}, nodes: ${JSON.stringify(addrs)}, health_checks: ${checks}}}\n`,
   );
   const succeeds = async (...args: readonly string[]): Promise<boolean> =>
     (await tier.duckctl(...args)).code === 0;
