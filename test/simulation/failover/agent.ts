@@ -1,14 +1,18 @@
 import { create } from "@bufbuild/protobuf";
 import type { Logger } from "../../../common/logging/logger.js";
 import type { CheckConfig } from "../../../common/config/model.js";
-import { encodeLease } from "../../../common/wire/lease.js";
+import { decodeLeaseRequest, encodeLease } from "../../../common/wire/lease.js";
 import { Fencers } from "../../../agent/fencing/fencers.js";
 import type { LeaseResponse } from "../../../common/model/lease.js";
-import { LeaseSchema } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
+import { LeaseRequestSchema, LeaseSchema } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { SimulatedRedisConnection } from "./redis-connection.js";
 import type { FailoverNetwork } from "./network.js";
 import { SimulatedProcess } from "./process.js";
 import type { SimulatedRedis } from "./redis.js";
+
+export const SAVE_MS = 5;
+
+export type LeaseRequest = ReturnType<typeof decodeLeaseRequest>;
 
 export type SimulatedAgentOptions = {
   readonly network: FailoverNetwork;
@@ -19,7 +23,7 @@ export type SimulatedAgentOptions = {
   readonly others: readonly string[];
   readonly logger: Logger;
   /** Sends the agent's lease request to all coordinators. */
-  readonly requestLeases: (agent: SimulatedAgent) => void;
+  readonly requestLeases: (agent: SimulatedAgent, request: LeaseRequest) => void;
   readonly onLease: (agent: SimulatedAgent, response: LeaseResponse, requestedAtWorldMs: number) => void;
 };
 
@@ -34,8 +38,12 @@ export class SimulatedAgent {
   #fencers!: Fencers;
   #stopping!: AbortController;
   #isRequestScheduled = false;
-  /** When the agent last started or resumed. */
-  runningSinceMs = 0;
+  #isGuarding = true;
+  #timeOriginMs = 0;
+  /** The number of the current process. */
+  boot = 0;
+  /** The time that the agent needs to save its state. */
+  saveMs = SAVE_MS;
 
   constructor(options: SimulatedAgentOptions) {
     this.#options = options;
@@ -45,27 +53,45 @@ export class SimulatedAgent {
   }
 
   start(): void {
-    const { network, cluster, checks, redis, servers, others, logger } = this.#options;
+    const { network, redis, servers, logger } = this.#options;
     const process = new SimulatedProcess(network.clock, redis.host);
     this.process = process;
-    this.runningSinceMs = network.clock.monotonicMs();
-    const fencers = new Fencers({
+    this.boot++;
+    let savedAtMs = 0;
+    const fencers: Fencers = new Fencers({
       clock: process,
       random: network.random,
       logger,
       requestLeases: () => this.#scheduleRequest(process),
       memories: this.#memories,
-      onMemoryChange: () => (this.#memories = new Map(fencers.memories)),
+      onMemoryChange: async () => {
+        const memories = new Map(fencers.memories);
+        // Saves complete in order.
+        savedAtMs = Math.max(savedAtMs + 0.01, process.monotonicMs() + this.saveMs);
+        await process.sleep(savedAtMs - process.monotonicMs());
+        this.#memories = memories;
+      },
       connect: (addr, onLoss) =>
-        new SimulatedRedisConnection(network, process, servers.get(addr) as SimulatedRedis, onLoss),
-      findProcess: () => ({ activity: () => redis.activity ?? "stuck" }),
+        new SimulatedRedisConnection(network, process, () => servers.get(addr) as SimulatedRedis, onLoss),
+      findProcess: (fields) => {
+        const server = redis.process;
+        if (fields.get("run_id") !== redis.runId || server.isDead) return null;
+        return { activity: () => server.activity ?? "stuck", hasExited: () => server.isDead };
+      },
     });
     this.#fencers = fencers;
     this.#isRequestScheduled = false;
     this.#stopping = new AbortController();
-    const node = { cluster, addr: redis.addr };
-    fencers.assign([{ node, epoch: 1, clusterType: "redis", checks, guard: { others } }]);
+    this.assign(this.#isGuarding);
     void fencers.run(this.#stopping.signal);
+  }
+
+  /** The agent fences its server only with `failover: auto`. */
+  assign(isGuarding: boolean): void {
+    const { cluster, checks, redis, others } = this.#options;
+    const node = { node: { cluster, addr: redis.addr }, epoch: 1, clusterType: "redis", checks } as const;
+    this.#isGuarding = isGuarding;
+    this.process.run(() => this.#fencers.assign([isGuarding ? { ...node, guard: { others } } : node]));
   }
 
   kill(): void {
@@ -75,8 +101,12 @@ export class SimulatedAgent {
   }
 
   wake(): void {
-    this.runningSinceMs = this.#options.network.clock.monotonicMs();
     this.process.wake();
+  }
+
+  /** When the agent last started or resumed. */
+  get runningSinceMs(): number {
+    return this.process.runningSinceMs;
   }
 
   get state(): string {
@@ -90,7 +120,7 @@ export class SimulatedAgent {
   /** Handles a lease response from a coordinator. */
   onLeaseResponse(response: LeaseResponse): void {
     const nowMs = this.process.monotonicMs();
-    const agoMs = (this.request()?.askedAtMs ?? 0) - response.askedAtMs;
+    const agoMs = this.#timeOriginMs + nowMs - response.askedAtMs;
     const isOurs = response.askedAtMs === 0 || (agoMs >= 0 && agoMs <= nowMs);
     if (isOurs) this.#options.onLease(this, response, this.#options.network.clock.monotonicMs() - agoMs);
     this.#fencers.onLease(create(LeaseSchema, encodeLease(response)));
@@ -101,7 +131,10 @@ export class SimulatedAgent {
     this.#isRequestScheduled = true;
     process.after(0, () => {
       this.#isRequestScheduled = false;
-      this.#options.requestLeases(this);
+      const request = this.request();
+      if (request === null) return;
+      this.#timeOriginMs = (request.askedAtMs ?? 0) - process.monotonicMs();
+      this.#options.requestLeases(this, decodeLeaseRequest(create(LeaseRequestSchema, request)));
     });
   }
 }

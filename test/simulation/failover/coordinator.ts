@@ -1,18 +1,20 @@
-import { create } from "@bufbuild/protobuf";
 import type { Logger } from "../../../common/logging/logger.js";
 import type { Transition } from "../../../common/model/decision.js";
 import type { NodeRef, NodeRole, NodeState } from "../../../common/model/node.js";
-import { decodeLeaseRequest } from "../../../common/wire/lease.js";
+import { nodeKey } from "../../../common/model/node.js";
+import { VERSION } from "../../../common/version.js";
+import { agentChores } from "../../../coordinator/decide/housekeeping.js";
+import type { AgentSessionInfo } from "../../../coordinator/decide/housekeeping.js";
 import { FailoverManager } from "../../../coordinator/failover/failover-manager.js";
 import type { AgentSession, FleetListener } from "../../../coordinator/fleet/fleet.js";
 import type { NodeRecord } from "../../../coordinator/state/model.js";
-import { LeaseRequestSchema } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
-import type { SimulatedAgent } from "./agent.js";
+import type { LeaseRequest, SimulatedAgent } from "./agent.js";
 import { SimulatedRedisConnection } from "./redis-connection.js";
-import { Pipe } from "./network.js";
 import type { FailoverNetwork } from "./network.js";
 import type { SimulatedProcess } from "./process.js";
 import type { SimulatedRedis } from "./redis.js";
+import { connectTcp } from "./tcp.js";
+import type { Pipe } from "./tcp.js";
 import type { MemberModel } from "./tier-model.js";
 
 /** The stream between an agent and a coordinator. It lasts while both are alive and can reach each other. */
@@ -20,12 +22,16 @@ type Stream = {
   readonly agent: SimulatedProcess;
   readonly up: Pipe;
   readonly down: Pipe;
-  lastMessageMs: number;
+  /** Excludes the time for which the coordinator was stalled. */
+  silentMs: number;
 };
+
+type Session = { -readonly [Key in keyof AgentSessionInfo]: AgentSessionInfo[Key] } & { lostAtMs: number };
 
 export type SimulatedCoordinatorOptions = {
   readonly network: FailoverNetwork;
   readonly member: MemberModel;
+  readonly members: readonly MemberModel[];
   readonly agents: readonly SimulatedAgent[];
   readonly servers: ReadonlyMap<string, SimulatedRedis>;
   readonly logger: Logger;
@@ -43,6 +49,8 @@ export class SimulatedCoordinator {
   readonly member: MemberModel;
   readonly #options: SimulatedCoordinatorOptions;
   readonly #streams = new Map<string, Stream>();
+  readonly #sessions = new Map<string, Session>();
+  readonly #pendingChores = new Set<string>();
   #listeners = new Set<FleetListener>();
   readonly #lastResponseMs = new Map<string, number>();
   #isProposing = false;
@@ -51,14 +59,23 @@ export class SimulatedCoordinator {
   constructor(options: SimulatedCoordinatorOptions) {
     this.#options = options;
     this.member = options.member;
-    this.start();
+    this.#start();
   }
 
-  start(): void {
+  /** Does nothing unless the process is dead. */
+  restart(): void {
+    if (!this.member.process.isDead) return;
+    this.member.restart();
+    this.#start();
+  }
+
+  #start(): void {
     const { network, member, servers, logger } = this.#options;
     const { process, replica, log } = member;
     this.#listeners = new Set();
     this.#streams.clear();
+    this.#sessions.clear();
+    this.#pendingChores.clear();
     this.#isProposing = false;
     const listeners = this.#listeners;
     this.failovers = new FailoverManager({
@@ -71,7 +88,8 @@ export class SimulatedCoordinator {
         const { bytes } = await this.#options.backUp(servers.get(node.addr) as SimulatedRedis, process);
         return { coordinator: member.id, path: `${node.addr}.rdb`, bytes };
       },
-      connect: (addr) => new SimulatedRedisConnection(network, process, servers.get(addr) as SimulatedRedis),
+      connect: (addr) =>
+        new SimulatedRedisConnection(network, process, () => servers.get(addr) as SimulatedRedis),
       fleet: {
         lease: (agentId, response) => {
           const stream = this.#streams.get(agentId);
@@ -88,50 +106,100 @@ export class SimulatedCoordinator {
   }
 
   /** Sends the agent's lease request to this coordinator. */
-  requestLeases(agent: SimulatedAgent): void {
-    const { network, member } = this.#options;
-    const { process } = agent;
-    let stream = this.#streams.get(agent.id);
-    if (stream === undefined) {
-      // The agent reconnects as soon as this coordinator is reachable.
-      if (!network.connects(agent.redis.host, member.id) || !member.process.isRunning) return;
-      const { host } = agent.redis;
-      const [up, down] = [new Pipe(network, host, member.id), new Pipe(network, member.id, host)];
-      stream = { agent: process, up, down, lastMessageMs: network.clock.monotonicMs() };
-      this.#streams.set(agent.id, stream);
-    }
-    if (stream.agent !== process) return;
-    const request = agent.request();
-    if (request === null) return;
-    const receiver = member.process;
-    const { askedAtMs, nodes } = decodeLeaseRequest(create(LeaseRequestSchema, request));
-    const known = stream;
-    stream.up.send(() => {
-      if (receiver.isRunning) known.lastMessageMs = network.clock.monotonicMs();
+  requestLeases(agent: SimulatedAgent, { askedAtMs, nodes }: LeaseRequest): void {
+    const known = this.#streams.get(agent.id);
+    const stream = known?.agent === agent.process ? known : this.#connect(agent);
+    const receiver = this.member.process;
+    stream?.up.send(() =>
       receiver.run(() => {
+        if (this.#streams.get(agent.id) !== stream) return;
+        stream.silentMs = 0;
+        const session = this.#sessions.get(agent.id) as Session;
+        session.guards = nodes.filter(({ state }) => state !== "unable").map(({ node }) => nodeKey(node));
         for (const { onLeaseRequest } of this.#listeners) onLeaseRequest?.(agent.id, askedAtMs, nodes);
-      });
+      }),
+    );
+  }
+
+  /** The agent reconnects as soon as this coordinator is reachable. */
+  #connect({ id, boot, process: agent }: SimulatedAgent): Stream | undefined {
+    const { network, member } = this.#options;
+    const { process } = member;
+    const { host } = agent;
+    if (!this.#reaches(host) || !process.isRunning) return undefined;
+    const onClosed = (): void => process.run(() => this.#onLost(id, stream, false));
+    const { up, down } = connectTcp(network, {
+      client: host,
+      server: member.id,
+      port: "coordinator",
+      onClientReset: () => undefined,
+      onServerReset: onClosed,
     });
+    const stream: Stream = { agent, up, down, silentMs: 0 };
+    agent.onExit.add(() => up.send(onClosed));
+    this.#streams.set(id, stream);
+    this.#sessions.set(id, {
+      id,
+      host,
+      bootId: String(boot),
+      zone: "",
+      labels: {},
+      version: VERSION,
+      proxies: [],
+      networkIdentity: host,
+      isConnected: true,
+      lostCause: "",
+      lostAtMs: 0,
+    });
+    return stream;
+  }
+
+  #reaches(host: string): boolean {
+    const { network, member } = this.#options;
+    return network.carries(host, member.id) && network.isOpen(member.id, host, "other");
   }
 
   #scheduleChecks(process: SimulatedProcess): void {
     process.after(CHECK_INTERVAL_MS, () => {
-      this.#closeLostStreams();
+      this.#checkStreams();
       this.#checkServers(process);
+      if (this.member.isLeader) this.#recordAgents();
       this.#scheduleChecks(process);
     });
   }
 
-  #closeLostStreams(): void {
-    const { network, member } = this.#options;
+  #checkStreams(): void {
     for (const [id, stream] of this.#streams) {
-      const hasEnded = stream.agent.isDead && network.connects(stream.agent.host, member.id);
-      const hasGoneSilent = !hasEnded && network.clock.monotonicMs() - stream.lastMessageMs > STREAM_LOST_MS;
-      if (!hasEnded && !hasGoneSilent) continue;
-      stream.up.close();
-      stream.down.close();
-      this.#streams.delete(id);
-      for (const { onLost } of this.#listeners) onLost?.({ id, hasGoneSilent } as AgentSession, "");
+      stream.silentMs += CHECK_INTERVAL_MS;
+      if (stream.silentMs > STREAM_LOST_MS) this.#onLost(id, stream, true);
+      // A heartbeat matters only if a firewall or a rebooted host may answer it with a reset.
+      else if (stream.agent.isDead || !this.#reaches(stream.agent.host)) stream.down.send(() => undefined);
+    }
+  }
+
+  #onLost(id: string, stream: Stream, hasGoneSilent: boolean): void {
+    if (this.#streams.get(id) !== stream) return;
+    stream.up.close();
+    stream.down.close();
+    this.#streams.delete(id);
+    const lostAtMs = this.member.process.monotonicMs();
+    Object.assign(this.#sessions.get(id) as Session, { isConnected: false, hasGoneSilent, lostAtMs });
+    for (const { onLost } of this.#listeners) onLost?.({ id, hasGoneSilent } as AgentSession, "");
+  }
+
+  #recordAgents(): void {
+    const { state, process } = this.member;
+    const lostAtMs = (id: string): number => this.#sessions.get(id)?.lostAtMs ?? 0;
+    for (const { key, command } of agentChores(
+      state,
+      [...this.#sessions.values()],
+      lostAtMs,
+      process.monotonicMs(),
+    )) {
+      if (this.#pendingChores.has(key)) continue;
+      this.#pendingChores.add(key);
+      const onSettled = (): boolean => this.#pendingChores.delete(key);
+      this.member.replica.propose(command, "leader").then(onSettled, onSettled);
     }
   }
 
@@ -171,13 +239,16 @@ export class SimulatedCoordinator {
     { addr }: NodeRecord,
     nowMs: number,
   ): { readonly state: NodeState; readonly isConclusive: boolean; readonly role: NodeRole | null } | null {
-    const { network, member, servers, agents } = this.#options;
+    const { network, member, members, servers, agents } = this.#options;
     const redis = servers.get(addr) as SimulatedRedis;
     const agent = agents.find((each) => each.redis === redis);
     const isReached = network.connects(member.id, redis.host);
-    if (isReached && redis.process.isDead) {
-      // Only the local agent can confirm that the process has exited.
-      const isConclusive = agent?.process.isRunning === true;
+    if (isReached && (redis.process.isDead || !network.reachesRedis(member.id, redis.host))) {
+      // As in `evaluateNode`, the local agent or three refused coordinators make a failure conclusive.
+      const isConclusive =
+        agent?.process.isRunning === true && this.#reaches(redis.host)
+          ? redis.process.isDead
+          : members.every(({ id, process }) => process.isRunning && network.connects(id, redis.host));
       return { state: "down", isConclusive, role: null };
     }
     if (isReached && redis.process.isRunning) {

@@ -9,12 +9,17 @@ const REACH_MS = 50;
 const POLL_MS = 10;
 /** The longest time from a coordinator's last query to the command that it bases on the reply. */
 const DECISION_MS = 1_000;
+/** A replica's agent needs this long to learn which process its primary is. */
+const ACQUAINTED_MS = 3_000;
+/** A replica's agent detaches it from a host that is silent for 5 s. This includes the timeout of its last poll. */
+const SILENT_HOST_MS = 7_500;
 
 export class Exemptions {
   readonly #clock: Clock;
   readonly #agentOf: (redis: SimulatedRedis) => SimulatedAgent;
   readonly #unattended = new Set<SimulatedRedis>();
   readonly #setByStranger = new Set<SimulatedRedis>();
+  readonly #roleChangedMs = new Map<SimulatedRedis, number>();
   readonly #strangerMs = new Map<SimulatedRedis, number>();
 
   constructor(clock: Clock, agentOf: (redis: SimulatedRedis) => SimulatedAgent) {
@@ -40,6 +45,21 @@ export class Exemptions {
     return this.#clock.monotonicMs() - (this.#strangerMs.get(redis) ?? -Infinity) <= DECISION_MS;
   }
 
+  /**
+   * Redis reconnects to its primary's address by itself. The replica's agent can prevent that only if it was watching
+   * when the primary disappeared, and the address then stayed unused for a while.
+   */
+  isRacingReconnect(replica: SimulatedRedis, source: SimulatedRedis): boolean {
+    const processes = [replica.process, this.#agentOf(replica).process];
+    const watchingSinceMs = Math.max(
+      ...processes.map(({ isRunning, runningSinceMs }) => (isRunning ? runningSinceMs : Infinity)),
+      this.#roleChangedMs.get(replica) ?? 0,
+    );
+    return (
+      source.exitedMs - watchingSinceMs < ACQUAINTED_MS || source.startedMs - source.exitedMs < SILENT_HOST_MS
+    );
+  }
+
   onStart(redis: SimulatedRedis): void {
     const { process } = redis;
     let reachableMs = 0;
@@ -56,6 +76,7 @@ export class Exemptions {
   }
 
   onRoleChange(redis: SimulatedRedis, primary: string | null, isStranger: boolean): void {
+    this.#roleChangedMs.set(redis, redis.nowMs);
     if (isStranger) {
       this.#setByStranger.add(redis);
       this.#strangerMs.set(redis, this.#clock.monotonicMs());

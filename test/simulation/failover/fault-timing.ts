@@ -17,6 +17,7 @@ export function disturbUntil(
 ): void {
   world.disturb(host, false);
   after(world, range, () => {
+    world.note("fault", "ends", host);
     end();
     world.disturb(host, true);
   });

@@ -1,36 +1,87 @@
+import { SAVE_MS } from "./agent.js";
 import type { SimulatedCoordinator } from "./coordinator.js";
 import { after, pick, disturbUntil } from "./fault-timing.js";
+import { freezeLeader, stopCoordinators } from "./harmless-faults.js";
+import {
+  TEARDOWN_MS,
+  boot,
+  killPod,
+  partition,
+  powerOff,
+  raiseFirewall,
+  reuseAddress,
+  stallAgent,
+  stallHost,
+  stallRedis,
+  together,
+} from "./host-faults.js";
+import type { EndFault } from "./host-faults.js";
 import { TRANSFER_MS } from "./redis.js";
 import type { SimulatedRedis } from "./redis.js";
 import { restart, restartCoordinator, restartSeveral } from "./restarts.js";
 import type { FailoverWorld } from "./world.js";
 
+export const DOWN_AFTER_MS = [1_000, 1_000, 5_000, 5_000, 5_000, 12_000];
+
 /** Each fault ends by itself, and returns a description for the trace. */
 export const FAILOVER_FAULTS = {
   /** A server hangs: a slow disk, a debugger, SIGSTOP. */
-  freeze: (world) => {
-    const redis = pick(world.random, world.servers);
-    redis.process.freeze();
-    disturbUntil(world, redis, [0, 6_000], () => redis.process.wake());
-    return redis.addr;
-  },
-  /** A whole host pauses, as a virtual machine can. */
-  freezeHost: (world) => {
-    const redis = pick(world.random, world.servers);
-    const agent = world.agentOf(redis);
-    redis.process.freeze();
-    agent.process.freeze();
-    disturbUntil(world, redis, [100, 8_000], () => {
-      // Either process may wake first.
-      if (world.random() < 0.5) redis.process.wake();
-      agent.wake();
-      redis.process.wake();
+  freeze: onHost((world, redis) => stallRedis(redis, pick(world.random, ["stopped", "stuck"] as const))),
+  freezeAgent: onHost(stallAgent),
+  freezeHost: onHost(stallHost),
+  /** A paused virtual machine does not even accept connections. */
+  pauseMachine: onHost((world, redis) => together(partition(world, redis.host), stallHost(world, redis))),
+  /** Redis waits for network storage while its host is partitioned. Either may end first. */
+  stallAndPartition: onHost((world, redis) => {
+    disturbUntil(world, redis, [world.downAfterMs, world.faultMaxMs], stallRedis(redis));
+    return partition(world, redis.host);
+  }),
+  /** The server's host also runs the leader. */
+  loseHostWithLeader: onHost((world, redis) =>
+    together(freezeLeader(world), pick(world.random, [powerOff, stallHost])(world, redis)),
+  ),
+  firewall: onHost((world, redis) =>
+    raiseFirewall(world, redis, pick(world.random, ["redisConnect", "redis", "all"] as const)),
+  ),
+  killPod: onHost(killPod),
+  /** A server vanishes, and another application's Redis gets its address or its name for a while. */
+  reuseAddress: (world) => {
+    const redis = victim(world);
+    const what = pick(world.random, ["address", "address", "name"] as const);
+    if (what === "name") redis.crash();
+    else pick(world.random, [powerOff, killPod])(world, redis);
+    disturbUntil(world, redis, [2 * TEARDOWN_MS, world.faultMaxMs], () => {
+      if (!redis.process.isDead || world.listeners.get(redis.addr) !== redis) return boot(world, redis);
+      disturbUntil(world, redis, [2_000, world.faultMaxMs], reuseAddress(world, redis, what));
     });
-    return redis.addr;
+    return `${redis.addr} (${what})`;
   },
-  crash: (world) => restart(world, pick(world.random, world.servers), { how: "crash" }),
-  shutdown: (world) => restart(world, pick(world.random, world.servers), { how: "shutdown" }),
-  powerLoss: (world) => restart(world, pick(world.random, world.servers), { how: "powerLoss" }),
+  slowAgentDisk: onHost((world, redis) => {
+    const agent = world.agentOf(redis);
+    agent.saveMs = 1_500;
+    return () => void (agent.saveMs = SAVE_MS);
+  }),
+  maintenance: onHost((world, redis) => {
+    world.setMaintenance(redis, true);
+    return () => world.setMaintenance(redis, false);
+  }),
+  changeDownAfter: (world) => {
+    const downAfterMs = pick(world.random, DOWN_AFTER_MS);
+    world.configure({ downAfterMs });
+    return `${downAfterMs} ms`;
+  },
+  /** Monitoring resets the statistics, which include the count of failsafe queries. */
+  resetStats: (world) => {
+    for (const redis of world.servers) world.asStranger(redis, "CONFIG", "RESETSTAT");
+    return "";
+  },
+  stopCoordinators: (world) => {
+    after(world, [1_000, world.faultMaxMs], stopCoordinators(world.coordinators));
+    return "";
+  },
+  crash: (world) => restart(world, victim(world), { how: "crash" }),
+  shutdown: (world) => restart(world, victim(world), { how: "shutdown" }),
+  powerLoss: (world) => restart(world, victim(world), { how: "powerLoss" }),
   restartSeveral,
   /** One or all replicas lose their link, while the coordinators reach every server. The primary may then restart. */
   brokenLink: (world) => {
@@ -77,19 +128,18 @@ export const FAILOVER_FAULTS = {
     return `${primary.addr} for ${Math.round(durationMs)} ms`;
   },
   agentCrash: (world) => {
-    const redis = pick(world.random, world.servers);
+    const redis = victim(world);
     const agent = world.agentOf(redis);
     agent.kill();
-    disturbUntil(world, redis, [50, 1_500], () => {
-      if (agent.process.isDead && world.network.isOn(redis.host)) agent.start();
+    disturbUntil(world, redis, [50, pick(world.random, [1_500, world.faultMaxMs])], () => {
+      if (agent.process.isDead && world.canStart(redis)) agent.start();
     });
     return redis.addr;
   },
   /** A server's host is partitioned from some others, in one direction or both. */
   cut: (world) => {
-    const { random, network, servers, tier } = world;
-    const redis = pick(random, servers);
-    const hosts = [...servers.map(({ host }) => host), ...tier.members.map(({ id }) => id)];
+    const { random, network, hosts, tier } = world;
+    const redis = victim(world);
     const kind = pick(random, ["all", "coordinators", "some"] as const);
     const chosen = hosts.filter(
       (host) =>
@@ -101,7 +151,7 @@ export const FAILOVER_FAULTS = {
       if (direction !== "out") network.cut(host, redis.host);
       if (direction !== "in") network.cut(redis.host, host);
     }
-    disturbUntil(world, redis, [100, 8_000], () => {
+    disturbUntil(world, redis, [100, world.faultMaxMs], () => {
       for (const host of chosen) {
         network.restore(host, redis.host);
         network.restore(redis.host, host);
@@ -119,7 +169,7 @@ export const FAILOVER_FAULTS = {
       network.cut(host, member.id);
       network.cut(member.id, host);
     }
-    after(world, [200, 8_000], () => {
+    after(world, [200, world.faultMaxMs], () => {
       for (const host of hosts) {
         network.restore(host, member.id);
         network.restore(member.id, host);
@@ -130,7 +180,7 @@ export const FAILOVER_FAULTS = {
   freezeCoordinator: (world) => {
     const { member } = coordinator(world);
     member.process.freeze();
-    after(world, [20, 5_000], () => member.process.wake());
+    after(world, [20, world.faultMaxMs], () => member.process.wake());
     return member.id;
   },
   crashCoordinator: (world) => {
@@ -140,7 +190,7 @@ export const FAILOVER_FAULTS = {
   },
   /** A server closes the connections of its clients. */
   hangUp: (world) => {
-    const redis = pick(world.random, world.servers);
+    const redis = victim(world);
     world.asStranger(redis, "CLIENT", "KILL", "TYPE", "normal");
     return redis.addr;
   },
@@ -154,7 +204,7 @@ export const FAILOVER_FAULTS = {
     return redis.addr;
   },
   promote: (world) => {
-    const { addr } = pick(world.random, world.servers);
+    const { addr } = victim(world);
     world.promote(addr);
     return addr;
   },
@@ -170,16 +220,27 @@ export function heal(world: FailoverWorld): void {
     redis.process.wake();
     redis.isLinkRejected = false;
     redis.transferMs = TRANSFER_MS;
-    if (redis.process.isDead) redis.start();
-    if (agent.process.isDead) agent.start();
-    else if (!agent.process.isRunning) agent.wake();
+    agent.wake();
+    boot(world, redis);
   }
   for (const each of world.coordinators) {
     each.member.process.wake();
-    if (!each.member.process.isDead) continue;
-    each.member.restart();
-    each.start();
+    each.restart();
   }
+}
+
+/** Applies a fault to one host for a random time. */
+function onHost(start: (world: FailoverWorld, redis: SimulatedRedis) => EndFault) {
+  return (world: FailoverWorld): string => {
+    const redis = victim(world);
+    disturbUntil(world, redis, [20, world.faultMaxMs], start(world, redis));
+    return redis.addr;
+  };
+}
+
+/** The primary in about half of the cases. */
+function victim(world: FailoverWorld): SimulatedRedis {
+  return world.random() < 0.3 ? primaryOf(world) : pick(world.random, world.servers);
 }
 
 function primaryOf({ committedPrimary, random, servers }: FailoverWorld): SimulatedRedis {

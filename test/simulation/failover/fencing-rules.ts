@@ -26,10 +26,12 @@ export class FencingRules {
   /** The lease that each agent holds. It runs from the time of the request. */
   readonly #leases = new Map<
     SimulatedRedis,
-    { readonly askedMs: number; readonly agent: SimulatedProcess }
+    { readonly askedMs: number; readonly leaseMs: number; readonly agent: SimulatedProcess }
   >();
   #splitBrainSinceMs = Infinity;
   splitBrainMaxMs = 0;
+  /** The processes that were primaries when clusterduck promoted another server, and the time of that promotion. */
+  readonly #replacedMs = new Map<SimulatedProcess, number>();
 
   constructor(options: FencingRulesOptions) {
     this.#options = options;
@@ -54,18 +56,37 @@ export class FencingRules {
     );
   }
 
+  /** `replaced` lists the servers that must have been fenced before this change. */
+  onRoleChange(redis: SimulatedRedis, replaced: readonly SimulatedRedis[]): void {
+    this.#replacedMs.delete(redis.process);
+    for (const { process, primary, nowMs } of replaced)
+      if (primary === null && !this.#replacedMs.has(process)) this.#replacedMs.set(process, nowMs);
+  }
+
+  /** Even a server that was stalled acknowledges no write sent after its replacement, if its agent was running. */
+  onWrite(redis: SimulatedRedis, sentMs: number): void {
+    const { process, runningSinceMs } = this.#options.agentOf(redis);
+    const lateMs = sentMs - (this.#replacedMs.get(redis.process) ?? Infinity);
+    must(
+      lateMs <= 0 || !process.isRunning || sentMs - runningSinceMs <= AGENT_STARTUP_MS,
+      "a replaced primary acknowledges no new write",
+      () => `${redis.addr} acknowledges one that was sent ${Math.round(lateMs)} ms after the promotion`,
+    );
+  }
+
   onLease(
     redis: SimulatedRedis,
-    { granted, refused, askedAtMs }: LeaseResponse,
+    { granted, refused, askedAtMs, terms }: LeaseResponse,
     requestedAtWorldMs: number,
   ): void {
     const isNamed = (nodes: readonly NodeRef[]): boolean => nodes.some(({ addr }) => addr === redis.addr);
     if (isNamed(refused)) this.#leases.delete(redis);
     if (askedAtMs === 0 || !isNamed(granted)) return;
     const { nowMs, agentOf } = this.#options;
-    if (requestedAtWorldMs + LEASE_MS <= nowMs()) return;
+    const leaseMs = terms?.[0]?.leaseMs ?? LEASE_MS;
+    if (requestedAtWorldMs + leaseMs <= nowMs()) return;
     const askedMs = Math.max(requestedAtWorldMs, this.#leases.get(redis)?.askedMs ?? 0);
-    this.#leases.set(redis, { askedMs, agent: agentOf(redis).process });
+    this.#leases.set(redis, { askedMs, leaseMs, agent: agentOf(redis).process });
     this.#checkLeases();
   }
 
@@ -80,13 +101,14 @@ export class FencingRules {
   }
 
   #checkLeases(): void {
+    if (this.#leases.size < 2) return;
     const { nowMs: now, agentOf } = this.#options;
     const nowMs = now();
     const live = [...this.#leases]
-      .filter(([redis, { askedMs, agent }]) => {
+      .filter(([redis, { askedMs, leaseMs, agent }]) => {
         const { process, primary, demotedMs, startedMs } = redis;
         // The agent ignores a lease that it requested before the server restarted or was demoted.
-        const isValid = askedMs + LEASE_MS > nowMs && askedMs >= Math.max(demotedMs, startedMs);
+        const isValid = askedMs + leaseMs > nowMs && askedMs >= Math.max(demotedMs, startedMs);
         const isFenced = agentOf(redis).state === "fenced";
         return isValid && !isFenced && primary === null && !process.isDead && !agent.isDead;
       })

@@ -4,6 +4,9 @@
  */
 import { runFailoverSeed, FailoverSimulationFailure } from "./run.js";
 
+// Refused connections create thousands of errors, and their stacks are expensive. A replay has them.
+Error.stackTraceLimit = 0;
+
 const [from = "1", to = "1", maxFailures = "10"] = process.argv.slice(2);
 const totals = { seeds: 0, broken: 0, bothMaxMs: 0 };
 const counts = { acknowledged: 0, failovers: 0, backups: 0, interventions: 0, exemptLosses: 0 };
@@ -22,6 +25,6 @@ for (let seed = Number(from); seed <= Number(to) && totals.broken < Number(maxFa
   }
 }
 process.stdout.write(
-  `${JSON.stringify({ ...totals, ...counts, brokenByRule, seconds: Math.round(performance.now() / 1_000) })}\n`,
+  `${JSON.stringify({ ...totals, ...counts, brokenByRule, cpuSeconds: Math.round(process.cpuUsage().user / 1e6) })}\n`,
 );
 process.exitCode = totals.broken === 0 ? 0 : 1;

@@ -1,15 +1,21 @@
 import type { Clock } from "../../../common/async/clock.js";
 import type { Random } from "../../../common/async/random.js";
 
-/** The TCP retransmission timeout. It doubles with every attempt. */
-const RETRANSMIT_MS = 200;
-const RETRANSMIT_MAX_MS = 5_000;
+/** Which incoming packets a host answers with a reset: new connections to Redis, all packets to Redis, or all. */
+export type Firewall = "redisConnect" | "redis" | "all";
+type Packet = "redisConnect" | "redisData" | "other";
 
 export class FailoverNetwork {
   readonly clock: Clock;
   readonly random: Random;
   /** The maximum one-way delay between two hosts. */
   maxDelayMs = 2;
+  /** The probability that a packet between two hosts is lost. */
+  lossRate = 0;
+  /** By host: an additional one-way delay to all other hosts. */
+  readonly distancesMs = new Map<string, number>();
+  readonly firewalls = new Map<string, Firewall>();
+  readonly #boots = new Map<string, number>();
   readonly #cuts = new Set<string>();
   readonly #poweredOff = new Set<string>();
   /** When each directed link was last restored. */
@@ -29,10 +35,16 @@ export class FailoverNetwork {
     if (this.#cuts.delete(link)) this.#restoredAtMs.set(link, this.clock.monotonicMs());
   }
 
-  /** A host without power neither sends nor receives. */
+  /** A host without power neither sends nor receives, and forgets its connections without closing them. */
   power(host: string, isOn: boolean): void {
+    if (isOn === this.isOn(host)) return;
+    this.#boots.set(host, this.bootOf(host) + 1);
     if (isOn) this.#poweredOff.delete(host);
     else this.#poweredOff.add(host);
+  }
+
+  bootOf(host: string): number {
+    return this.#boots.get(host) ?? 0;
   }
 
   isOn(host: string): boolean {
@@ -42,16 +54,41 @@ export class FailoverNetwork {
   heal(): void {
     for (const link of this.#cuts) this.#restoredAtMs.set(link, this.clock.monotonicMs());
     this.#cuts.clear();
-    this.#poweredOff.clear();
+    for (const host of this.#poweredOff) this.power(host, true);
+    this.firewalls.clear();
   }
 
   carries(from: string, to: string): boolean {
     if (this.#poweredOff.has(from) || this.#poweredOff.has(to)) return false;
-    return from === to || !this.#cuts.has(`${from}>${to}`);
+    return from === to || this.#cuts.size === 0 || !this.#cuts.has(`${from}>${to}`);
   }
 
   connects(one: string, other: string): boolean {
     return this.carries(one, other) && this.carries(other, one);
+  }
+
+  rejects(from: string, to: string, packet: Packet): boolean {
+    const firewall = from === to ? undefined : this.firewalls.get(to);
+    return firewall === "all" || firewall === packet || (firewall === "redis" && packet !== "other");
+  }
+
+  isOpen(from: string, to: string, packet: Packet): boolean {
+    return this.carries(from, to) && !this.rejects(from, to, packet);
+  }
+
+  /** Whether a new connection gets through to the Redis port. */
+  reachesRedis(client: string, server: string): boolean {
+    return this.isOpen(client, server, "redisConnect") && this.isOpen(server, client, "other");
+  }
+
+  losesPacket(from: string, to: string): boolean {
+    return this.lossRate > 0 && from !== to && this.random() < this.lossRate;
+  }
+
+  delayMs(from: string, to: string): number {
+    if (from === to) return this.random() * 0.2;
+    const distanceMs = (this.distancesMs.get(from) ?? 0) + (this.distancesMs.get(to) ?? 0);
+    return 0.1 + distanceMs + this.random() * this.maxDelayMs;
   }
 
   /** Since when the two hosts have not been partitioned in either direction. */
@@ -59,43 +96,5 @@ export class FailoverNetwork {
     const links = [`${one}>${other}`, `${other}>${one}`];
     if (links.some((link) => this.#cuts.has(link))) return this.clock.monotonicMs();
     return Math.max(...links.map((link) => this.#restoredAtMs.get(link) ?? 0));
-  }
-}
-
-/** One direction of a TCP connection. Messages arrive in order, however late. */
-export class Pipe {
-  readonly #network: FailoverNetwork;
-  readonly #from: string;
-  readonly #to: string;
-  readonly #queue: (() => void)[] = [];
-  #tries = 0;
-  #isClosed = false;
-
-  constructor(network: FailoverNetwork, from: string, to: string) {
-    this.#network = network;
-    this.#from = from;
-    this.#to = to;
-  }
-
-  send(deliver: () => void): void {
-    this.#queue.push(deliver);
-    if (this.#queue.length > 1) return;
-    const { random, maxDelayMs } = this.#network;
-    this.#flushIn(this.#from === this.#to ? random() * 0.2 : 0.1 + random() * maxDelayMs);
-  }
-
-  /** Messages in flight are lost. */
-  close(): void {
-    this.#isClosed = true;
-  }
-
-  #flushIn(durationMs: number): void {
-    this.#network.clock.after(durationMs, () => {
-      if (this.#isClosed) return;
-      if (this.#network.carries(this.#from, this.#to)) {
-        this.#tries = 0;
-        for (const deliver of this.#queue.splice(0)) deliver();
-      } else this.#flushIn(Math.min(RETRANSMIT_MAX_MS, RETRANSMIT_MS * 2 ** this.#tries++));
-    });
   }
 }

@@ -12,6 +12,11 @@ export class SimulatedProcess implements Clock {
   readonly #wallSkewMs: number;
   #state: "running" | "frozen" | "dead" = "running";
   #isBusy = false;
+  #frozenAs: "stopped" | "stuck" = "stopped";
+  /** What the kernel does when the process exits. */
+  readonly onExit = new Set<() => void>();
+  /** When it last started or woke, on the world's clock. */
+  runningSinceMs: number;
   #queued: (() => void)[] = [];
   /** Completes work that ended while the process was frozen. */
   #finishWork: (() => void) | null = null;
@@ -21,6 +26,7 @@ export class SimulatedProcess implements Clock {
     this.#world = world;
     // Like `performance.now()`, the monotonic clock starts at 0 with the process.
     this.#startedAtMs = world.monotonicMs();
+    this.runningSinceMs = this.#startedAtMs;
     this.#wallSkewMs = wallSkewMs;
   }
 
@@ -32,8 +38,8 @@ export class SimulatedProcess implements Clock {
     return this.#state === "dead";
   }
 
-  get activity(): "busy" | "stopped" | null {
-    if (this.#state === "frozen") return "stopped";
+  get activity(): "busy" | "stopped" | "stuck" | null {
+    if (this.#state === "frozen") return this.#frozenAs;
     return this.#state === "running" && this.#isBusy ? "busy" : null;
   }
 
@@ -51,13 +57,16 @@ export class SimulatedProcess implements Clock {
     });
   }
 
-  freeze(): void {
+  /** A `stopped` process got SIGSTOP, and a `stuck` one waits for its disk. */
+  freeze(activity: "stopped" | "stuck" = "stopped"): void {
+    this.#frozenAs = activity;
     if (this.#state === "running") this.#state = "frozen";
   }
 
   wake(): void {
     if (this.#state !== "frozen") return;
     this.#state = "running";
+    this.runningSinceMs = this.#world.monotonicMs();
     this.#resume();
   }
 
@@ -72,6 +81,8 @@ export class SimulatedProcess implements Clock {
   kill(): void {
     this.#state = "dead";
     this.#queued = [];
+    for (const task of this.onExit) task();
+    this.onExit.clear();
   }
 
   monotonicMs(): number {

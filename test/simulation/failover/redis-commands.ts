@@ -25,8 +25,11 @@ export interface CommandTarget extends InfoSource {
   pauseWrites(durationMs: number): void;
   unpauseWrites(): void;
   disconnectClients(except: ClientSession | null): number;
-  note(what: string): void;
+  onCommand(command: string): void;
 }
+
+/** The reply to HELLO 0. */
+const NO_PROTOCOL = new ReplyError("NOPROTO unsupported protocol version");
 
 const REFUSED_WHILE_LOADING: ReadonlySet<string> = new Set([
   "REPLICAOF",
@@ -44,6 +47,11 @@ export function execute(
 ): void {
   if (redis.isLoading && REFUSED_WHILE_LOADING.has(name))
     return session.reply(new ReplyError("LOADING Redis is loading the dataset in memory"));
+  redis.stats.commands++;
+  if (name === "HELLO") {
+    redis.stats.protocolErrors++;
+    return session.reply(NO_PROTOCOL);
+  }
   if (name === "WAIT") return wait(redis, session, Number(args[1]));
   session.reply(query(redis, name, args) ?? change(redis, session, name, args));
 }
@@ -71,7 +79,7 @@ function change(
 ): RedisReply {
   const [first = "", second = "", third = ""] = args;
   if (name === "REPLICAOF" || name === "SLAVEOF") return replicaOf(redis, session, first, second);
-  redis.note([name, ...args].join(" "));
+  redis.onCommand([name, ...args].join(" "));
   switch (`${name} ${first}`) {
     case "CLIENT PAUSE":
       redis.pauseWrites(Number(second));
@@ -83,6 +91,9 @@ function change(
       return killClients(redis, session, third);
     case "CONFIG REWRITE":
       redis.disk.configuredPrimary = redis.primary;
+      return "OK";
+    case "CONFIG RESETSTAT":
+      Object.assign(redis.stats, { commands: 1, protocolErrors: 0 });
       return "OK";
     case "CONFIG SET":
       redis.config.set(second, third);

@@ -9,6 +9,9 @@ export interface InfoSource extends ReplicationHost {
   readonly runId: string;
   readonly startedMs: number;
   readonly disk: RedisDisk;
+  readonly stats: { commands: number; protocolErrors: number };
+  readonly hasErrorStats: boolean;
+  readonly isShuttingDown: boolean;
 }
 
 const EMPTY_SERVER_BYTES = 900_000;
@@ -20,6 +23,7 @@ const SECTIONS: Readonly<Record<string, (redis: InfoSource) => readonly string[]
     `process_id:${1_000 + redis.run}`,
     `run_id:${redis.runId}`,
     `uptime_in_seconds:${secondsSince(redis, redis.startedMs)}`,
+    ...(redis.isShuttingDown ? ["shutdown_in_milliseconds:10000"] : []),
   ],
   Memory: (redis) => [`used_memory:${EMPTY_SERVER_BYTES + keyCount(redis) * WRITE_BYTES}`],
   Persistence: ({ isLoading, disk }) => [
@@ -28,17 +32,22 @@ const SECTIONS: Readonly<Record<string, (redis: InfoSource) => readonly string[]
     `aof_enabled:${Number(disk.hasAof)}`,
     "aof_last_write_status:ok",
   ],
+  Stats: ({ stats }) => [`total_commands_processed:${stats.commands}`],
   Replication: replicationFields,
+  Errorstats: ({ stats, hasErrorStats }) =>
+    hasErrorStats && stats.protocolErrors > 0 ? [`errorstat_NOPROTO:count=${stats.protocolErrors}`] : [],
   Keyspace: (redis) => (keyCount(redis) === 0 ? [] : [`db0:keys=${keyCount(redis)},expires=0,avg_ttl=0`]),
 };
+const SECTION_LIST = Object.entries(SECTIONS);
 
 /** @param sections Lower-case section names. Empty means all sections. */
 export function infoReply(redis: InfoSource, sections: readonly string[]): string {
   const isAll = sections.length === 0 || sections.some((name) => /^(default|all|everything)$/.test(name));
-  return Object.entries(SECTIONS)
-    .filter(([name]) => isAll || sections.includes(name.toLowerCase()))
-    .map(([name, fields]) => `${[`# ${name}`, ...fields(redis)].join("\r\n")}\r\n`)
-    .join("\r\n");
+  let reply = "";
+  for (const [name, fields] of SECTION_LIST)
+    if (isAll || sections.includes(name.toLowerCase()))
+      reply += `# ${name}\r\n${fields(redis).join("\r\n")}\r\n`;
+  return reply;
 }
 
 export function roleReply({ replication }: InfoSource): RedisReply {

@@ -1,7 +1,8 @@
-import { Pipe } from "./network.js";
 import type { FailoverNetwork } from "./network.js";
 import type { SimulatedProcess } from "./process.js";
 import type { RedisWrite, StreamPosition, RdbSnapshot } from "./redis-disk.js";
+import { connectTcp } from "./tcp.js";
+import type { Pipe } from "./tcp.js";
 
 /** Sizes in the replication stream. */
 export const WRITE_BYTES = 100;
@@ -36,7 +37,7 @@ export interface ReplicationHost {
   readonly transferMs: number;
   readonly backlogBytes: number;
   newId(): string;
-  watchFullSync(replicaAddr: string): FullSyncWatcher;
+  watchFullSync(replica: ReplicationHost): FullSyncWatcher;
   replaceDataset(snapshot: RdbSnapshot, onLoaded: () => void): void;
   onSynced(): void;
 }
@@ -155,17 +156,9 @@ export class SimulatedReplication {
   }
 
   /** The kernel delivers what an exited process has sent. After a power loss that is gone. */
-  exit(isPowerLoss: boolean): void {
+  exit(): void {
     this.disconnect();
-    for (const connection of this.#accepted) {
-      if (!isPowerLoss) this.#close(connection);
-      else {
-        const { down, replica } = connection;
-        down.close();
-        const reset = new Pipe(this.server.network, this.server.host, replica.server.host);
-        reset.send(() => replica.#receive(connection, () => replica.#onClose()));
-      }
-    }
+    for (const connection of this.#accepted) this.#close(connection);
     this.#accepted.clear();
   }
 
@@ -175,11 +168,18 @@ export class SimulatedReplication {
     const { network, host, peers, isLoading, isLinkRejected, nowMs } = this.server;
     const target = peers.get(this.primary ?? "");
     if (target === undefined || target === this.server || isLoading || isLinkRejected) return;
+    const { up, down } = connectTcp(network, {
+      client: host,
+      server: target.host,
+      port: "redis",
+      onClientReset: () => this.#receive(connection, () => this.#onClose()),
+      onServerReset: () => this.#dropOnPrimary(connection),
+    });
     const connection: Connection = {
       replica: this,
       primary: null,
-      up: new Pipe(network, host, target.host),
-      down: new Pipe(network, target.host, host),
+      up,
+      down,
       state: "handshake",
       buffered: [],
       ackOffset: 0,
@@ -188,7 +188,10 @@ export class SimulatedReplication {
     this.#upstream = connection;
     this.link = "handshake";
     this.lastIoMs = nowMs;
-    connection.up.send(() => target.replication.#accept(connection));
+    up.send(() => {
+      const listener = peers.get(target.addr);
+      (listener?.host === target.host ? listener : target).replication.#accept(connection);
+    });
   }
 
   disconnect(): void {
@@ -196,10 +199,12 @@ export class SimulatedReplication {
     if (this.link === "connected") this.linkDownSinceMs = this.server.nowMs;
     this.link = "connect";
     this.#upstream = null;
-    connection?.up.send(() => {
-      const { primary } = connection;
-      if (primary !== null) primary.#process.run(() => primary.#accepted.delete(connection));
-    });
+    connection?.up.send(() => this.#dropOnPrimary(connection));
+  }
+
+  #dropOnPrimary(connection: Connection): void {
+    const { primary } = connection;
+    if (primary !== null) primary.#process.run(() => primary.#accepted.delete(connection));
   }
 
   #receive(connection: Connection, task: () => void): void {
@@ -317,7 +322,7 @@ export class SimulatedReplication {
       this.#clearPreviousId();
       this.#createBacklog();
     }
-    const watcher = server.watchFullSync(replica.server.addr);
+    const watcher = server.watchFullSync(replica.server);
     this.#process.after(server.syncDelayMs, () => {
       if (!this.#accepted.has(connection)) return;
       const snapshot = { entries: [...server.entries], position: { id: this.id, offset: this.offset } };

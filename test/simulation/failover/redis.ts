@@ -14,6 +14,8 @@ export type RedisEvents = {
   readonly onWrite: (redis: SimulatedRedis, entry: RedisWrite) => void;
   /** Called before a REPLICAOF takes effect. `primary` is null for a promotion. */
   readonly onRoleChange: (redis: SimulatedRedis, primary: string | null, session: ClientSession) => void;
+  /** A command that changes the server, other than REPLICAOF. */
+  readonly onCommand: (redis: SimulatedRedis, command: string) => void;
   /** The source has accepted a request for a full sync. */
   readonly onFullSync: (from: SimulatedRedis, to: SimulatedRedis) => FullSyncWatcher;
   readonly note: (who: string, what: string, detail?: unknown) => void;
@@ -51,6 +53,8 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
   startsDetached = false;
   /** Its connections to a primary fail immediately, as with a wrong `masterauth` or a rejecting firewall. */
   isLinkRejected = false;
+  /** INFO has the `errorstats` section, as since Redis 6.2. */
+  hasErrorStats = true;
 
   process: SimulatedProcess;
   replication: SimulatedReplication;
@@ -61,6 +65,11 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
   entries: RedisWrite[] = [];
   isLoading = false;
   startedMs = 0;
+  /** When the previous process at this address exited. */
+  exitedMs = 0;
+  stats = { commands: 0, protocolErrors: 0 };
+  /** How often clients were paused or disconnected, or lost their primary. */
+  interruptions = 0;
   /** When it last changed from primary to replica. */
   demotedMs = 0;
   /** This process was promoted or has completed a sync. */
@@ -71,7 +80,7 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
   busy = { sinceMs: -Infinity, untilMs: -Infinity };
   readonly #sessions = new Set<ClientSession>();
   #pausedUntilMs = 0;
-  #isShuttingDown = false;
+  isShuttingDown = false;
   #pausedWrites: number[] = [];
   #savedMs = 0;
 
@@ -80,9 +89,10 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
     network: FailoverNetwork,
     peers: ReadonlyMap<string, SimulatedRedis>,
     events: RedisEvents,
+    host = addr.split(":")[0] ?? "",
   ) {
     this.addr = addr;
-    this.host = addr.split(":")[0] ?? "";
+    this.host = host;
     this.network = network;
     this.peers = peers;
     this.events = events;
@@ -110,11 +120,11 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
   }
 
   get isPaused(): boolean {
-    return this.#isShuttingDown || this.nowMs < this.#pausedUntilMs;
+    return this.isShuttingDown || this.nowMs < this.#pausedUntilMs;
   }
 
   /** What the local agent can read from the operating system. Null if the process is idle or has exited. */
-  get activity(): "busy" | "stopped" | null {
+  get activity(): SimulatedProcess["activity"] {
     return this.process.activity;
   }
 
@@ -123,6 +133,7 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
     if (isWiped) this.disk.wipe();
     const { entries, position } = this.disk.load();
     this.run++;
+    this.stats = { commands: 0, protocolErrors: 0 };
     this.runId = this.newId();
     this.process = new SimulatedProcess(this.network.clock, this.host);
     this.replication = new SimulatedReplication(
@@ -148,23 +159,24 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
     if (this.process.isDead) return;
     const isPowerLoss = !this.network.isOn(this.host);
     this.process.kill();
+    this.exitedMs = this.nowMs;
     this.disk.close(this.entries, isPowerLoss);
     const inMemory = this.entries.length;
     this.entries = [...this.disk.load().entries];
     this.note("exits", { inMemory, onDisk: this.entries.length });
     this.busy.untilMs = Math.min(this.busy.untilMs, this.nowMs);
-    this.#isShuttingDown = false;
+    this.isShuttingDown = false;
     this.#pausedUntilMs = 0;
     this.config.clear();
     this.disconnectClients(null);
-    this.replication.exit(isPowerLoss);
+    this.replication.exit();
     this.events.onChange();
   }
 
   /** SIGTERM: pauses writes, waits for the replicas to catch up, saves and exits. Source: `prepareForShutdown`. */
   shutDown(): void {
     this.process.run(() => {
-      if (this.#isShuttingDown) return;
+      if (this.isShuttingDown) return;
       const { replication } = this;
       const deadlineMs = this.nowMs + SHUTDOWN_TIMEOUT_MS;
       const isReady = (): boolean =>
@@ -175,7 +187,7 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
         this.crash();
       };
       if (!isReady() && !this.isPaused) replication.requestAcks();
-      this.#isShuttingDown = true;
+      this.isShuttingDown = true;
       poll();
     });
   }
@@ -214,6 +226,7 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
 
   /** Includes coordinators and agents. Returns the number of closed connections. */
   disconnectClients(except: ClientSession | null): number {
+    this.interruptions++;
     const closed = [...this.#sessions].filter((session) => session !== except);
     this.#pausedWrites = [];
     for (const session of closed) {
@@ -226,6 +239,7 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
 
   /** A second pause never shortens the first. */
   pauseWrites(durationMs: number): void {
+    this.interruptions++;
     this.#pausedUntilMs = Math.max(this.#pausedUntilMs, this.nowMs + durationMs);
     this.process.after(durationMs, () => this.#resumeWrites());
     this.events.onChange();
@@ -244,19 +258,24 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
       this.isConfirmed = true;
       this.replication.promote();
     } else {
+      this.interruptions++;
       if (this.primary === null) this.demotedMs = this.nowMs;
       this.replication.replicateFrom(primary);
     }
     this.events.onChange();
   }
 
-  watchFullSync(replicaAddr: string): FullSyncWatcher {
-    return this.events.onFullSync(this, this.peers.get(replicaAddr) as SimulatedRedis);
+  watchFullSync(replica: ReplicationHost): FullSyncWatcher {
+    return this.events.onFullSync(this, replica as SimulatedRedis);
   }
 
   onSynced(): void {
     this.hasSynced = true;
     this.isConfirmed = true;
+  }
+
+  onCommand(command: string): void {
+    this.events.onCommand(this, command);
   }
 
   note(what: string, detail?: unknown): void {

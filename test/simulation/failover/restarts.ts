@@ -16,7 +16,7 @@ type Restart = {
 /** Stops a server and starts it again later. Returns a description for the trace. */
 export function restart(world: FailoverWorld, redis: SimulatedRedis, options: Restart = {}): string {
   const { random, network } = world;
-  const { how = pick(random, KINDS), downMaxMs = 6_000 } = options;
+  const { how = pick(random, KINDS), downMaxMs = world.faultMaxMs } = options;
   // Without persistence a server often runs in a container, whose files do not survive.
   const { isWiped = random() < (redis.disk.persistence === "none" ? 0.6 : 0.1) } = options;
   const agent = world.agentOf(redis);
@@ -29,10 +29,10 @@ export function restart(world: FailoverWorld, redis: SimulatedRedis, options: Re
 
   // Another fault may have cut the power, and then starts both processes when it ends.
   const startServer = (): void => {
-    if (redis.process.isDead && network.isOn(redis.host)) redis.start({ isWiped });
+    if (redis.process.isDead && world.canStart(redis)) redis.start({ isWiped });
   };
   const startAgent = (): void => {
-    if (agent.process.isDead && network.isOn(redis.host)) agent.start();
+    if (agent.process.isDead && world.canStart(redis)) agent.start();
   };
   const boot = (): void => {
     if (how === "powerLoss") network.power(redis.host, true);
@@ -66,11 +66,6 @@ export function restartSeveral(world: FailoverWorld): string {
 }
 
 export function restartCoordinator(world: FailoverWorld, coordinator: SimulatedCoordinator): void {
-  const { member } = coordinator;
-  member.process.kill();
-  after(world, [100, 3_000], () => {
-    if (!member.process.isDead) return;
-    member.restart();
-    coordinator.start();
-  });
+  coordinator.member.process.kill();
+  after(world, [100, world.faultMaxMs], () => coordinator.restart());
 }

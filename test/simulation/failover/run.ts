@@ -1,15 +1,21 @@
 import { must, Violation } from "../raft/violation.js";
 import { pick } from "./fault-timing.js";
-import { FAILOVER_FAULTS, heal } from "./faults.js";
+import { DOWN_AFTER_MS, FAILOVER_FAULTS, heal } from "./faults.js";
 import type { FailoverFaultName } from "./faults.js";
+import { HARMLESS_FAULTS, runHarmless } from "./harmless-faults.js";
+import { powerOff } from "./host-faults.js";
+import { LASTING_FAULTS, patienceMs, runUntilReplaced } from "./lasting-faults.js";
+import type { SimulatedRedis } from "./redis.js";
 import { FailoverWorld } from "./world.js";
 
 const NAMES = Object.keys(FAILOVER_FAULTS) as FailoverFaultName[];
 const FAULT_PHASE_MS = 20_000;
 /** Time for the cluster to become healthy. It covers the operator's delay and Redis's `repl-timeout`. */
 const RECOVERY_TIMEOUT_MS = 120_000;
-/** The operator intervenes after this long without a writable primary. */
-const OPERATOR_DELAY_MS = 40_000;
+/** Once all faults have ended, a primary accepts writes within this time plus one lease. */
+const WRITABLE_WITHIN_MS = 15_000;
+/** The documented decisions that need an operator although all servers are back. They follow a loss of data. */
+const OPERATOR_DECISIONS = /may each hold data that the other lacks|with less data than .* not eligible/;
 
 /** The counts of one seed. */
 export type FailoverSeedReport = {
@@ -83,15 +89,20 @@ async function runFaults(world: FailoverWorld): Promise<void> {
   // The leader needs time to sample and commit the state of replication.
   await world.run(3_000);
   network.maxDelayMs = 0.5 + random() ** 4 * 40;
-  if (random() < 0.3) await loseOne(world);
-  const some = NAMES.filter(() => random() < 0.35);
+  const opening = random();
+  if (opening < 0.2) await loseOne(world);
+  else if (opening < 0.5 && world.downAfterMs >= 5_000) await disturbHarmlessly(world);
+  const some = NAMES.filter(() => random() < 0.25);
   const names = some.length === 0 ? NAMES : some;
-  const everyMs = 200 + random() * 6_000;
+  const everyMs = 400 + random() * 6_000;
   const untilMs = clock.monotonicMs() + FAULT_PHASE_MS;
   while (clock.monotonicMs() < untilMs) {
     await world.run(random() * 2 * everyMs);
-    const name = pick(random, names);
-    world.note("fault", name, FAILOVER_FAULTS[name](world));
+    // Some faults strike together.
+    do {
+      const name = pick(random, names);
+      world.note("fault", name, FAILOVER_FAULTS[name](world));
+    } while (random() < 0.25);
   }
   if (random() < 0.5) while (clock.monotonicMs() < world.faultsEndMs) await world.run(500);
   network.maxDelayMs = 2;
@@ -107,7 +118,11 @@ function configure(world: FailoverWorld): void {
   const persistence = random() < 0.85 ? pick(random, modes) : null;
   const startsDetached = random() < 0.3;
   const backlogBytes = pick(random, [2 ** 14, 2 ** 20]);
+  const downAfterMs = pick(random, DOWN_AFTER_MS);
+  const hasErrorStats = random() < 0.9;
+  world.configure({ downAfterMs });
   for (const redis of world.servers) {
+    redis.hasErrorStats = hasErrorStats;
     redis.disk.persistence = persistence ?? pick(random, modes);
     redis.saveEveryMs = 2_000 + random() * 20_000;
     redis.startsDetached = startsDetached;
@@ -116,50 +131,67 @@ function configure(world: FailoverWorld): void {
   // Rare writes leave offsets equal for a while, and make a seed cheaper.
   world.writeEveryMs = pick(random, [40, 150, 150, 600]);
   world.backupFaultRate = pick(random, [0, 0.2]);
-  world.note("setup", persistence ?? "mixed persistence", { startsDetached, backlogBytes });
+  world.note("setup", persistence ?? "mixed persistence", {
+    startsDetached,
+    backlogBytes,
+    downAfterMs,
+    hasErrorStats,
+  });
 }
 
-/** One server or host is lost while coordinators fail and return. The cluster must recover without the operator. */
-async function loseOne(world: FailoverWorld): Promise<void> {
-  const { random, network, servers } = world;
-  const lost = pick(random, servers);
-  const agent = world.agentOf(lost);
-  const isHost = random() < 0.5;
-  world.note("fault", isHost ? "host lost" : "server lost", lost.addr);
-  if (isHost) {
-    network.power(lost.host, false);
-    agent.kill();
+/** One harmless fault, sometimes while a replica is down. */
+async function disturbHarmlessly(world: FailoverWorld): Promise<void> {
+  const { random, servers } = world;
+  if (random() < 0.4) {
+    powerOff(world, servers.findLast((each) => each !== world.committedPrimary) as SimulatedRedis);
+    await world.run(5_000);
   }
-  lost.crash();
+  const [name, [maxMs, start]] = pick(random, Object.entries(HARMLESS_FAULTS));
+  const durationMs = maxMs * Math.sqrt(random());
+  world.note("fault", name, durationMs);
+  await runHarmless(world, [durationMs, start]);
+  heal(world);
+}
+
+/** The primary is lost while coordinators fail and return. The cluster must recover without the operator. */
+async function loseOne(world: FailoverWorld): Promise<void> {
+  const { random } = world;
+  const lost = world.committedPrimary as SimulatedRedis;
+  const [name, fault] = pick(random, Object.entries(LASTING_FAULTS));
+  world.note("fault", name, lost.addr);
+  const end = fault[1](world, lost);
   for (let count = Math.floor(random() * 3); count > 0; count--) {
     await world.run(random() ** 2 * 3_000);
-    // A restarted coordinator has never heard from the lost host's agent, so it cannot rely on its fencing.
-    const kinds = [
-      "freezeCoordinator",
-      "cutCoordinator",
-      ...(isHost ? [] : ["crashCoordinator" as const]),
-    ] as const;
-    const name = pick(random, kinds);
-    world.note("fault", name, FAILOVER_FAULTS[name](world));
+    const kind = pick(random, ["freezeCoordinator", "cutCoordinator", "crashCoordinator"] as const);
+    world.note("fault", kind, FAILOVER_FAULTS[kind](world));
   }
-  await runUntilHealthy(world, `without ${lost.addr}`);
+  const disturbedMs = Math.max(0, world.faultsEndMs - lost.nowMs);
+  await runUntilReplaced(world, lost, disturbedMs + patienceMs(world, fault) + WRITABLE_WITHIN_MS);
+  await world.run(random() * 2_000);
+  end();
   heal(world);
   await runUntilHealthy(world, `with ${lost.addr} again`);
   must(world.interventions === 0, "a single fault needs no operator", () => `${lost.addr} was lost`);
 }
 
-/** Runs until the cluster is healthy. Failover may refuse to choose a primary, so an operator steps in after a delay. */
+/** Runs until the cluster is healthy. An operator steps in only for a documented decision. */
 export async function runUntilHealthy(world: FailoverWorld, when: string): Promise<void> {
   const { clock } = world;
-  const untilMs = clock.monotonicMs() + RECOVERY_TIMEOUT_MS;
-  let waitingSinceMs = clock.monotonicMs();
+  const startedMs = clock.monotonicMs();
+  const sinceFaultsMs = (atMs: number): number => clock.monotonicMs() - Math.max(atMs, world.faultsEndMs);
+  let writableMs = startedMs;
   do {
     await world.run(200);
-    must(clock.monotonicMs() < untilMs, "the cluster recovers", () => `${when}: ${world.unhealthyReason}`);
-    if (clock.monotonicMs() - Math.max(waitingSinceMs, world.lastWriteMs) >= OPERATOR_DELAY_MS) {
-      waitingSinceMs = clock.monotonicMs();
-      intervene(world);
-    }
+    const describe = (): string => `${when}: ${[world.unhealthyReason, ...world.problems].join("; ")}`;
+    must(sinceFaultsMs(startedMs) < RECOVERY_TIMEOUT_MS, "the cluster recovers", describe);
+    const primary = world.committedPrimary;
+    if (primary?.takesWrites === true) writableMs = clock.monotonicMs();
+    if (sinceFaultsMs(writableMs) < WRITABLE_WITHIN_MS + world.downAfterMs) continue;
+    const mayHaveLostData = primary?.isConfirmed === false || world.wasChangedByStranger;
+    const isDocumented = mayHaveLostData && world.problems.some((each) => OPERATOR_DECISIONS.test(each));
+    must(isDocumented, "a primary accepts writes soon after the faults end", describe);
+    writableMs = clock.monotonicMs();
+    intervene(world);
   } while (world.unhealthyReason !== "");
 }
 

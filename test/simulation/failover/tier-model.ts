@@ -19,6 +19,8 @@ export class TierModel {
   readonly #network: FailoverNetwork;
   readonly entries: { readonly term: number; readonly payload: Uint8Array }[] = [];
   #term = 0;
+  /** An additional delay before each entry is committed. */
+  fsyncMs = 0;
 
   constructor(ids: readonly string[], network: FailoverNetwork, note: (who: string, what: string) => void) {
     this.#network = network;
@@ -194,6 +196,7 @@ export class MemberModel {
     return {
       state: this.state,
       propose: async (command, by, requestId) => {
+        if (this.#tier.fsyncMs > 0) await this.process.sleep(this.#tier.fsyncMs);
         const index = await this.#callLeader("NOT_LEADER", () =>
           this.#tier.append(this.#encode(command, by, requestId)),
         );

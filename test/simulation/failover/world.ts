@@ -1,21 +1,24 @@
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
-import type { CheckConfig } from "../../../common/config/model.js";
+import type { CheckConfig, FailoverPolicy } from "../../../common/config/model.js";
 import { silentLogger } from "../../../common/logging/logger.js";
 import type { LogFields, Logger } from "../../../common/logging/logger.js";
 import { nextTurn } from "../../../common/async/next-turn.js";
 import { seededRandom } from "../../../common/async/random.js";
 import type { Random } from "../../../common/async/random.js";
+import { nodeKey } from "../../../common/model/node.js";
 import { VERSION } from "../../../common/version.js";
 import { VirtualClock } from "../../support/virtual-clock.js";
 import { encodeCommand } from "../../../coordinator/state/codec.js";
 import type { Command } from "../../../coordinator/state/commands.js";
 import { failoverInProgress } from "../../../coordinator/state/failover/failovers.js";
 import { FEATURE_LEVEL } from "../../../coordinator/state/features.js";
-import { primaryRecord } from "../../../coordinator/state/failover/primary.js";
+import { failoverPolicyOf, primaryRecord } from "../../../coordinator/state/failover/primary.js";
 import { nodeOf } from "../../support/cluster-config.js";
 import { aCheck, aCluster } from "../../support/decision-fixtures.js";
 import { Trace } from "../raft/trace.js";
+import { must } from "../raft/violation.js";
 import { SimulatedAgent } from "./agent.js";
+import { AvailabilityRules } from "./availability-rules.js";
 import { SimulatedCoordinator } from "./coordinator.js";
 import { Exemptions } from "./exemptions.js";
 import { FailoverNetwork } from "./network.js";
@@ -33,7 +36,7 @@ const CLUSTER = "cache";
 const CHECKS: readonly CheckConfig[] = [aCheck({ id: "info", type: "info" })];
 const ADDRS = ["10.0.0.1:6379", "10.0.0.2:6379", "10.0.0.3:6379"];
 const POLICY = CONFIG_DEFAULTS.failover;
-const SAMPLE_EVERY_MS = 250;
+const SAMPLE_EVERY_MS = 100;
 /** `run` checks for a broken rule and yields to the event loop this often. */
 const STEP_MS = 500;
 
@@ -44,6 +47,9 @@ export class FailoverWorld {
   readonly network: FailoverNetwork;
   readonly trace: Trace;
   readonly servers: readonly SimulatedRedis[];
+  /** The server that has each address now. It may be a foreign one. */
+  readonly listeners = new Map<string, SimulatedRedis>();
+  readonly hosts: readonly string[];
   readonly agents: readonly SimulatedAgent[];
   readonly tier: TierModel;
   readonly coordinators: readonly SimulatedCoordinator[];
@@ -51,6 +57,14 @@ export class FailoverWorld {
   readonly ledger: WriteLedger;
   readonly #exemptions = new Exemptions(this.clock, (redis) => this.agentOf(redis));
   readonly #promotions: PromotionRules;
+  readonly #availability: AvailabilityRules;
+  readonly #foreignRunIds = new Set<string | undefined>();
+  /** Commands of the operator that wait for a leader. */
+  readonly #commands: Command[] = [];
+  /** When each write was sent, by its number. */
+  readonly #sentMs = [0];
+  /** A stranger has changed a role since the cluster was last healthy. */
+  wasChangedByStranger = false;
   /** The first rule that was broken. */
   failure: Error | null = null;
   /** Mean interval between writes. */
@@ -62,9 +76,6 @@ export class FailoverWorld {
   interventions = 0;
   /** When the last fault that has been injected so far ends. */
   faultsEndMs = 0;
-  /** When a server last accepted a write. */
-  lastWriteMs = this.clock.monotonicMs();
-  #writes = 0;
   /** By host: the number of active faults, and when the last one ended. */
   readonly #disturbed = new Map<string, { readonly count: number; readonly endedMs: number }>();
 
@@ -93,13 +104,20 @@ export class FailoverWorld {
         if (count > 0 || leader === null) return this.clock.monotonicMs();
         return Math.max(endedMs, this.network.uncutSinceMs(leader.id, host));
       },
-      underWay: () => failoverInProgress(this.#newestState, CLUSTER),
+      underWay: () => failoverInProgress(this.state, CLUSTER),
     });
-    const peers = new Map<string, SimulatedRedis>();
+    this.#availability = new AvailabilityRules({
+      network: this.network,
+      servers,
+      agentOf: (redis) => this.agentOf(redis),
+      isInMaintenance: (redis) => this.#isInMaintenance(redis),
+    });
+    const peers = this.listeners;
     for (const addr of ADDRS)
       peers.set(addr, new SimulatedRedis(addr, this.network, peers, this.#redisEvents()));
     this.servers = [...peers.values()];
     this.tier = new TierModel(["c1", "c2", "c3"], this.network, note);
+    this.hosts = [...this.servers.map(({ host }) => host), ...this.tier.members.map(({ id }) => id)];
     this.agents = this.servers.map(
       (redis) =>
         new SimulatedAgent({
@@ -110,8 +128,8 @@ export class FailoverWorld {
           network: this.network,
           others: ADDRS.filter((addr) => addr !== redis.addr),
           logger: this.#logger(`agent ${redis.host}`),
-          requestLeases: (agent) => {
-            for (const coordinator of this.coordinators) coordinator.requestLeases(agent);
+          requestLeases: (agent, request) => {
+            for (const coordinator of this.coordinators) coordinator.requestLeases(agent, request);
           },
           onLease: (_agent, response, requestedAtWorldMs) =>
             this.#check(() => this.fencingRules.onLease(redis, response, requestedAtWorldMs)),
@@ -121,6 +139,7 @@ export class FailoverWorld {
       (member) =>
         new SimulatedCoordinator({
           member,
+          members: this.tier.members,
           network: this.network,
           agents: this.agents,
           servers: peers,
@@ -129,23 +148,64 @@ export class FailoverWorld {
         }),
     );
     this.#execute({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: VERSION });
-    const cluster = aCluster({
-      name: CLUSTER,
-      type: "redis",
-      failover: "auto",
-      checks: CHECKS,
-      nodes: ADDRS.map((addr) => nodeOf(addr)),
-    });
-    const config = { clusters: { [CLUSTER]: cluster }, balancers: {} };
-    this.#execute({ type: "applyConfig", config, yaml: "", source: "file", fileHash: "", ifRevision: null });
+    this.#execute(configCommand({}, "auto"));
     this.#write();
     this.#sample();
   }
 
   /** Undefined until the coordinators have chosen the first primary. */
   get committedPrimary(): SimulatedRedis | undefined {
-    const addr = primaryRecord(this.#newestState, CLUSTER)?.to;
+    const addr = primaryRecord(this.state, CLUSTER)?.to;
     return this.servers.find((redis) => redis.addr === addr);
+  }
+
+  get downAfterMs(): number {
+    return failoverPolicyOf(this.state, CLUSTER).downAfterMs;
+  }
+
+  /** The longest duration of most random faults. */
+  get faultMaxMs(): number {
+    return 7_000 + 1.5 * this.downAfterMs;
+  }
+
+  /** Why the leader waits for the operator. */
+  get problems(): readonly string[] {
+    const leader = this.coordinators.find(({ member }) => member === this.tier.leader);
+    return leader?.failovers.problemsOf(CLUSTER).map(({ message }) => message) ?? [];
+  }
+
+  /** Applies a configuration as soon as there is a leader. */
+  configure(policy: Partial<FailoverPolicy>, mode: "auto" | "manual" = "auto"): void {
+    this.#commands.push(configCommand(policy, mode));
+    for (const agent of this.agents) agent.assign(mode === "auto");
+  }
+
+  setMaintenance({ addr }: SimulatedRedis, isOn: boolean): void {
+    const overlay = isOn ? ({ kind: "maintenance", reason: "", untilMs: null } as const) : null;
+    this.#commands.push({ type: "setOverlay", node: { cluster: CLUSTER, addr }, overlay });
+  }
+
+  /** The server's host has power, and no foreign server has its address. */
+  canStart(redis: SimulatedRedis): boolean {
+    return this.network.isOn(redis.host) && this.listeners.get(redis.addr) === redis;
+  }
+
+  /** Starts another application's Redis at the address of a dead server. It has more keys than any of ours. */
+  startForeignServer({ addr, exitedMs, nowMs }: SimulatedRedis, host: string): SimulatedRedis {
+    const forbid = (command: string): void =>
+      this.#check(() => must(false, "a foreign server is not changed", () => `${addr} got ${command}`));
+    const events: RedisEvents = {
+      ...this.#redisEvents(),
+      onCommand: (_redis, command) => forbid(command),
+      onRoleChange: () => forbid("REPLICAOF"),
+    };
+    const foreign = new SimulatedRedis(addr, this.network, this.listeners, events, host);
+    const entries = this.#sentMs.map((_, index) => ({ write: -1_000 - index }));
+    Object.assign(foreign, { entries, exitedMs, startedMs: nowMs });
+    this.listeners.set(addr, foreign);
+    this.#foreignRunIds.add(foreign.runId);
+    foreign.note("is a foreign server");
+    return foreign;
   }
 
   note(who: string, what: string, detail: unknown = null): void {
@@ -192,7 +252,7 @@ export class FailoverWorld {
 
   /** A client runs a slow script that writes. */
   runScript(redis: SimulatedRedis, durationMs: number): void {
-    redis.runScript(++this.#writes, durationMs);
+    redis.runScript(this.#newWrite(), durationMs);
   }
 
   /**
@@ -225,6 +285,7 @@ export class FailoverWorld {
   promote(addr: string, { force = false } = {}): void {
     const leader = this.coordinators.find(({ member }) => member === this.tier.leader);
     const request = { cluster: CLUSTER, addr };
+    this.#availability.onRequest();
     this.note("operator", `promotes ${addr}`, { force });
     leader?.failovers.promote(request, { by: OPERATOR, requestId: "" }, force).then(
       (record) => this.note("operator", `${addr} is promoted`, record?.end),
@@ -274,7 +335,7 @@ export class FailoverWorld {
   }
 
   /** The state of the coordinator that has applied the most entries. It exists also without a leader. */
-  get #newestState() {
+  get state() {
     return this.tier.members.reduce((a, b) => (b.state.index > a.state.index ? b : a)).state;
   }
 
@@ -284,17 +345,16 @@ export class FailoverWorld {
     return {
       note: (who, what, detail) => this.note(who, what, detail),
       onChange,
+      onCommand: (redis, command) => redis.note(command),
       onStart: (redis) => exemptions.onStart(redis),
       onWrite: (redis, entry) => {
-        this.lastWriteMs = redis.nowMs;
         this.ledger.onWrite(redis, entry);
+        this.#check(() => this.fencingRules.onWrite(redis, this.#sentMs[entry.write] ?? redis.nowMs));
         onChange();
       },
-      onRoleChange: (redis, primary, { isStranger = false, isAbandoned }) => {
-        // A command that the network delayed beyond its timeout was decided on an older state.
-        const isExempt = isStranger || isAbandoned() || exemptions.isRacingStranger(redis);
-        if (primary === null && !isExempt) this.#check(() => this.#promotions.onPromotion(redis));
-        exemptions.onRoleChange(redis, primary, isStranger);
+      onRoleChange: (redis, primary, session) => {
+        this.#check(() => this.#checkRoleChange(redis, primary, session));
+        exemptions.onRoleChange(redis, primary, session.isStranger === true);
       },
       onFullSync: (from, to) => {
         const { run } = from;
@@ -304,29 +364,64 @@ export class FailoverWorld {
           onReceived: (entries) =>
             this.#check(() => {
               onReceived(entries);
-              if (from.run === run) this.fencingRules.onFullSync(from, to);
+              if (from.run === run && this.servers.includes(from)) this.fencingRules.onFullSync(from, to);
             }),
         };
       },
     };
   }
 
+  #checkRoleChange(redis: SimulatedRedis, source: string | null, session: ClientSession): void {
+    const exemptions = this.#exemptions;
+    const { committedPrimary } = this;
+    // A command that the network delayed beyond its timeout was decided on an older state.
+    const isExempt =
+      session.isStranger === true || session.isAbandoned() || exemptions.isRacingStranger(redis);
+    const isPromotion = source === null && !isExempt;
+    const replaced = this.servers.filter(
+      (other) => isPromotion && other !== redis && other.isConfirmed && !exemptions.isSetByStranger(other),
+    );
+    this.fencingRules.onRoleChange(redis, replaced);
+    if (isPromotion) this.#promotions.onPromotion(redis);
+    if (session.isStranger === true) {
+      this.wasChangedByStranger = true;
+      this.#availability.onRequest();
+    } else if (committedPrimary !== undefined && (redis === committedPrimary) === (source !== null))
+      this.#availability.onInterruption(committedPrimary, source === null ? "replaced" : "fenced");
+  }
+
+  #isInMaintenance({ addr }: SimulatedRedis): boolean {
+    return this.state.nodes.get(nodeKey({ cluster: CLUSTER, addr }))?.overlay != null;
+  }
+
+  #newWrite(): number {
+    return this.#sentMs.push(this.clock.monotonicMs()) - 1;
+  }
+
   /** A local client of each server tries to write. */
   #write(): void {
     this.clock.after(this.writeEveryMs * (0.5 + this.random()), () => {
-      for (const redis of this.servers) redis.write(++this.#writes);
+      for (const redis of this.servers) redis.write(this.#newWrite());
       this.#write();
     });
   }
 
   #sample(): void {
     const { leader } = this.tier;
-    const primary = this.committedPrimary;
-    const isReached =
-      leader !== null && primary !== undefined && this.network.connects(leader.id, primary.host);
-    this.#promotions.sample(isReached ? leader.term : null);
-    if (primary !== undefined && this.unhealthyReason === "") this.#exemptions.onHealthy(primary);
     this.clock.after(SAMPLE_EVERY_MS, () => this.#sample());
+    if (leader !== null) for (const command of this.#commands.splice(0)) this.#execute(command);
+    const primary = this.committedPrimary;
+    if (primary === undefined) return;
+    const isReached = leader !== null && this.network.reachesRedis(leader.id, primary.host);
+    const isHealthy = this.unhealthyReason === "";
+    this.#promotions.sample(isReached ? leader.term : null);
+    this.#availability.sample({ primary, leader: leader?.id, downAfterMs: this.downAfterMs, isHealthy });
+    if (isHealthy) this.#exemptions.onHealthy(primary);
+    if (isHealthy) this.wasChangedByStranger = false;
+    const isForeign = this.#foreignRunIds.has(primaryRecord(this.state, CLUSTER)?.replication?.runId);
+    this.#check(() =>
+      must(!isForeign, "a foreign server is not trusted", () => "it is the committed primary"),
+    );
   }
 
   #check(rule: () => void): void {
@@ -349,4 +444,17 @@ export class FailoverWorld {
     };
     return logger;
   }
+}
+
+function configCommand(policy: Partial<FailoverPolicy>, failover: "auto" | "manual"): Command {
+  const cluster = aCluster({
+    name: CLUSTER,
+    type: "redis",
+    failover,
+    failoverPolicy: { ...POLICY, ...policy },
+    checks: CHECKS,
+    nodes: ADDRS.map((addr) => nodeOf(addr)),
+  });
+  const config = { clusters: { [CLUSTER]: cluster }, balancers: {} };
+  return { type: "applyConfig", config, yaml: "", source: "file", fileHash: "", ifRevision: null };
 }

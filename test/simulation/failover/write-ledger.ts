@@ -58,10 +58,14 @@ export class WriteLedger {
   watchFullSync(from: SimulatedRedis, to: SimulatedRedis): FullSyncWatcher {
     const { exemptions, maxDiscardBytes } = this.#options;
     let isExempt = exemptions.isSetByStranger(from) || exemptions.isSetByStranger(to);
+    const isForeign = !this.#options.servers().includes(from);
     return {
       // Until the last byte is sent, the source's agent can still cancel the sync.
-      onSent: () => void (isExempt ||= exemptions.isUnattended(from)),
+      onSent: () =>
+        void (isExempt ||=
+          (isForeign || exemptions.isUnattended(from)) && exemptions.isRacingReconnect(to, from)),
       onReceived: (snapshot) => {
+        must(!isForeign || isExempt, "a foreign server is not trusted", () => `${to.addr} copies its data`);
         const destroyed = this.#lastCopies(to, snapshot);
         if (destroyed.length * WRITE_BYTES <= maxDiscardBytes) return;
         must(
