@@ -31,7 +31,6 @@ type Session = { -readonly [Key in keyof AgentSessionInfo]: AgentSessionInfo[Key
 export type SimulatedCoordinatorOptions = {
   readonly network: FailoverNetwork;
   readonly member: MemberModel;
-  readonly members: readonly MemberModel[];
   readonly agents: readonly SimulatedAgent[];
   readonly servers: ReadonlyMap<string, SimulatedRedis>;
   readonly logger: Logger;
@@ -84,7 +83,8 @@ export class SimulatedCoordinator {
       logger,
       clock: process,
       checkNow: () => this.#checkServers(process),
-      saveDataset: async ({ node }) => {
+      saveDataset: async ({ node, filesMax }) => {
+        if (filesMax === 0) throw new Error("its dataset differs from that of the primary");
         const { bytes } = await this.#options.backUp(servers.get(node.addr) as SimulatedRedis, process);
         return { coordinator: member.id, path: `${node.addr}.rdb`, bytes };
       },
@@ -239,16 +239,14 @@ export class SimulatedCoordinator {
     { addr }: NodeRecord,
     nowMs: number,
   ): { readonly state: NodeState; readonly isConclusive: boolean; readonly role: NodeRole | null } | null {
-    const { network, member, members, servers, agents } = this.#options;
+    const { network, member, servers, agents } = this.#options;
     const redis = servers.get(addr) as SimulatedRedis;
     const agent = agents.find((each) => each.redis === redis);
     const isReached = network.connects(member.id, redis.host);
     if (isReached && (redis.process.isDead || !network.reachesRedis(member.id, redis.host))) {
-      // As in `evaluateNode`, the local agent or three refused coordinators make a failure conclusive.
+      // Only the local agent can confirm that the process has exited.
       const isConclusive =
-        agent?.process.isRunning === true && this.#reaches(redis.host)
-          ? redis.process.isDead
-          : members.every(({ id, process }) => process.isRunning && network.connects(id, redis.host));
+        redis.process.isDead && agent?.process.isRunning === true && this.#reaches(redis.host);
       return { state: "down", isConclusive, role: null };
     }
     if (isReached && redis.process.isRunning) {

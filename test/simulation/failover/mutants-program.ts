@@ -7,7 +7,9 @@ import { withMutatedTree, runNode } from "../mutant-tree.js";
 import { MUTANTS, mutate } from "./mutants.js";
 
 const SEEDS = process.env["MUTANT_SEEDS"] ?? "300";
-const SCENARIOS = ["--test", "--test-reporter=tap", "test/simulation/failover/scenarios.test.ts"];
+const SCENARIOS = ["fencing", "availability", "scenarios"].map(
+  (name) => `test/simulation/failover/${name}.test.ts`,
+);
 
 for (const mutant of MUTANTS) {
   const [name] = mutant;
@@ -17,8 +19,12 @@ for (const mutant of MUTANTS) {
 }
 
 async function hunt(folder: string): Promise<string | null> {
-  const failed = /^not ok \d+ - (.*)$/m.exec(await runNode(folder, SCENARIOS))?.[1];
-  if (failed !== undefined) return `scenario: ${failed}`;
+  for (const file of SCENARIOS) {
+    const failed = /^not ok \d+ - (.*)$/m.exec(
+      await runNode(folder, ["--test", "--test-reporter=tap", file]),
+    )?.[1];
+    if (failed !== undefined) return `scenario: ${failed}`;
+  }
   const [line = ""] = (
     await runNode(folder, ["test/simulation/failover/hunt-program.ts", "1", SEEDS, "1"])
   ).split("\n");

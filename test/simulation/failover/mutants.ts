@@ -8,22 +8,88 @@ import type { MutatedSource } from "../mutant-tree.js";
 type Mutant = readonly [name: string, file: string, from: string, to: string];
 
 const FAILOVER = "coordinator/failover";
-const FENCER = "agent/fencing/fencer.ts";
+const FENCING = "agent/fencing";
 
 export const MUTANTS: readonly Mutant[] = [
-  ["an agent ignores the end of a lease", FENCER, `await this.#fence("expired");`, "return;"],
-  ["a restarted server is not fenced", FENCER, `if (hasRestarted) return this.#fence("restarted");`, ""],
+  [
+    "an agent ignores the end of a lease",
+    `${FENCING}/fencer.ts`,
+    "if (nowMs < deadlineMs(state))",
+    "if (true)",
+  ],
+  [
+    "a restarted server is not fenced",
+    `${FENCING}/fencer.ts`,
+    'if (hasRestarted) return fence(state, "restarted");',
+    "",
+  ],
   [
     "a restarted server finishes a full sync",
     "redis/driver.ts",
-    `"KILL", "TYPE", "replica"`,
-    `"SETNAME", "x"`,
+    '"KILL", "TYPE", "replica"',
+    '"SETNAME", "x"',
   ],
   [
     "the leader does not wait for a lease to expire",
     `${FAILOVER}/plan-promotion.ts`,
-    "if (unconfirmed.length > 0 &&",
-    "if (false &&",
+    "if (expiry !== null) return expiry;",
+    "",
+  ],
+  [
+    "the leader does not wait for the failsafe to end",
+    `${FAILOVER}/old-primary.ts`,
+    "?? 0, failsafeMs)",
+    "?? 0)",
+  ],
+  [
+    "the leader overlooks failsafe queries",
+    `${FAILOVER}/probe.ts`,
+    "last.failsafeQueries === status.failsafeQueries",
+    "true",
+  ],
+  [
+    "a lease is shortened before the agent knows",
+    `${FAILOVER}/lease-terms.ts`,
+    "(isStored ? before?.leaseMs : before?.leaseMaxMs) ?? 0",
+    "0",
+  ],
+  ["a replica is promotable before it is watched", `${FAILOVER}/lease-terms.ts`, ".filter(isCertain)", ""],
+  [
+    "an agent acknowledges terms before they are durable",
+    `${FENCING}/fencers.ts`,
+    "id === this.#saved.get(key)?.terms?.id",
+    "true",
+  ],
+  [
+    "the lease ignores down_after",
+    `${FAILOVER}/lease-terms.ts`,
+    "Math.max(policy.downAfterMs, LEASE_MS)",
+    "LEASE_MS",
+  ],
+  [
+    "a replica that is down stays watched",
+    `${FAILOVER}/lease-terms.ts`,
+    "unlinkedSinceMs === null ||",
+    "true ||",
+  ],
+  [
+    "a server without an agent is always presumed dead",
+    `${FAILOVER}/plan-promotion.ts`,
+    "nowMs >= presumedDeadAtMs(view, server)",
+    "true",
+  ],
+  [
+    "the leader trusts any server at a node's address",
+    `${FAILOVER}/probe.ts`,
+    "if (mismatch !== null)",
+    "if (false)",
+  ],
+  ["an agent fences a server on another host", `${FENCING}/local-redis.ts`, "this.#assertOurs(status);", ""],
+  [
+    "a replica stays attached to a silent host",
+    `${FENCING}/upstream-watch.ts`,
+    "HOST_SILENT_MS = 5_000",
+    "HOST_SILENT_MS = Infinity",
   ],
   [
     "a diverged dataset is overwritten",

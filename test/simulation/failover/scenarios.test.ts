@@ -9,50 +9,12 @@ import { BY_AUTO_FAILOVER } from "../../../common/model/failover.js";
 import { failoverInProgress } from "../../../coordinator/state/failover/failovers.js";
 import { primaryRecord } from "../../../coordinator/state/failover/primary.js";
 import { effort } from "../../support/effort.js";
-import { setUpReplication, runUntilHealthy } from "./run.js";
+import { runUntilHealthy } from "./run.js";
 import type { SimulatedRedis } from "./redis.js";
+import { assertHasWrite, partitionFromCoordinators, runUntil, start } from "./scene.js";
+import type { ThreeServers } from "./scene.js";
 import type { MemberModel } from "./tier-model.js";
 import { FailoverWorld } from "./world.js";
-
-const LIMIT_MS = 30_000;
-
-type ThreeServers = readonly [SimulatedRedis, SimulatedRedis, SimulatedRedis];
-
-async function start(): Promise<{
-  readonly world: FailoverWorld;
-  readonly servers: ThreeServers;
-  readonly first: number;
-}> {
-  const world = new FailoverWorld(1);
-  await setUpReplication(world);
-  await world.run(3_000);
-  const servers = world.servers as unknown as ThreeServers;
-  return { world, servers, first: servers[0].entries[0]?.write ?? 0 };
-}
-
-function assertHasWrite(write: number, servers: readonly SimulatedRedis[]): void {
-  for (const { addr, entries } of servers)
-    assert.ok(
-      entries.some((each) => each.write === write),
-      `${addr} has lost a write`,
-    );
-}
-
-async function runUntil(world: FailoverWorld, everyMs: number, condition: () => boolean): Promise<void> {
-  const limitMs = world.clock.monotonicMs() + LIMIT_MS;
-  while (!condition()) {
-    assert.ok(world.clock.monotonicMs() < limitMs, `timed out waiting for: ${String(condition)}`);
-    await world.run(everyMs);
-  }
-}
-
-/** Partitions the server's host from the coordinators, but not from the other servers. */
-function partitionFromCoordinators({ network, tier }: FailoverWorld, { host }: SimulatedRedis): void {
-  for (const { id } of tier.members) {
-    network.cut(id, host);
-    network.cut(host, id);
-  }
-}
 
 test("an empty primary that is fenced while still loading stays fenced afterwards", async () => {
   const { world, servers, first } = await start();

@@ -139,7 +139,6 @@ export class FailoverWorld {
       (member) =>
         new SimulatedCoordinator({
           member,
-          members: this.tier.members,
           network: this.network,
           agents: this.agents,
           servers: peers,
