@@ -64,3 +64,23 @@ test("offsets are served but never stored, and a report without INFO keeps the l
   assert.equal(update({}), false);
   assert.deepEqual(cache.clusters.all[0]?.replicas[0]?.info, info);
 });
+
+test("the agent's own fence hides a primary, and a reported one does so only while there is a leader", () => {
+  const cache = new PrimariesCache(NO_PRIMARIES, systemClock);
+  const report = (details: Partial<Instance>): boolean => {
+    const primary = { host: "::1", port: 1, isDown: false, ...details };
+    const clusters = [{ name: "cache", primary, replicas: [], epoch: 0, downAfterMs: 1_000 }];
+    return cache.update({ ...NO_PRIMARIES, position: { term: 1, index: 1 }, clusters });
+  };
+  const events: string[] = [];
+  cache.clusters.onChange((changes) => void events.push(...changes.map(({ kind }) => kind)));
+  report({});
+
+  cache.withhold([{ cluster: "cache", addr: "[::1]:1" }], false);
+  assert.equal(report({}), false);
+  cache.withhold([], true);
+  report({ isFenced: true });
+  cache.withhold([], false);
+
+  assert.deepEqual(events, ["down", "up", "down", "up"]);
+});

@@ -108,7 +108,9 @@ test("replica-read-only no fails only where it cannot be changed", async (t) => 
   const { items } = await check([changeable, fixed, replica], DUCK);
 
   assert.deepEqual(
-    items.filter(({ check: name }) => name === "read-only").map(({ result, nodes }) => [result, nodes]),
+    items
+      .filter(({ check: name, isInStatus }) => name === "read-only" && isInStatus)
+      .map(({ result, nodes }) => [result, nodes]),
     [
       ["warning", [changeable.addr]],
       ["failed", [fixed.addr, replica.addr]],

@@ -1,0 +1,32 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { FENCE_ADDR } from "../../../redis/status.js";
+import { SCRIPT_START_MS, ScriptedState } from "../../../test/support/scripted-state.js";
+import { clusterConfig } from "../../state/state.js";
+import type { ControlContext } from "../context.js";
+import { fenceProblems } from "./role-problems.js";
+
+test("a fenced primary is a problem, whether its agent or a health check reports it, but a promoted one is not", () => {
+  const script = new ScriptedState(
+    "{cache: {type: redis, failover: auto, nodes: [p:1, r:1], health_checks: [{type: info}]}}",
+  );
+  const context = { replica: script, knowledge: { factsOf: () => ({ primary: FENCE_ADDR }) } };
+  const problem = () =>
+    fenceProblems(
+      clusterConfig(script.state, "cache") ?? assert.fail(),
+      context as unknown as ControlContext,
+    )[0]?.message;
+  const node = { cluster: "cache", addr: "p:1" };
+  script.beginFailover("cache", null, "p:1").endFailover();
+
+  script.apply({
+    type: "noteFence",
+    fence: { id: "f", node, reason: "restarted", sinceMs: SCRIPT_START_MS, durationMs: 0, outcome: "fenced" },
+  });
+  assert.match(problem() ?? "", /^The primary p:1 is fenced and rejects writes: it restarted/);
+  script.beginFailover("cache", null, "r:1").endFailover();
+  assert.equal(problem(), undefined);
+  script.decide("cache/r:1", "healthy", { role: "replica" });
+  assert.equal(problem(), "The primary r:1 is fenced and rejects writes");
+});
