@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { HARMLESS_FAULTS, freezeLeader, runHarmless, stopCoordinators } from "./harmless-faults.js";
-import { partition, powerOff, stallRedis, together } from "./host-faults.js";
-import { LASTING_FAULTS, patienceMs, runUntilReplaced } from "./lasting-faults.js";
+import { killPod, partition, powerOff, stallRedis, together } from "./host-faults.js";
+import { LASTING_FAULTS, PRESUME_DEAD_MS, patienceMs, runUntilReplaced } from "./lasting-faults.js";
 import type { SimulatedRedis } from "./redis.js";
 import { runUntilHealthy } from "./run.js";
 import { assertHasWrite, runUntil, start } from "./scene.js";
@@ -93,4 +93,14 @@ test("the cooldown after a stall delays the failover for another stall, but not 
   second.crash();
 
   await runUntilReplaced(world, second, 500);
+});
+
+test("a vanished primary is presumed dead even if all coordinators restart during the wait", async () => {
+  const { world, servers } = await start();
+  killPod(world, servers[0]);
+  await world.run(10_000);
+
+  stopCoordinators(world.coordinators)();
+
+  await runUntilReplaced(world, servers[0], PRESUME_DEAD_MS + 5_000);
 });

@@ -212,7 +212,9 @@ test("two servers that replicate from each other are pointed back to the primary
 });
 
 test("a fresher replica that becomes reachable while the old lease expires is promoted instead of the first choice", async () => {
-  const { world, servers } = await start();
+  const { world, servers } = await start({ downAfterMs: 1_000 });
+  // Without the count of failsafe queries, the leader waits for more than a second after it detaches a replica.
+  for (const redis of servers) redis.hasErrorStats = false;
   const [old, behind, ahead] = servers;
   const { network } = world;
 
@@ -259,6 +261,8 @@ test("writes that a primary accepts while partitioned from the coordinators are 
   const { world, servers } = await start();
   const [old, ...others] = servers;
 
+  // Otherwise these agents would report that the primary works, and it would stay.
+  for (const redis of others) world.agentOf(redis).kill();
   partitionFromCoordinators(world, old);
   await runUntil(world, 20, () => old.primary !== null);
   const last = old.entries.at(-1)?.write ?? 0;
@@ -318,11 +322,6 @@ test("the leader chooses again if its choice of primary is committed only after 
   await world.run(1_000);
   const late = old.entries.at(-1)?.write ?? 0;
   old.crash();
-  await runUntil(
-    world,
-    1,
-    () => leader?.state.nodes.get(nodeKey({ cluster: "cache", addr: old.addr }))?.state === "down",
-  );
   for (const member of members) {
     if (member === leader) continue;
     member.process.freeze();
@@ -488,6 +487,7 @@ test("an empty primary does not overwrite its replicas even if it restarts befor
   old.crash();
   old.start({ isWiped: true, loadMs: 0 });
   await world.run(3_000);
+  world.agentOf(old).start();
   await runUntilHealthy(world, "after its start");
 
   assertHasWrite(first, servers);

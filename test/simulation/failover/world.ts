@@ -101,7 +101,7 @@ export class FailoverWorld {
       steadySinceMs: ({ host }) => {
         const { count = 0, endedMs = 0 } = this.#disturbed.get(host) ?? {};
         const { leader } = this.tier;
-        if (count > 0 || leader === null) return this.clock.monotonicMs();
+        if (count > 0 || leader === null || this.network.firewalls.has(host)) return this.clock.monotonicMs();
         return Math.max(endedMs, this.network.uncutSinceMs(leader.id, host));
       },
       underWay: () => failoverInProgress(this.state, CLUSTER),
