@@ -181,7 +181,7 @@ test("stored terms do not cover a server that was promoted again while its agent
 
 test("an agent that wakes from a long stall gets time once, and only if replication went on", () => {
   for (const [activeReplicas, graceMs] of [
-    [1, LEASE_MS],
+    [1, 3_000],
     [0, 200],
   ]) {
     const status = aStatus({ role: "primary", activeReplicas });
@@ -211,6 +211,19 @@ test("a primary whose lease expired resumes when its replicas are back, unless i
 
     assert.equal(state(), meanwhile === "nothing" ? "leading" : "fenced", meanwhile);
   }
+});
+
+test("a status from before the agent lifted its fence does not make that fence final", () => {
+  const phase = { kind: "resuming", isInFlight: false };
+  const resuming = { ...startFencer("a:1", WAS_PRIMARY, 0), phase, resumedMs: 100 };
+
+  const { state } = stepFencer(
+    resuming,
+    { kind: "status", status: aStatus({ role: "fenced" }), sentMs: 99 },
+    101,
+  );
+
+  assert.deepEqual([state.phase, state.permit.terms], [phase, WAS_PRIMARY.terms]);
 });
 
 test("a resumed primary is fenced again if its replicas do not reconnect, and does not flap", async () => {

@@ -31,8 +31,10 @@ const PROMOTION_GRACE_MS = 300;
 const LAST_CHECK_MS = 50;
 /** An agent that was stalled first reads the responses that are waiting. Below the leader's margin for fencing. */
 const WAKE_GRACE_MS = 200;
-/** A tick that is this late shows a stall. After a `long` one, a recent replica acknowledgement arrived during it. */
+/** A tick that is this late shows a stall. After a `long` one, `activeReplicas` proves that replication continued. */
 const STALL_MS = { short: 250, long: 2_000 };
+/** Enough for an agent on a busy host to connect to the coordinators, or to distant replicas. */
+const FOLLOWED_GRACE_MAX_MS = 3_000;
 /** Replicas reconnect once per second, so a resumed primary waits this long for them. */
 const RECONNECT_GRACE_MS = 3_000;
 /** The delay before the next attempt when replicas did not reconnect to a resumed primary. */
@@ -123,7 +125,8 @@ function onStatus(before: FencerState, event: EventOf<"status">, nowMs: number):
     decision: hasRestarted && decision.kind === "granted" ? { kind: "none" } : decision,
   };
   // The status may predate the command.
-  if (phase.kind === "resuming" && phase.isInFlight && !hasRestarted) return { state };
+  if (phase.kind === "resuming" && (phase.isInFlight || event.sentMs <= state.resumedMs) && !hasRestarted)
+    return { state };
   if (status.role !== "primary") return onNotPrimary(state, event, hasRestarted);
   if (phase.kind === "fencing" && phase.isInFlight) return { state };
   if (hasRestarted) return fence(state, "restarted");
@@ -133,8 +136,10 @@ function onStatus(before: FencerState, event: EventOf<"status">, nowMs: number):
   const primary: FencerState = { ...known, phase: { kind: "primary", stall: null } };
   const { terms } = state.permit;
   // A restart of the agent must not stop writes.
-  if (before.status === null && (terms === undefined || nowMs - state.startedMs < LEASE_MS))
-    return { state: { ...primary, permit: { ...state.permit, graceUntilMs: nowMs + LEASE_MS } } };
+  if (before.status === null && (terms === undefined || nowMs - state.startedMs < LEASE_MS)) {
+    const graceUntilMs = nowMs + (isFollowed(state, status) ? followedGraceMs(state) : LEASE_MS);
+    return { state: { ...primary, permit: { ...state.permit, graceUntilMs } } };
+  }
   if (phase.kind === "resuming") {
     const kept = terms && { ...terms, promotionId: promotionIdOf(status) };
     return { state: { ...primary, permit: { ...permit, terms: kept } } };
@@ -150,8 +155,16 @@ function afterStall(
   { status, sentMs }: EventOf<"status">,
 ): FencerState {
   if (stall?.isLong !== true || sentMs < stall.endedMs) return state;
-  const isFollowed = status.activeReplicas >= Math.max(1, requiredPeers(state.permit, state.others).length);
-  return isFollowed ? withGrace(state, stall.endedMs + LEASE_MS) : state;
+  return isFollowed(state, status) ? withGrace(state, stall.endedMs + followedGraceMs(state)) : state;
+}
+
+function isFollowed({ permit, others }: FencerState, { activeReplicas }: ServerStatus): boolean {
+  return activeReplicas >= Math.max(1, requiredPeers(permit, others).length);
+}
+
+/** The replicas reached the server moments ago, so a failover on silence is still most of a lease away. */
+function followedGraceMs({ permit }: FencerState): number {
+  return Math.max(LEASE_MS, Math.min(FOLLOWED_GRACE_MAX_MS, (permit.terms?.leaseMs ?? 0) - STALL_MS.long));
 }
 
 function onNotPrimary(
@@ -248,7 +261,7 @@ function fence(state: FencerState, reason: FenceReason): FencerStep {
   return { state: { ...state, phase }, effect: "fence" };
 }
 
-/** Takes a new permit. One that a request from after a stall has extended ends that stall. */
+/** Sets the permit, and clears the stall once a request that was sent after it has extended the permit. */
 function renewed(state: FencerState, permit: FencerState["permit"], sentMs: number): FencerState {
   const { phase, others } = state;
   const hasRecovered =

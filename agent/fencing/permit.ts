@@ -25,7 +25,7 @@ type Confirmation = {
   /** The replica counts the queries, so a leader can tell when the last one arrived. */
   readonly isCounted: boolean;
   readonly confirmedMs: number;
-  /** Of the newest reply, if the node was configured as a replica of this server. */
+  /** The time of the newest query, if its reply named this server as the primary. Otherwise -Infinity. */
   readonly configuredMs: number;
   readonly isLinkUp: boolean;
 };
@@ -90,7 +90,7 @@ export function renewLease(
   return { ...lease, validFromMs: nowMs, terms: { ...terms, promotionId } };
 }
 
-/** Records another node's reply. A negative one takes back no time, because the leader may only be preparing. */
+/** Records another node's reply. A detached replica keeps its last confirmation, because the failover may be a false alarm. */
 export function confirmPeer(
   permit: Permit,
   { addr, sentMs, status }: PeerReply,

@@ -63,7 +63,7 @@ export class UpstreamWatch {
     }
     if (replica.isLinkUp && replica.offset !== this.#replica?.offset) this.#reachedMs = nowMs;
     this.#replica = replica;
-    // After a failure the connection is a new one.
+    // A poll after a failure opens a new connection. If the host accepts it, the host is up and Redis is only stalled.
     if (this.#hasFailed && this.#isPolling && this.#driver?.isAccepted === true) this.#reachedMs = nowMs;
     if (this.#hasFailed && nowMs - this.#reachedMs >= HOST_SILENT_MS) void this.#detach({ keepsLink: false });
     void this.#poll();

@@ -129,6 +129,8 @@ test("an agent that stays lost for a day is removed, unless a node that it decla
   assert.deepEqual(choresWith(lost, aRecord(aNode(1), { ...declared, state: "down" })), forgotten);
   assert.deepEqual(choresWith(lost, aRecord(local, { ...declared, state: "unknown" })), forgotten);
   assert.deepEqual(choresWith(lost, aRecord(aNode(1), { ...declared, state: "unknown" })), []);
+  for (const key of ["guards", "formerGuards"])
+    assert.deepEqual(choresWith({ ...lost, [key]: ["web/127.0.0.1:80"] }, aRecord(local)), []);
   assert.deepEqual(choresWith({ ...lost, sinceMs: 1_001 }), []);
   assert.deepEqual(choresWith({ ...lost, state: "connected" }), []);
 });

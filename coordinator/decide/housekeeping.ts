@@ -128,6 +128,10 @@ function expiredAgents(state: Pick<StateView, "nodes" | "agents">, leaderNowMs: 
     (agent) =>
       agent.state === "lost" &&
       agent.drain === undefined &&
+      // Without the agent's record, any Redis at the address of such a node would be trusted.
+      [...(agent.guards ?? []), ...(agent.formerGuards ?? [])].every(
+        (key) => !state.nodes.has(key) || state.nodes.get(key)?.declaredBy === agent.id,
+      ) &&
       leaderNowMs - agent.sinceMs >= AGENT_RETENTION_MS,
   );
   if (expired.length === 0) return [];

@@ -270,7 +270,7 @@ export class Executor {
     const { addr, status, node } = server;
     const primary = view.record?.to ?? "";
     const driver = observer.driverOf(addr);
-    await driver.setMasterAuth(observer.driverOf(primary));
+    if (view.primary?.status != null) await driver.setMasterAuth(observer.driverOf(primary));
     // This process may have stalled during that call. If so, the next cycle decides again with fresh observations.
     if (clock.monotonicMs() - view.nowMs > COMMAND_TIMEOUT_MS) return;
     await driver.replicateFrom(primary);

@@ -3,7 +3,7 @@ import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import { FAILSAFE_MS } from "../../common/model/lease.js";
 import { canHoldLease } from "./candidates.js";
 import { isPromotable } from "./lease-terms.js";
-import { hasFreshReport, hasProcessExited, hasRestarted } from "./primary-health.js";
+import { hasFreshReport, hasProcessExited, hasRestarted, isAgentAbsent } from "./primary-health.js";
 import { isLive } from "./view.js";
 import type { ClusterView, ServerView } from "./view.js";
 
@@ -77,7 +77,7 @@ export function isConfirmedFenced({ withheldSinceMs }: ClusterView, { agent }: S
 export function fencedAtMs(view: ClusterView, server: ServerView, target: string): number {
   if (!isWatchedBy(view, server, target)) return Infinity;
   const failsafeMs = Math.min(
-    ...witnessesOf(view, server).map((other) => failsafeEndMs(view, server, other)),
+    ...witnessesOf(view, server, target).map((other) => failsafeEndMs(view, server, other)),
   );
   return Math.max(server.agent?.leaseUntilMs ?? 0, failsafeMs) + FENCING_MS;
 }
@@ -87,7 +87,7 @@ export function replicaToDetach(view: ClusterView, server: ServerView, target: s
   if (!isWatchedBy(view, server, target)) return null;
   // The target comes last among equals, as it may still receive writes.
   const rank = ({ addr, queriedMs }: ServerView): number => queriedMs + (addr === target ? FAILSAFE_MS : 0);
-  const [first] = witnessesOf(view, server)
+  const [first] = witnessesOf(view, server, target)
     .filter(({ status }) => status?.role === "replica" && !status.isLoading)
     .filter(({ isForeign, attempts }) => !isForeign && attempts.retryAtMs <= view.nowMs)
     .toSorted((left, right) => rank(left) - rank(right));
@@ -95,9 +95,13 @@ export function replicaToDetach(view: ClusterView, server: ServerView, target: s
 }
 
 /** The nodes that the failsafe needs. An agent that has lost the leader may attach its replica again, so that one is left out. */
-function witnessesOf(view: ClusterView, server: ServerView): readonly ServerView[] {
+function witnessesOf(view: ClusterView, server: ServerView, target: string): readonly ServerView[] {
   return view.servers.filter(
-    (other) => other !== server && isWatchedBy(view, server, other.addr) && canHoldLease(other),
+    (other) =>
+      other !== server &&
+      isWatchedBy(view, server, other.addr) &&
+      canHoldLease(other) &&
+      (other.addr === target || !isAgentAbsent(view, other)),
   );
 }
 

@@ -69,7 +69,7 @@ function planExpiry(
 ): FailoverAction | null {
   const { nowMs, withheldSinceMs } = view;
   const hasAgent = (server: ServerView): boolean =>
-    isFenceable(server) || nowMs >= presumedDeadAtMs(view, server);
+    isFenceable(server) || isLive(server) || nowMs >= presumedDeadAtMs(view, server);
   const expiring = writers.filter((server) => hasAgent(server) && yieldsTo(view, server, next));
   const blocker = writers.find((server) => !expiring.includes(server));
   if (blocker !== undefined && !isForced) {

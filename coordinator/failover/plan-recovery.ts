@@ -15,7 +15,7 @@ import {
 import { positionIn } from "./replication-history.js";
 import { mayAcceptWrites, presumedDeadAtMs, yieldsTo } from "./old-primary.js";
 import { planPromotion } from "./plan-promotion.js";
-import { diagnose, hasRestarted, mayBeSlow } from "./primary-health.js";
+import { diagnose, hasRestarted, isAgentAbsent, isSeenServing, mayBeSlow } from "./primary-health.js";
 import { operatorDecision } from "./problems.js";
 import { nextRoleChangeMs } from "./role-changes.js";
 import { isLive, wait } from "./view.js";
@@ -23,29 +23,13 @@ import type { FailoverAction, ClusterView, LiveServer, ServerView } from "./view
 
 /** After a power loss, the primary's host gets this long to boot before a restarted replica that was in sync takes over. */
 const REBOOT_MS = 10_000;
+/** An agent that has not been told of a promotion has fenced the server again within this time. */
+const REFENCED_MS = 3_000;
 
 export function planRecovery(view: ClusterView, primary: ServerView): FailoverAction {
   // An operator has taken the primary out of service, for example to restart it.
   if (primary.node.overlay !== null && (!isLive(primary) || primary.status.isLoading)) return wait();
-  if (!isLive(primary)) {
-    const diagnosis = diagnose(view, primary);
-    if (
-      diagnosis.kind === "failed" &&
-      mayAcceptWrites(view, primary) &&
-      view.nowMs >= presumedDeadAtMs(view, primary)
-    )
-      return planFailover(view, `${primary.addr} vanished together with its agent, and is presumed dead`);
-    if (diagnosis.kind === "failed")
-      return diagnosis.isForStall
-        ? planStallFailover(view, diagnosis.reason)
-        : planFailover(view, diagnosis.reason);
-    if (view.inProgress !== undefined && view.inProgress.to !== primary.addr) return planFailover(view, "");
-    return {
-      kind: "wait",
-      problems: [],
-      ...(diagnosis.untilMs === undefined ? {} : { untilMs: diagnosis.untilMs }),
-    };
-  }
+  if (!isLive(primary)) return planForSilentPrimary(view, primary);
   const { addr, status } = primary;
   if (status.isLoading) return planFailover(view, `${addr} restarted and is loading its data`);
   const action = planForResponsivePrimary(view, primary);
@@ -56,17 +40,60 @@ export function planRecovery(view: ClusterView, primary: ServerView): FailoverAc
     : action;
 }
 
+function planForSilentPrimary(view: ClusterView, primary: ServerView): FailoverAction {
+  const diagnosis = diagnose(view, primary);
+  if (diagnosis.kind === "failed") {
+    if (mayAcceptWrites(view, primary) && view.nowMs >= presumedDeadAtMs(view, primary))
+      return planFailover(view, `${primary.addr} vanished together with its agent, and is presumed dead`);
+    return diagnosis.isForStall
+      ? planStallFailover(view, diagnosis.reason)
+      : planFailover(view, diagnosis.reason);
+  }
+  if (view.inProgress !== undefined && view.inProgress.to !== primary.addr) return planFailover(view, "");
+  const { untilMs } = diagnosis;
+  return (
+    planReattach(view, primary) ?? {
+      kind: "wait",
+      problems: [],
+      ...(untilMs === undefined ? {} : { untilMs }),
+    }
+  );
+}
+
+/** Returns a replica that was detached as a precaution to a primary that only the leader cannot reach. */
+function planReattach(view: ClusterView, primary: ServerView): FailoverAction | null {
+  const { evidence, nowMs } = view;
+  if (view.withheldSinceMs !== null || mayBeSlow(view, primary) || !isSeenServing(view, primary)) return null;
+  const detached = view.servers
+    .filter(isLive)
+    .filter(({ status }) => status.role === "fenced" && status.replicationId === evidence?.history[0]?.id)
+    .filter(({ detachedSinceMs }) => (detachedSinceMs ?? Infinity) < primary.respondedMs)
+    .find((server) => nowMs >= Math.max(server.attempts.retryAtMs, nextRoleChangeMs(view, server)));
+  return detached === undefined ? null : { kind: "attach", addr: detached.addr, isConfirmed: false };
+}
+
 function planForResponsivePrimary(view: ClusterView, primary: LiveServer): FailoverAction {
   const { addr, status } = primary;
   const promoted = view.servers.find((server) => server !== primary && wasPromotedByUs(view, server));
   if (promoted !== undefined) return planAutoPromotion(view, promoted, "");
   if (mayBeSlow(view, primary)) return { kind: "probeAgain" };
-  if (!canHoldLease(primary))
+  if (!canHoldLease(primary) || isFencedByAbsentAgent(view, primary))
     return planFailover(view, `${addr} is fenced, and its agent cannot reach the leader`);
   if (hasRestarted(view, status) || status.role === "replica") return planAfterRestart(view, primary);
   const untilMs = nextRoleChangeMs(view, primary);
   if (view.nowMs < untilMs && view.inProgress === undefined) return { kind: "wait", problems: [], untilMs };
   return planAutoPromotion(view, primary, `${addr} was fenced, and no other node has accepted writes`);
+}
+
+/** A fence right after a promotion shows that an absent agent is alive, and would undo the next promotion too. */
+function isFencedByAbsentAgent(view: ClusterView, primary: LiveServer): boolean {
+  return (
+    isAgentAbsent(view, primary) &&
+    primary.status.role === "fenced" &&
+    !hasRestarted(view, primary.status) &&
+    (primary.detachedSinceMs ?? Infinity) - (primary.attempts.roleChanges?.atMs ?? -Infinity) < REFENCED_MS &&
+    eligibleReplicas(view).some((server) => !isAgentAbsent(view, server))
+  );
 }
 
 function planStallFailover(view: ClusterView, reason: string): FailoverAction {
@@ -90,12 +117,14 @@ function planFailover(view: ClusterView, reason: string): FailoverAction {
   const isSafe = (addr: string): boolean =>
     primary === undefined || !mayAcceptWrites(view, primary) || yieldsTo(view, primary, addr);
   const usable = eligible.filter(({ addr, attempts }) => attempts.retryAtMs <= nowMs && isSafe(addr));
-  // A replica that is out of service would get no traffic as the primary.
-  const inService =
-    usable[0]?.isOutOfService === true
-      ? usable.find((server) => !server.isOutOfService && isUpToDate(view, server))
+  // As the primary, a replica that is out of service would get no traffic, and an absent agent may fence its server.
+  const hasDrawback = (server: LiveServer): boolean =>
+    server.isOutOfService || (isAgentAbsent(view, server) && !wasPromotedByUs(view, server));
+  const alternative =
+    usable[0] !== undefined && hasDrawback(usable[0])
+      ? usable.find((server) => !hasDrawback(server) && isUpToDate(view, server))
       : undefined;
-  const best = inService ?? usable[0] ?? eligible[0];
+  const best = alternative ?? usable[0] ?? eligible[0];
   if (best === undefined)
     return wait(operatorDecision(view, `${reason}, and no replica is eligible for automatic failover`));
   // A primary that returns loses nothing, which is better than promoting a replica that lacks writes.

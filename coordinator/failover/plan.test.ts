@@ -308,6 +308,38 @@ test("a leader that started after the primary vanished takes the time of its las
   assert.equal(lastSeen(58_000).kind, "wait");
 });
 
+test("refused connections prove no exit while a replica is still connected", () => {
+  const linked = aServer("b:1", { isLinkUp: true });
+  const gone = (isProcessVisible: boolean) => ({
+    ...exited(),
+    agent: anAgent({ runId: "run", liveness: { activity: "gone", silentMs: 0, isProcessVisible } }),
+  });
+
+  assert.deepEqual(
+    [exited(), gone(false), gone(true)].map((primary) => planned([primary, linked])),
+    ["wait", "wait", "begin b:1"],
+  );
+});
+
+test("a server whose agent does not report is the last choice, and is replaced if that agent fences it again", () => {
+  const agent = anAgent({ state: "unable", reportedMs: 0 });
+  const primary = { ...fenced("a:1", {}), agent, detachedSinceMs: NOW_MS };
+  const attempts = { ...primary.attempts, roleChanges: { primary: "a:1", count: 1, atMs: NOW_MS - 500 } };
+
+  assert.equal(planned([exited(), aServer("b:1", {}, { agent }), aServer("c:1", {})]), "begin c:1");
+  assert.equal(planned([exited(), aServer("b:1", {}, { agent })]), "begin b:1");
+  assert.equal(planned([primary, aServer("b:1", {})]), "begin a:1");
+  assert.match(planned([{ ...primary, attempts }, aServer("b:1", {})]), /^expireLeases detach=b:1/);
+});
+
+test("a detached replica returns to a primary that only the leader cannot reach, if it is the same process", () => {
+  const replica = { ...fenced("b:1", {}), detachedSinceMs: 0 };
+  const seenAs = (runId: string) =>
+    planned([aServer("a:1", null, { agent: anAgent({ runId }), respondedMs: NOW_MS }), replica]);
+
+  assert.deepEqual([seenAs("run"), seenAs("new")], ["attach b:1", "wait"]);
+});
+
 test("a former primary that stays away does not block the current one", () => {
   const node = nodeRecord("cache", "c:1", { role: "primary", hasJoined: true });
 

@@ -86,7 +86,12 @@ export function diagnose(view: ClusterView, primary: ServerView): Diagnosis {
 export function hasProcessExited(view: ClusterView, server: ServerView): boolean {
   const { node, status, failure, agent } = server;
   if (status !== null) return false;
-  if (hasExitReport(view, server)) return true;
+  const isReported = hasExitReport(view, server);
+  if (isReported && agent?.liveness?.isProcessVisible === true) return true;
+  // Any other proof may rest on refused connections, and a firewall can refuse new ones while the old ones work.
+  if (view.servers.some((other) => other.status?.isLinkUp === true && other.status.source === server.addr))
+    return false;
+  if (isReported) return true;
   // An agent that reports run IDs also reports an exit immediately, so refused connections have another cause.
   const isDenied =
     agent?.runId !== undefined && agent.endedMs === null && agent.liveness?.activity !== "gone";
@@ -104,6 +109,23 @@ function hasExitReport({ primary, evidence }: ClusterView, server: ServerView): 
 
 export function hasFreshReport({ nowMs }: ClusterView, { agent }: ServerView): boolean {
   return agent !== null && nowMs - agent.reportedMs < REPORT_FRESH_MS;
+}
+
+/** The agent does not report although its server responds. It is dead, or partitioned and would fence a primary. */
+export function isAgentAbsent(view: ClusterView, server: ServerView): boolean {
+  return server.agent?.state === "unable" && !hasFreshReport(view, server);
+}
+
+/** Whether an agent has just seen the confirmed process work as the primary. */
+export function isSeenServing(view: ClusterView, primary: ServerView): boolean {
+  const runId = view.evidence?.runId;
+  return view.servers.some((server) => {
+    const { agent } = server;
+    if (agent === null || runId === undefined || !hasFreshReport(view, server)) return false;
+    return server === primary
+      ? agent.runId === runId && agent.state === "leading" && agent.liveness?.activity === "responsive"
+      : agent.upstream?.runId === runId && agent.upstream.silentMs < REPORT_FRESH_MS;
+  });
 }
 
 /** Whether the server or its agent has been silent for so short a time that it may only be slow. */
