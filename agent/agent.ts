@@ -20,6 +20,7 @@ import { KnownServices } from "./discovery/known-services.js";
 import { FenceLog } from "./fence-log.js";
 import { Fencers } from "./fencing/fencers.js";
 import { agentIdentity, buildHello } from "./identity.js";
+import { prepareStop } from "./pre-stop/prepare-stop.js";
 import { LocalProxies } from "./proxies/local-proxies.js";
 import { localVerdictOf } from "./proxies/local-verdict.js";
 import type { LocalVerdict } from "./proxies/local-verdict.js";
@@ -253,6 +254,15 @@ export class Agent {
     };
   }
 
+  /** Serves `duck-agent pre-stop`. */
+  preStop(query: URLSearchParams, signal: AbortSignal): Promise<string> {
+    const coordinators = () =>
+      this.#coordinators
+        .streams()
+        .map(({ session }) => (session?.isWelcomed === true ? session.switchovers : null));
+    return prepareStop(query, { nodes: this.#nodes, coordinators, clock: this.#options.clock, signal });
+  }
+
   /** Whether a connected coordinator knows a leader. */
   get hasLeader(): boolean {
     return this.#coordinators.streams().some((stream) => stream.hasLeader);
@@ -289,8 +299,8 @@ export class Agent {
   #streamHandlers(): StreamHandlers {
     const { dispatcher } = this.#proxies;
     return {
-      hello: () =>
-        buildHello(
+      hello: () => ({
+        ...buildHello(
           this.#identity,
           this.#config,
           dispatcher.states(),
@@ -298,6 +308,8 @@ export class Agent {
           this.#addresses,
           this.#declaration,
         ),
+        isStandby: this.#fencers.isStandby,
+      }),
       heartbeat: () => {
         const { checks, latenessP99Ms } = this.#schedule.stats();
         return {
@@ -341,6 +353,12 @@ export class Agent {
       onBundle: (message) => dispatcher.receive(message),
       onLease: (lease) => this.#fencers.onLease(lease),
       onBackup: (order) => this.#backups.handleOrder(order, this.#findNode(nodeKey(order.node))?.checks),
+      onDuplicate: (runIds) => {
+        // A coordinator that has accepted this agent relies on its fencing.
+        if (!this.#coordinators.streams().some(({ isConnected }) => isConnected))
+          this.#fencers.standBy(runIds);
+        return this.#nodes.some(({ guard }) => guard !== undefined);
+      },
       onRun: (order) => this.#triggerRuns.handleOrder(order),
     };
   }
@@ -438,6 +456,7 @@ export class Agent {
       );
     }
     this.#coordinators.onWelcome(address, welcome);
+    this.#fencers.resume(this.#nodes);
     if (this.#clusterId === welcome.clusterId) return;
     this.#clusterId = welcome.clusterId;
     this.#saver.saveState();

@@ -4,6 +4,7 @@ import { ClusterduckError } from "../common/errors.js";
 import type { DaemonProgram } from "../common/daemon/command-line.js";
 import { counted } from "../common/text/plural.js";
 import { addJoinCommand } from "./join/join-command.js";
+import { addPreStopCommand } from "./pre-stop/command.js";
 import { addAgentStatusCommand } from "./status-command.js";
 
 const PROGRAM = "duck-agent";
@@ -57,6 +58,7 @@ export const agentDaemon: DaemonProgram = {
   },
   addCommands: (context) => {
     addAgentStatusCommand(context);
+    addPreStopCommand(context);
     addJoinCommand(context);
     addGenTlsCommand(context, { role: "agent", section: "agent", settings: ({ agent }) => agent });
   },

@@ -20,7 +20,11 @@ export async function runAgentWith(dependencies: AgentDeps): Promise<void> {
   }
   const store = new StateStore(config.stateDir);
   const agent = new Agent(dependencies, store, await store.load(), await store.loadServices());
-  const status = await serveStatus(config.stateDir, () => agent.status());
+  const status = await serveStatus(
+    config.stateDir,
+    () => agent.status(),
+    (query, signal) => agent.preStop(query, signal),
+  );
   const listeners: { close(): Promise<void> }[] = [];
   try {
     if (config.agentCheck !== null)

@@ -1,4 +1,5 @@
 import { createServer, request } from "node:http";
+import type { ServerResponse } from "node:http";
 import { open, rm } from "node:fs/promises";
 import type { FileHandle } from "node:fs/promises";
 import { join } from "node:path";
@@ -7,7 +8,8 @@ import { json } from "node:stream/consumers";
 import type { ScheduleStats, ObserverOverload } from "../checks/schedule.js";
 import { systemClock } from "../common/async/clock.js";
 import { withDeadline } from "../common/async/deadline.js";
-import { ClusterduckError, messageOf } from "../common/errors.js";
+import { ClusterduckError, hasCode, messageOf } from "../common/errors.js";
+import type { ErrorCode } from "../common/errors.js";
 import type { NodeRef } from "../common/model/node.js";
 import { probeSocket } from "../common/net/dead-sockets.js";
 import type { StoredFence } from "./fence-log.js";
@@ -52,19 +54,32 @@ type ServerState = Pick<ServerNote, "name" | "cluster" | "addr" | "phase"> & {
   readonly isRegistered: boolean;
 };
 
+/** The body of the response to `POST /pre-stop`. `code` is set if the request has failed. */
+export type PreStopReply = {
+  readonly message: string;
+  readonly code?: ErrorCode;
+  readonly hint?: string | undefined;
+};
+
+type PreStop = (query: URLSearchParams, disconnected: AbortSignal) => Promise<string>;
+
 const SOCKET = "agent.sock";
 const RESPONSE_TIMEOUT_MS = 5_000;
 
 /**
- * Serves `GET /status` on a unix socket in the state directory, whose permissions restrict access.
+ * Serves `GET /status` and `POST /pre-stop` on a unix socket in the state directory, whose permissions restrict access.
  * @throws ClusterduckError LISTEN_FAILED, or ALREADY_RUNNING if another agent listens on the socket.
  */
 export async function serveStatus(
   stateDir: string,
   status: () => AgentStatus,
+  preStop?: PreStop,
 ): Promise<{ close(): Promise<void> }> {
   const path = join(stateDir, SOCKET);
   const server = createServer((incoming, response) => {
+    const [route, query] = (incoming.url ?? "").split("?");
+    if (preStop !== undefined && incoming.method === "POST" && route === "/pre-stop")
+      return void respondToPreStop(preStop, new URLSearchParams(query), response);
     const isStatusRequest = incoming.method === "GET" && incoming.url === "/status";
     response.writeHead(isStatusRequest ? 200 : 404, { "content-type": "application/json" });
     response.end(isStatusRequest ? JSON.stringify(status()) : "{}");
@@ -91,6 +106,26 @@ export async function serveStatus(
   };
 }
 
+async function respondToPreStop(
+  preStop: PreStop,
+  query: URLSearchParams,
+  response: ServerResponse,
+): Promise<void> {
+  const disconnected = new AbortController();
+  response.once("close", () => disconnected.abort());
+  const reply = await preStop(query, disconnected.signal).then(
+    (message): PreStopReply => ({ message }),
+    (thrown: unknown): PreStopReply => ({
+      message: messageOf(thrown),
+      ...(thrown instanceof ClusterduckError
+        ? { code: thrown.code, hint: thrown.hint }
+        : { code: "COMMAND_FAILED" }),
+    }),
+  );
+  response.writeHead(reply.code === undefined ? 200 : 409, { "content-type": "application/json" });
+  response.end(JSON.stringify(reply));
+}
+
 /** Two agents with one state directory would displace each other's streams and confuse the server supervisors. */
 function alreadyRunning(stateDir: string): ClusterduckError {
   return new ClusterduckError("ALREADY_RUNNING", `An agent is already running with state_dir "${stateDir}"`, {
@@ -105,15 +140,28 @@ function socketPathIn(directory: FileHandle): string {
 
 /** Queries the agent that uses this state directory. @throws ClusterduckError NOT_RUNNING if it does not respond. */
 export async function readStatus(stateDir: string): Promise<AgentStatus> {
+  return (await callAgent(stateDir, {
+    method: "GET",
+    path: "/status",
+    timeoutMs: RESPONSE_TIMEOUT_MS,
+  })) as AgentStatus;
+}
+
+/** Resolves to the body of the agent's response, whatever its HTTP status. @throws as `readStatus`. */
+export async function callAgent(
+  stateDir: string,
+  { method, path, timeoutMs }: { readonly method: string; readonly path: string; readonly timeoutMs: number },
+): Promise<unknown> {
   let directory: FileHandle | null = null;
   try {
     directory = await open(stateDir);
     const socketPath = socketPathIn(directory);
-    return await withDeadline(systemClock, RESPONSE_TIMEOUT_MS, async (signal) => {
-      const outgoing = request({ socketPath, path: "/status", signal });
+    return await withDeadline(systemClock, timeoutMs, async (signal) => {
+      // No connection reuse: the same descriptor path may refer to another directory in the next call.
+      const outgoing = request({ socketPath, method, path, signal, agent: false });
       outgoing.end();
       const [response] = (await once(outgoing, "response")) as [AsyncIterable<Buffer>];
-      return (await json(response)) as AgentStatus;
+      return json(response);
     });
   } catch (cause) {
     throw new ClusterduckError(
@@ -121,7 +169,9 @@ export async function readStatus(stateDir: string): Promise<AgentStatus> {
       `Cannot reach the agent at "${join(stateDir, SOCKET)}": ${messageOf(cause)}`,
       {
         cause,
-        hint: "Start it with: duck-agent -c FILE -d",
+        hint: hasCode(cause, "EACCES")
+          ? "Run the command as root or as the agent's user"
+          : "Start it with: duck-agent -c FILE -d",
       },
     );
   } finally {

@@ -51,6 +51,8 @@ type FencerEntry = {
 export class Fencers {
   readonly #options: FencersOptions;
   readonly #entries = new Map<NodeKey, FencerEntry>();
+  /** The nodes that another agent with this ID fences. */
+  readonly #ceded = new Set<NodeKey>();
   readonly #memories: Map<NodeKey, FencingMemory>;
   /** A random origin for request times, so that a late response to the agent's previous process is not accepted. */
   readonly #timeOriginMs: number;
@@ -75,6 +77,7 @@ export class Fencers {
     const wanted = new Map(
       nodes.flatMap((node) => (node.guard === undefined ? [] : [[nodeKey(node.node), node]])),
     );
+    for (const key of this.#ceded) wanted.delete(key);
     for (const [key, { node, stopping }] of this.#entries) {
       const next = wanted.get(key);
       if (next?.epoch === node.epoch && next.checks === node.checks) continue;
@@ -89,6 +92,37 @@ export class Fencers {
     }
     const former = [...this.#memories.keys()].filter((key) => !this.#entries.has(key));
     for (const key of former.slice(0, -FORMER_SERVERS_MAX)) this.#memories.delete(key);
+  }
+
+  get isStandby(): boolean {
+    return this.#ceded.size > 0;
+  }
+
+  /**
+   * Leaves the servers with these run IDs to another agent, also across their restarts. A rejected duplicate gets no
+   * leases, so it would fence every new primary.
+   */
+  standBy(runIds: readonly string[]): void {
+    for (const [key, { node, fencer, stopping }] of this.#entries) {
+      if (!runIds.includes(fencer.runId)) continue;
+      stopping.abort();
+      this.#entries.delete(key);
+      this.#ceded.add(key);
+      // The run ID and lease terms would be outdated when fencing resumes.
+      this.#memories.delete(key);
+      void this.#save();
+      this.#options.logger.warn("guard.standby", {
+        addr: node.node.addr,
+        message: "Another agent with the same ID fences this server",
+      });
+    }
+  }
+
+  /** Ends `standBy`, because a coordinator has accepted this agent. */
+  resume(nodes: readonly ScheduledNode[]): void {
+    if (!this.isStandby) return;
+    this.#ceded.clear();
+    this.assign(nodes);
   }
 
   reports(): readonly GuardedNode[] {

@@ -16,6 +16,7 @@ import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { ApplyOutcome, ProxyHealth } from "../../common/model/delivery.js";
 import type { LoggedFence } from "../../common/model/fence.js";
+import type { NodeRef } from "../../common/model/node.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import type { PoolServerReport } from "../../common/model/pool.js";
 import { encodeApplyOutcome } from "../../common/wire/bundle.js";
@@ -29,6 +30,7 @@ import { encodeRunEnd } from "../../triggers/order.js";
 import type { RunEnd } from "../../triggers/order.js";
 import { BatchEncoder } from "./batch-encoder.js";
 import type { ObservationBuffer } from "./observation-buffer.js";
+import { SwitchoverRequests } from "./switchover-requests.js";
 
 export type AgentRequest = MessageInitShape<typeof ConnectRequestSchema>;
 
@@ -91,6 +93,9 @@ export class StreamSession {
     const value = this.#options.leaseRequest();
     return value === null ? null : { message: { case: "leaseRequest", value } };
   });
+  readonly switchovers = new SwitchoverRequests(
+    this.#outbox.addKeyed((node: NodeRef) => ({ message: { case: "switchoverRequest", value: { node } } })),
+  );
   readonly #outcomes = this.#outbox.addKeyed((outcome: ApplyOutcome) => ({
     message: { case: "applied", value: encodeApplyOutcome(outcome) },
   }));

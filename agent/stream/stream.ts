@@ -97,6 +97,8 @@ export type StreamHandlers = {
   readonly onFencesRecorded?: (recorded: FenceReceipt["recorded"]) => void;
   readonly onLease: (lease: Lease) => void;
   readonly onBackup: (order: DatasetOrder) => void;
+  /** Another agent has this ID, and fences these Redis servers. Returns whether this agent has servers to fence too. */
+  readonly onDuplicate?: (guardedRunIds: readonly string[]) => boolean;
   readonly onRun: (order: RunOrder) => void;
 };
 
@@ -127,6 +129,8 @@ const STABLE_AFTER_MS = 5_000;
 export const RECONNECT_BACKOFF = { firstMs: 200, maxMs: 10_000, jitter: [0, 1] } as const;
 /** A coordinator that refused this agent will probably refuse it again. */
 const REFUSED_BACKOFF = { ...RECONNECT_BACKOFF, firstMs: 5_000, maxMs: 60_000 };
+/** A duplicate agent must learn quickly that the other agent fences its Redis servers, or has exited. */
+const DUPLICATE_BACKOFF = { firstMs: 1_000, maxMs: 2_000, jitter: [0.5, 1] } as const;
 
 /** With these errors the coordinator has rejected the agent. */
 const REFUSAL_CODES: ReadonlySet<ErrorCode> = new Set([
@@ -149,6 +153,8 @@ export class CoordinatorStream {
   #isLeaderless = false;
   #error = "";
   #isRefused = false;
+  /** The last attempt was refused as a duplicate, and this agent has Redis servers to fence. */
+  #isDuplicateFencer = false;
   /** Whether the coordinator accepts changed nodes on an open stream. */
   #acceptsDeclarations = false;
   /** The agent's nodes have changed since the current session last sent them. */
@@ -240,7 +246,7 @@ export class CoordinatorStream {
       const resetsBackoff = hasKindChanged || (ended.wasWelcomed && lastedMs >= STABLE_AFTER_MS);
       failures = resetsBackoff ? 1 : failures + 1;
       const delayMs = jitteredBackoffMs(
-        this.#isRefused ? REFUSED_BACKOFF : RECONNECT_BACKOFF,
+        this.#isDuplicateFencer ? DUPLICATE_BACKOFF : this.#isRefused ? REFUSED_BACKOFF : RECONNECT_BACKOFF,
         failures,
         random,
       );
@@ -252,6 +258,7 @@ export class CoordinatorStream {
   async #runOnce(signal: AbortSignal, reconnect: AbortSignal): Promise<SessionEnd | null> {
     const { handlers, clock } = this.#options;
     this.#buffer.rewind();
+    this.#isDuplicateFencer = false;
     this.#hasNewDeclaration = false;
     const services = handlers.services();
     this.#services = services ?? NO_SERVICES;
@@ -319,6 +326,7 @@ export class CoordinatorStream {
         this.#error = "";
         this.#acceptsDeclarations = message.value.acceptsDeclarations;
         this.#offersCatalog = message.value.offersCatalog;
+        session.switchovers.isSupported = message.value.acceptsSwitchovers;
         session.onWelcome(intervalMs);
         if (this.#hasNewDeclaration) this.redeclare();
         logger.info("stream.connected", { coordinator: address, id: message.value.coordinatorId });
@@ -373,6 +381,12 @@ export class CoordinatorStream {
         return;
       case "backupOrder":
         handlers.onBackup(decodeBackupOrder(message.value));
+        return;
+      case "switchoverResult":
+        session.switchovers.onResult(message.value);
+        return;
+      case "duplicateAgent":
+        this.#isDuplicateFencer = handlers.onDuplicate?.(message.value.guardedRunIds) ?? false;
         return;
       case "run":
         handlers.onRun(decodeRunOrder(message.value));

@@ -150,7 +150,8 @@ export class AgentAdmission {
 
 /**
  * Decides whether a new stream may take over an agent ID that has a live stream. The same process may (its old stream
- * broke on one side only), and so may a new process on the same host (a restart). Another host may not.
+ * broke on one side only), and so may a new process on the same host (a restart). Another host may not, nor
+ * may a duplicate that has left its Redis servers to the connected agent.
  * @throws ClusterduckError CONFLICT
  */
 export function assertMayConnect(
@@ -164,7 +165,7 @@ export function assertMayConnect(
     nowMs - existing.lastMessageAtMs <= tuning.heartbeatsMissed * existing.heartbeatIntervalMs;
   if (!isAlive || hello.bootId === existing.hello.bootId) return;
   const isSameHost = hello.networkIdentity !== "" && hello.networkIdentity === existing.hello.networkIdentity;
-  if (isSameHost && !existing.replacedBoots.has(hello.bootId)) return;
+  if (isSameHost && hello.isStandby !== true && !existing.replacedBoots.has(hello.bootId)) return;
   const where = isSameHost ? "another process on the same host" : `host "${existing.hello.host}"`;
   throw new ClusterduckError(
     "CONFLICT",

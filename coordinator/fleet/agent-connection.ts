@@ -4,6 +4,9 @@ import { Outbox } from "../../common/async/outbox.js";
 import type { ClusterduckError } from "../../common/errors.js";
 import type { Bundle } from "../../common/model/delivery.js";
 import type { FenceReceipt } from "../../common/model/fence.js";
+import { nodeKey } from "../../common/model/node.js";
+import type { NodeRef } from "../../common/model/node.js";
+import type { SwitchoverResponse } from "../../common/model/switchover.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import { encodeScheduledNode } from "../../common/wire/assignment.js";
 import { encodeBundle } from "../../common/wire/bundle.js";
@@ -26,6 +29,7 @@ export type AgentResponse = MessageInitShape<typeof ConnectResponseSchema>;
 
 /** Limits the queue of an agent that does not read. Older leases have expired anyway. */
 const LEASES_MAX = 16;
+const SWITCHOVER_RESULTS_MAX = 1_000;
 
 /** Builds messages from the current state at the moment of sending. Null means nothing to send. */
 export type MessageSources = Readonly<
@@ -56,6 +60,9 @@ export class AgentConnection {
   /** Unsent proxy configurations. Key: balancer. */
   readonly bundles = this.#outbox.addKeyed((bundle: Bundle) => ({
     message: { case: "apply", value: encodeBundle(bundle) },
+  }));
+  readonly #switchoverResults = this.#outbox.addKeyed((value: SwitchoverResponse & { node: NodeRef }) => ({
+    message: { case: "switchoverResult", value },
   }));
   /** Unsent orders to run a trigger. Key: trigger. */
   readonly runs = this.#outbox.addKeyed((order: RunOrder) => ({
@@ -116,6 +123,11 @@ export class AgentConnection {
     this.#leases.push(lease);
     if (this.#leases.length > LEASES_MAX) this.#leases.shift();
     this.#sendLeases();
+  }
+
+  sendSwitchoverResult(node: NodeRef, response: SwitchoverResponse): void {
+    if (this.#switchoverResults.unsent.size < SWITCHOVER_RESULTS_MAX)
+      this.#switchoverResults.set(nodeKey(node), { ...response, node });
   }
 
   acknowledge(sequence: number): void {

@@ -53,6 +53,8 @@ export type AgentHello = AgentDescription &
     readonly servicesDigest: string;
     /** Digest of the catalog that the agent already has. Empty if it has none, absent if it does not want one. */
     readonly catalogDigest?: string;
+    /** The agent has left its Redis servers to another agent with this ID. */
+    readonly isStandby?: boolean;
     /** Absent for older agents. */
     readonly runsBackups?: true;
   };
@@ -122,6 +124,7 @@ export function decodeHello(wire: Hello): AgentHello {
     answersDiscovery: wire.answersDiscovery,
     servicesDigest: wire.servicesDigest,
     ...(wire.runsBackups ? { runsBackups: true } : {}),
+    ...(wire.isStandby ? { isStandby: true } : {}),
     ...(wire.wantsCatalog ? { catalogDigest: wire.catalogDigest } : {}),
   };
 }

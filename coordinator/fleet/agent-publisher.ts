@@ -86,6 +86,7 @@ export class AgentPublisher {
       term: toUint64(term),
       acceptsDeclarations: true,
       offersCatalog: true,
+      acceptsSwitchovers: true,
     };
     return { message: { case: "welcome", value } };
   }

@@ -7,7 +7,7 @@ import { nodeKey } from "../../common/model/node.js";
 import { decodeApplyOutcome } from "../../common/wire/bundle.js";
 import { decodeFences } from "../../common/wire/fences.js";
 import { decodeLeaseRequest } from "../../common/wire/lease.js";
-import { invalidMessage } from "../../common/wire/values.js";
+import { fromNodeRef, invalidMessage } from "../../common/wire/values.js";
 import { decodeBackupReport } from "../../common/wire/backup.js";
 import type { ConnectRequest } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { decodeRunEnd } from "../../triggers/order.js";
@@ -87,6 +87,7 @@ function handleMessage(agent: FleetAgent, { message }: ConnectRequest, options: 
       const { askedAtMs, nodes } = decodeLeaseRequest(message.value);
       const local = nodes.filter(({ node }) => plan.localAgentOf(node) === id);
       agent.guards = local.flatMap(({ node, state }) => (state === "unable" ? [] : [nodeKey(node)]));
+      agent.guardedRunIds = local.flatMap(({ runId, state }) => (state === "unable" ? [] : runId || []));
       for (const listener of listeners) listener.onLeaseRequest?.(id, askedAtMs, local);
       return;
     }
@@ -99,6 +100,15 @@ function handleMessage(agent: FleetAgent, { message }: ConnectRequest, options: 
     case "backupReport": {
       const update = decodeBackupReport(message.value);
       for (const listener of listeners) listener.onBackupReport?.(id, update);
+      return;
+    }
+    case "switchoverRequest": {
+      const node = fromNodeRef(message.value.node);
+      const { connection } = agent;
+      for (const listener of listeners)
+        listener.onSwitchoverRequest?.(id, node, (response) =>
+          connection?.sendSwitchoverResult(node, response),
+        );
       return;
     }
     case "runEnded": {

@@ -178,6 +178,15 @@ export class FleetServer implements Fleet {
     const { networkIdentity, clock, logger, onDeclared } = this.#options;
     const iterator = requests[Symbol.asyncIterator]();
     const hello = await this.#admission.admit(iterator, context);
+    const existing = this.#agents.get(hello.id);
+    try {
+      if (existing !== undefined) assertMayConnect(hello, existing, clock.monotonicMs(), this.#tuning);
+    } catch (thrown) {
+      yield {
+        message: { case: "duplicateAgent", value: { guardedRunIds: [...(existing?.guardedRunIds ?? [])] } },
+      };
+      throw thrown;
+    }
     const ownHost = { host: hostname(), addresses: localAddresses(), networkIdentity };
     const { agent, connection } = this.#connect(hello, verifyLocation(hello, context, ownHost));
     agent.certificate = context.certificate;
@@ -213,7 +222,6 @@ export class FleetServer implements Fleet {
     const { id, host, bootId, version } = hello;
     const nowMs = this.#options.clock.monotonicMs();
     const existing = this.#agents.get(id);
-    if (existing !== undefined) assertMayConnect(hello, existing, nowMs, this.#tuning);
     const agent = existing ?? new FleetAgent(hello, location, nowMs);
     const sentServices = new SentServices(hello.servicesDigest, location);
     const sentCatalog = new SentCatalog(hello.catalogDigest ?? "", location);

@@ -38,6 +38,8 @@ export class FleetAgent {
   proxyHealth: ReadonlyMap<string, ProxyHealth> = new Map();
   /** The Redis servers that the agent can fence. Null until it has reported them. */
   guards: readonly NodeKey[] | null = null;
+  /** The run IDs of those servers. Empty for an older agent. */
+  guardedRunIds: readonly string[] = [];
   /** The state of the agent's pool servers, by server ID. Undefined until its first report since it started. */
   poolServers: ReadonlyMap<string, PoolServerReport> | undefined;
   lastMessageAtMs: number;
@@ -76,6 +78,7 @@ export class FleetAgent {
       this.#recordReplacedBoot(this.hello.bootId);
       // An agent that has no Redis servers to fence sends no lease request that would clear the list.
       this.guards = [];
+      this.guardedRunIds = [];
       this.poolServers = undefined;
     }
     if (receivedSequence === 0) this.lastSequence = hello.firstSequence - 1;

@@ -7,6 +7,7 @@ import type { FenceBatch, FenceReceipt } from "../../common/model/fence.js";
 import type { ProxyHealth } from "../../common/model/delivery.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import type { ObservationReport } from "../../common/model/observation.js";
+import type { SwitchoverResponse } from "../../common/model/switchover.js";
 import type { Certificate } from "../../common/tls/certificate.js";
 import type { RunEnd, RunOrder } from "../../triggers/order.js";
 import type { PoolServerReport } from "../../common/model/pool.js";
@@ -74,6 +75,12 @@ export type FleetListener = {
   /** Called for each new stream, even one that replaces another. Messages in flight on the old stream may be lost. */
   readonly onStream?: (agentId: string) => void;
   readonly onBackupReport?: (agentId: string, update: BackupUpdate) => void;
+  /** An agent's Redis server is about to stop. The listener must verify that the node belongs to this agent. */
+  readonly onSwitchoverRequest?: (
+    agentId: string,
+    node: NodeRef,
+    respond: (response: SwitchoverResponse) => void,
+  ) => void;
   readonly onRunEnded?: (agentId: string, end: RunEnd) => void;
 };
 

@@ -13,6 +13,7 @@ import { EnvoyService } from "../deliver/envoy/service.js";
 import { ServiceCatalog } from "../discovery/service-catalog.js";
 import { BackupDispatcher } from "../failover/backups.js";
 import { FailoverManager } from "../failover/failover-manager.js";
+import { servePlannedStops } from "../failover/planned-stops.js";
 import { FenceRecorder } from "../failover/fence-recorder.js";
 import { runOwnerOf } from "../members/identity.js";
 import type { OwnIdentity } from "../members/identity.js";
@@ -163,6 +164,7 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers): 
     logger: logger.child("failover"),
   });
   closers.add(() => fences.close());
+  closers.add(servePlannedStops({ fleet, failovers, isLeader: () => log.leadership().isLeader }));
   const readiness = new Readiness({
     replica,
     log,

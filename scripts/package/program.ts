@@ -38,6 +38,8 @@ const COPIED: Readonly<Record<string, string>> = {
   "usr/lib/systemd/system/duck-agent.service": "deploy/systemd/duck-agent.service",
   "usr/lib/systemd/system/duck-coordinator.service": "deploy/systemd/duck-coordinator.service",
   "usr/lib/systemd/system/duck-server@.service": "deploy/systemd/duck-server@.service",
+  // Not active: a Redis that clusterduck does not manage would stay fenced.
+  "usr/lib/clusterduck/redis-server.service.d": "deploy/systemd/redis-server.service.d",
   "etc/logrotate.d/clusterduck": "deploy/logrotate/clusterduck",
   "usr/lib/clusterduck/examples/first-run": "examples/first-run",
   // The same layout as in the repository, so that the links between the pages work.

@@ -86,6 +86,7 @@ agent: {id: a1, state_dir: agent, coordinators: ["${listen}"], dns: false, http:
       await primary.call("CLIENT", "KILL", "TYPE", "replica");
     },
     pids: () => ({ agent: agent.pid, coordinator: coordinator.pid }),
+    firstAgent: agent,
     stopAgent: () => agent.kill(),
     restartAgent: async (): Promise<void> => {
       await agent.kill();

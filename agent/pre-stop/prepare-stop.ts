@@ -1,0 +1,112 @@
+/** The running agent's part of `duck-agent pre-stop`: moves the primary role away from a local Redis server. */
+import type { ScheduledNode } from "../../checks/schedule.js";
+import { withAnySignal } from "../../common/async/any-signal.js";
+import type { Clock } from "../../common/async/clock.js";
+import { withDeadline } from "../../common/async/deadline.js";
+import { ClusterduckError } from "../../common/errors.js";
+import type { NodeRef } from "../../common/model/node.js";
+import type { SwitchoverResponse } from "../../common/model/switchover.js";
+import { formatDuration } from "../../common/text/duration.js";
+import type { SwitchoverRequests } from "../stream/switchover-requests.js";
+import { parsePreStopQuery } from "./query.js";
+import { observeRedis, selectServer } from "./select-server.js";
+import type { ObservedRedis } from "./select-server.js";
+
+type StopContext = {
+  readonly nodes: readonly ScheduledNode[];
+  /** One entry per coordinator. Null while it is not connected. */
+  readonly coordinators: () => readonly (Pick<SwitchoverRequests, "isSupported" | "request"> | null)[];
+  readonly clock: Clock;
+  /** Aborts when the caller disconnects. */
+  readonly signal: AbortSignal;
+};
+
+type Attempt = StopContext & { readonly timeoutMs: number };
+
+const POLL_MS = 100;
+/** A refusal may be temporary, but each attempt can pause writes for a second if the replica lags. */
+const ATTEMPTS = 3;
+const RETRY_MS = 1_000;
+const UPGRADE_HINT = "Upgrade the coordinators, or switch over with: duckctl nodes promote CLUSTER ADDR";
+const NOTHING_TO_DO: Partial<Record<ObservedRedis["state"], string>> = {
+  replica: "is a replica",
+  fenced: "is fenced",
+  notRunning: "is not running",
+};
+
+/** Resolves to a message for the operator once the server can stop without losing a write. @throws ClusterduckError */
+export async function prepareStop(query: URLSearchParams, context: StopContext): Promise<string> {
+  const { selector, timeoutMs } = parsePreStopQuery(query);
+  return withDeadline(context.clock, timeoutMs, (expired) =>
+    withAnySignal([expired, context.signal], async (signal) => {
+      const attempt = { ...context, signal, timeoutMs };
+      const servers = await selectServer(context.nodes, selector, attempt);
+      const reason = NOTHING_TO_DO[servers[0].state];
+      return reason === undefined
+        ? switchOverFrom(servers, attempt)
+        : `${servers[0].assigned.node.addr} ${reason}; no switchover is needed`;
+    }),
+  );
+}
+
+async function switchOverFrom(
+  servers: readonly [ObservedRedis, ...ObservedRedis[]],
+  attempt: Attempt,
+): Promise<string> {
+  const { clock, signal } = attempt;
+  for (let count = 0; ; count++) {
+    // The leader knows the primary under only one of its addresses.
+    const { assigned } = servers[count % servers.length] ?? servers[0];
+    const { cluster, addr } = assigned.node;
+    const response = await requestFromLeader(assigned.node, attempt);
+    if (response.outcome === "done") {
+      const { state, status } = await observeRedis(assigned, clock);
+      if (state === "replica")
+        return `${status?.source} is now the primary of ${cluster}; ${addr} can be stopped`;
+      if (state !== "primary") return `${addr} is not the primary of ${cluster}, and can be stopped`;
+    }
+    const isLast = count + 1 >= Math.max(ATTEMPTS, servers.length);
+    if (!isLast) await clock.sleep(RETRY_MS, signal);
+    if (!isLast && !signal.aborted) continue;
+    const { message, hint } =
+      response.outcome === "refused"
+        ? response
+        : {
+            message: `it reports the primary role, but is not the working primary of ${cluster}`,
+            hint: "duckctl status",
+          };
+    throw new ClusterduckError("CONFLICT", `Cannot switch over from ${addr}: ${message}`, { hint });
+  }
+}
+
+/** Repeats the request to all coordinators until one responds as the leader, so a hung former leader delays nothing. */
+async function requestFromLeader(
+  node: NodeRef,
+  { coordinators, clock, signal, timeoutMs }: Attempt,
+): Promise<SwitchoverResponse> {
+  const responses: SwitchoverResponse[] = [];
+  const onResponse = (response: SwitchoverResponse): void => {
+    if (response.outcome !== "unavailable") responses.push(response);
+  };
+  while (!signal.aborted) {
+    if (coordinators().every((each) => each?.isSupported === false))
+      throw new ClusterduckError(
+        "VERSION_UNSUPPORTED",
+        `Cannot switch over from ${node.addr}: the coordinators are too old for pre-stop`,
+        { hint: UPGRADE_HINT },
+      );
+    for (const each of coordinators()) if (each?.isSupported === true) each.request(node, onResponse);
+    await clock.sleep(POLL_MS, signal);
+    if (responses[0] !== undefined) return responses[0];
+  }
+  const [cause, hint] = coordinators().every((each) => each === null)
+    ? ["the agent is not connected to any coordinator", "duck-agent status"]
+    : coordinators().some((each) => each?.isSupported === false)
+      ? ["the leader may be too old for pre-stop", UPGRADE_HINT]
+      : ["the coordinators have no leader, or the switchover is still in progress", "duckctl status"];
+  throw new ClusterduckError(
+    "TIMED_OUT",
+    `No switchover from ${node.addr} was confirmed within ${formatDuration(timeoutMs)}: ${cause}`,
+    { hint },
+  );
+}
