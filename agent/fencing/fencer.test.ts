@@ -198,6 +198,13 @@ test("an agent that wakes from a long stall gets time once, and only if replicat
   }
 });
 
+test("an agent that gets little CPU after a long stall has up to 1.2 s to read the server's status", () => {
+  const { state } = stepFencer(startFencer("a:1", WAS_PRIMARY, 0), { kind: "tick", lateMs: 9_000 }, 10_000);
+  const effectOf = (lateMs: number) => stepFencer(state, { kind: "tick", lateMs }, 10_200 + lateMs).effect;
+
+  assert.deepEqual([0, 100, 1_000].map(effectOf), ["fence", "check", "fence"]);
+});
+
 test("a primary whose lease expired resumes when its replicas are back, unless it was refused or has restarted", async () => {
   for (const meanwhile of ["nothing", "refused", "restarted"]) {
     const { clock, fencer, world, state } = start();

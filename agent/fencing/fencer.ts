@@ -32,7 +32,7 @@ const LAST_CHECK_MS = 50;
 /** An agent that was stalled first reads the responses that are waiting. Below the leader's margin for fencing. */
 const WAKE_GRACE_MS = 200;
 /** A tick that is this late shows a stall. After a `long` one, `activeReplicas` proves that replication continued. */
-const STALL_MS = { short: 250, long: 2_000 };
+const STALL_MS = { aftermath: 10, short: 250, long: 2_000 };
 /** Enough for an agent on a busy host to connect to the coordinators, or to distant replicas. */
 const FOLLOWED_GRACE_MAX_MS = 3_000;
 /** Replicas reconnect once per second, so a resumed primary waits this long for them. */
@@ -41,6 +41,8 @@ const RECONNECT_GRACE_MS = 3_000;
 const RESUME_BACKOFF_MS = 60_000;
 /** A primary resumes only with this much of its permit left, so that it is not fenced again immediately. */
 const RESUME_PERMIT_MIN_MS = 500;
+
+type PrimaryPhase = Extract<FencerPhase, { kind: "primary" }>;
 
 export function startFencer(addr: string, { runId, terms }: FencingMemory, nowMs: number): FencerState {
   return {
@@ -93,21 +95,24 @@ export function isResumable({ phase }: FencerState): boolean {
 
 function onTick(state: FencerState, { lateMs }: EventOf<"tick">, nowMs: number): FencerStep {
   const { phase, decision } = state;
-  // The grace is given once per renewal, so that an agent that keeps stalling still fences.
-  if (
-    lateMs >= STALL_MS.short &&
-    phase.kind === "primary" &&
-    phase.stall === null &&
-    decision.kind !== "refused"
-  ) {
-    const stall = { endedMs: nowMs, isLong: lateMs >= STALL_MS.long };
+  const stall =
+    phase.kind === "primary" && decision.kind !== "refused" ? excusedStall(phase, lateMs, nowMs) : null;
+  if (stall !== null)
     return {
-      state: withGrace({ ...state, phase: { ...phase, stall } }, nowMs + WAKE_GRACE_MS),
+      state: withGrace({ ...state, phase: { kind: "primary", stall } }, nowMs + WAKE_GRACE_MS),
       effect: "check",
     };
-  }
   if (nowMs < deadlineMs(state)) return { state };
   return fence(state, decision.kind === "refused" ? "replaced" : "expired");
+}
+
+/** The stall for which a late tick gets grace. It is bounded per renewal, so that an agent that keeps stalling still fences. */
+function excusedStall({ stall }: PrimaryPhase, lateMs: number, nowMs: number): PrimaryPhase["stall"] {
+  // On a busy host, the agent may not have run for long enough since a stall to read the server's reply.
+  if (stall?.isLong === true)
+    return lateMs >= STALL_MS.aftermath && nowMs - stall.endedMs < LEASE_MS ? stall : null;
+  const isLong = lateMs >= STALL_MS.long;
+  return isLong || (stall === null && lateMs >= STALL_MS.short) ? { endedMs: nowMs, isLong } : null;
 }
 
 function onStatus(before: FencerState, event: EventOf<"status">, nowMs: number): FencerStep {
@@ -151,7 +156,7 @@ function onStatus(before: FencerState, event: EventOf<"status">, nowMs: number):
 /** If replication went on while the agent was stalled, the agent gets as much time as one that has just started. */
 function afterStall(
   state: FencerState,
-  { stall }: Extract<FencerPhase, { kind: "primary" }>,
+  { stall }: PrimaryPhase,
   { status, sentMs }: EventOf<"status">,
 ): FencerState {
   if (stall?.isLong !== true || sentMs < stall.endedMs) return state;

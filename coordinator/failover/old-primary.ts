@@ -19,7 +19,7 @@ export function mayAcceptWrites(view: ClusterView, server: ServerView): boolean 
     return (
       server === view.primary &&
       status.role === "fenced" &&
-      isFenceable(server) &&
+      server.agent !== null &&
       !hasRestarted(view, status)
     );
   // With automatic failover a former primary had exited or was fenced for good before it was replaced.

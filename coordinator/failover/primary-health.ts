@@ -89,8 +89,10 @@ export function hasProcessExited(view: ClusterView, server: ServerView): boolean
   const isReported = hasExitReport(view, server);
   if (isReported && agent?.liveness?.isProcessVisible === true) return true;
   // Any other proof may rest on refused connections, and a firewall can refuse new ones while the old ones work.
-  if (view.servers.some((other) => other.status?.isLinkUp === true && other.status.source === server.addr))
-    return false;
+  const id = view.evidence?.history[0]?.id;
+  const isLinked = ({ status: other }: ServerView): boolean =>
+    other?.isLinkUp === true && other.source === server.addr && other.replicationId === id;
+  if (view.servers.some(isLinked)) return false;
   if (isReported) return true;
   // An agent that reports run IDs also reports an exit immediately, so refused connections have another cause.
   const isDenied =
