@@ -7,7 +7,7 @@ import { RENEW_EVERY_MS } from "../../common/model/lease.js";
 import type { FencingReport, FencingState } from "../../common/model/lease.js";
 import { ACL_HINT, replyErrorOf } from "../../redis/driver.js";
 import type { Failsafe } from "./failsafe.js";
-import { deadlineMs, isResumable, startFencer, stepFencer } from "./fencer.js";
+import { deadlineMs, isResumable, startFencer, stepFencer, withoutCommands } from "./fencer.js";
 import type { FenceReason, FencerEvent, FencerState, FencerStep, FencerPhase } from "./fencer-model.js";
 import type { LocalRedis } from "./local-redis.js";
 import type { FencingMemoryStore } from "./memory.js";
@@ -55,6 +55,8 @@ export type FencerOptions = {
   /** Called when the fencing report has changed, so that the leader gets it immediately. */
   readonly onChange: () => void;
   readonly onFenceChange: (change: FenceChange) => void;
+  /** The stopped runner whose connection settings have changed. Its permit continues, and expires on time. */
+  readonly previous?: FencerRunner | undefined;
 };
 
 export class FencerRunner {
@@ -70,9 +72,12 @@ export class FencerRunner {
   #sleep = new AbortController();
   #tick = { atMs: Infinity, cancel: (): void => undefined };
 
-  constructor(options: FencerOptions) {
+  constructor({ previous, ...options }: FencerOptions) {
     this.#options = options;
-    this.#state = startFencer(options.addr, options.memory.read(), options.clock.monotonicMs());
+    this.#state =
+      previous === undefined
+        ? startFencer(options.addr, options.memory.read(), options.clock.monotonicMs())
+        : withoutCommands(previous.#state);
   }
 
   /** The process that the agent last reached. Empty if there is none. */

@@ -59,6 +59,12 @@ export function startFencer(addr: string, { runId, terms }: FencingMemory, nowMs
   };
 }
 
+/** The state after the connection to the server was closed, when no reply to a command can arrive any more. */
+export function withoutCommands(state: FencerState): FencerState {
+  const { phase } = state;
+  return "isInFlight" in phase ? { ...state, phase: { ...phase, isInFlight: false } } : state;
+}
+
 export function stepFencer(state: FencerState, event: FencerEvent, nowMs: number): FencerStep {
   switch (event.kind) {
     case "assigned":

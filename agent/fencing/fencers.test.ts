@@ -148,3 +148,21 @@ test("a server on another host that has taken over the node's name is not report
     [["run of a:1", "leading"]],
   );
 });
+
+test("a lease expires on time if the assignment is sent again or changed", async () => {
+  for (const checks of [[], [{ type: "tcp", options: {} }]]) {
+    const { clock, fencers, assign, respond } = fencersOf();
+    const node = { cluster: "cache", addr: "a:1" };
+    assign(node.addr);
+    await clock.advance(10);
+    respond({ granted: [node], terms: [{ node, id: "7", leaseMs: 5_000, watched: {} }] });
+    await clock.advance(4_500);
+
+    fencers.assign([{ node, epoch: 1, clusterType: "redis", checks, guard: { others: [] } }]);
+
+    await clock.advance(499);
+    assert.equal(fencers.reports()[0].state, "leading");
+    await clock.advance(2);
+    assert.equal(fencers.reports()[0].state, "fenced");
+  }
+});

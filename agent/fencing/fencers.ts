@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { ScheduledNode } from "../../checks/schedule.js";
 import type { Clock } from "../../common/async/clock.js";
@@ -78,13 +79,14 @@ export class Fencers {
       nodes.flatMap((node) => (node.guard === undefined ? [] : [[nodeKey(node.node), node]])),
     );
     for (const key of this.#ceded) wanted.delete(key);
-    for (const [key, { node, stopping }] of this.#entries) {
+    for (const [key, { node, fencer, stopping }] of new Map(this.#entries)) {
       const next = wanted.get(key);
-      if (next?.epoch === node.epoch && next.checks === node.checks) continue;
+      if (next?.epoch === node.epoch && isDeepStrictEqual(next.checks, node.checks)) continue;
       stopping.abort();
       this.#entries.delete(key);
       // Roles may change while the server is not fenced, and its terms would be outdated when it is assigned again.
       if (next === undefined) this.#memoryStoreFor(key).update({ terms: undefined, isOnThisHost: undefined });
+      else this.#start(key, next, fencer);
     }
     for (const [key, node] of wanted) {
       const { fencer } = this.#entries.get(key) ?? this.#start(key, node);
@@ -194,7 +196,7 @@ export class Fencers {
       .map(({ fencer }) => fencer);
   }
 
-  #start(key: NodeKey, node: ScheduledNode): FencerEntry {
+  #start(key: NodeKey, node: ScheduledNode, previous?: FencerRunner): FencerEntry {
     const { clock, logger, requestLeases, connect, findProcess } = this.#options;
     const { addr } = node.node;
     const { checks } = node;
@@ -227,6 +229,7 @@ export class Fencers {
       }),
       failsafe: new Failsafe(clock, driverFor),
       onChange: requestLeases,
+      previous,
       onFenceChange: (change) => this.#options.onFenceChange?.(node.node, change),
     });
     const entry = { node, fencer, stopping: new AbortController() };
