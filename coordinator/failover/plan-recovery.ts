@@ -15,7 +15,14 @@ import {
 import { positionIn } from "./replication-history.js";
 import { mayAcceptWrites, presumedDeadAtMs, yieldsTo } from "./old-primary.js";
 import { planPromotion } from "./plan-promotion.js";
-import { diagnose, hasRestarted, isAgentAbsent, isSeenServing, mayBeSlow } from "./primary-health.js";
+import {
+  agentExpectedUntilMs,
+  diagnose,
+  hasRestarted,
+  isAgentAbsent,
+  isSeenServing,
+  mayBeSlow,
+} from "./primary-health.js";
 import { operatorDecision } from "./problems.js";
 import { nextRoleChangeMs } from "./role-changes.js";
 import { isLive, wait } from "./view.js";
@@ -80,7 +87,7 @@ function planForResponsivePrimary(view: ClusterView, primary: LiveServer): Failo
   if (!canHoldLease(primary) || isFencedByAbsentAgent(view, primary))
     return planFailover(view, `${addr} is fenced, and its agent cannot reach the leader`);
   if (hasRestarted(view, status) || status.role === "replica") return planAfterRestart(view, primary);
-  const untilMs = nextRoleChangeMs(view, primary);
+  const untilMs = Math.max(nextRoleChangeMs(view, primary), agentExpectedUntilMs(primary));
   if (view.nowMs < untilMs && view.inProgress === undefined) return { kind: "wait", problems: [], untilMs };
   return planAutoPromotion(view, primary, `${addr} was fenced, and no other node has accepted writes`);
 }

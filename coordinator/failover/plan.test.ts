@@ -160,6 +160,18 @@ test("a restarted primary is fenced until the decision is made, and its replicas
   assert.equal(planned([fenced("a:1", FROM_AOF), aServer("b:1", {})]), "detach b:1");
 });
 
+test("a new leader waits a limited time for the agent of a fenced primary before it resumes writes", () => {
+  const withAgent = (changes: Parameters<typeof anAgent>[0]): string =>
+    planned([
+      { ...fenced("a:1", {}), agent: anAgent({ leaseUntilMs: NOW_MS, ...changes }) },
+      aServer("b:1", {}),
+    ]);
+
+  assert.equal(withAgent({ reportedMs: -Infinity }), "wait");
+  assert.equal(withAgent({ reportedMs: -Infinity, leaseUntilMs: NOW_MS - 10_000 }), "begin a:1");
+  assert.equal(withAgent({ state: "fenced" }), "begin a:1");
+});
+
 test("a busy primary gets busy_timeout, and a stopped, stuck or vanished one gets down_after", () => {
   const after = (activity: Activity, silentMs: number): string => {
     const agent = anAgent({ liveness: { activity, silentMs, isProcessVisible: true } });

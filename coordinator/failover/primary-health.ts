@@ -109,6 +109,12 @@ function hasExitReport({ primary, evidence }: ClusterView, server: ServerView): 
   return agent?.liveness?.activity === "gone" && runId !== undefined && agent.runId === runId;
 }
 
+/** Until when a new leader waits for the first report of an agent, which would fence the server again without a lease. */
+export function agentExpectedUntilMs({ agent }: ServerView): number {
+  const isExpected = agent?.reportedMs === Number.NEGATIVE_INFINITY && agent.state !== "unable";
+  return isExpected ? agent.leaseUntilMs + RECONNECT_MS : Number.NEGATIVE_INFINITY;
+}
+
 export function hasFreshReport({ nowMs }: ClusterView, { agent }: ServerView): boolean {
   return agent !== null && nowMs - agent.reportedMs < REPORT_FRESH_MS;
 }
