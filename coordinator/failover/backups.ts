@@ -9,6 +9,7 @@ import type { BackupProgress, BackupState, DatasetOrder } from "../../common/mod
 import { BackupQueue } from "../../redis/backup/backup-queue.js";
 import type { FleetServer } from "../fleet/agent-streams.js";
 import type { Replica } from "../replica/replica.js";
+import { knownAgentOf } from "../state/agents/agents.js";
 import { allows } from "../state/features.js";
 import type { DatasetBackup } from "../state/model.js";
 import { clusterConfig } from "../state/state.js";
@@ -62,8 +63,9 @@ export class BackupDispatcher {
   readonly saveDataset: SaveDataset = async (request) => {
     const { coordinatorId, replica, fleet, clock } = this.#options;
     const { node } = request;
-    const agent = allows(replica.state, "agentBackups") ? fleet.localAgentOf(node) : null;
-    if (agent !== null) {
+    // After a restart of this coordinator, the agent may not have connected yet.
+    const agent = fleet.localAgentOf(node) ?? knownAgentOf(replica.state, node);
+    if (agent !== undefined && allows(replica.state, "agentBackups")) {
       let sentMs = clock.monotonicMs();
       const result = await this.#follow(request, { coordinator: "", agent }, (order) => {
         const delivery = fleet.backUp(agent, order);
