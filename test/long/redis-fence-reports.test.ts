@@ -1,0 +1,70 @@
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { join } from "node:path";
+import { test } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { Redis } from "ioredis";
+
+import type { AgentStatus } from "../../agent/status.js";
+import { freePort } from "../support/free-port.js";
+import { startManagedRedis } from "../support/managed-redis.js";
+import { respondWith, startReceiver } from "../support/receiver.js";
+import { until } from "../support/until.js";
+
+const AGENT = fileURLToPath(new URL("../../bin/duck-agent.js", import.meta.url));
+
+test("a fence without a coordinator is shown by the agent, survives its restart, and is reported afterwards", async (t) => {
+  const receiver = await startReceiver(t, [respondWith(200)]);
+  const port = await freePort();
+  const cluster = await startManagedRedis(t, {
+    policy: "{down_after: 3s}",
+    more: `triggers: [{on: incident, do: [{type: notify, via: url, url: "${receiver.url}"}]}]`,
+    agent: `sentinel: "127.0.0.1:${port}"`,
+  });
+  const { primary, replica } = cluster;
+  const offered = async (): Promise<string | undefined> => {
+    const client = new Redis(port, "127.0.0.1", { enableReadyCheck: false });
+    const reply = await client
+      .call("SENTINEL", "get-master-addr-by-name", "cache")
+      .finally(() => client.disconnect());
+    return (reply as string[] | null)?.join(":");
+  };
+  const agentStatus = async (...flags: string[]): Promise<string> => {
+    const args = [AGENT, "status", "-c", join(cluster.folder, "clusterduck.yaml"), ...flags];
+    return new Promise((resolve) => void execFile(process.execPath, args, (_error, out) => resolve(out)));
+  };
+  const fences = async () => (JSON.parse(await agentStatus("--json")) as AgentStatus).fences ?? [];
+  assert.equal(await offered(), primary.addr);
+
+  await cluster.stopCoordinator();
+  const stoppedMs = Date.now();
+  await replica.kill("SIGKILL");
+  await until(async () => !(await primary.isWritable()), "the primary is fenced");
+  const fencedMs = Date.now();
+  assert.match(await agentStatus(), /is fenced and rejects writes: its lease expired/);
+  await cluster.restartAgent();
+  assert.equal(await offered(), undefined);
+  await delay(2_000);
+  const leastMs = Date.now() - fencedMs;
+  await cluster.restartCoordinator();
+
+  await until(
+    async () => (await fences()).some(({ outcome, isReported }) => outcome === "primary" && isReported),
+    "the end is reported",
+  );
+  await until(async () => (await offered()) === primary.addr, "the primary is offered again");
+  const messages = () => receiver.received.filter(({ body }) => body.includes("writes resumed after"));
+  await until(() => messages().length > 0, "the receiver is notified");
+  const events = await cluster.succeed("events");
+  assert.deepEqual(
+    [events.match(/fence\.\w+/g)?.sort(), messages().length],
+    [["fence.ended", "fence.started"], 1],
+    events,
+  );
+  const uptime = JSON.parse(await cluster.succeed("uptime", "-o", "json")) as {
+    clusters: [{ time: { downMs: number } }];
+  };
+  const { downMs } = uptime.clusters[0].time;
+  assert.ok(leastMs <= downMs && downMs <= Date.now() - stoppedMs, `${downMs} ms, at least ${leastMs} ms`);
+});
