@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { FailoverPolicy } from "../../common/config/model.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { ReplicaEvidence, ReplicationEpoch, ReplicationEvidence } from "../state/model.js";
-import { divergedBytes, epochsOf } from "./replication-history.js";
+import { divergedBytes, epochsOf, positionIn } from "./replication-history.js";
 import type { ServerView } from "./view.js";
 
 type Sample = { readonly atMs: number; readonly offset: number };
@@ -72,6 +72,18 @@ export class EvidenceTracker {
     const settledOffset = this.#offsetAt(last.atMs - SETTLE_MS) ?? 0;
     const lastSeen = { atMs: Math.round(this.#seenWallMs), offset: last.offset, settledOffset };
     this.#evidence = { ...this.#evidence, lastSeen };
+  }
+
+  /** Call while an unidentified server has the primary's address. A replica that has copied it holds none of our data. */
+  recordForeignSyncs(servers: ReplicationObservation["replicas"]): void {
+    for (const { addr, status } of servers) {
+      const evidence = this.#evidence;
+      const known = evidence?.replicas[addr];
+      if (evidence === undefined || known === undefined || status?.hasBacklog !== true) continue;
+      if (positionIn(evidence.history, status) !== null) continue;
+      const entry = { ...known, exclusion: "syncing" } as const;
+      this.#evidence = { ...evidence, replicas: { ...evidence.replicas, [addr]: entry } };
+    }
   }
 
   /** Records that the leader pointed a server at the primary, whose sync may now overwrite its dataset. */

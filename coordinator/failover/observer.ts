@@ -165,6 +165,7 @@ export class ClusterObserver {
       tracker.observe({ primary: primary.status, replicas, policy, nowMs, wallMs, term });
       (this.#servers.get(primary.addr) as TrackedServer).writableMs = primary.probedMs;
     } else tracker.recordPrimaryLoss();
+    if (primary.failure?.kind === "unidentified") tracker.recordForeignSyncs(servers);
     const withLinks = servers.map((server) => {
       if (server === primary) return server;
       const tracked = this.#servers.get(server.addr) as TrackedServer;

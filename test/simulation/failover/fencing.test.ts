@@ -132,3 +132,21 @@ for (const what of ["address", "name"] as const)
 
       assertHasWrite(first, servers);
     });
+
+test("replicas that have copied a foreign server do not replace the primary when it returns", async () => {
+  const { world, servers, first } = await start();
+  const [old, ...others] = servers;
+  const wakes = others.map((redis) => stallAgent(world, redis));
+  killPod(world, old);
+  await world.run(500);
+  const end = reuseAddress(world, old, "address");
+  await world.run(4_000);
+  assert.ok(others.every(({ entries }) => entries.length > old.entries.length));
+
+  for (const wake of wakes) wake();
+  await world.run(1_000);
+  end();
+  await runUntilHealthy(world, "with the primary back");
+
+  assertHasWrite(first, servers);
+});

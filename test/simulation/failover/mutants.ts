@@ -92,6 +92,12 @@ export const MUTANTS: readonly Mutant[] = [
     "HOST_SILENT_MS = Infinity",
   ],
   [
+    "a copy of a foreign server is eligible",
+    `${FAILOVER}/observer.ts`,
+    "tracker.recordForeignSyncs(servers);",
+    ";",
+  ],
+  [
     "a diverged dataset is overwritten",
     `${FAILOVER}/plan-repairs.ts`,
     "if (status.keys === 0 ||",
