@@ -166,3 +166,20 @@ test("a lease expires on time if the assignment is sent again or changed", async
     assert.equal(fencers.reports()[0].state, "fenced");
   }
 });
+
+test("a duplicate agent cedes only the servers that the other agent fences", async () => {
+  const { clock, open, fencers, assign } = fencersOf();
+  assign("a:1", "b:1");
+  await clock.advance(10);
+
+  fencers.standBy(["run of a:1", "run on another host"]);
+  assign("a:1", "b:1");
+  await clock.advance(10_000);
+
+  assert.deepEqual([...open], ["b:1"]);
+  assert.deepEqual(
+    fencers.reports().map(({ state }) => state),
+    ["fenced"],
+  );
+  fencers.close();
+});
