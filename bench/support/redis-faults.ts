@@ -1,6 +1,4 @@
 /** The rows of the failover benchmark. The first host has the primary. A fault of an agent or coordinator also hits that host's Sentinel. */
-import { setTimeout as delay } from "node:timers/promises";
-
 import type { RedisSide } from "./redis-sides.js";
 
 export type RedisFault = {
@@ -37,7 +35,7 @@ export const REDIS_FAULTS: Readonly<Record<string, RedisFault>> = {
   },
   switchover: { title: "planned switchover", inject: ({ promote }) => promote() },
   freeze: { title: "frozen for 12 s", inject: ({ hosts }) => hosts[0].pause(OUTAGE_MS, "redis") },
-  partition: { title: "host partitioned for 12 s", inject: (side) => partitionFor(side, OUTAGE_MS) },
+  partition: { title: "host partitioned for 12 s", inject: ({ hosts }) => hosts[0].partitionFor(OUTAGE_MS) },
   restart: { title: "restarted without data", inject: (side) => restartEmpty(side) },
   "restart-fenced": {
     title: "restarted without data, fenced",
@@ -57,7 +55,7 @@ export const REDIS_FAULTS: Readonly<Record<string, RedisFault>> = {
   },
   "network-gap": {
     title: "host partitioned for 3 s",
-    inject: (side) => partitionFor(side, HICCUP_MS),
+    inject: ({ hosts }) => hosts[0].partitionFor(HICCUP_MS),
     isHarmless: true,
   },
   "replica-host-off": {
@@ -79,12 +77,6 @@ export const REDIS_FAULTS: Readonly<Record<string, RedisFault>> = {
     isHarmless: true,
   },
 };
-
-async function partitionFor({ hosts, partition, heal }: RedisSide, durationMs: number): Promise<void> {
-  await partition(hosts[0]);
-  await delay(durationMs);
-  await heal();
-}
 
 async function restartEmpty({ hosts: [primary] }: RedisSide, ...options: readonly string[]): Promise<void> {
   await primary.stop("SIGKILL", "redis");

@@ -49,16 +49,14 @@ describe("Redis on three hosts", { concurrency: 4, skip }, () => {
   });
 
   test("a stall or network gap of 3 s refuses no write, with or without a coordinator", async (t) => {
-    const { primary, second, third, partition, heal } = await start(t);
+    const { primary, second, third } = await start(t);
     const assertUnharmed = await watchWrites(primary);
 
     await primary.pause(3_000, "redis");
     await assertUnharmed("the primary stalled", 3_000);
     await primary.pause(3_000, "redis", "agent");
     await assertUnharmed("the primary's host stalled", 3_000);
-    await partition(primary);
-    await delay(3_000);
-    await heal();
+    await primary.partitionFor(3_000);
     await assertUnharmed("the primary's host had no network", 5_000);
     await second.stop("SIGKILL", "coordinator");
     await assertUnharmed("the coordinator was killed", PAST_LEASE_MS);
@@ -211,7 +209,7 @@ describe("Redis on three hosts", { concurrency: 4, skip }, () => {
     await primary.stop("SIGKILL", "redis");
     await lab.sees(["nodes", "list"], new RegExp(`${primary.addr} +down `));
     for (const replica of [second, third]) assert.equal(await replica.isWritable(), false);
-    await succeed(lab, "nodes", "promote", "cache", third.addr);
+    await succeed(lab, "nodes", "promote", "cache", third.addr, "--timeout", "1m");
 
     assert.ok(await third.isWritable());
   });
@@ -262,7 +260,7 @@ async function vanish(host: RedisHost): Promise<void> {
 async function assertNeedsOperator(lab: Awaited<ReturnType<typeof start>>): Promise<void> {
   for (const replica of [lab.second, lab.third]) assert.equal(await replica.isWritable(), false);
   await lab.sees(["status"], /--force/);
-  await succeed(lab, "nodes", "promote", "cache", lab.third.addr, "--force");
+  await succeed(lab, "nodes", "promote", "cache", lab.third.addr, "--force", "--timeout", "1m");
   await lab.newPrimary([lab.third]);
 }
 

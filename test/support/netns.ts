@@ -5,6 +5,7 @@
 import { spawn, spawnSync } from "node:child_process";
 import { existsSync, readdirSync } from "node:fs";
 import { networkInterfaces } from "node:os";
+import { setTimeout as delay } from "node:timers/promises";
 
 /** The packets to drop. All others are delivered. */
 export type NetworkFaults = {
@@ -25,6 +26,8 @@ export type Network = {
   readonly on: (host: string) => readonly string[];
   /** Replaces the current faults, and resolves when the new ones are in effect. */
   readonly become: (faults: NetworkFaults) => Promise<void>;
+  /** Partitions a host from the others. The kernel ends the partition, so a busy machine does not prolong it. */
+  readonly partitionFor: (host: string, durationMs: number) => Promise<void>;
   /** Takes the host's link down, so that the host sends nothing more, not even a TCP reset. */
   readonly unplug: (host: string) => Promise<void>;
   /** Connects an unplugged host with a new network stack, which knows none of the earlier connections. */
@@ -131,6 +134,10 @@ async function buildNetwork(hosts: readonly string[]): Promise<Network> {
         }),
       );
     },
+    partitionFor: async (host, durationMs) => {
+      await run(["ip", "netns", "exec", hub, "nft", "-f", "-"], timedRulesFor(host, durationMs));
+      await delay(durationMs);
+    },
     unplug: (host) => ipIn(hub, "link", "set", host, "down"),
     reboot: async (host) => {
       await ipIn(hub, "link", "delete", host);
@@ -161,6 +168,18 @@ table inet duck {
   chain arriving {
     type filter hook input priority 0; policy accept;
     ${drops.join("\n    ")}
+  }
+}
+`;
+}
+
+function timedRulesFor(host: string, durationMs: number): string {
+  return `table bridge duck {
+  set ports { type ifname; flags timeout; elements = { "${host}" timeout ${durationMs}ms }; }
+  chain passing {
+    type filter hook forward priority 0; policy accept;
+    iifname @ports oifname != "test" ether type ip drop
+    oifname @ports iifname != "test" ether type ip drop
   }
 }
 `;

@@ -132,6 +132,10 @@ export class RedisHost {
     this.signal("SIGCONT", ...services);
   }
 
+  partitionFor(durationMs: number): Promise<void> {
+    return this.#network.partitionFor(this.name, durationMs);
+  }
+
   /** Takes the link down before it kills the processes, so that no connection is closed. */
   async powerOff(): Promise<void> {
     await this.#network.unplug(this.name);
