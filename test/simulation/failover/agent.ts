@@ -82,14 +82,19 @@ export class SimulatedAgent {
     this.#fencers = fencers;
     this.#isRequestScheduled = false;
     this.#stopping = new AbortController();
-    this.assign(this.#isGuarding);
+    this.assign();
     void fencers.run(this.#stopping.signal);
   }
 
   /** The agent fences its server only with `failover: auto`. */
-  assign(isGuarding: boolean): void {
+  assign(isGuarding = this.#isGuarding): void {
     const { cluster, checks, redis, others } = this.#options;
-    const node = { node: { cluster, addr: redis.addr }, epoch: 1, clusterType: "redis", checks } as const;
+    const node = {
+      node: { cluster, addr: redis.addr },
+      epoch: 1,
+      clusterType: "redis",
+      checks: [...checks],
+    } as const;
     this.#isGuarding = isGuarding;
     this.process.run(() => this.#fencers.assign([isGuarding ? { ...node, guard: { others } } : node]));
   }

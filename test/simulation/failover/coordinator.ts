@@ -182,6 +182,8 @@ export class SimulatedCoordinator {
     stream.up.close();
     stream.down.close();
     this.#streams.delete(id);
+    // An agent that loses a stream applies an equal assignment again.
+    this.#options.agents.find((agent) => agent.id === id)?.assign();
     const lostAtMs = this.member.process.monotonicMs();
     Object.assign(this.#sessions.get(id) as Session, { isConnected: false, hasGoneSilent, lostAtMs });
     for (const { onLost } of this.#listeners) onLost?.({ id, hasGoneSilent } as AgentSession, "");

@@ -11,8 +11,8 @@ import type { SimulatedRedis } from "./redis.js";
  * and give the leader time to confirm it.
  */
 const SPLIT_BRAIN_MAX_MS = 700;
-/** An agent that has just started first has to learn the state of its server. */
-const AGENT_STARTUP_MS = LEASE_MS + SPLIT_BRAIN_MAX_MS;
+/** An agent that starts or wakes may wait for one lease less `marginMs`, but at most `maxMs`, before it fences. */
+const GRACE = { marginMs: 2_000, maxMs: 3_000 };
 
 export type FencingRulesOptions = {
   readonly nowMs: () => number;
@@ -28,6 +28,7 @@ export class FencingRules {
     SimulatedRedis,
     { readonly askedMs: number; readonly leaseMs: number; readonly agent: SimulatedProcess }
   >();
+  #graceMs = LEASE_MS;
   #splitBrainSinceMs = Infinity;
   splitBrainMaxMs = 0;
   /** The processes that were primaries when clusterduck promoted another server, and the time of that promotion. */
@@ -43,7 +44,9 @@ export class FencingRules {
     this.#checkLeases();
     const writable = servers().filter((each) => {
       const { process, runningSinceMs } = agentOf(each);
-      return each.takesWrites && process.isRunning && nowMs() - runningSinceMs > AGENT_STARTUP_MS;
+      return (
+        each.takesWrites && process.isRunning && nowMs() - runningSinceMs > this.#graceMs + SPLIT_BRAIN_MAX_MS
+      );
     });
     if (writable.length < 2) this.#splitBrainSinceMs = Infinity;
     else this.#splitBrainSinceMs = Math.min(this.#splitBrainSinceMs, nowMs());
@@ -68,7 +71,7 @@ export class FencingRules {
     const { process, runningSinceMs } = this.#options.agentOf(redis);
     const lateMs = sentMs - (this.#replacedMs.get(redis.process) ?? Infinity);
     must(
-      lateMs <= 0 || !process.isRunning || sentMs - runningSinceMs <= AGENT_STARTUP_MS,
+      lateMs <= 0 || !process.isRunning || sentMs - runningSinceMs <= this.#graceMs + SPLIT_BRAIN_MAX_MS,
       "a replaced primary acknowledges no new write",
       () => `${redis.addr} acknowledges one that was sent ${Math.round(lateMs)} ms after the promotion`,
     );
@@ -84,6 +87,7 @@ export class FencingRules {
     if (askedAtMs === 0 || !isNamed(granted)) return;
     const { nowMs, agentOf } = this.#options;
     const leaseMs = terms?.[0]?.leaseMs ?? LEASE_MS;
+    this.#graceMs = Math.max(this.#graceMs, Math.min(GRACE.maxMs, leaseMs - GRACE.marginMs));
     if (requestedAtWorldMs + leaseMs <= nowMs()) return;
     const askedMs = Math.max(requestedAtWorldMs, this.#leases.get(redis)?.askedMs ?? 0);
     this.#leases.set(redis, { askedMs, leaseMs, agent: agentOf(redis).process });

@@ -70,6 +70,7 @@ export class PromotionRules {
         this.#checkSwitchover(candidate, other);
       this.#checkFreshest(candidate, other);
     }
+    this.#options.ledger.onPromotion(candidate);
     if (former === undefined || former === candidate || change?.by === OPERATOR) return;
     this.#checkBusy(candidate, former);
     this.#checkEligible(candidate, former, sample);

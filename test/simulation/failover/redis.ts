@@ -83,6 +83,8 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
   isShuttingDown = false;
   #pausedWrites: number[] = [];
   #savedMs = 0;
+  /** Closing the clients' connections discards the writes that wait in them. */
+  #disconnections = 0;
 
   constructor(
     addr: string,
@@ -194,8 +196,9 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
 
   /** A local client writes. Only `onWrite` reports success; a refused client tries another server. */
   write(write: number): void {
+    const disconnections = this.#disconnections;
     this.process.run(() => {
-      if (this.primary !== null || this.isLoading) return;
+      if (this.primary !== null || this.isLoading || disconnections !== this.#disconnections) return;
       if (this.isPaused) this.#pausedWrites.push(write);
       else this.#commit(write);
     });
@@ -227,6 +230,7 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
   /** Includes coordinators and agents. Returns the number of closed connections. */
   disconnectClients(except: ClientSession | null): number {
     this.interruptions++;
+    this.#disconnections++;
     const closed = [...this.#sessions].filter((session) => session !== except);
     this.#pausedWrites = [];
     for (const session of closed) {

@@ -18,7 +18,7 @@ export class WriteLedger {
   /** When each write was acknowledged. The writes of an unattended server are exempt and not listed. */
   readonly #acknowledgedMs = new Map<number, number>();
   readonly #backedUp = new Set<number>();
-  readonly #fromStrangers = new Set<number>();
+  readonly #diverged = new Set<number>();
   acknowledged = 0;
   /** Full syncs that destroyed writes under an exemption. */
   exemptLosses = 0;
@@ -29,13 +29,21 @@ export class WriteLedger {
 
   onWrite(redis: SimulatedRedis, { write }: RedisWrite): void {
     this.acknowledged++;
-    if (this.#options.exemptions.isSetByStranger(redis)) this.#fromStrangers.add(write);
+    if (this.#options.exemptions.isSetByStranger(redis)) this.#diverged.add(write);
     if (!this.#options.exemptions.isUnattended(redis)) this.#acknowledgedMs.set(write, redis.nowMs);
   }
 
-  /** Accepted by a replica that a stranger had promoted. It must be kept, but does not make that server the freshest. */
+  onPromotion(candidate: SimulatedRedis): void {
+    for (const { entries } of this.#options.servers())
+      for (const { write } of this.missing(entries, candidate.entries)) this.#diverged.add(write);
+  }
+
+  /**
+   * Left behind by an earlier failover, or accepted by a replica that a stranger had promoted. It must be kept, but does
+   * not make its server the freshest.
+   */
   isDiverged({ write }: RedisWrite): boolean {
-    return this.#fromStrangers.has(write);
+    return this.#diverged.has(write);
   }
 
   onBackup(entries: readonly RedisWrite[]): void {
