@@ -1,5 +1,5 @@
 /** A primary is fenced or replaced only for a cause that the guarantees list. Causes come from the true state. */
-import { LEASE_MS } from "../../../common/model/lease.js";
+import { FAILSAFE_MS, LEASE_MS } from "../../../common/model/lease.js";
 import { must } from "../raft/violation.js";
 import type { SimulatedAgent } from "./agent.js";
 import type { FailoverNetwork } from "./network.js";
@@ -99,14 +99,17 @@ export class AvailabilityRules {
     if (downAfterMs < this.#downAfterMs || nowMs - this.#leaderLostMs > SETTLE_MS)
       this.#downAfterMs = downAfterMs;
     const limitMs = this.#downAfterMs - POLL_SLACK_MS;
-    const leaseLimitMs = Math.max(this.#downAfterMs, LEASE_MS) - POLL_SLACK_MS;
+    // An agent that has just restarted does not know how much of its lease was left.
+    const hasLostLease = this.#options.agentOf(primary).process.monotonicMs() < LEASE_MS + RECONNECT_MS;
+    const leaseLimitMs = Math.max(hasLostLease ? 0 : this.#downAfterMs, LEASE_MS) - POLL_SLACK_MS;
     let isReplicaLost = false;
     let hasWitness = false;
     for (const replica of this.#options.servers()) {
       if (replica === primary) continue;
       const lostMs = this.#lostMs(replica, primary);
+      const failsafeLimitMs = replica.hasErrorStats ? leaseLimitMs : FAILSAFE_MS - POLL_SLACK_MS;
       // An agent that was not running has no earlier confirmation to rely on.
-      const isLost = lostMs >= leaseLimitMs || (lostMs >= 0 && this.#wasAgentAway(primary));
+      const isLost = lostMs >= failsafeLimitMs || (lostMs >= 0 && this.#wasAgentAway(primary));
       if (this.#isPromotable(replica, isSeenServing) && isLost) isReplicaLost = true;
       if (this.#withoutLeaderMs(replica, leader) < 0 && lostMs < 0) hasWitness = true;
     }

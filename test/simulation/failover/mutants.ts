@@ -14,8 +14,8 @@ export const MUTANTS: readonly Mutant[] = [
   [
     "an agent ignores the end of a lease",
     `${FENCING}/fencer.ts`,
-    "if (nowMs < deadlineMs(state))",
-    "if (true)",
+    "LAST_CHECK_MS : expiryMs(permit, others)",
+    "LAST_CHECK_MS : Infinity",
   ],
   [
     "a restarted server is not fenced",

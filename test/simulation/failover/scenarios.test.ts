@@ -49,7 +49,7 @@ test("replicas that request a sync from an empty primary keep their data, whenev
 test("a pending full sync from an empty primary is cancelled when its agent reconnects", async () => {
   const { world, servers, first } = await start();
   const [old] = servers;
-  const frozen = [world.agentOf(old).process, ...world.tier.members.map(({ process }) => process)];
+  const frozen = [...world.agents, ...world.tier.members].map(({ process }) => process);
 
   old.syncDelayMs = 2_000;
   old.crash();
