@@ -107,6 +107,11 @@ export class LocalRedis {
   }
 
   async fence(hasRestarted: boolean): Promise<void> {
+    const { memory, addr } = this.#options;
+    // A timer sends the fence, so it may find a new connection that `#assertOurs` has not accepted yet.
+    const isAccepted = this.#isResponding && this.#process?.hasExited?.() !== true;
+    if (!isAccepted && this.#driver.peer !== "local" && memory.read().isOnThisHost === true)
+      throw new ClusterduckError("UNREACHABLE", `${addr} does not lead to a server on this host`);
     this.#pendingSinceMs ??= this.#clock.monotonicMs();
     if (this.#allowsReplicaWrites) void this.#makeReadOnly();
     await this.#driver.fence({ hasRestarted }).catch((thrown: unknown) => {

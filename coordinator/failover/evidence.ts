@@ -90,7 +90,11 @@ export class EvidenceTracker {
   recordAttach(addr: string, { runId, replicationId }: ServerStatus): void {
     const known = this.#evidence?.replicas[addr];
     if (this.#evidence === undefined || known?.exclusion === null) return;
-    const entry = { runId, behindSinceMs: null, exclusion: "syncing", releasedId: replicationId } as const;
+    // A link that was up recently proves a first sync, but not that a replica has caught up on what it lacked.
+    const isBehind =
+      known?.runId === runId && (known.exclusion === "lagging" || known.exclusion === "disconnected");
+    const progress = isBehind ? known : ({ runId, behindSinceMs: null, exclusion: "syncing" } as const);
+    const entry = { ...progress, releasedId: replicationId };
     this.#evidence = { ...this.#evidence, replicas: { ...this.#evidence.replicas, [addr]: entry } };
   }
 

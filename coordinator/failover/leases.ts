@@ -37,6 +37,8 @@ export type LeaseOptions = {
 const ACK_TIMEOUT_MS = 1_000;
 /** Coordinators below feature level 15 grant leases of this length. */
 const LEGACY_LEASE_MS = 1_500;
+/** Allows for an agent whose clock runs slower than ours. */
+const CLOCK_DRIFT = 1.01;
 /** Reports of removed nodes are deleted once this many reports are stored. */
 const PRUNE_THRESHOLD = 100;
 
@@ -44,6 +46,9 @@ type Report = FencingReport & {
   readonly agentId: string;
   readonly reportedMs: number;
   readonly endedMs: number | null;
+  /** When the agent sent the report, by its own clock and by ours. */
+  readonly askedAtMs?: number;
+  readonly sentMs?: number;
   /** When the server last responded to its agent, and when it last did so as a writable primary. */
   readonly respondedMs: number | null;
   readonly writableMs: number | null;
@@ -174,7 +179,7 @@ export class Leases {
 
   async #onRequest(agentId: string, askedAtMs: number, nodes: readonly GuardedNode[]): Promise<void> {
     const { log, replica, clock, fleet } = this.#options;
-    for (const node of nodes) this.#storeReport(agentId, node);
+    for (const node of nodes) this.#storeReport(agentId, askedAtMs, node);
     if (this.#reports.size >= this.#pruneThreshold) this.#pruneRemovedNodes();
     for (const waiter of this.#waiters) waiter.wake();
     if (!log.leadership().isLeader) return;
@@ -229,7 +234,7 @@ export class Leases {
     return mayPredateRestore(state, record) ? "ignore" : "refuse";
   }
 
-  #storeReport(agentId: string, { node, ...report }: GuardedNode): void {
+  #storeReport(agentId: string, askedAtMs: number, { node, ...report }: GuardedNode): void {
     const { clock, onChange } = this.#options;
     const before = this.#reports.get(nodeKey(node));
     const reportedMs = clock.monotonicMs();
@@ -241,6 +246,8 @@ export class Leases {
       ...report,
       agentId,
       reportedMs,
+      askedAtMs,
+      sentMs: sentMsOf(before, askedAtMs, reportedMs),
       endedMs: null,
       respondedMs,
       writableMs,
@@ -293,4 +300,11 @@ export class Leases {
       for (const key of known.keys()) if (!nodes.has(key)) known.delete(key);
     this.#pruneThreshold = Math.max(PRUNE_THRESHOLD, 2 * this.#reports.size);
   }
+}
+
+/** Dates a report by the agent's time since its previous one. A restarted agent has another time origin. */
+function sentMsOf(before: Report | undefined, askedAtMs: number, receivedMs: number): number {
+  const elapsedMs = askedAtMs - (before?.askedAtMs ?? Infinity);
+  if (before?.sentMs === undefined || elapsedMs < 0) return receivedMs;
+  return Math.min(receivedMs, before.sentMs + elapsedMs * CLOCK_DRIFT);
 }

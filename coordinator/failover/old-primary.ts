@@ -59,7 +59,10 @@ export function presumedDeadAtMs(
     .filter(isLive)
     .filter(({ status }) => !status.isLinkUp || status.source === server.addr)
     .map(({ status, probedMs }) => (status.isLinkUp ? nowMs : probedMs - (status.linkDownMs ?? Infinity)));
-  const isTogether = Math.abs(Math.max(...linkEnds) - endedMs) <= TOGETHER_MS.links;
+  // A coordinator that was stalled notices the end of the stream late, so the agent's last report dates it too.
+  const isTogether = [endedMs, server.agent?.sentMs ?? endedMs].some(
+    (atMs) => Math.abs(Math.max(...linkEnds) - atMs) <= TOGETHER_MS.links,
+  );
   return isTogether ? Math.max(endedMs, server.respondedMs) + presumeDeadAfterMs : Infinity;
 }
 

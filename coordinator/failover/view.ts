@@ -83,6 +83,8 @@ export type AgentView = FencingReport & {
   readonly reportedMs: number;
   /** When the stream of a working agent was closed. Null if it is open, or only timed out. */
   readonly endedMs: number | null;
+  /** When the agent sent its last report, which is long before `reportedMs` if this coordinator was stalled. */
+  readonly sentMs?: number;
   /** When the last lease that any leader can have granted expires. */
   readonly leaseUntilMs: number;
 };

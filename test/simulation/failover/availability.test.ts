@@ -104,3 +104,15 @@ test("a vanished primary is presumed dead even if all coordinators restart durin
 
   await runUntilReplaced(world, servers[0], PRESUME_DEAD_MS + 5_000);
 });
+
+test("a vanished primary is presumed dead even if stalled coordinators notice the end of its agent late", async () => {
+  const { world, servers } = await start();
+  for (const { process } of world.tier.members) process.freeze();
+  await world.run(1_000);
+  killPod(world, servers[0]);
+  await world.run(6_000);
+
+  for (const { process } of world.tier.members) process.wake();
+
+  await runUntilReplaced(world, servers[0], PRESUME_DEAD_MS + 5_000);
+});

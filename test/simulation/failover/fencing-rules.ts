@@ -71,7 +71,9 @@ export class FencingRules {
     const { process, runningSinceMs } = this.#options.agentOf(redis);
     const lateMs = sentMs - (this.#replacedMs.get(redis.process) ?? Infinity);
     must(
-      lateMs <= 0 || !process.isRunning || sentMs - runningSinceMs <= this.#graceMs + SPLIT_BRAIN_MAX_MS,
+      lateMs <= 0 ||
+        !process.isRunning ||
+        sentMs - Math.max(runningSinceMs, redis.strangerKillMs) <= this.#graceMs + SPLIT_BRAIN_MAX_MS,
       "a replaced primary acknowledges no new write",
       () => `${redis.addr} acknowledges one that was sent ${Math.round(lateMs)} ms after the promotion`,
     );

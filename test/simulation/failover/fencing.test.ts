@@ -150,3 +150,38 @@ test("replicas that have copied a foreign server do not replace the primary when
 
   assertHasWrite(first, servers);
 });
+
+test("a lease that expires after the node's name has moved does not fence the foreign server", async () => {
+  const { world, servers } = await start();
+  stopCoordinators(world.coordinators);
+  servers[0].crash();
+  await world.run(500);
+  reuseAddress(world, servers[0], "name");
+
+  // The agent is connected, but has not learned yet which server this is.
+  const wake = stallRedis(world.listeners.get(servers[0].addr) ?? servers[0]);
+  await world.run(12_000);
+  wake();
+
+  await assert.doesNotReject(world.run(1_000));
+});
+
+test("a lagging replica does not become eligible by being attached again", async () => {
+  const { world, servers } = await start({ maxLagMs: 2_000 });
+  const [old, ...others] = servers;
+  // Their agents detach them after 5 s, and the leader attaches them again.
+  partition(
+    world,
+    old.host,
+    others.map(({ host }) => host),
+  );
+  await world.run(9_000);
+
+  const restart = stopCoordinators(world.coordinators);
+  world.runScript(old, 20_000);
+  restart();
+  await world.run(3_000);
+  old.crash();
+
+  await assertNoFailover(world, 3_000);
+});

@@ -16,7 +16,8 @@ export class FailoverNetwork {
   readonly distancesMs = new Map<string, number>();
   readonly firewalls = new Map<string, Firewall>();
   readonly #boots = new Map<string, number>();
-  readonly #cuts = new Set<string>();
+  /** The number of faults that cut each directed link. */
+  readonly #cuts = new Map<string, number>();
   readonly #poweredOff = new Set<string>();
   /** When each directed link was last restored. */
   readonly #restoredAtMs = new Map<string, number>();
@@ -27,12 +28,15 @@ export class FailoverNetwork {
   }
 
   cut(from: string, to: string): void {
-    this.#cuts.add(`${from}>${to}`);
+    const link = `${from}>${to}`;
+    this.#cuts.set(link, (this.#cuts.get(link) ?? 0) + 1);
   }
 
   restore(from: string, to: string): void {
     const link = `${from}>${to}`;
-    if (this.#cuts.delete(link)) this.#restoredAtMs.set(link, this.clock.monotonicMs());
+    const count = this.#cuts.get(link) ?? 0;
+    if (count > 1) this.#cuts.set(link, count - 1);
+    else if (this.#cuts.delete(link)) this.#restoredAtMs.set(link, this.clock.monotonicMs());
   }
 
   /** A host without power neither sends nor receives, and forgets its connections without closing them. */
@@ -52,7 +56,7 @@ export class FailoverNetwork {
   }
 
   heal(): void {
-    for (const link of this.#cuts) this.#restoredAtMs.set(link, this.clock.monotonicMs());
+    for (const link of this.#cuts.keys()) this.#restoredAtMs.set(link, this.clock.monotonicMs());
     this.#cuts.clear();
     for (const host of this.#poweredOff) this.power(host, true);
     this.firewalls.clear();

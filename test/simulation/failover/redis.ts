@@ -67,6 +67,8 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
   startedMs = 0;
   /** When the previous process at this address exited. */
   exitedMs = 0;
+  /** When a stranger last closed all connections, which discards a fence that waits in one. */
+  strangerKillMs = 0;
   stats = { commands: 0, protocolErrors: 0 };
   /** How often clients were paused or disconnected, or lost their primary. */
   interruptions = 0;
@@ -231,6 +233,7 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
   disconnectClients(except: ClientSession | null): number {
     this.interruptions++;
     this.#disconnections++;
+    if (except?.isStranger === true) this.strangerKillMs = this.nowMs;
     const closed = [...this.#sessions].filter((session) => session !== except);
     this.#pausedWrites = [];
     for (const session of closed) {

@@ -261,8 +261,9 @@ test("writes that a primary accepts while partitioned from the coordinators are 
   const { world, servers } = await start();
   const [old, ...others] = servers;
 
-  // Otherwise these agents would report that the primary works, and it would stay.
-  for (const redis of others) world.agentOf(redis).kill();
+  // Otherwise the replicas' agents would report that the primary works, and it would stay.
+  world.network.firewalls.set(old.host, "redisConnect");
+  world.asStranger(old, "CLIENT", "KILL", "TYPE", "normal");
   partitionFromCoordinators(world, old);
   await runUntil(world, 20, () => old.primary !== null);
   const last = old.entries.at(-1)?.write ?? 0;

@@ -172,6 +172,8 @@ export class MemberModel {
     for (let index = this.state.index + 1; index <= entries.length; index++) {
       const entry = entries[index - 1];
       if (entry === undefined) return;
+      // In Raft, a deposed leader steps down before it accepts an entry of a later term.
+      if (this.isLeader && entry.term > this.term) this.follow(null, entry.term);
       const applied = this.#machine.apply({ index, ...entry });
       this.#results.set(index, applied.result);
       for (const listener of this.#appliedListeners) listener(applied);
