@@ -3,7 +3,8 @@ import { silentLogger } from "../../../common/logging/logger.js";
 import { TriggerRuns } from "../../../agent/trigger-runs.js";
 import type { AgentSession, Fleet, FleetListener } from "../../../coordinator/fleet/fleet.js";
 import type { RunEnd } from "../../../triggers/order.js";
-import { Pipe } from "../failover/network.js";
+import { connectTcp } from "../failover/tcp.js";
+import type { Pipe } from "../failover/tcp.js";
 import type { FailoverNetwork } from "../failover/network.js";
 import { SimulatedProcess } from "../failover/process.js";
 import type { SimulatedHost } from "./host.js";
@@ -95,7 +96,13 @@ export class SimulatedFleet {
         );
         const mayConnect = coordinator.process.isRunning && agentProcess.isRunning && agent.runs !== null;
         if (isKnown || !mayConnect || !this.#network.connects(host, agent.id)) continue;
-        const [down, up] = [new Pipe(this.#network, host, agent.id), new Pipe(this.#network, agent.id, host)];
+        const { down, up } = connectTcp(this.#network, {
+          client: agent.id,
+          server: host,
+          port: "coordinator",
+          onClientReset: () => undefined,
+          onServerReset: () => undefined,
+        });
         this.#streams = [...this.#streams, { coordinator, agent, agentProcess, down, up }];
         coordinator.listener.onStream?.(agent.id);
       }
