@@ -377,8 +377,11 @@ export class FailoverWorld {
     const isExempt =
       session.isStranger === true || session.isAbandoned() || exemptions.isRacingStranger(redis);
     const isPromotion = source === null && !isExempt;
+    // A stalled server may run an outdated command to resume just before the fence that follows it.
+    const isChosen = redis === committedPrimary || redis.addr === failoverInProgress(this.state, CLUSTER)?.to;
     const replaced = this.servers.filter(
-      (other) => isPromotion && other !== redis && other.isConfirmed && !exemptions.isSetByStranger(other),
+      (other) =>
+        isPromotion && isChosen && other !== redis && other.isConfirmed && !exemptions.isSetByStranger(other),
     );
     this.fencingRules.onRoleChange(redis, replaced);
     if (isPromotion) this.#promotions.onPromotion(redis);
