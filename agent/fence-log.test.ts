@@ -91,3 +91,14 @@ test("a full log keeps its open fences", () => {
 
   assert.deepEqual([log.stored.length, log.fencedNodes], [MAX_LOGGED_FENCES, [other]]);
 });
+
+test("a fence that the agent has just discovered has no negative duration", () => {
+  let nowMs = 0;
+  const clock = { monotonicMs: () => nowMs++, wallMs: () => 0 };
+  const log = new FenceLog([], { clock, save: () => undefined, onChange: () => undefined });
+  log.onFenceChange(NODE, { kind: "released", role: "primary" });
+
+  log.observe([{ node: NODE, state: "fenced", liveness: { activity: "responsive" } }]);
+
+  assert.ok(log.unreported[0].durationMs >= 0);
+});

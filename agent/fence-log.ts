@@ -77,12 +77,12 @@ export class FenceLog {
 
   /** Compares the log with the current state of all servers that the agent manages. */
   observe(reports: readonly Pick<GuardedNode, "node" | "state" | "liveness">[]): void {
-    const nowMs = this.#options.clock.monotonicMs();
     const states = new Map(reports.map(({ node, state }) => [nodeKey(node), state]));
     for (const key of this.#primaries) if (!states.has(key)) this.#primaries.delete(key);
     for (const { node, state, liveness } of reports)
       if (state === "fenced" && liveness?.activity === "responsive" && this.#primaries.delete(nodeKey(node)))
         this.#begin(node, "external");
+    const nowMs = this.#options.clock.monotonicMs();
     for (const entry of this.#open()) {
       const state = states.get(nodeKey(entry.node));
       if (state === undefined) this.#end(entry, "unknown");

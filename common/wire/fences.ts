@@ -25,8 +25,9 @@ export function decodeFences({ fences, challengeMs }: Fences, nowMs: number): Fe
       // A newer agent may send values that this version does not know.
       reason: FENCE_CAUSES.find((each) => each === fence.reason) ?? "external",
       outcome: FENCE_OUTCOMES.find((each) => each === fence.outcome) ?? "unknown",
-      sinceMs: nowMs - fromDuration(fence.ageMs, "a fence's age"),
-      durationMs: fromDuration(fence.durationMs, "a fence's duration"),
+      // A rounding error in a report must not end the stream, which also carries the leases.
+      sinceMs: nowMs - fromDuration(Math.max(0, fence.ageMs), "a fence's age"),
+      durationMs: fromDuration(Math.max(0, fence.durationMs), "a fence's duration"),
     })),
   };
 }
