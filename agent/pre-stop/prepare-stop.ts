@@ -42,6 +42,10 @@ export async function prepareStop(query: URLSearchParams, context: StopContext):
       const attempt = { ...context, signal, timeoutMs };
       const servers = await selectServer(context.nodes, selector, attempt);
       const reason = NOTHING_TO_DO[servers[0].state];
+      // The leader changes nothing for a replica, but learns not to switch over to it.
+      if (servers[0].state === "replica")
+        for (const each of context.coordinators())
+          if (each?.isSupported === true) each.request(servers[0].assigned.node, () => undefined);
       return reason === undefined
         ? switchOverFrom(servers, attempt)
         : `${servers[0].assigned.node.addr} ${reason}; no switchover is needed`;

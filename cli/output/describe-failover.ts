@@ -38,9 +38,11 @@ export function failoverHeading({ summary, cluster, to, outcome }: Failover): st
   return summary === "" ? `${cluster}: promotion of ${to}: ${stateLabel(outcome)}` : summary;
 }
 
-function describeLoss({ kind, outcome, lostBytes }: Failover): string {
+function describeLoss({ kind, outcome, lostBytes, backups }: Failover): string {
   if (lostBytes !== undefined) return formatLoss(Number(lostBytes));
   const isMeasurable = kind === "failover" && outcome === "done";
+  if (isMeasurable && backups.length > 0)
+    return "unknown; the replication offsets are inconclusive, as after a restart";
   return isMeasurable
     ? "unknown; the old primary has not returned, or its replication offset is inconclusive, as after a restart"
     : "";

@@ -190,7 +190,14 @@ export class ClusterObserver {
       const { role, isLoading, uptimeMs } = result.status;
       server.wasFoundWritable = role === "primary" && !isLoading && uptimeMs > FRESH_START_MS;
       // A restart may have fixed whatever made the last action fail.
-      server.attempts = { ...server.attempts, failures: 0, retryAtMs: 0, problem: null, roleChanges: null };
+      server.attempts = {
+        ...server.attempts,
+        failures: 0,
+        retryAtMs: 0,
+        problem: null,
+        roleChanges: null,
+        stopAnnouncedMs: undefined,
+      };
     }
     const agent = this.#agentOf(node.addr);
     const isAgentOnTime =

@@ -30,8 +30,8 @@ import type { FailoverAction, ClusterView, LiveServer, ServerView } from "./view
 
 /** After a power loss, the primary's host gets this long to boot before a restarted replica that was in sync takes over. */
 const REBOOT_MS = 10_000;
-/** An agent that has not been told of a promotion has fenced the server again within this time. */
-const REFENCED_MS = 3_000;
+/** The pause before a server whose absent agent has undone a promotion is promoted again. The agent may have died since. */
+const REFENCED_MS = 15_000;
 
 export function planRecovery(view: ClusterView, primary: ServerView): FailoverAction {
   // An operator has taken the primary out of service, for example to restart it.
@@ -84,8 +84,15 @@ function planForResponsivePrimary(view: ClusterView, primary: LiveServer): Failo
   const promoted = view.servers.find((server) => server !== primary && wasPromotedByUs(view, server));
   if (promoted !== undefined) return planAutoPromotion(view, promoted, "");
   if (mayBeSlow(view, primary)) return { kind: "probeAgain" };
-  if (!canHoldLease(primary) || isFencedByAbsentAgent(view, primary))
-    return planFailover(view, `${addr} is fenced, and its agent cannot reach the leader`);
+  const isRefenced = isFencedByAbsentAgent(view, primary);
+  const message = `${addr} is fenced, and its agent cannot reach the leader`;
+  if (
+    !canHoldLease(primary) ||
+    (isRefenced && eligibleReplicas(view).some((each) => !isAgentAbsent(view, each)))
+  )
+    return planFailover(view, message);
+  if (isRefenced)
+    return wait({ message, hint: "Check the agent's connection on that host: duck-agent status" });
   if (hasRestarted(view, status) || status.role === "replica") return planAfterRestart(view, primary);
   const untilMs = Math.max(nextRoleChangeMs(view, primary), agentExpectedUntilMs(primary));
   if (view.nowMs < untilMs && view.inProgress === undefined) return { kind: "wait", problems: [], untilMs };
@@ -98,8 +105,7 @@ function isFencedByAbsentAgent(view: ClusterView, primary: LiveServer): boolean 
     isAgentAbsent(view, primary) &&
     primary.status.role === "fenced" &&
     !hasRestarted(view, primary.status) &&
-    (primary.detachedSinceMs ?? Infinity) - (primary.attempts.roleChanges?.atMs ?? -Infinity) < REFENCED_MS &&
-    eligibleReplicas(view).some((server) => !isAgentAbsent(view, server))
+    view.nowMs - (primary.attempts.roleChanges?.atMs ?? -Infinity) < REFENCED_MS
   );
 }
 

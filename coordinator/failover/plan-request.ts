@@ -8,6 +8,9 @@ import { isServing, mayBeSlow } from "./primary-health.js";
 import { isLive, serverAt, wait } from "./view.js";
 import type { FailoverAction, ClusterView, LiveServer, OperatorRequest } from "./view.js";
 
+/** A server whose stop was announced is the last choice for a switchover for this long. */
+const STOP_EXPECTED_MS = 30_000;
+
 /** Returns the next action for a request. `wait` means that the request needs no action. */
 export function planRequest(view: ClusterView, request: OperatorRequest): FailoverAction {
   const server = serverAt(view, request.addr);
@@ -94,10 +97,14 @@ function planSwitchOverFrom(view: ClusterView, from: LiveServer): FailoverAction
     canHoldLease(server);
   // A switchover waits for the replica to catch up, so small differences in offset do not matter.
   const suitable = rankCandidates(view, view.servers.filter(isLive).filter(isSuitable));
-  const [to] = suitable.toSorted((left, right) => left.status.priority - right.status.priority);
+  const isStopping = ({ attempts }: LiveServer): number =>
+    Number(view.nowMs - (attempts.stopAnnouncedMs ?? -Infinity) < STOP_EXPECTED_MS);
+  const [to] = suitable.toSorted(
+    (left, right) => isStopping(left) - isStopping(right) || left.status.priority - right.status.priority,
+  );
   if (to === undefined)
     return refuse(
-      `${from.addr} has no replica on another host that is in sync and can be promoted`,
+      `${from.addr} has no replica that is in sync, is in service and can be promoted`,
       `duckctl failovers check ${view.name}`,
     );
   return {

@@ -341,6 +341,10 @@ test("a server whose agent does not report is the last choice, and is replaced i
   assert.equal(planned([exited(), aServer("b:1", {}, { agent }), aServer("c:1", {})]), "begin c:1");
   assert.equal(planned([exited(), aServer("b:1", {}, { agent })]), "begin b:1");
   assert.equal(planned([primary, aServer("b:1", {})]), "begin a:1");
+  assert.match(
+    planned([{ ...primary, attempts }, aServer("b:1", {}, { agent })]),
+    /^wait: .*cannot reach the leader/,
+  );
   assert.match(planned([{ ...primary, attempts }, aServer("b:1", {})]), /^expireLeases detach=b:1/);
 });
 
@@ -350,6 +354,22 @@ test("a detached replica returns to a primary that only the leader cannot reach,
     planned([aServer("a:1", null, { agent: anAgent({ runId }), respondedMs: NOW_MS }), replica]);
 
   assert.deepEqual([seenAs("run"), seenAs("new")], ["attach b:1", "wait"]);
+});
+
+test("with automatic failover paused, a fenced primary is reported with the command that resumes it", () => {
+  assert.match(
+    planned([fenced("a:1", {}), aServer("b:1", {})], { mode: "manual" }),
+    /nodes promote cache a:1$/,
+  );
+});
+
+test("a replica that is about to stop is the last choice for a switchover", () => {
+  const [first, second] = ["b:1", "c:1"].map((addr) => aServer(addr, { isLinkUp: true }));
+  const stopping = { ...first, attempts: { ...first.attempts, stopAnnouncedMs: NOW_MS } };
+  const request = { kind: "switchOverFrom", addr: "a:1" } as const;
+
+  assert.equal(planned([healthy, stopping, second], { request }), "switchover c:1");
+  assert.equal(planned([healthy, stopping], { request }), "switchover b:1");
 });
 
 test("a former primary that stays away does not block the current one", () => {

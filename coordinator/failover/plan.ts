@@ -5,6 +5,7 @@ import { planRecovery, planRejectingPrimary } from "./plan-recovery.js";
 import { planRepairs } from "./plan-repairs.js";
 import { planRequest } from "./plan-request.js";
 import { isServing } from "./primary-health.js";
+import { fencedWhilePaused } from "./problems.js";
 import { serverAt, wait } from "./view.js";
 import type { FailoverAction, ClusterView } from "./view.js";
 
@@ -36,7 +37,9 @@ function desiredAction(view: ClusterView): FailoverAction {
   // 5. Keep a working primary, and make all other servers replicate from it.
   if (isServing(view, primary)) return planRejectingPrimary(view, primary) ?? planRepairs(view, primary);
   // 6. Replace or resume a primary that does not work.
-  return mode === "auto" ? planRecovery(view, primary) : wait();
+  if (mode === "auto") return planRecovery(view, primary);
+  const hasNoWriter = view.servers.every(({ status }) => status?.role !== "primary");
+  return primary.status?.role === "fenced" && hasNoWriter ? wait(fencedWhilePaused(view, primary)) : wait();
 }
 
 /** A switchover demotes the old primary before it promotes the new one, so the roles show how far it got. */

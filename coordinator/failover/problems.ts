@@ -60,6 +60,13 @@ export function unwatchedTarget(view: ClusterView, { addr }: ServerView, next: s
   };
 }
 
+export function fencedWhilePaused({ name }: ClusterView, { addr }: ServerView): FailoverProblem {
+  return {
+    message: `The primary ${addr} is fenced, and stays so because automatic failover is off`,
+    hint: `Promote it or a replica: duckctl nodes promote ${name} ${addr}`,
+  };
+}
+
 function forceHint({ name }: ClusterView, writer: string, next: string): string {
   return `Stop Redis on ${writer} or power off its host. Only then run: duckctl nodes promote ${name} ${next} --force`;
 }
@@ -74,7 +81,7 @@ export function divergedDataset(
   const holds = bytes === null ? "may hold writes" : `holds ${counted(bytes, "byte")} of writes`;
   return {
     message: `${addr} stays fenced because it ${holds} that ${primary?.addr} lacks, and its dataset was not backed up: ${reason}`,
-    hint: `Save its data with BGSAVE and copy the file if you need it. Then discard it: duckctl nodes resync ${name} ${addr}`,
+    hint: `Fix that cause, for example by raising the limit, and the backup is retried. Or save the data with BGSAVE, copy the file, and discard it: duckctl nodes resync ${name} ${addr}`,
   };
 }
 

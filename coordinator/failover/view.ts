@@ -106,6 +106,8 @@ export type ServerAttempts = {
   /** The running backup may yet find that the primary holds the same data. */
   readonly isComparing?: boolean;
   readonly authenticatedMs: number;
+  /** When this process was last announced to stop, or to go out of service. */
+  readonly stopAnnouncedMs?: number | undefined;
   /** How often in a row the server was given the same role under the same primary. */
   readonly roleChanges: { readonly primary: string; readonly count: number; readonly atMs: number } | null;
 };

@@ -34,7 +34,7 @@ export function serverChecks(
 /** Redis reports neither its command line nor the role that it started with, so this is always shown. */
 const START_FENCED = advice(
   "Make sure that every node starts fenced; Redis does not report this. Otherwise a primary that restarts with old data can overwrite its replicas",
-  "With `failover: auto`, start redis-server with --replicaof 127.0.0.1 0. The systemd drop-in deploy/systemd/redis-server.service.d/clusterduck.conf does that",
+  "With `failover: auto`, start redis-server with --replicaof 127.0.0.1 0. The systemd drop-in in /usr/lib/clusterduck/redis-server.service.d/ does that",
 );
 const AUTH_OK = "Every node can authenticate as a replica";
 

@@ -1,9 +1,11 @@
 import * as z from "zod";
-import { formatDuration } from "../../text/duration.js";
+import { messageOf } from "../../errors.js";
+import { formatDuration, parseDuration } from "../../text/duration.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
 import type { FailoverPolicy } from "../model.js";
 import { byteSize } from "./byte-size.js";
-import { TIMER, duration, durationOr } from "./values.js";
+import { refuseValue } from "./issues.js";
+import { TIMER, durationOr } from "./values.js";
 
 const DEFAULTS = CONFIG_DEFAULTS.failover;
 
@@ -16,6 +18,18 @@ const size = byteSize({
   advice: "use a value such as 0, 64KiB or 2GiB, up to 1024GiB",
 });
 
+const PRESUMPTION_ADVICE = "use off, or a duration of at least 5s";
+const presumption = z
+  .union([z.string(), z.number(), z.boolean()], { error: PRESUMPTION_ADVICE })
+  .transform((value, context): number | "off" => {
+    if (value === "off" || value === false) return "off";
+    try {
+      return parseDuration(value === true ? "true" : value, { ...TIMER, minMs: 5_000 });
+    } catch (thrown) {
+      return refuseValue(context, `${messageOf(thrown)}; ${PRESUMPTION_ADVICE}`);
+    }
+  });
+
 /** When a Redis primary is replaced, which replica may replace it, and what happens to diverged data. */
 export const failoverPolicy = z
   .strictObject({
@@ -25,10 +39,7 @@ export const failoverPolicy = z
     busy_timeout: durationOr(DEFAULTS.busyTimeoutMs, timeout).describe(
       "Wait this long for a primary that is working but does not respond, such as during a Lua script",
     ),
-    presume_dead_after: z
-      .union([z.literal("off"), z.literal(false), duration({ ...TIMER, minMs: 5_000 })], {
-        error: "expected off, or a duration from 5s to 1d",
-      })
+    presume_dead_after: presumption
       .prefault(formatDuration(DEFAULTS.presumeDeadAfterMs))
       .describe("Replace a primary that vanished together with its agent after this long, or never (off)"),
     max_lag: durationOr(DEFAULTS.maxLagMs, replicationBound).describe(
@@ -57,7 +68,7 @@ export const failoverPolicy = z
     busyTimeoutMs: value.busy_timeout,
     ...(value.presume_dead_after === DEFAULTS.presumeDeadAfterMs
       ? {}
-      : { presumeDeadAfterMs: value.presume_dead_after || "off" }),
+      : { presumeDeadAfterMs: value.presume_dead_after }),
     maxLagMs: value.max_lag,
     maxDisconnectMs: value.max_disconnect,
     maxDiscardBytes: value.max_discard,
