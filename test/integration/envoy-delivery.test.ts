@@ -162,10 +162,11 @@ test("a missing certificate file stays an error across reloads, until the file e
   for (let time = 0; time < 3; time++) {
     await succeed(tier, "balancers", "reload", "edge");
     await assert.rejects(certificatesAt(port));
-    assert.match(
-      (await tier.duckctl("balancers", "list", "edge")).out,
-      / failed .*Envoy rejected its secrets/,
-    );
+    const listed = await until(async () => {
+      const { out } = await tier.duckctl("balancers", "list", "edge");
+      return !out.includes(" pending ") && out;
+    }, "Envoy's response to the reload");
+    assert.match(listed, / failed .*Envoy rejected its secrets/);
   }
 
   const { cert, key } = await authority.issue("member", "site");

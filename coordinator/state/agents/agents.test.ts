@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { agentFound, agentLost, fencingAgentOf } from "./agents.js";
+import { agentFound, agentLost, fencingAgentOf, knownAgentOf } from "./agents.js";
 import type { ApplyContext } from "../context.js";
 import type { AgentRecord } from "../model.js";
 
 test("a partitioned agent still counts as fencing its Redis server, but an exited agent does not", () => {
-  const state = { agents: new Map<string, AgentRecord>() };
+  const state = { agents: new Map<string, AgentRecord>(), featureLevel: { level: 19 } };
   const context = { state, atMs: 1, emit: () => undefined } as unknown as ApplyContext;
   const node = { cluster: "cache", addr: "a:1" };
   const details = { bootId: "b1", host: "h", zone: "z", labels: {}, version: "1", proxies: [] };
@@ -19,4 +19,5 @@ test("a partitioned agent still counts as fencing its Redis server, but an exite
 
   assert.equal(fencingAgentAfter(false), "a");
   assert.equal(fencingAgentAfter(true), undefined);
+  assert.equal(knownAgentOf(state, node), "a");
 });
