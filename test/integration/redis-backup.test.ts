@@ -8,14 +8,17 @@ import type { TestContext } from "node:test";
 import { Redis } from "ioredis";
 
 import type { DatasetOrder } from "../../common/model/backup.js";
+import { runBackupProcess } from "../../redis/backup/backup-process.js";
 import { datasetId } from "../../redis/backup/dataset-id.js";
 import { runBackup } from "../../redis/backup/run-backup.js";
 import { parseInfo } from "../../redis/info-text.js";
 import { parseStatus } from "../../redis/status.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { aBackupOrder } from "../support/backup-order.js";
+import { backupProcessesOf } from "../support/backup-processes.js";
 import { startRedis } from "../support/redis-server.js";
 import type { RedisServerOptions } from "../support/redis-server.js";
+import { until } from "../support/until.js";
 import { findValkey } from "../support/valkey.js";
 
 const BINARY = randomBytes(300_000);
@@ -156,4 +159,22 @@ test("a backup that fails says why, and leaves no file", async (t) => {
   assert.match(JSON.stringify(await backUp()), /NOPERM/);
 
   assert.deepEqual(await readdir(dir), []);
+});
+
+test("backups in a row share one process, which exits when none follows", async (t) => {
+  const fenced = await start(t, {});
+  await fenced.fill();
+  await fenced.run("REPLICAOF 127.0.0.1 0");
+  const node = { cluster: "cache", addr: fenced.addr };
+  const order = aBackupOrder({ node, datasetId: datasetId(await fenced.status()) });
+  const pids = new Set<number>();
+  const notePids = () => backupProcessesOf(process.pid).forEach((pid) => pids.add(pid));
+
+  for (const dir of [await temporaryFolder(t), await temporaryFolder(t)]) {
+    const task = { order, checks: [], partial: join(dir, "file.partial") };
+    assert.equal((await runBackupProcess(task, notePids, new AbortController().signal)).phase, "saved");
+  }
+
+  assert.equal(pids.size, 1);
+  await until(() => backupProcessesOf(process.pid).length === 0, "the process exits");
 });

@@ -79,7 +79,7 @@ export async function manageHosts(
       () => watchedBy(primary) === wanted,
       () => `the agent on ${primary.name} watches ${wanted}, not ${watchedBy(primary)}`,
     );
-    await sees(["failovers", "check", "cache"], /Would promote: \d/);
+    await sees(["failovers", "check", "cache"], /^(?![^]*has not saved)[^]*Would promote: \d/);
   };
   const moveLeaderTo = ({ name }: RedisHost) =>
     until(async () => {
