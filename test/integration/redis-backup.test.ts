@@ -165,8 +165,7 @@ test("backups in a row share one process, which exits when none follows", async 
   const fenced = await start(t, {});
   await fenced.fill();
   await fenced.run("REPLICAOF 127.0.0.1 0");
-  const node = { cluster: "cache", addr: fenced.addr };
-  const order = aBackupOrder({ node, datasetId: datasetId(await fenced.status()) });
+  const order = aBackupOrder(fenced.addr, { datasetId: datasetId(await fenced.status()) });
   const pids = new Set<number>();
   const notePids = () => backupProcessesOf(process.pid).forEach((pid) => pids.add(pid));
 

@@ -89,6 +89,11 @@ export async function manageHosts(
     }, `${name} is the Raft leader`);
 
   await untilPromotable(hosts[0], hosts.slice(1));
+  for (const host of hosts.slice(1))
+    await until(
+      () => memoryOf(host)?.upstream !== undefined,
+      `the agent on ${host.name} has seen the primary`,
+    );
   for (const { addr } of hosts) await sees(["nodes", "list"], new RegExp(`${addr} +healthy `));
   return { authority, coordinators, cache, duckctl, sees, untilPromotable, moveLeaderTo };
 }
@@ -100,14 +105,17 @@ function install(host: RedisHost, service: "agent" | "coordinator", config: obje
 }
 
 /** The replicas in the lease terms that the host's agent has stored. */
-function watchedBy({ folder }: RedisHost): string {
+function watchedBy(host: RedisHost): string {
+  return Object.keys(memoryOf(host)?.terms?.watched ?? {})
+    .sort()
+    .join();
+}
+
+function memoryOf({ folder }: RedisHost): FencingMemory | undefined {
   try {
     const text = readFileSync(join(folder, "agent", "assignment.json"), "utf8");
-    const [memory] = Object.values((JSON.parse(text) as { fencing: Record<string, FencingMemory> }).fencing);
-    return Object.keys(memory?.terms?.watched ?? {})
-      .sort()
-      .join();
+    return Object.values((JSON.parse(text) as { fencing: Record<string, FencingMemory> }).fencing)[0];
   } catch {
-    return "";
+    return undefined;
   }
 }
