@@ -46,7 +46,7 @@ export class FailoverManager {
     this.#options = options;
     this.#leases = new Leases({
       ...options,
-      responds: (node) => this.#responds(node),
+      responds: (node, runId) => this.#responds(node, runId),
       onChange: (cluster) => this.#reconcilers.get(cluster)?.wake(),
     });
     this.#unsubscribe = [
@@ -212,13 +212,13 @@ export class FailoverManager {
     return reconciler;
   }
 
-  async #responds({ cluster, addr }: NodeRef): Promise<boolean> {
+  async #responds({ cluster, addr }: NodeRef, runId: string): Promise<boolean> {
     const { replica, clock, connect } = this.#options;
     const checks = clusterConfig(replica.state, cluster)?.checks ?? [];
     const driver = new RedisDriver({ addr, checks, clock, connect, timeoutMs: COMMAND_TIMEOUT_MS });
     try {
-      await driver.status();
-      return true;
+      const status = await driver.status();
+      return runId === "" || status.runId === runId;
     } catch {
       return false;
     } finally {

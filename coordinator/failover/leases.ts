@@ -27,8 +27,8 @@ export type LeaseOptions = {
   readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership">;
   readonly fleet: Pick<Fleet, "lease" | "listen">;
   readonly clock: Clock;
-  /** Whether a node responds to this coordinator. */
-  readonly responds: (node: NodeRef) => Promise<boolean>;
+  /** Whether this process responds to the coordinator at the node's address. An empty `runId` matches any. */
+  readonly responds: (node: NodeRef, runId: string) => Promise<boolean>;
   /** Called when an agent reports something that may change the plan for a cluster. */
   readonly onChange: (cluster: string) => void;
 };
@@ -265,7 +265,8 @@ export class Leases {
     const { replica, responds, onChange, clock } = this.#options;
     const node = replica.state.nodes.get(key);
     if (node === undefined) return;
-    if (hasGoneSilent && (!(await responds(node)) || this.#reports.get(key) !== report)) return;
+    if (hasGoneSilent && (!(await responds(node, report.runId ?? "")) || this.#reports.get(key) !== report))
+      return;
     const endedMs = hasGoneSilent || report.state === "unable" ? null : clock.monotonicMs();
     this.#reports.set(key, { ...report, state: "unable", endedMs });
     onChange(node.cluster);

@@ -79,7 +79,8 @@ for (const isAgentRunning of [true, false])
   longTest(
     `a primary that restarts empty does not erase its replicas' data${isAgentRunning ? "" : ", even while its agent is paused"}`,
     async (t) => {
-      const { servers, agents } = await startFencedCluster(t);
+      // Long enough for a paused agent's stream to time out before the failover.
+      const { servers, agents } = await startFencedCluster(t, "5s");
       const [old, ...others] = servers;
       await client(t, old).set("before", "1");
       await until(
@@ -198,7 +199,10 @@ function startWriter(redis: Redis) {
   };
 }
 
-async function startFencedCluster(t: TestContext): Promise<{
+async function startFencedCluster(
+  t: TestContext,
+  downAfter = "1s",
+): Promise<{
   readonly tier: CoordinatorTier;
   readonly servers: readonly [RedisServer, RedisServer, RedisServer];
   readonly agents: readonly [RunningProgram, RunningProgram];
@@ -209,7 +213,7 @@ async function startFencedCluster(t: TestContext): Promise<{
   atEnd(t, () => Promise.all(servers.map((server) => server.stop())));
   const tier = await startCoordinatorTier(t, {
     yaml: `clusters:
-  cache: {type: redis, failover: auto, failover_policy: {down_after: 1s}, health_checks: [{type: info, every: 500ms}]}`,
+  cache: {type: redis, failover: auto, failover_policy: {down_after: ${downAfter}}, health_checks: [{type: info, every: 500ms}]}`,
   });
   // Simulates two hosts: the first server has its own agent.
   const agents: readonly [RunningProgram, RunningProgram] = [
@@ -223,6 +227,13 @@ async function startFencedCluster(t: TestContext): Promise<{
       /^(healthy (primary|replica) ){3}$/.test(await statesAndRoles(tier)),
   );
   await agents[0].event(({ event }) => event === "guard.granted");
+  await eventually("both replicas are promotable, and all agents fence", async () => {
+    const { out } = await tier.duckctl("failovers", "check", "cache");
+    return (
+      out.includes("eligible for promotion: 2 of 2") &&
+      out.includes("An agent runs on the host of every node")
+    );
+  });
   return { tier, servers, agents };
 }
 
