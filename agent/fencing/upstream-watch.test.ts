@@ -111,3 +111,18 @@ test("a restart that happened while the agent was down is noticed, unless the re
 
   assert.deepEqual([await stale.after("second"), await synced.after("second")], ["fenced", "replica"]);
 });
+
+test("a detached replica that restarts is detached again from an unknown process, but one that the leader attached is not", async () => {
+  for (const [runId, role] of [
+    ["restarted", "fenced"],
+    ["run", "replica"],
+  ]) {
+    const { replica, after } = startWatch();
+    await after("first");
+    await after(UNREACHABLE, 6_000);
+
+    Object.assign(replica, { runId, role: "replica", source: "a:1" });
+
+    assert.equal(await after("second", 500), role);
+  }
+});

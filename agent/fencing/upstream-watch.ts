@@ -50,10 +50,13 @@ export class UpstreamWatch {
     const isOurDetach = replica.role === "fenced" && upstream?.detachedRunId === replica.runId;
     const source = isOurDetach ? upstream.addr : replica.source;
     // Once the replica is attached again, its primary may be a new process that the leader has chosen.
-    const isAttachedAgain = upstream?.detachedRunId !== undefined && !isOurDetach;
+    const isAttachedAgain = upstream?.detachedRunId === replica.runId && !isOurDetach;
     if (upstream !== undefined && (upstream.addr !== source || isAttachedAgain)) {
       memory.update({ upstream: undefined });
       this.close();
+    } else if (upstream?.detachedRunId !== undefined && !isOurDetach) {
+      // A restart has attached the replica, not the leader, so only the known primary process is safe.
+      memory.update({ upstream: { addr: upstream.addr, runId: upstream.runId } });
     }
     const nowMs = clock.monotonicMs();
     if (source !== (this.#driver?.addr ?? "")) {

@@ -54,9 +54,10 @@ function recordedStaleness(view: ClusterView, addr: string, status: ServerStatus
   if (entry.exclusion === "restarted" || entry.behindSinceMs !== null)
     return "restarted, and did not catch up before the primary was lost";
   // An RDB file may be hours old, so its offset is checked. An AOF has none, but is written continuously.
+  // A replica without a known offset whose link has been up since its restart has copied some other dataset.
   const isIntact =
     position === null
-      ? status.hasAof && !hasFewerKeys(view, status)
+      ? status.hasAof && status.linkDownMs === null && !hasFewerKeys(view, status)
       : position >= (evidence.lastSeen?.settledOffset || Infinity);
   return isIntact ? null : "restarted, and may have lost data";
 }

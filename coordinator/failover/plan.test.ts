@@ -92,6 +92,12 @@ const INELIGIBLE: readonly (readonly [string, Partial<ServerStatus>, Partial<Clu
   ],
   ["restarted empty", EMPTY, {}, /restarted, and may have lost data/],
   ["restarted from an old RDB file", fromRdb(500), {}, /restarted, and may have lost data/],
+  [
+    "restarted and copied an unknown server",
+    { ...FROM_AOF, linkDownMs: 0 },
+    {},
+    /restarted, and may have lost data/,
+  ],
   ["restarted with a truncated AOF", { ...FROM_AOF, keys: 60 }, {}, /restarted, and may have lost data/],
   [
     "was down while the primary accepted writes",
