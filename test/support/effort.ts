@@ -1,11 +1,21 @@
 import { test } from "node:test";
-import type { TestContext } from "node:test";
+import type { TestContext, TestOptions } from "node:test";
 
-const isAll = process.env["DUCK_TESTS_ALL"] !== undefined;
+type Body = (context: TestContext) => void | Promise<void>;
+type Definition = [name: string, body: Body] | [name: string, options: TestOptions, body: Body];
+
+/** Whether long tests run. */
+export const isAll = process.env["DUCK_TESTS_ALL"] !== undefined;
 
 /** A slow test that runs only with `npm test -- --all`. Faster tests catch most of the same defects. */
-export function longTest(name: string, run: (context: TestContext) => Promise<void>): void {
-  void test(name, { skip: isAll ? false : "needs --all" }, run);
+export function longTest(...definition: Definition): void {
+  const [name, options, body] = definition.length === 2 ? [definition[0], {}, definition[1]] : definition;
+  void test(name, isAll ? options : { ...options, skip: "needs --all" }, body);
+}
+
+/** For the rows of a table, of which only some run without --all: `quickIf(proxy === "haproxy")(name, body)`. */
+export function quickIf(isQuick: boolean): typeof longTest {
+  return isQuick ? test : longTest;
 }
 
 /**
