@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { HttpResponseParser } from "./response-parser.js";
 import { HeadersTooLargeError, ProtocolError } from "./http-errors.js";
-import { fc } from "../../test/support/properties.js";
+import { fc, runs } from "../../test/support/properties.js";
 
 type ParseResult = {
   status: number;
@@ -139,7 +139,7 @@ for (const [name, response] of Object.entries(MALFORMED_RESPONSES)) {
 
         assert.deepEqual({ status, body, isReusable }, { status: 200, body: "ok", isReusable: true });
       }),
-      { numRuns: 25 },
+      runs(25),
     );
   });
 }
@@ -206,7 +206,7 @@ test("an invalid response is rejected without waiting for more data, however the
       fc.property(anyOffsets, (offsets) => {
         assert.match(parse(splitAt(text, offsets)).problem, expected);
       }),
-      { numRuns: 25 },
+      runs(25),
     );
   }
 });

@@ -14,6 +14,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { testProgram } from "../../test/support/test-program.js";
 import { claimPidFile, readPidFile } from "./pid-file.js";
 import { identifyProcess, isRunning } from "../process/processes.js";
 import { stopDaemon } from "./stop.js";
@@ -78,16 +79,8 @@ test("only one of many concurrent processes claims a stale pid file", async (con
   writeFileSync(path, `${deadPid()} 1 a\n`);
   // A lock left by a process that was killed while it replaced the file.
   writeFileSync(`${path}.lock`, `${deadPid()} 1 a\n`);
-  const script = `
-    import { claimPidFile } from "./common/daemon/pid-file.ts";
-    process.stdin.once("data", () => {
-      try { claimPidFile(${JSON.stringify(path)}, "x"); process.stdout.write("won"); setTimeout(() => undefined, 60_000); }
-      catch (thrown) { process.stdout.write(thrown.code); process.exit(); }
-    });
-    process.stdout.write("ready ");
-  `;
   const starters = Array.from({ length: 6 }, () => {
-    const child = spawn(process.execPath, ["--import", "tsx", "--input-type=module", "-e", script]);
+    const child = spawn(process.execPath, [...testProgram("pid-file-program"), path]);
     context.after(() => child.kill("SIGKILL"));
     const output = { text: "" };
     child.stdout.on("data", (chunk: Buffer) => (output.text += chunk.toString()));
@@ -117,15 +110,11 @@ test("only one process wins when others try just before and just after a stale f
   writeFileSync(path, `${deadPid()} 1 a\n`);
   const alive = spawn("sleep", ["60"]);
   context.after(() => alive.kill());
-  const script = `
-    import { claimPidFile } from "./common/daemon/pid-file.ts";
-    try { claimPidFile(${JSON.stringify(path)}, "x", ${alive.pid}); process.stdout.write("won"); }
-    catch (thrown) { process.stdout.write(thrown.code); }
-  `;
+  const args = [...testProgram("pid-file-program"), path, String(alive.pid)];
   const outcomes: string[] = [];
   const claimInSubprocess = (): void => {
-    const { stdout } = spawnSync(process.execPath, ["--import", "tsx", "--input-type=module", "-e", script]);
-    outcomes.push(stdout.toString());
+    const { stdout } = spawnSync(process.execPath, args, { input: "go" });
+    outcomes.push(stdout.toString().replace("ready ", ""));
   };
   const { renameSync } = fs;
   const rename = context.mock.method(fs, "renameSync", (from: string, to: string) => {

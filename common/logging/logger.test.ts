@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
+import { testProgram } from "../../test/support/test-program.js";
 import { debugSelector } from "./debug-names.js";
 import { ClusterduckError } from "../errors.js";
 import { createLogger } from "./logger.js";
@@ -138,12 +139,8 @@ test("a text line stays on one line whatever its fields contain", () => {
 });
 
 test("DUCK_LOG_FORMAT chooses between text and JSON, whatever standard error is", () => {
-  const script = `
-    import { createLogger } from "./common/logging/logger.ts";
-    createLogger({ program: "x" }).info("node.state_changed", { to: "down" });
-  `;
   const log = (format: string): string =>
-    spawnSync(process.execPath, ["--import", "tsx", "--input-type=module", "-e", script], {
+    spawnSync(process.execPath, [...testProgram("logger-program"), "1", "down"], {
       env: { ...process.env, DUCK_LOG_FORMAT: format },
       encoding: "utf8",
     }).stderr;
@@ -154,18 +151,11 @@ test("DUCK_LOG_FORMAT chooses between text and JSON, whatever standard error is"
 });
 
 test("logging into a closed pipe does not end the program", () => {
-  const script = `
-    import { createLogger } from "./common/logging/logger.ts";
-    const logger = createLogger({ program: "x" });
-    for (let i = 0; i < 2000; i++) logger.info("some.event", { i, padding: "x".repeat(200) });
-    console.log("alive");
-  `;
+  const command = [process.execPath, ...testProgram("logger-program"), "2000", "x".repeat(200)];
 
-  const { stdout } = spawnSync(
-    "sh",
-    ["-c", `{ "$NODE" --import tsx --input-type=module -e "$SCRIPT" 2>&1 1>&3 | true; } 3>&1`],
-    { env: { ...process.env, NODE: process.execPath, SCRIPT: script }, encoding: "utf8" },
-  );
+  const { stdout } = spawnSync("sh", ["-c", '{ "$@" 2>&1 1>&3 | true; } 3>&1', "sh", ...command], {
+    encoding: "utf8",
+  });
 
   assert.equal(stdout, "alive\n");
 });

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 
+import { testProgram } from "../../test/support/test-program.js";
 import { until } from "../../test/support/until.js";
 import { identifyProcess } from "./processes.js";
 import { runCommand } from "./run-command.js";
@@ -87,10 +88,9 @@ test("a program that a command left running can write much output after the call
   const [go, done] = [join(folder, "go"), join(folder, "done")];
   const write = "head -c 3000000 /dev/zero";
   const program = `for i in $(seq 1200); do [ -e ${go} ] && break; sleep 0.05; done; ${write} && ${write} >&2 && touch ${done}`;
-  const caller = `const { runCommand } = await import(${JSON.stringify(new URL("./run-command.ts", import.meta.url).href)});
-    console.log((await runCommand(${JSON.stringify(shell(`nohup sh -c '${program}' &`))})).kind);`;
+  const request = JSON.stringify(shell(`nohup sh -c '${program}' &`));
 
-  const { stdout } = spawnSync(process.execPath, ["--import", "tsx", "--input-type=module", "-e", caller]);
+  const { stdout } = spawnSync(process.execPath, [...testProgram("run-command-program"), request]);
   writeFileSync(go, "");
 
   assert.equal(stdout.toString(), "exited\n");

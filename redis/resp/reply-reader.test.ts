@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { ConnectionError } from "./connection-error.js";
 import { encodeRequest } from "./encode-command.js";
 import { MAX_REPLY_BYTES, ReplyError, ReplyReader, type RedisReply } from "./reply-reader.js";
-import { fc } from "../../test/support/properties.js";
+import { fc, runs } from "../../test/support/properties.js";
 
 function read(chunks: readonly Buffer[]): readonly RedisReply[] {
   const replies: RedisReply[] = [];
@@ -99,7 +99,7 @@ test("huge arrays, deep nesting and other protocols are rejected however they ar
       fc.property(anyCuts, (cuts) => {
         assert.match(problemWith(split(Buffer.from(text), cuts)), expected);
       }),
-      { numRuns: 20 },
+      runs(20),
     );
   }
 });

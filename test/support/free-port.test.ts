@@ -6,13 +6,9 @@ import { test } from "node:test";
 import { promisify } from "node:util";
 
 import { canListen, freeDnsPort, freePortRange, freePorts } from "./free-port.js";
+import { testProgram } from "./test-program.js";
 
 const PORT_COUNT = 700;
-const PROGRAM = `
-  import { freePorts } from ${JSON.stringify(new URL("./free-port.ts", import.meta.url).href)};
-  process.stdout.write(JSON.stringify(await freePorts(${PORT_COUNT})));
-  await new Promise((resolve) => process.stdin.once("end", resolve).resume());
-`;
 
 test("no two processes get the same port while both run, and no port is handed out twice", async () => {
   const children = [1, 2, 3].map(() => {
@@ -59,7 +55,7 @@ test("a DNS port is not handed out twice, although no server has bound it yet", 
 });
 
 function anotherProcess() {
-  const args = ["--import", "tsx", "--input-type=module", "--eval", PROGRAM];
+  const args = [...testProgram("free-port-program"), String(PORT_COUNT)];
   return promisify(execFile)(process.execPath, args);
 }
 

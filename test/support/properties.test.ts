@@ -1,41 +1,27 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-const folder = mkdtempSync(join(tmpdir(), "duck-properties-"));
-after(() => rmSync(folder, { recursive: true, force: true }));
+import { testProgram } from "./test-program.js";
 
-/** Runs a passing property that prints its inputs, then one that fails for about half of all numbers. */
+const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+
 function runFailing(env: Readonly<Record<string, string>> = {}): { text: string; seen: string } {
-  const file = join(folder, "failing.mts");
-  writeFileSync(
-    file,
-    `import { fc, runs } from "${ROOT}test/support/properties.ts";
-const seen: number[] = [];
-try {
-  fc.assert(fc.property(fc.nat(), (value) => void seen.push(value)), runs(3));
-  fc.assert(fc.property(fc.nat(), (value) => value < 1_000_000_000));
-} finally {
-  console.log(seen.join(" "));
-}
-`,
-  );
-  const clean = { ...process.env, SEED: "", RUNS: "", ...env };
-  const result = spawnSync(process.execPath, ["--import", "tsx", file], { cwd: ROOT, env: clean });
+  const clean = { ...process.env, SEED: "", RUNS: "", DUCK_TESTS_ALL: undefined, ...env };
+  const result = spawnSync(process.execPath, testProgram("properties-program"), { cwd: ROOT, env: clean });
   return { text: String(result.stderr), seen: String(result.stdout).trim() };
 }
 
-test("a property gets the same values in every run, unless SEED or RUNS is set", () => {
+test("a property gets the same values in every run and more with --all, unless SEED or RUNS is set", () => {
   const one = runFailing();
-  const again = runFailing();
+  const all = runFailing({ DUCK_TESTS_ALL: "1" });
   const other = runFailing({ SEED: "7", RUNS: "50" });
 
-  assert.equal(one.seen, again.seen);
+  assert.ok(all.seen.startsWith(one.seen));
+  assert.equal(all.seen.split(" ").length, 15);
   assert.equal(one.seen.split(" ").length, 3);
   assert.equal(other.seen.split(" ").length, 50);
   assert.ok(!other.seen.startsWith(one.seen));
@@ -45,7 +31,7 @@ test("a failing property prints the command that reproduces the failure", () => 
   const { text } = runFailing({ SEED: "7", RUNS: "200" });
 
   assert.match(text, /Counterexample: \[1000000000\]/);
-  assert.match(text, /repeat: SEED=7 RUNS=200 node --import tsx --test \S+failing\.mts/);
+  assert.match(text, /repeat: SEED=7 RUNS=200 node --import tsx --test \S+properties-program\.[jt]s/);
 });
 
 test("a seed that is not a number is rejected", () => {

@@ -6,15 +6,20 @@ import { relative } from "node:path";
 import fc from "fast-check";
 import type { RunDetails } from "fast-check";
 
+import { isAll } from "./effort.js";
+
 const DEFAULT_SEED = 1;
 const RUNS = fromEnvironment("RUNS", 1);
 const SEED = fromEnvironment("SEED", 0) ?? DEFAULT_SEED;
 
 fc.configureGlobal({ seed: SEED, reporter: throwWithCommand, ...runs(100) });
 
-/** Sets the number of runs for a property where the default of 100 is too few or too slow. RUNS overrides it. */
+/**
+ * Sets the number of runs for a property where the default of 100 is too few or too slow. Without --all, a fifth of
+ * them run. RUNS overrides both.
+ */
 export function runs(count: number): { readonly numRuns: number } {
-  return { numRuns: RUNS ?? count };
+  return { numRuns: RUNS ?? (isAll ? count : Math.ceil(count / 5)) };
 }
 
 function throwWithCommand(details: RunDetails<unknown>): void {
@@ -22,7 +27,8 @@ function throwWithCommand(details: RunDetails<unknown>): void {
   // In `npm test`, many test files share a process, so take the file from the stack rather than from argv.
   const testFile = /[^\s(]+\.test\.ts(?=:\d)/.exec(new Error().stack ?? "")?.[0].replace("file://", "");
   const file = relative(process.cwd(), testFile ?? process.argv[1] ?? "FILE");
-  const runsPrefix = RUNS === null ? "" : `RUNS=${RUNS} `;
+  const allPrefix = isAll ? "DUCK_TESTS_ALL=1 " : "";
+  const runsPrefix = RUNS === null ? allPrefix : `RUNS=${RUNS} `;
   throw new Error(
     `${fc.defaultReportMessage(details)}\n\nrepeat: SEED=${details.seed} ${runsPrefix}node --import tsx --test ${file}`,
     { cause: details.errorInstance },

@@ -5,6 +5,7 @@ import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promis
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { testProgram } from "../../../test/support/test-program.js";
 import { lockDirectory } from "./directory-lock.js";
 
 test("locking a locked directory fails with the holder's pid, and succeeds after the release", async (context) => {
@@ -33,13 +34,7 @@ test("a release on a failed disk does not throw", async (context) => {
 
 test("the lock of a process that was killed is taken over", async (context) => {
   const directory = await temporaryDirectory(context);
-  const script = `
-    import("${new URL("./directory-lock.ts", import.meta.url).href}").then(async ({ lockDirectory }) => {
-      await lockDirectory(${JSON.stringify(directory)});
-      console.log("locked");
-      setInterval(() => undefined, 1_000);
-    });`;
-  const child = spawn(process.execPath, ["--import", "tsx", "--eval", script], {
+  const child = spawn(process.execPath, [...testProgram("directory-lock-program"), directory], {
     stdio: ["ignore", "pipe", "inherit"],
   });
   await once(child.stdout, "data");

@@ -1,0 +1,7 @@
+/** Logs an event COUNT times, then prints "alive". Arguments: COUNT VALUE */
+import { createLogger } from "../../common/logging/logger.js";
+
+const [count, to] = process.argv.slice(2);
+const logger = createLogger({ program: "x" });
+for (let line = 0; line < Number(count); line++) logger.info("node.state_changed", { to });
+process.stdout.write("alive\n");
