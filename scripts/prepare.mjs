@@ -8,6 +8,7 @@ import { delimiter, isAbsolute, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 import { removeLinkToTemporaryClone } from "./git-install.mjs";
+import { downloadForPackageTests } from "./package-test-downloads.mjs";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const MINIMUM_NODE = /** @type {const} */ ([20, 19]);
@@ -67,12 +68,13 @@ if (!PURPOSES.includes(purpose)) fail(`usage: node scripts/prepare.mjs ${PURPOSE
 requireNode();
 if (purpose === "test-all") {
   ensureLongTestPrograms();
+  downloadForPackageTests();
   process.exit(0);
 }
 if (purpose === "install") removeLinkToTemporaryClone(root);
 if (!hasModules()) installModules();
-// A tarball is always built afresh, so that it names the current commit.
-if (purpose === "pack" || !isBuilt()) await build();
+// A package is always built afresh, so that it names the current commit.
+if (purpose.startsWith("pack") || !isBuilt()) await build();
 // Node may have been upgraded since the build.
 else run(process.execPath, ["bin/write-code-cache.js"]);
 if (purpose === "test") {

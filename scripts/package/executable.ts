@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 
-import { buildPrograms, PROGRAMS } from "../build.mjs";
+import { PROGRAMS } from "../build.mjs";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -15,10 +15,9 @@ const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const BLOB = "NODE_SEA_BLOB";
 const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2";
 
-/** Builds one executable from the running Node binary, all programs and the web UI. `work` is a scratch folder. */
+/** Builds one executable from the running Node binary and the contents of dist/. `work` is a scratch folder. */
 export async function buildExecutable(file: string, work: string): Promise<void> {
-  const dist = join(work, "dist");
-  await buildPrograms({ outdir: dist });
+  const dist = join(ROOT, "dist");
   await build({
     absWorkingDir: ROOT,
     entryPoints: ["scripts/package/launcher.ts"],

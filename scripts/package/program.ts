@@ -20,6 +20,8 @@ const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const OUT = join(ROOT, "package");
 const DEBIAN_VERSION = debianVersion(VERSION);
 const ARCHITECTURE = debianArchitecture(process);
+/** The variable is dpkg-deb's own. Its default, xz, is much slower than zstd. */
+const COMPRESSOR = process.env["DPKG_DEB_COMPRESSOR_TYPE"] ?? "zstd";
 
 const COMMANDS = ["duck-agent", "duck-coordinator", "duckctl"];
 const DOCUMENTATION = [
@@ -60,7 +62,7 @@ try {
   const tree = join(work, "tree");
   await layOut(tree, executable);
   const file = join(work, `clusterduck_${DEBIAN_VERSION}_${ARCHITECTURE}.deb`);
-  execFileSync("dpkg-deb", ["--root-owner-group", "-Zzstd", "--build", tree, file], {
+  execFileSync("dpkg-deb", ["--root-owner-group", `-Z${COMPRESSOR}`, "--build", tree, file], {
     stdio: ["ignore", "ignore", "inherit"],
   });
   await mkdir(OUT, { recursive: true });

@@ -1,23 +1,29 @@
 /** `npm install` from a git URL gives three working programs, globally and in a project. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 
 import { VERSION } from "../../common/version.js";
+import { dependencyTarballs } from "../../scripts/package-test-downloads.mjs";
 import { temporaryFolder } from "../support/at-end.js";
 import { commitAll } from "../support/git.js";
-import { assertProgramsWork, npm } from "../support/npm-install.js";
+import { assertProgramsWork, offlineNpm } from "../support/npm-install.js";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+const PROGRAMS = ["duckctl", "duck-agent", "duck-coordinator"];
 
 test("a global install from a git URL builds the programs, which name the commit", async (t) => {
+  if (!dependencyTarballs().every(({ file }) => existsSync(file)))
+    return t.skip("the tarballs of the dependencies are not downloaded: run npm test -- --all");
+  const npm = await offlineNpm(t);
   const [repository, prefix] = [await temporaryFolder(t), await temporaryFolder(t)];
   // The working tree, not HEAD: it may have uncommitted changes, or no history.
   const ignored = ["node_modules", "dist", "package", ".git", ".clusterduck"].map((name) => join(ROOT, name));
   cpSync(ROOT, repository, { recursive: true, filter: (path) => !ignored.includes(path) });
+  resolveToTarballs(join(repository, "package-lock.json"));
   const commit = commitAll(repository);
 
   npm(prefix, "install", "--global", `--prefix=${prefix}`, `git+file://${repository}`);
@@ -28,27 +34,40 @@ test("a global install from a git URL builds the programs, which name the commit
 });
 
 test("a git URL also installs with --install-links, over an earlier install, and into a project", async (t) => {
+  const npm = await offlineNpm(t);
   const url = `git+file://${prebuiltRepository(await temporaryFolder(t))}`;
   const [prefix, project] = [await temporaryFolder(t), await temporaryFolder(t)];
-  const expected = new Set([execFileSync(join(ROOT, "bin/duckctl.js"), ["version"], { encoding: "utf8" })]);
+  const expected = execFileSync(join(ROOT, "bin/duckctl.js"), ["version"], { encoding: "utf8" });
+  const assertInstalled = (bin: string): void => {
+    assert.equal(execFileSync(join(bin, "duckctl"), ["version"], { encoding: "utf8" }), expected);
+    for (const name of PROGRAMS)
+      assert.deepEqual(readFileSync(join(bin, name)), readFileSync(join(ROOT, `bin/${name}.js`)));
+  };
 
   for (const installLinks of ["--install-links", "--no-install-links"]) {
     npm(prefix, "install", "--global", `--prefix=${prefix}`, installLinks, url);
-    assert.deepEqual(versionsIn(join(prefix, "bin")), expected, installLinks);
+    assertInstalled(join(prefix, "bin"));
   }
 
   writeFileSync(join(project, "package.json"), "{}");
   npm(project, "install", url);
-  assert.deepEqual(versionsIn(join(project, "node_modules/.bin")), expected);
+  assertInstalled(join(project, "node_modules/.bin"));
 });
 
+/** Makes npm take the locked dependencies from the downloaded files. It still verifies their hashes. */
+function resolveToTarballs(lockFile: string): void {
+  const lock = JSON.parse(readFileSync(lockFile, "utf8")) as { packages: Record<string, object> };
+  for (const { key, file } of dependencyTarballs())
+    lock.packages[key] = { ...lock.packages[key], resolved: `file:${file}` };
+  writeFileSync(lockFile, JSON.stringify(lock));
+}
+
 function versionsIn(bin: string): ReadonlySet<string> {
-  const programs = ["duckctl", "duck-agent", "duck-coordinator"];
-  return new Set(programs.map((name) => execFileSync(join(bin, name), ["version"], { encoding: "utf8" })));
+  return new Set(PROGRAMS.map((name) => execFileSync(join(bin, name), ["version"], { encoding: "utf8" })));
 }
 
 /**
- * A repository with the real install scripts, but no dependencies and a build that copies this checkout's dist/.
+ * A repository with the real install scripts, but no dependencies and a build that copies this checkout's duckctl.
  * Installing it saves the 20 s of CPU time that the real dependencies and build cost; the first test covers those.
  */
 function prebuiltRepository(folder: string): string {
@@ -60,7 +79,8 @@ function prebuiltRepository(folder: string): string {
   writeFileSync(
     join(folder, "scripts/build.mjs"),
     `import { cp } from "node:fs/promises";
-export const buildPrograms = () => cp(${JSON.stringify(join(ROOT, "dist"))}, "dist", { recursive: true });`,
+const filter = (path) => !/bundles.duck-/.test(path);
+export const buildPrograms = () => cp(${JSON.stringify(join(ROOT, "dist"))}, "dist", { recursive: true, filter });`,
   );
   commitAll(folder);
   return folder;

@@ -7,15 +7,16 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 
 import { temporaryFolder } from "../support/at-end.js";
-import { assertProgramsWork, npm } from "../support/npm-install.js";
+import { assertProgramsWork, offlineNpm } from "../support/npm-install.js";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
 test("the programs and the web UI work after npm has installed the tarball", async (t) => {
   const folder = await temporaryFolder(t);
+  const npm = await offlineNpm(t);
   const tarball = npm(ROOT, "pack", "--ignore-scripts", "--pack-destination", folder);
 
-  npm(folder, "install", "--global", "--offline", "--prefix", folder, join(folder, tarball));
+  npm(folder, "install", "--global", "--prefix", folder, join(folder, tarball));
 
   await assertProgramsWork(t, join(folder, "bin"));
   const [installed, built] = [join(folder, "bin/duckctl"), join(ROOT, "bin/duckctl.js")].map((program) =>

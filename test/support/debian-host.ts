@@ -1,22 +1,19 @@
 /**
  * A Debian container with its own systemd, for testing the installed packages: a debootstrap root file system in
- * separate namespaces. Requires Linux, root, debootstrap and cgroup v2.
+ * separate namespaces. Requires Linux, root, the downloaded image and cgroup v2.
  */
 import { spawn, spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import type { TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 
+import { DEBIAN_IMAGE } from "../../scripts/package-test-downloads.mjs";
 import { atEnd } from "./at-end.js";
 import { until } from "./until.js";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-const SUITE = "bookworm";
-const PACKAGES = ["systemd-sysv", "logrotate", "dbus", "systemd-resolved"];
-/** The base image. It is cached because building it takes a minute and downloads 100 MB. */
-const BASE = join(tmpdir(), `clusterduck-debian-${SUITE}-${PACKAGES.join("-")}`);
 
 export type DebianHost = {
   /** The path at which tests can access the container's file system. */
@@ -28,22 +25,25 @@ export type DebianHost = {
 /** The reason to skip tests that need the container, or null if this machine can run it. */
 export function debianHostProblem(): string | null {
   if (process.getuid?.() !== 0) return "a host of its own needs root";
-  if (spawnSync("debootstrap", ["--version"]).status !== 0)
-    return "it needs debootstrap (apt-get install debootstrap)";
+  if (!existsSync(DEBIAN_IMAGE))
+    return "the Debian image is not downloaded: install debootstrap and run npm test -- --all";
   return cgroupRoot() === null ? "it needs control groups of version 2" : null;
 }
 
 /** Starts a container that is removed when the test ends. */
 export async function startDebianHost(t: TestContext): Promise<DebianHost> {
-  makeOnce(BASE, `debootstrap --variant=minbase --include=${PACKAGES.join()} ${SUITE} "$1"`);
   const folder = mkdtempSync(join(tmpdir(), "duck-debian-"));
   atEnd(t, () => rmSync(folder, { recursive: true, force: true }));
+  const base = join(process.env["DUCK_TEST_RUN"] ?? folder, "debian");
+  makeOnce(base, 'mkdir "$1"; tar --numeric-owner -xf "$DEBIAN_IMAGE" -C "$1"', { DEBIAN_IMAGE });
+  // Mount options cannot hold every character that the clone's path may contain.
+  symlinkSync(base, join(folder, "lower"));
   for (const name of ["upper", "work", "root"]) mkdirSync(join(folder, name));
-  const cgroup = join(cgroupRoot() ?? "", `duck-${process.pid}`);
+  const cgroup = join(cgroupRoot() ?? "", basename(folder));
   mkdirSync(cgroup);
   const script = `echo $$ > ${cgroup}/cgroup.procs; exec unshare ${NAMESPACES} sh -ec '${BOOT}'`;
   const unshare = spawn("sh", ["-c", script], {
-    env: { ...process.env, BASE, FOLDER: folder },
+    env: { ...process.env, FOLDER: folder },
     stdio: "inherit",
   });
   atEnd(t, async () => {
@@ -80,7 +80,7 @@ const NAMESPACES = "--cgroup --mount --pid --uts --ipc --net --fork --kill-child
 
 /** The boot script. The container gets its own /dev and cannot change kernel settings. */
 const BOOT = `
-  mount -t overlay overlay -o "lowerdir=$BASE,upperdir=$FOLDER/upper,workdir=$FOLDER/work" "$FOLDER/root"
+  mount -t overlay overlay -o "lowerdir=$FOLDER/lower,upperdir=$FOLDER/upper,workdir=$FOLDER/work" "$FOLDER/root"
   cd "$FOLDER/root"
   mount -t proc proc proc
   mount --bind proc/sys proc/sys
@@ -110,6 +110,7 @@ export function debianPackage(): string {
   makeOnce(
     file,
     'built=$(npm run --silent --ignore-scripts package); cp "$(echo "$built" | tail -n 1)" "$1"',
+    { DPKG_DEB_COMPRESSOR_TYPE: "none" },
   );
   return file;
 }
@@ -118,10 +119,14 @@ export function debianPackage(): string {
  * Creates `path` under a file lock unless it exists, because test files run concurrently.
  * @param commands Shell commands that write the result to `$1`.
  */
-function makeOnce(path: string, commands: string): void {
+function makeOnce(path: string, commands: string, variables: Readonly<Record<string, string>>): void {
   const script = `[ -e "$2" ] && exit; ${commands}; mv -T "$1" "$2"`;
   const args = [`${path}.lock`, "sh", "-ec", script, "sh", `${path}.${process.pid}`, path];
-  const { status, stdout, stderr } = spawnSync("flock", args, { cwd: ROOT, encoding: "utf8" });
+  const { status, stdout, stderr } = spawnSync("flock", args, {
+    cwd: ROOT,
+    env: { ...process.env, ...variables },
+    encoding: "utf8",
+  });
   if (status !== 0) throw new Error(`Cannot make ${path}:\n${`${stdout}${stderr}`.slice(-2_000)}`);
 }
 

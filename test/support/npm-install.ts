@@ -10,12 +10,23 @@ import { atEnd, temporaryFolder } from "./at-end.js";
 import { freePorts } from "./free-port.js";
 import { until } from "./until.js";
 
-/** Runs npm in a folder and returns its output. The registry is contacted only for packages that are not in npm's cache. */
-export function npm(cwd: string, ...args: readonly string[]): string {
-  const options = ["--prefer-offline", "--no-audit", "--no-fund", "--no-update-notifier", "--loglevel=error"];
-  // The user's own npm configuration may disable scripts.
-  const env = { ...process.env, npm_config_ignore_scripts: "false" };
-  return execFileSync("npm", [...options, ...args], { cwd, env, encoding: "utf8", stdio: "pipe" }).trim();
+/** Returns a function that runs npm in a folder, offline and with an empty cache, and returns its output. */
+export async function offlineNpm(
+  t: TestContext,
+): Promise<(cwd: string, ...args: readonly string[]) => string> {
+  // Variables, unlike flags, also reach every npm that an install script starts.
+  const env = {
+    ...process.env,
+    npm_config_cache: await temporaryFolder(t),
+    npm_config_offline: "true",
+    npm_config_audit: "false",
+    npm_config_fund: "false",
+    npm_config_update_notifier: "false",
+    npm_config_loglevel: "error",
+    // The user's own npm configuration may disable scripts.
+    npm_config_ignore_scripts: "false",
+  };
+  return (cwd, ...args) => execFileSync("npm", args, { cwd, env, encoding: "utf8", stdio: "pipe" }).trim();
 }
 
 /** Starts the installed coordinator and agent in another folder, then queries them with duckctl and fetches the web UI. */

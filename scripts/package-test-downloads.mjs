@@ -1,0 +1,92 @@
+/** Downloads what the packaging tests install, because the tests themselves have no network. */
+import { execFileSync, spawnSync } from "node:child_process";
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
+
+const root = fileURLToPath(new URL("..", import.meta.url));
+const CACHE = join(root, "node_modules", ".cache");
+const SUITE = "bookworm";
+const PACKAGES = ["systemd-sysv", "logrotate", "dbus", "systemd-resolved"];
+
+/** The root file system of a minimal Debian host. An archive keeps its devices and setuid programs out of the clone. */
+export const DEBIAN_IMAGE = join(CACHE, `debian-${SUITE}-${PACKAGES.join("-")}.tar`);
+
+/** A failure is a warning: the tests that need the download are then reported as skipped. */
+export function downloadForPackageTests() {
+  for (const download of [downloadTarballs, downloadDebian]) {
+    try {
+      download();
+    } catch (error) {
+      const { message, stdout } = /** @type {Error & { stdout?: Buffer }} */ (error);
+      const lastLines = String(stdout ?? "")
+        .split("\n")
+        .slice(-4)
+        .join("\n");
+      process.stderr.write(`warning: A download for the packaging tests failed: ${message}\n${lastLines}`);
+    }
+  }
+}
+
+/** The installed npm packages: the key in package-lock.json, and the file that holds the downloaded tarball. */
+export function dependencyTarballs() {
+  /** @type {{ packages: Record<string, { name?: string, version: string, integrity?: string, optional?: boolean }> }} */
+  const { packages } = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8"));
+  return Object.entries(packages).flatMap(([key, { name, version, integrity, optional }]) => {
+    if (integrity === undefined || !existsSync(join(root, key))) return [];
+    // npm continues without optional packages. These are 200 MB of linter binaries, which the build does not run.
+    if (optional === true && !key.includes("@esbuild/")) return [];
+    const spec = `${name ?? key.split("node_modules/").at(-1)}@${version}`;
+    return [{ key, spec, integrity, file: join(CACHE, "tarballs", `${spec.replace("/", "+")}.tgz`) }];
+  });
+}
+
+/** `npm ci` has usually left every tarball in npm's cache, which names its files by their hash. */
+function downloadTarballs() {
+  const missing = dependencyTarballs().filter(({ file }) => !existsSync(file));
+  if (missing.length === 0) return;
+  /** @param {string[]} args */
+  const npm = (...args) => execFileSync("npm", args, { cwd: root, encoding: "utf8", stdio: "pipe" }).trim();
+  const cache = process.env.npm_config_cache ?? npm("config", "get", "cache");
+  /** @param {string} integrity */
+  const cached = (integrity) => {
+    const [algorithm = "", digest = ""] = integrity.split("-");
+    const path = Buffer.from(digest, "base64")
+      .toString("hex")
+      .replace(/^(..)(..)/, "$1/$2/");
+    return join(cache, "_cacache", "content-v2", algorithm, path);
+  };
+  const specs = missing.flatMap(({ spec, integrity }) => (existsSync(cached(integrity)) ? [] : [spec]));
+  if (specs.length > 0) npm("cache", "add", ...specs);
+  for (const { file, integrity } of missing)
+    createAtomically(file, (incoming) => copyFileSync(cached(integrity), incoming));
+}
+
+function downloadDebian() {
+  if (existsSync(DEBIAN_IMAGE) || process.getuid?.() !== 0) return;
+  if (spawnSync("debootstrap", ["--version"]).status !== 0) return;
+  process.stderr.write(`Downloading Debian ${SUITE} for the packaging tests ...\n`);
+  const folder = mkdtempSync(join(tmpdir(), "duck-debian-"));
+  const tree = join(folder, "root");
+  try {
+    // The mount namespace removes debootstrap's /proc and /sys mounts even if it is killed.
+    const args = ["--variant=minbase", `--include=${PACKAGES.join()}`, SUITE, tree];
+    execFileSync("unshare", ["--mount", "debootstrap", ...args], { stdio: "pipe" });
+    const unused = ["var/cache/apt", "var/lib/apt/lists", "usr/share/locale", "usr/share/zoneinfo/right"];
+    const options = ["--numeric-owner", ...unused.map((path) => `--exclude=./${path}/*`)];
+    createAtomically(DEBIAN_IMAGE, (incoming) =>
+      execFileSync("tar", [...options, "-cf", incoming, "-C", tree, "."]),
+    );
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
+/** @param {string} file @param {(incoming: string) => unknown} write */
+function createAtomically(file, write) {
+  const incoming = `${file}.${process.pid}`;
+  mkdirSync(dirname(file), { recursive: true });
+  write(incoming);
+  renameSync(incoming, file);
+}
