@@ -174,8 +174,17 @@ longTest(
 );
 
 longTest("a server that impersonates a coordinator does not receive the token", async (t) => {
-  const [tier, impostor] = await Promise.all([startTier(t), startTier(t)]);
-  const token = (await succeed(tier, ...AGENTS_ADD)).trim();
+  const impostor = await startTier(t);
+  const token = signJoinToken(
+    {
+      id: "1",
+      coordinatorId: "",
+      clusterId: "",
+      authority: "0".repeat(64),
+      expiresAtMs: Date.now() + DAY_MS,
+    },
+    "secret",
+  );
 
   const { code, err } = await newHost(t).join(impostor.grpc, token);
 

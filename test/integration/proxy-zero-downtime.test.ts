@@ -1,10 +1,10 @@
 /** The same cluster configuration works behind each kind of proxy, and no request is lost during changes. */
 import assert from "node:assert/strict";
-import { test, type TestContext } from "node:test";
+import type { TestContext } from "node:test";
 
 import { atEnd } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
-import { effort, longTest } from "../support/effort.js";
+import { effort, isAll, quickIf } from "../support/effort.js";
 import { freePort } from "../support/free-port.js";
 import { SERVED_PROXIES } from "../support/served-proxies.js";
 import { startSteadyLoad } from "../support/steady-load.js";
@@ -12,11 +12,12 @@ import { startTestTier } from "../support/test-tier.js";
 import type { TestTier } from "../support/test-tier.js";
 import { waitForRequests, assertNoTraffic, startWebServer } from "../support/web-server.js";
 
-const CHANGES = effort("ROUNDS", { usual: 5, all: 20 });
+const CHANGES = effort("ROUNDS", { usual: 2, all: 20 });
+/** Clients that never pause find shorter gaps in the service, but take a whole core. */
+const PAUSE_MS = isAll ? 0 : 50;
 
 for (const [kind, proxy] of Object.entries(SERVED_PROXIES)) {
-  const proxyTest = kind === "haproxy" ? test : longTest;
-  proxyTest(
+  quickIf(kind === "haproxy")(
     `${kind}: a drain, a weight, ${CHANGES} node changes and a restart lose no request, and a killed server only those in flight`,
     async (t) => {
       const servers = await Promise.all([startWebServer(), startWebServer(), startWebServer()]);
@@ -26,7 +27,7 @@ for (const [kind, proxy] of Object.entries(SERVED_PROXIES)) {
       const port = await freePort();
       const tier = await startTier(t, { proxy, port, nodes: [first.addr, second.addr] });
       const duckctl = (...args: readonly string[]): Promise<string> => succeed(tier, ...args);
-      const load = startSteadyLoad(port);
+      const load = startSteadyLoad(port, { pauseMs: PAUSE_MS });
       atEnd(t, () => load.stop());
 
       await duckctl("nodes", "drain", "web", first.addr, "--yes");

@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { open, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
-import { bundleProgram } from "../../bench/support/bundle-program.js";
 import type { MembershipChange } from "../../coordinator/log/raft/membership.js";
 import { longTest } from "../support/effort.js";
 import { RaftTier } from "../support/raft-tier.js";
@@ -12,7 +11,6 @@ import { until } from "../support/until.js";
 
 const TIMING = { heartbeatMs: 50, electionMs: 500 };
 /** A bundled member starts several times faster than from source, and these tests start about fifty. */
-const program = await bundleProgram("test/support/raft-member-program.ts");
 
 test("nothing acknowledged is lost when leaders are killed under load", async (context) => {
   const tier = await startTier(context);
@@ -155,7 +153,6 @@ async function startTier(
   const tier = await RaftTier.start({
     size: 3,
     segmentBytes: 256 * 1024,
-    program: [program],
     ...TIMING,
     ...extra,
   });

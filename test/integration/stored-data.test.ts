@@ -2,16 +2,20 @@
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, readdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 
 import { readStatus } from "../../agent/status.js";
+import { systemClock } from "../../common/async/clock.js";
+import { systemRandom } from "../../common/async/random.js";
+import { silentLogger } from "../../common/logging/logger.js";
+import { startCoordinator } from "../../coordinator/main/coordinator.js";
+import { configSource } from "../../coordinator/main/service.js";
 import { FEATURE_LEVEL } from "../../coordinator/state/features.js";
 import { atEnd } from "../support/at-end.js";
 import { runDuckctl, succeed } from "../support/duckctl.js";
 import type { CliResult } from "../support/duckctl.js";
-import { longTest } from "../support/effort.js";
+import { longTest, quickIf } from "../support/effort.js";
 import { EtcdTier } from "../support/etcd-tier.js";
 import { freePorts } from "../support/free-port.js";
 import { runProgram } from "../support/program.js";
@@ -38,27 +42,32 @@ import { until } from "../support/until.js";
 for (const level of FIXTURE_LEVELS) {
   const { raft, etcd } = shownAt(level);
 
-  test(`an agent's state, TLS files and a data directory with only a log open (level ${level})`, async (t) => {
-    const host = await prepareHost(t, level, await unpack(t, level, "raft"), raft);
-    assert.equal(host.useData("data-log").hasSnapshot, false);
-    const status = () => readStatus(join(host.folder, "agent"));
+  quickIf(level === FIXTURE_LEVELS.at(-2))(
+    `an agent's state, TLS files and a data directory with only a log open (level ${level})`,
+    async (t) => {
+      const host = await prepareHost(t, level, await unpack(t, level, "raft"), raft);
+      assert.equal(host.useData("data-log").hasSnapshot, false);
+      const status = () => readStatus(join(host.folder, "agent"));
 
-    await host.run("duck-agent").event(({ event }) => event === "agent.started");
-    const { clusterId, nodes, sources = [] } = await status();
-    assert.deepEqual({ clusterId, nodes }, raft.agent);
-    assert.deepEqual(
-      sources.map((source) => source.nodes),
-      level >= SOURCE_LEVEL ? [1] : [],
-    );
+      await host.run("duck-agent").event(({ event }) => event === "agent.started");
+      const { clusterId, nodes, sources = [] } = await status();
+      assert.deepEqual({ clusterId, nodes }, raft.agent);
+      assert.deepEqual(
+        sources.map((source) => source.nodes),
+        level >= SOURCE_LEVEL ? [1] : [],
+      );
 
-    const { events } = await assertOpens(host, raft);
-    const raised = events.filter(({ event }) => event === "tier.feature_level");
-    assert.deepEqual(
-      raised.map(({ before, feature_level, level_ }) => [before, feature_level, level_]),
-      level < FEATURE_LEVEL ? [[level, FEATURE_LEVEL, FEATURE_LEVEL]] : [],
-    );
-    await until(async () => (await status()).streams[0]?.state === "connected", "the agent is connected");
-  });
+      const coordinator = host.run("duck-coordinator");
+      await coordinator.event(({ event }) => event === "coordinator.started");
+      await assertShows(host, raft);
+      const raised = coordinator.events.filter(({ event }) => event === "tier.feature_level");
+      assert.deepEqual(
+        raised.map(({ before, feature_level, level_ }) => [before, feature_level, level_]),
+        level < FEATURE_LEVEL ? [[level, FEATURE_LEVEL, FEATURE_LEVEL]] : [],
+      );
+      await until(async () => (await status()).streams[0]?.state === "connected", "the agent is connected");
+    },
+  );
 
   longTest(`a data directory with a snapshot opens (level ${level})`, async (t) => {
     const host = await prepareHost(t, level, await unpack(t, level, "raft"), raft);
@@ -66,7 +75,7 @@ for (const level of FIXTURE_LEVELS) {
     for (const file of level >= HISTORY_LEVEL ? ["last-contact.json", "measurements.bin"] : [])
       assert.ok(existsSync(join(host.folder, "data", file)), file);
 
-    await assertOpens(host, raft);
+    await assertOpens(t, host, raft);
 
     if (level < HISTORY_LEVEL) return;
     // The node does not respond in this test, so its latency can only come from the file.
@@ -88,7 +97,7 @@ for (const level of FIXTURE_LEVELS) {
 
     // A restore deliberately drops join tokens.
     const { "tokens list": _tokens, ...answers } = raft.answers;
-    await assertOpens(host, { ...raft, answers });
+    await assertOpens(t, host, { ...raft, answers });
   });
 
   if (etcd === undefined) continue;
@@ -101,21 +110,40 @@ for (const level of FIXTURE_LEVELS) {
 
     await loadEtcd(endpoint, JSON.parse(readFileSync(join(host.folder, "keys.json"), "utf8")) as EtcdDump);
 
-    await assertOpens(host, etcd);
+    await assertOpens(t, host, etcd);
   });
 }
 
 type Host = {
   readonly folder: string;
+  readonly clockShiftMs: number;
   /** Makes one of the recorded data directories the coordinator's. */
   readonly useData: (name: string) => { readonly hasSnapshot: boolean };
   readonly run: (name: "duck-agent" | "duck-coordinator", ...args: readonly string[]) => RunningProgram;
   readonly duckctl: (...args: readonly string[]) => Promise<CliResult>;
 };
 
-async function assertOpens(host: Host, shown: Shown): Promise<RunningProgram> {
-  const coordinator = host.run("duck-coordinator");
-  await coordinator.event(({ event }) => event === "coordinator.started");
+/** Runs the coordinator in this process, which is faster. The first test of each level covers the built program. */
+async function assertOpens(t: TestContext, host: Host, shown: Shown): Promise<void> {
+  // The stored paths start with /proc/self/cwd.
+  const previousFolder = process.cwd();
+  process.chdir(host.folder);
+  atEnd(t, () => process.chdir(previousFolder));
+  const source = configSource("clusterduck.yaml");
+  const coordinator = await startCoordinator({
+    file: await source.read(),
+    source,
+    clock: { ...systemClock, wallMs: () => Date.now() + host.clockShiftMs },
+    random: systemRandom,
+    logger: silentLogger,
+    env: process.env,
+    onFailure: assert.ifError,
+  });
+  atEnd(t, () => coordinator.stop());
+  await assertShows(host, shown);
+}
+
+async function assertShows(host: Host, shown: Shown): Promise<void> {
   const ask = async (...args: readonly string[]): Promise<unknown> =>
     JSON.parse(await succeed(host, ...args, "-o", "json"));
   const rendered = join(host.folder, "haproxy.cfg");
@@ -137,7 +165,6 @@ async function assertOpens(host: Host, shown: Shown): Promise<RunningProgram> {
     proxies.flatMap(({ error, health }) => [error, health?.problem ?? ""]),
   );
   assert.deepEqual(problems.filter(Boolean), []);
-  return coordinator;
 }
 
 /** Recreates the recorded host: its services respond, and its clock continues from the end of the recording. */
@@ -163,9 +190,11 @@ async function prepareHost(
     const service = await serveNode(folder, name);
     atEnd(t, () => service.close().closeAllConnections());
   }
-  const env = { ...process.env, ...shiftedClock(join(folder, "clock"), shown.atMs - Date.now()).env };
+  const clockShiftMs = shown.atMs - Date.now();
+  const env = { ...process.env, ...shiftedClock(join(folder, "clock"), clockShiftMs).env };
   return {
     folder,
+    clockShiftMs,
     useData: (name) => {
       renameSync(join(folder, name), join(folder, "data"));
       return { hasSnapshot: readdirSync(join(folder, "data")).some((file) => file.endsWith(".snap")) };

@@ -99,7 +99,8 @@ function startAgent(t: TestContext, coordinator: string, files: TlsConfig | null
 const isConnected = (line: { event: string }): boolean => line.event === "stream.connected";
 
 test("coordinator, agent and duckctl work together over mutual TLS, each in its role", async (t) => {
-  const { grpc, duckctl } = await startCoordinator(t, await tier.issue("member", "c1"));
+  const member = await tier.issue("member", "c1");
+  const { grpc, duckctl } = await startCoordinator(t, member);
   const files = await tier.issue("agent", "a1");
 
   await startAgent(t, grpc, files).event(isConnected);
@@ -122,6 +123,19 @@ test("coordinator, agent and duckctl work together over mutual TLS, each in its 
   // A local user who can open the coordinator's Unix socket needs no certificate.
   const plain = await duckctl(null, "status");
   assert.equal(plain.code, 0, plain.err);
+
+  // The coordinator's own certificate can read the status, but cannot act as an operator.
+  const ownStatus = await duckctl(member, "status");
+  assert.notEqual(ownStatus.code, 7, ownStatus.err);
+  assert.match(ownStatus.out, /c1/);
+  for (const words of [
+    ["nodes", "add", "web", "127.0.0.1:9"],
+    ["coordinators", "list"],
+  ]) {
+    const { code, err } = await duckctl(member, ...words);
+    assert.equal(code, 7, err);
+    assert.match(err, /it is for member "c1", but ControlService requires a certificate for a client/);
+  }
 });
 
 test("an agent can only use the ID in its certificate", async (t) => {
@@ -158,7 +172,7 @@ test("an agent can only use the ID in its certificate", async (t) => {
 });
 
 longTest(
-  "each kind of invalid agent certificate is reported by both the agent and the coordinator",
+  "each kind of invalid agent certificate is reported by both sides, and the agent connects as soon as it is renewed",
   async (t) => {
     const { grpc, program } = await startCoordinator(t, await tier.issue("member", "c1"));
     const cases = [
@@ -181,27 +195,28 @@ longTest(
 
     for (const { files, id, words } of cases) {
       const agent = startAgent(t, grpc, files, id);
+      if (id === "old") await agent.event((line) => line.event === "tls.not_valid");
       const ended = await agent.event((line) => line.event === "stream.ended");
       const { message, hint } = ended["error"] as { message: string; hint: string };
 
       assert.match(message, words);
       assert.ok(message.includes(files.cert) && hint !== "", message);
+
+      await tier.replace(files, { role: "agent", name: id, cluster: "test" });
+      agent.signal("SIGHUP");
+      await agent.event(isConnected);
       await agent.kill();
     }
     const logged = await program.event((line) => line.event === "tls.refused");
     assert.match(JSON.stringify(logged), /agent \\"old\\".*duckctl tls renew/);
+
+    // An agent that trusts another CA refuses the coordinator, and names the file to fix.
+    const distrusting = startAgent(t, grpc, await foreign.issue("agent", "a1"));
+    const ended = await distrusting.event((line) => line.event === "stream.ended");
+    const { message } = ended["error"] as { message: string };
+    assert.match(message, /Cannot trust .*: its certificate is not signed by a CA in ".*agent-a1.*\.ca"/);
   },
 );
-
-longTest("an agent that trusts another CA refuses the coordinator, and names the file to fix", async (t) => {
-  const { grpc } = await startCoordinator(t, await tier.issue("member", "c1"));
-  const files = await foreign.issue("agent", "a1");
-
-  const ended = await startAgent(t, grpc, files).event((line) => line.event === "stream.ended");
-
-  const { message } = ended["error"] as { message: string };
-  assert.match(message, /Cannot trust .*: its certificate is not signed by a CA in ".*agent-a1.*\.ca"/);
-});
 
 longTest("a coordinator does not start with unusable certificates", async (t) => {
   const home = folder(t);
@@ -289,83 +304,51 @@ longTest(
   },
 );
 
-test("renewed certificates are loaded on SIGHUP and automatically, without breaking any stream", async (t) => {
-  const memberFiles = await tier.issue("member", "c1");
-  const agentFiles = await tier.issue("agent", "a1");
-  const { grpc, program, duckctl } = await startCoordinator(t, memberFiles);
-  const agent = startAgent(t, grpc, agentFiles);
-  await agent.event(isConnected);
+longTest(
+  "an invalid certificate is refused, and a renewed one is loaded on SIGHUP or automatically, without breaking any stream",
+  async (t) => {
+    const memberFiles = await tier.issue("member", "c1");
+    const agentFiles = await tier.issue("agent", "a1");
+    const { grpc, program, duckctl } = await startCoordinator(t, memberFiles);
+    const agent = startAgent(t, grpc, agentFiles);
+    await agent.event(isConnected);
 
-  await tier.replace(
-    memberFiles,
-    { role: "member", name: "c1", cluster: "test" },
-    { lifetimeMs: 40 * DAY_MS },
-  );
-  program.signal("SIGHUP");
-  await until(() => reloadedExpiries(program).length === 1, "the coordinator has reloaded");
-  // The agent detects its changed file without a signal.
-  await tier.replace(agentFiles, { role: "agent", name: "a1", cluster: "test" }, { lifetimeMs: 40 * DAY_MS });
-  await agent.event((line) => line.event === "tls.reloaded");
+    writeFileSync(memberFiles.key, "nothing");
+    program.signal("SIGHUP");
+    const failed = await program.event((line) => line.event === "config.reload_failed");
+    assert.match(JSON.stringify(failed), /is not an unencrypted PEM private key/);
+    assert.equal((await duckctl(admin, "status")).code, 0);
 
-  const [expiry = ""] = reloadedExpiries(program);
-  assert.ok(Date.parse(expiry) > Date.now() + 39 * DAY_MS, expiry);
-  const status = await duckctl(admin, "agents", "list");
-  assert.match(status.out, /a1 .*connected/);
-  assert.deepEqual(
-    agent.events.filter(({ event }) => event === "stream.ended"),
-    [],
-  );
-  assert.deepEqual(
-    program.events.filter(({ event }) => event === "agent.lost"),
-    [],
-  );
-});
+    await tier.replace(
+      memberFiles,
+      { role: "member", name: "c1", cluster: "test" },
+      { lifetimeMs: 40 * DAY_MS },
+    );
+    program.signal("SIGHUP");
+    await until(() => reloadedExpiries(program).length === 1, "the coordinator has reloaded");
+    await program.event((line) => line.event === "config.reloaded");
+    // The agent detects its changed file without a signal.
+    await tier.replace(
+      agentFiles,
+      { role: "agent", name: "a1", cluster: "test" },
+      { lifetimeMs: 40 * DAY_MS },
+    );
+    await agent.event((line) => line.event === "tls.reloaded");
 
-longTest("an agent whose certificate has expired connects as soon as it is renewed", async (t) => {
-  const { grpc } = await startCoordinator(t, await tier.issue("member", "c1"));
-  const files = await tier.issue("agent", "a1", { wallMs: Date.now() - 10 * DAY_MS });
-  const agent = startAgent(t, grpc, files);
-  await agent.event((line) => line.event === "tls.not_valid");
-  await agent.event((line) => line.event === "stream.ended");
-
-  await tier.replace(files, { role: "agent", name: "a1", cluster: "test" });
-  agent.signal("SIGHUP");
-
-  await agent.event(isConnected);
-});
-
-longTest("a reload refuses an invalid certificate and keeps the previous one", async (t) => {
-  const files = await tier.issue("member", "c1");
-  const { program, duckctl } = await startCoordinator(t, files);
-  const key = readFileSync(files.key);
-  writeFileSync(files.key, "nothing");
-
-  program.signal("SIGHUP");
-  const failed = await program.event((line) => line.event === "config.reload_failed");
-
-  assert.match(JSON.stringify(failed), /is not an unencrypted PEM private key/);
-  assert.equal((await duckctl(admin, "status")).code, 0);
-  writeFileSync(files.key, key);
-  program.signal("SIGHUP");
-  await program.event((line) => line.event === "config.reloaded");
-});
-
-test("a coordinator's own certificate can read its status, but cannot act as an operator", async (t) => {
-  const files = await tier.issue("member", "c1");
-  const { duckctl } = await startCoordinator(t, files);
-
-  const ownStatus = await duckctl(files, "status");
-  assert.notEqual(ownStatus.code, 7, ownStatus.err);
-  assert.match(ownStatus.out, /c1/);
-  for (const words of [
-    ["nodes", "add", "web", "127.0.0.1:9"],
-    ["coordinators", "list"],
-  ]) {
-    const denied = await duckctl(files, ...words);
-    assert.equal(denied.code, 7, denied.err);
-    assert.match(denied.err, /it is for member "c1", but ControlService requires a certificate for a client/);
-  }
-});
+    const [expiry = ""] = reloadedExpiries(program);
+    assert.ok(Date.parse(expiry) > Date.now() + 39 * DAY_MS, expiry);
+    const status = await duckctl(admin, "agents", "list");
+    assert.match(status.out, /a1 .*connected/);
+    assert.deepEqual(
+      agent.events.filter(({ event }) => event === "stream.ended"),
+      [],
+    );
+    assert.deepEqual(
+      program.events.filter(({ event }) => event === "agent.lost"),
+      [],
+    );
+  },
+);
 
 longTest(
   "the reload command fails with the reason for an invalid certificate, and the daemon keeps the previous one",
@@ -404,13 +387,14 @@ agent: {id: a1, coordinators: ["127.0.0.1:1"], state_dir: state, pid_file: a1.pi
 );
 
 longTest(
-  "the embedded agent needs its own certificate, and the error says so when it is missing",
+  "the embedded agent needs its own certificate, and duck-coordinator status uses the coordinator's",
   async (t) => {
     const home = folder(t);
     const file = join(home, "clusterduck.yaml");
     const [member, agent] = [await tier.issue("member", "c1"), await tier.issue("agent", "a1")];
+    const port = await freePort();
     const yaml = (tls: string): string =>
-      `coordinator: {id: c1, data_dir: data, listen: "127.0.0.1:0", http: off, tls: ${section(member)}}
+      `coordinator: {id: c1, data_dir: data, listen: "127.0.0.1:${port}", http: off, tls: ${section(member)}}
 agent: {id: a1, state_dir: agent${tls}}\n`;
     writeFileSync(file, yaml(""));
     const without = runProgram("duck-coordinator", ["--dev", "-c", file]);
@@ -422,27 +406,13 @@ agent: {id: a1, state_dir: agent${tls}}\n`;
     const program = runProgram("duck-coordinator", ["--dev", "-c", file]);
     atEnd(t, () => program.kill());
     await program.event(isConnected);
+    await program.event((line) => line.event === "coordinator.started");
+
+    const status = runProgram("duck-coordinator", ["status", "-c", file]);
+    atEnd(t, () => status.kill());
+    assert.equal(await status.ended, 0, status.text());
   },
 );
-
-longTest("duck-coordinator status authenticates with the coordinator's own certificate", async (t) => {
-  const home = folder(t);
-  const file = join(home, "clusterduck.yaml");
-  const port = await freePort();
-  const files = await tier.issue("member", "c1");
-  writeFileSync(
-    file,
-    `coordinator: {id: c1, data_dir: data, listen: "127.0.0.1:${port}", http: off, tls: ${section(files)}}`,
-  );
-  const program = runProgram("duck-coordinator", ["-c", file]);
-  atEnd(t, () => program.kill());
-  await program.event((line) => line.event === "coordinator.started");
-
-  const status = runProgram("duck-coordinator", ["status", "-c", file]);
-  atEnd(t, () => status.kill());
-
-  assert.equal(await status.ended, 0, status.text());
-});
 
 /** Returns the expiry times of the certificates that a program has reloaded. */
 function reloadedExpiries(program: RunningProgram): readonly string[] {
