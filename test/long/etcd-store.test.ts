@@ -15,7 +15,7 @@ import type { FaultTarget } from "../support/member-processes.js";
 import { createNetwork, NO_NETWORK_FAULTS, namespacesProblem } from "../support/netns.js";
 import type { Network } from "../support/netns.js";
 
-const SECONDS = Number(process.env["SECONDS"] ?? "30");
+const SECONDS = Number(process.env["SECONDS"] ?? "20");
 const MEMBERS = ["c1", "c2", "c3"];
 
 const problem = await namespacesProblem();

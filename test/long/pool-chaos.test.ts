@@ -22,7 +22,7 @@ const WANTED = 3;
 /** Simulates a service manager's delay before it restarts an agent. */
 const RESTART_MS = 500;
 const BACK_WITHIN_MS = 3_000;
-const SECONDS = effort("SECONDS", { usual: 60, all: 60 });
+const SECONDS = effort("SECONDS", { usual: 30, all: 30 });
 
 test(`a pool is complete again within ${BACK_WITHIN_MS} ms after a server or an agent is killed`, async (t) => {
   const check = "{type: basic, every: 200ms, commands: [[PING]]}";

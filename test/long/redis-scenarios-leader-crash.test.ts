@@ -94,7 +94,7 @@ function seenInRoles(isDone: (roles: readonly unknown[][], ports: readonly numbe
         .catch(() => []);
     while (!signal.aborted) {
       if (isDone(await Promise.all(others.map(roleOf)), ports)) return true;
-      await delay(1);
+      await delay(5);
     }
     return false;
   };

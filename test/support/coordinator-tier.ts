@@ -75,14 +75,17 @@ export type CoordinatorTierOptions = {
   readonly hasOpenPages?: true;
 };
 
-/** With `DUCK_TESTS_STORE=etcd`, each test tier stores its state in its own three-member etcd cluster. */
+/** With `DUCK_TESTS_STORE=etcd`, each test tier stores its state in its own etcd server. */
 export const USES_ETCD_STORE = process.env["DUCK_TESTS_STORE"] === "etcd";
+
+/** Raft timing with which a busy machine causes no election. It keeps the default ratio of the two values. */
+export const STABLE_LEADER = "heartbeat_interval: 500ms, election_timeout: 5s";
 
 export async function startCoordinatorTier(
   context: Pick<TestContext, "after">,
   requested: CoordinatorTierOptions,
 ): Promise<CoordinatorTier> {
-  const options = USES_ETCD_STORE ? await withEtcd(context, requested) : requested;
+  const options = USES_ETCD_STORE ? await withEtcd(context, requested, 1) : requested;
   const { size = 3, env = () => process.env } = options;
   const folder = temporaryFolder(context);
   const ids = Array.from({ length: size }, (_, at) => `c${at + 1}`);

@@ -4,7 +4,6 @@ import { once } from "node:events";
 import { createWriteStream } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
 /** A line of a program's log. */
@@ -30,6 +29,8 @@ export type RunningProgram = {
 
 /** Starting three programs concurrently can take 20 s on a busy test machine. */
 const EVENT_TIMEOUT_MS = 60_000;
+/** A program that has exited emits no "close" event while one of its children holds its stderr. */
+const EXIT_POLL_MS = 250;
 /** An optional folder for a copy of each program's log, for debugging flaky tests. */
 const LOGS = process.env["DUCK_TESTS_LOGS"];
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
@@ -50,12 +51,28 @@ export function runProgram(
   const child = spawn(command, rest, { stdio: ["ignore", "ignore", "pipe"], env });
   const events: LoggedEvent[] = [];
   let plainOutput = "";
+  const waiters = new Set<() => void>();
+  const wakeAll = (): void => waiters.forEach((wake) => wake());
+  const nextEventOrExit = (): Promise<void> =>
+    new Promise((resolve) => {
+      const wake = (): void => {
+        clearTimeout(timer);
+        waiters.delete(wake);
+        resolve();
+      };
+      const timer = setTimeout(wake, EXIT_POLL_MS);
+      waiters.add(wake);
+    });
+  child.on("close", wakeAll);
   const copy = LOGS === undefined ? null : createWriteStream(join(LOGS, `${name}-${child.pid}.log`));
   createInterface({ input: child.stderr }).on("line", (line) => {
     copy?.write(`${line}\n`);
     const logged = parseLine(line);
     if (logged === null) plainOutput += `${line}\n`;
-    else events.push(logged);
+    else {
+      events.push(logged);
+      wakeAll();
+    }
   });
   return {
     pid: child.pid ?? 0,
@@ -70,7 +87,7 @@ export function runProgram(
           const last = events.slice(-5).map((line) => JSON.stringify(line));
           throw new Error(`${name} never logged what was awaited:\n${plainOutput}${last.join("\n")}`);
         }
-        await delay(5);
+        await nextEventOrExit();
       }
     },
     signal: (signal) => void child.kill(signal),

@@ -14,12 +14,14 @@ export interface SteadyLoad {
 }
 
 const CLIENTS = 4;
+/** Allows up to 400 requests per second. Without a pause, the clients use a whole core. */
+const PAUSE_MS = 20;
 const REQUEST_TIMEOUT_MS = 10_000;
 
 /** Starts clients that send requests to a proxy continuously. Any result other than status 200 is a failure. */
 export function startSteadyLoad(
   port: number,
-  { pauseMs = 0, timeoutMs = REQUEST_TIMEOUT_MS } = {},
+  { pauseMs = PAUSE_MS, timeoutMs = REQUEST_TIMEOUT_MS } = {},
 ): SteadyLoad {
   let isStopped = false;
   const pool = new Agent({ keepAlive: true, maxSockets: CLIENTS });
@@ -28,7 +30,7 @@ export function startSteadyLoad(
       const problem = await get(port, agent, timeoutMs);
       report.requests++;
       if (problem !== null) report.failures.push(`${new Date().toISOString()} ${problem}`);
-      if (pauseMs > 0) await delay(pauseMs);
+      await delay(pauseMs);
     }
   };
   const fresh: LoadReport = { requests: 0, failures: [] };

@@ -18,7 +18,8 @@ const STEP_TIMEOUT_MS = 60_000;
 /** Above this CPU pressure, observers abstain and the output differs from the page, so the step timeout is paused. */
 const OVERLOADED_PERCENT = 50;
 const LONGEST_STEP_MS = 300_000;
-const RETRY_MS = 300;
+/** The pause between attempts grows, because each attempt starts a program. */
+const RETRY_MS = { min: 500, max: 2_000 };
 /** The exit code of duckctl when no coordinator responds. */
 const UNREACHABLE = 4;
 
@@ -127,7 +128,7 @@ async function run(
     const isReadOnly = READ_COMMANDS.test(step.command) && !WRITE_COMMANDS.test(step.command);
     const isTimedOut = remainingMs <= 0 || attemptAtMs - startedAtMs > LONGEST_STEP_MS;
     if (!isReadOnly || isTimedOut) assert.fail(failure(step, page, problem));
-    await delay(RETRY_MS);
+    await delay(Math.min(RETRY_MS.max, RETRY_MS.min + (attemptAtMs - startedAtMs) / 2));
     if (!isOverloaded()) remainingMs -= performance.now() - attemptAtMs;
   }
 }
