@@ -1,12 +1,14 @@
-/** Builds dist/: one bundle and one V8 code cache per program, and the web UI. */
+/** Builds dist/: one bundle and one V8 code cache per program, the web UI, the SBOM and the licence file. */
 import { execFileSync } from "node:child_process";
-import { copyFile, rename, rm, writeFile } from "node:fs/promises";
+import { copyFile, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 import { buildPage } from "./build-page.mjs";
 import { bundlePrograms } from "./bundle.mjs";
-import { licencesOf } from "./licences.mjs";
+import { bundledComponents } from "./sbom/components.mjs";
+import { cycloneDx, SBOM_FILE } from "./sbom/cyclonedx.mjs";
+import { licenceFile } from "./sbom/licences.mjs";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 
@@ -38,8 +40,8 @@ export async function buildPrograms({ outdir = join(root, "dist"), plugins = [],
       await buildPage(join(fresh, "web")),
     ];
     await writeEntryFiles(fresh);
-    const inputs = results.flatMap(({ metafile }) => Object.keys(metafile.inputs));
-    await writeFile(join(fresh, "licences.txt"), await licencesOf(root, inputs));
+    // Only tests patch the programs, and their builds are not distributed.
+    if (plugins.length === 0) await writeNotices(fresh, results);
     // The file contains only types, so it is a valid declaration file.
     await copyFile(join(root, "common/extension/api.ts"), join(fresh, "extension.d.ts"));
     if (hasCodeCache)
@@ -51,6 +53,15 @@ export async function buildPrograms({ outdir = join(root, "dist"), plugins = [],
   } finally {
     await rm(fresh, { recursive: true, force: true });
   }
+}
+
+/** @param {string} dist @param {readonly { metafile: import("esbuild").Metafile }[]} results */
+async function writeNotices(dist, results) {
+  const metafiles = results.map(({ metafile }) => metafile);
+  const components = bundledComponents(root, metafiles);
+  const manifest = JSON.parse(await readFile(join(root, "package.json"), "utf8"));
+  await writeFile(join(dist, SBOM_FILE), cycloneDx(manifest, components));
+  await writeFile(join(dist, "licences.txt"), licenceFile(components));
 }
 
 /**

@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 
 import { PROGRAMS } from "../build.mjs";
+import { executableLicences, executableSbom } from "./notices.js";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -18,6 +19,9 @@ const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2";
 /** Builds one executable from the running Node binary and the contents of dist/. `work` is a scratch folder. */
 export async function buildExecutable(file: string, work: string): Promise<void> {
   const dist = join(ROOT, "dist");
+  const notices = { sbom: join(work, "sbom"), licences: join(work, "licences") };
+  await writeFile(notices.sbom, executableSbom());
+  await writeFile(notices.licences, executableLicences());
   await build({
     absWorkingDir: ROOT,
     entryPoints: ["scripts/package/launcher.ts"],
@@ -39,6 +43,7 @@ export async function buildExecutable(file: string, work: string): Promise<void>
     disableExperimentalSEAWarning: true,
     assets: {
       "contents.json": contents,
+      ...notices,
       ...Object.fromEntries(names.map((name) => [name, join(dist, "bundles", name)])),
     },
   };

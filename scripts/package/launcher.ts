@@ -11,6 +11,9 @@ import { constants, Script } from "node:vm";
 /** The programs that operators run. The others are internal helpers. */
 const PUBLIC_PROGRAMS = ["duck-agent", "duck-coordinator", "duckctl"];
 
+/** Embedded files that `clusterduck NAME` prints. */
+const NOTICES = ["sbom", "licences"];
+
 /** At the end of a cache file (bin/start.js). Not verified here: source, cache and Node are one file. */
 const CHECKSUM_BYTES = 4;
 
@@ -26,12 +29,15 @@ const invokedAs = basename(process.argv0);
 
 if (programs.includes(firstArgName)) run(firstArgName, cliArgs);
 else if (programs.includes(invokedAs)) run(invokedAs, [invokedAs, ...cliArgs]);
+else if (NOTICES.includes(first)) print(first);
 // Behave like Node when code, such as a user's module, runs `process.execPath` with a JavaScript file.
 else if (/\.[cm]?js$/.test(first)) {
   process.argv = [executablePath, ...cliArgs];
   void importModule(pathToFileURL(first).href);
 } else {
-  process.stderr.write(`error: Name the program to run\n  ${invokedAs} ${PUBLIC_PROGRAMS.join("|")} ...\n`);
+  process.stderr.write(
+    `error: Name the program to run\n  ${invokedAs} ${PUBLIC_PROGRAMS.join("|")} ...\n  ${invokedAs} ${NOTICES.join("|")}\n`,
+  );
   process.exitCode = 2;
 }
 
@@ -42,6 +48,15 @@ function run(program: string, args: readonly string[]): void {
   const main = new Script(text, { filename: `${program}.js`, cachedData }).runInThisContext() as Bundle;
   // Programs find examples/ relative to the dist/ folder of a package.
   main(requireBuiltin, join(process.execPath, "../dist"), importModule);
+}
+
+function print(asset: string): void {
+  process.stdout.on("error", ({ code, message }: NodeJS.ErrnoException) => {
+    if (code === "EPIPE") return;
+    process.stderr.write(`error: Cannot write the output: ${message}\n`);
+    process.exitCode = 1;
+  });
+  process.stdout.write(getAsset(asset, "utf8"));
 }
 
 /** Returns a view of the embedded asset, without copying it. */

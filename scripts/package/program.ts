@@ -3,7 +3,6 @@
  * The executable embeds the Node binary that runs this script.
  */
 import { execFileSync } from "node:child_process";
-import { existsSync } from "node:fs";
 import { cp, mkdir, mkdtemp, readdir, readFile, rename, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
@@ -12,9 +11,11 @@ import { gzipSync } from "node:zlib";
 
 import { completionScript } from "../../cli/completion/completion-script.js";
 import { VERSION } from "../../common/version.js";
+import { SBOM_FILE } from "../sbom/cyclonedx.mjs";
 import { debianArchitecture, debianVersion } from "./debian-names.js";
 import { buildExecutable } from "./executable.js";
 import { manualPages } from "./manual-pages.js";
+import { executableLicences, executableSbom } from "./notices.js";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const OUT = join(ROOT, "package");
@@ -101,7 +102,8 @@ async function layOut(tree: string, executable: string): Promise<void> {
   await put("usr/share/zsh/vendor-completions/_duckctl", completionScript("zsh"));
   await put("usr/share/fish/vendor_completions.d/duckctl.fish", completionScript("fish"));
   // Slim container images keep only this file of a package's documentation.
-  await put("usr/share/doc/clusterduck/copyright", await licences());
+  await put("usr/share/doc/clusterduck/copyright", executableLicences());
+  await put(`usr/lib/clusterduck/${SBOM_FILE}`, executableSbom());
 
   await put("DEBIAN/conffiles", "/etc/logrotate.d/clusterduck\n");
   const control = await readFile(join(ROOT, "deploy/debian/control"), "utf8");
@@ -115,22 +117,4 @@ async function layOut(tree: string, executable: string): Promise<void> {
   );
   // The builder's umask must not decide who can read the installed files.
   execFileSync("chmod", ["-R", "u=rwX,go=rX", tree]);
-}
-
-/** Our licence, followed by those of everything that the executable contains. */
-async function licences(): Promise<string> {
-  const node = [join(dirname(process.execPath), "../LICENSE"), "/usr/share/doc/nodejs/LICENSE"].find(
-    existsSync,
-  );
-  if (node === undefined)
-    throw new Error(
-      `Cannot find the licence of ${process.execPath}: take a Node of nodejs.org or nodesource.com`,
-    );
-  const parts = [
-    "clusterduck <https://github.com/kakserpom/clusterduck>: LGPL-3.0-or-later",
-    ...["LICENSE", "COPYING", "dist/licences.txt"].map((file) => join(ROOT, file)),
-  ];
-  const [title = "", ...files] = parts;
-  const texts = await Promise.all([...files, node].map((file) => readFile(file, "utf8")));
-  return [title, ...texts].join(`\n\n${"=".repeat(80)}\n\n`);
 }

@@ -10,7 +10,7 @@ import { VERSION } from "../../common/version.js";
 import { dependencyTarballs } from "../../scripts/package-test-downloads.mjs";
 import { temporaryFolder } from "../support/at-end.js";
 import { commitAll } from "../support/git.js";
-import { assertProgramsWork, offlineNpm } from "../support/npm-install.js";
+import { assertNoticesInstalled, assertProgramsWork, offlineNpm } from "../support/npm-install.js";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const PROGRAMS = ["duckctl", "duck-agent", "duck-coordinator"];
@@ -30,6 +30,7 @@ test("a global install from a git URL builds the programs, which name the commit
 
   const bin = join(prefix, "bin");
   assert.deepEqual(versionsIn(bin), new Set([`${VERSION} (commit ${commit.slice(0, 12)})\n`]));
+  assertNoticesInstalled(prefix);
   await assertProgramsWork(t, bin);
 });
 

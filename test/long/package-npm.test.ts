@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 
 import { temporaryFolder } from "../support/at-end.js";
-import { assertProgramsWork, offlineNpm } from "../support/npm-install.js";
+import { assertNoticesInstalled, assertProgramsWork, offlineNpm } from "../support/npm-install.js";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -18,6 +18,7 @@ test("the programs and the web UI work after npm has installed the tarball", asy
 
   npm(folder, "install", "--global", "--prefix", folder, join(folder, tarball));
 
+  assertNoticesInstalled(folder);
   await assertProgramsWork(t, join(folder, "bin"));
   const [installed, built] = [join(folder, "bin/duckctl"), join(ROOT, "bin/duckctl.js")].map((program) =>
     execFileSync(program, ["version"], { encoding: "utf8" }),

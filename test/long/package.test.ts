@@ -60,6 +60,7 @@ test("the package works without Node, keeps its configuration when upgraded, and
   );
   assert.equal(run("systemctl is-active duck-agent duck-coordinator || true"), "inactive\ninactive\n");
   assert.match(run("cat /usr/share/doc/clusterduck/docs/how-to/install.md"), /^# Install/);
+  assertNotices(run);
   run("cp /usr/share/doc/clusterduck/examples/clusterduck.yaml /etc/clusterduck/");
   assert.match(run("duck-coordinator validate && duck-agent validate"), /is valid: .*\n.*is valid: /);
   writeFileSync(join(root, "etc/clusterduck/clusterduck.yaml"), CONFIG);
@@ -111,6 +112,18 @@ test("the package works without Node, keeps its configuration when upgraded, and
   assert.equal(run(LIST_FILES), before);
   assert.equal(run("grep clusterduck /etc/passwd /etc/group /etc/shadow /etc/gshadow || true"), "");
 });
+
+/** The executable prints the same SBOM and licences that the package installs, and both cover Node. */
+function assertNotices(run: (commands: string) => string): void {
+  const sbom = run("cd /usr/lib/clusterduck; ./clusterduck sbom | cmp - sbom.cdx.json; cat sbom.cdx.json");
+  for (const text of ["pkg:npm/fastify@", `pkg:generic/node@${process.versions.node}`, "node/openssl"])
+    assert.ok(sbom.includes(text), text);
+  const [print, file] = ["/usr/lib/clusterduck/clusterduck licences", "/usr/share/doc/clusterduck/copyright"];
+  const licences = run(`${print} | cmp - ${file}; cat ${file}`);
+  for (const text of ["GNU LESSER", "Buf Technologies", "Node.js is licensed"])
+    assert.ok(licences.includes(text), text);
+  assert.equal(run(`(${print} | head -c 11) 2>&1`), "clusterduck");
+}
 
 const WEB_SERVER = "/usr/lib/clusterduck/examples/first-run/web-server.mjs";
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 
@@ -27,6 +27,14 @@ export async function offlineNpm(
     npm_config_ignore_scripts: "false",
   };
   return (cwd, ...args) => execFileSync("npm", args, { cwd, env, encoding: "utf8", stdio: "pipe" }).trim();
+}
+
+/** For a package that was built in another folder, this also shows that both files are reproducible. */
+export function assertNoticesInstalled(prefix: string): void {
+  for (const file of ["dist/sbom.cdx.json", "dist/licences.txt"]) {
+    const installed = readFileSync(join(prefix, "lib/node_modules/clusterduck", file), "utf8");
+    assert.equal(installed, readFileSync(new URL(`../../${file}`, import.meta.url), "utf8"));
+  }
 }
 
 /** Starts the installed coordinator and agent in another folder, then queries them with duckctl and fetches the web UI. */
