@@ -31,12 +31,12 @@ export function downloadForPackageTests() {
 
 /** The installed npm packages: the key in package-lock.json, and the file that holds the downloaded tarball. */
 export function dependencyTarballs() {
-  /** @type {{ packages: Record<string, { name?: string, version: string, integrity?: string, optional?: boolean }> }} */
+  /** @type {{ packages: Record<string, { name?: string, version: string, integrity?: string, cpu?: string[] }> }} */
   const { packages } = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8"));
-  return Object.entries(packages).flatMap(([key, { name, version, integrity, optional }]) => {
+  return Object.entries(packages).flatMap(([key, { name, version, integrity, cpu }]) => {
     if (integrity === undefined || !existsSync(join(root, key))) return [];
-    // npm continues without optional packages. These are 200 MB of linter binaries, which the build does not run.
-    if (optional === true && !key.includes("@esbuild/")) return [];
+    // The other native packages are optional: 200 MB of linters, which the build does not run.
+    if (cpu !== undefined && !key.includes("@esbuild/")) return [];
     const spec = `${name ?? key.split("node_modules/").at(-1)}@${version}`;
     return [{ key, spec, integrity, file: join(CACHE, "tarballs", `${spec.replace("/", "+")}.tgz`) }];
   });
