@@ -1,0 +1,25 @@
+/** Skips a test that this machine cannot run. Call these functions in a test or a hook, never at module level. */
+import { findCommand, findProgram, programEnvironment } from "../../scripts/programs/find.mjs";
+import type { ProgramName } from "../../scripts/programs/table.mjs";
+
+// A test file or a benchmark that is started without the runner finds the same programs.
+process.env["PATH"] = programEnvironment(process.env).PATH;
+
+const found = new Map<ProgramName, string>();
+
+/** Returns the path of a program from scripts/programs/table.mjs, or skips the test. */
+export function needProgram(name: ProgramName): string {
+  const path = found.get(name) ?? findProgram(name) ?? skipTest(`${name} is not installed`);
+  found.set(name, path);
+  return path;
+}
+
+/** Returns the path of a common tool that `npm test` does not install, or skips the test. */
+export function needCommand(name: string): string {
+  return findCommand([name]) ?? skipTest(`${name} is not installed`);
+}
+
+/** The runner counts a test that throws this error as skipped. */
+export function skipTest(reason: string): never {
+  throw Object.assign(new Error(reason), { code: "ERR_TEST_NEEDS" });
+}
