@@ -4,22 +4,15 @@ import { readFileSync, readdirSync } from "node:fs";
 import { join, relative } from "node:path";
 import { pathToFileURL } from "node:url";
 
-import { ROOT } from "./parts.mjs";
+import { COLLECT_URL, ROOT } from "./parts.mjs";
 
-/** Replaces `node:test` in files that are left out, so that their tests are counted as skipped. */
-const SKIPPING_RUNNER = `
-import { test as register } from "node:test";
-export const test = (name) => register(name, { skip: "needs --all" });
-export const describe = (...args) => args.at(-1)();`;
-
-/** @param {{ files: readonly string[], skippedFiles: readonly string[], outdir: string }} options */
-export async function bundleTests({ files, skippedFiles, outdir }) {
+/** @param {{ files: readonly string[], outdir: string }} options */
+export async function bundleTests({ files, outdir }) {
   const programs = readdirSync(join(ROOT, "test", "support")).filter((name) => name.endsWith("-program.ts"));
   await build({
     absWorkingDir: ROOT,
     entryPoints: [
       ...files,
-      ...skippedFiles,
       "test/support/processes.ts",
       "common/net/http2-handles.ts",
       ...programs.map((name) => `test/support/${name}`),
@@ -37,7 +30,11 @@ export async function bundleTests({ files, skippedFiles, outdir }) {
     logLevel: "warning",
     plugins: [
       { name: "locations", setup: keepLocations },
-      { name: "skip", setup: (plugin) => skipTestsOf(skippedFiles, plugin) },
+      {
+        name: "collect",
+        setup: (plugin) =>
+          plugin.onResolve({ filter: /^node:test$/ }, () => ({ path: COLLECT_URL, external: true })),
+      },
     ],
   });
 }
@@ -59,12 +56,4 @@ function keepLocations(plugin) {
     const contents = readFileSync(path, "utf8").replaceAll("import.meta.url", JSON.stringify(location));
     return { contents, loader: "ts" };
   });
-}
-
-/** @param {readonly string[]} files @param {import("esbuild").PluginBuild} plugin */
-function skipTestsOf(files, plugin) {
-  plugin.onResolve({ filter: /^node:test$/ }, ({ path, importer }) =>
-    files.includes(relative(ROOT, importer)) ? { path, namespace: "skip" } : undefined,
-  );
-  plugin.onLoad({ filter: /^/, namespace: "skip" }, () => ({ contents: SKIPPING_RUNNER }));
 }

@@ -4,14 +4,21 @@ import { readdir } from "node:fs/promises";
 import { join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 
+import { NEEDS_ALL } from "./skips.mjs";
+
 /**
  * @typedef {object} Part
  * @property {string} name
  * @property {readonly [string, ...string[]]} command
- * @property {"exclusive" | "shared" | "background"} lane See schedule.mjs.
- * @property {boolean} isCheck It counts as one test, which passes if the command exits with 0.
+ * @property {"check" | "exclusive" | "shared" | "browser" | "background"} lane See schedule.mjs.
+ * @property {readonly string[]} files Empty for a static check, which counts as one test.
+ * @property {number} seconds The expected duration.
  */
 
+/** @typedef {import("./durations.mjs").Durations} Durations */
+
+export const COLLECT_URL = new URL("collect.mjs", import.meta.url).href;
+const REPORTER_URL = new URL("reporter.mjs", import.meta.url).href;
 export const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
 const IGNORED_FOLDERS = new Set(["node_modules", "dist", ".git", ".clusterduck", "gen"]);
@@ -34,18 +41,31 @@ const EXCLUSIVE = new Set(
   ),
 );
 
-/**
- * @param {readonly string[]} named Files and folders, relative to the working directory. Empty: all.
- * @param {boolean} isAll
- */
-export async function chooseFiles(named, isAll) {
+/** These measure or stall their process, or change it for good. */
+const OWN_PROCESS =
+  /\/(agent-stream|check-exec|check-redis|free-port|grpc-clients|private-apis|process-stall|schedule)\.test/;
+/** Loading the product costs more CPU time than most files use, so they share a process up to this duration. */
+const SHARED_SECONDS = 45;
+/** Tests without a recorded duration get their own process, and start first. */
+const UNKNOWN_SECONDS = 3_600;
+
+/** @param {readonly string[]} named Files and folders, relative to the working directory. Empty: all. */
+export async function chooseFiles(named) {
   const all = await testFiles(ROOT);
   const unknown = named.filter((name) => !all.some((file) => isNamed(file, name)));
-  const skippedFiles = named.length > 0 || isAll ? [] : all.filter((file) => file.startsWith("test/long/"));
-  const files = all.filter((file) =>
-    named.length > 0 ? named.some((name) => isNamed(file, name)) : !skippedFiles.includes(file),
-  );
-  return { files, skippedFiles, unknown };
+  const files = all.filter((file) => named.length === 0 || named.some((name) => isNamed(file, name)));
+  return { files, unknown };
+}
+
+/** @param {string} file */
+export function isLongFile(file) {
+  return file.startsWith("test/long/");
+}
+
+/** Tests are timed and scheduled in units: a file under test/, or a source folder. @param {string} file */
+export function unitOf(file) {
+  const [top = "", next = ""] = file.split("/");
+  return top === "test" ? file : top === "coordinator" ? `${top}/${next}` : top;
 }
 
 /** @param {string} file @param {string} name */
@@ -65,46 +85,70 @@ async function testFiles(folder) {
   return found.sort();
 }
 
-/** @returns {Part[]} */
-export function checkParts() {
+/** @param {Durations} recorded @returns {Part[]} */
+export function checkParts(recorded) {
   return Object.entries(CHECKS).map(([name, [program, ...args]]) => ({
     name,
     command: [join(ROOT, "node_modules", ".bin", program), ...args],
-    lane: "background",
-    isCheck: true,
+    lane: "check",
+    files: [],
+    seconds: recorded[name]?.[0] ?? UNKNOWN_SECONDS,
   }));
 }
 
 /**
- * Files under test/ start servers and get a process each. Unit tests share one process per source folder.
- * @param {{ files: readonly string[], skippedFiles: readonly string[], folder: string }} options `folder` has the bundles.
+ * @param {{ files: readonly string[], folder: string, hasLongTests: boolean, recorded: Durations }} options `folder`
+ *   has the bundles.
  * @returns {Part[]}
  */
-export function testParts({ files, skippedFiles, folder }) {
-  /** @type {Map<string, readonly string[]>} */
-  const groups = new Map(skippedFiles.length === 0 ? [] : [["test/long (skipped)", skippedFiles]]);
-  for (const file of files) {
-    const [top = "", next = ""] = file.split("/");
-    const name = top === "test" ? file : top === "coordinator" ? `${top}/${next}` : top;
-    groups.set(name, [...(groups.get(name) ?? []), file]);
+export function testParts({ files, folder, hasLongTests, recorded }) {
+  /** @param {string} file */
+  const isSkipped = (file) => !hasLongTests && isLongFile(file);
+  /** @type {{ units: string[], lane: Part["lane"], seconds: number, kind: string }[]} */
+  const groups = [];
+  for (const unit of new Set(files.map(unitOf))) {
+    const lane = isSkipped(unit) ? "shared" : laneOf(unit);
+    // The wall time of a background part is mostly waiting.
+    const seconds = isSkipped(unit)
+      ? 0
+      : (recorded[unit]?.[lane === "background" ? 1 : 0] ?? UNKNOWN_SECONDS);
+    const kind = OWN_PROCESS.test(unit) ? unit : unit.startsWith("test/") ? lane : "source";
+    const group = groups.find((each) => each.kind === kind && each.seconds + seconds <= SHARED_SECONDS);
+    if (group === undefined) groups.push({ units: [unit], lane, seconds, kind });
+    else Object.assign(group, { units: [...group.units, unit], seconds: group.seconds + seconds });
   }
-  return [...groups].map(([name, members]) => ({
-    name,
-    command: [process.execPath, "--enable-source-maps", "--test-reporter=spec", entry(folder, name, members)],
-    lane: EXCLUSIVE.has(name) ? "exclusive" : name.startsWith("test/simulation/") ? "background" : "shared",
-    isCheck: false,
-  }));
+  return groups.map(({ units, lane, seconds }, index) => {
+    const members = files.filter((file) => units.includes(unitOf(file)));
+    const entry = join(folder, `part-${index}.mjs`);
+    writeFileSync(entry, entryProgram(members, isSkipped));
+    return {
+      name: `${units[0]}${units.length > 1 ? ` and ${units.length - 1} more` : ""}`,
+      command: [process.execPath, "--enable-source-maps", `--test-reporter=${REPORTER_URL}`, entry],
+      lane,
+      files: members,
+      seconds,
+    };
+  });
 }
 
-/**
- * Writes a program that runs the tests of some files in turn.
- * @param {string} folder @param {string} name @param {readonly string[]} members
- */
-function entry(folder, name, members) {
-  const path = join(folder, `${name.replaceAll("/", "-")}.entry.mjs`);
-  const imports = members.map((file) => `import "./${file.replace(/ts$/, "js")}";\n`);
+/** @param {string} unit @returns {Part["lane"]} */
+function laneOf(unit) {
+  if (EXCLUSIVE.has(unit)) return "exclusive";
+  if (unit.startsWith("test/integration/web-")) return "browser";
+  return unit.startsWith("test/simulation/") ? "background" : "shared";
+}
+
+/** @param {readonly string[]} files @param {(file: string) => boolean} isSkipped */
+function entryProgram(files, isSkipped) {
+  const quote = JSON.stringify;
+  const rows = files.map((file) => {
+    const [path, skip] = [`./${file.replace(/ts$/, "js")}`, isSkipped(file) ? NEEDS_ALL : null];
+    return `{ name: ${quote(file)}, load: () => import(${quote(path)}), skip: ${quote(skip)} }`;
+  });
   // Tests run parts of the daemons, and need the same workaround for Node's HTTP/2 crash.
-  const keep = 'import { keepHttp2Handles } from "./common/net/http2-handles.js";\nkeepHttp2Handles();\n';
-  writeFileSync(path, imports.join("") + keep);
-  return path;
+  return `import { keepHttp2Handles } from "./common/net/http2-handles.js";
+import { runFiles } from ${quote(COLLECT_URL)};
+keepHttp2Handles();
+await runFiles([${rows.join(",\n")}]);
+`;
 }

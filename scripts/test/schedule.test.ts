@@ -11,7 +11,8 @@ async function starts(lanes: Record<string, Part["lane"]>, seconds: Record<strin
     name,
     lane,
     command: ["true"],
-    isCheck: false,
+    files: [],
+    seconds: seconds[name] ?? 0,
   }));
   const [running, stop] = [new Set<string>(), new AbortController()];
   const started = new Map<string, string[]>();
@@ -22,28 +23,46 @@ async function starts(lanes: Record<string, Part["lane"]>, seconds: Record<strin
     await nextTurn();
     running.delete(name);
   };
-  await schedule(parts, { seconds, run, signal: stop.signal, cores: 1 });
+  await schedule(parts, { run, signal: stop.signal, cores: 1 });
   return started;
 }
 
-test("a new part starts first, and the others from the longest to the shortest", async () => {
-  const lanes = { short: "shared", long: "shared", added: "shared", medium: "shared" } as const;
+test("parts start from the longest to the shortest", async () => {
+  const lanes = { short: "shared", long: "shared", medium: "shared" } as const;
 
   const started = await starts(lanes, { short: 1, medium: 5, long: 60 });
 
-  assert.deepEqual([...started.keys()], ["added", "long", "medium", "short"]);
+  assert.deepEqual([...started.keys()], ["long", "medium", "short"]);
 });
 
 test("only background parts run concurrently with an exclusive one", async () => {
-  const lanes = { server: "shared", stress: "exclusive", fuzz: "exclusive", lint: "background" } as const;
+  const lanes = { server: "shared", stress: "exclusive", fuzz: "exclusive", model: "background" } as const;
 
-  const started = await starts(lanes, { server: 100, stress: 2, fuzz: 1, lint: 1 });
+  const started = await starts(lanes, { server: 100, stress: 2, fuzz: 1, model: 1 });
 
-  assert.deepEqual(Object.fromEntries(started), { lint: [], stress: ["lint"], fuzz: [], server: [] });
+  assert.deepEqual(Object.fromEntries(started), { model: [], stress: ["model"], fuzz: [], server: [] });
 });
 
 test("no part starts after an interruption", async () => {
   const started = await starts({ first: "exclusive", second: "shared" }, {}, "first");
 
   assert.deepEqual([...started.keys()], ["first"]);
+});
+
+test("the static checks end before any test starts", async () => {
+  const started = await starts({ server: "shared", lint: "check" }, { server: 100, lint: 1 });
+
+  assert.deepEqual(
+    [...started],
+    [
+      ["lint", []],
+      ["server", []],
+    ],
+  );
+});
+
+test("browser parts run one at a time", async () => {
+  const started = await starts({ first: "browser", second: "browser" }, {});
+
+  assert.deepEqual(Object.fromEntries(started), { first: [], second: [] });
 });
