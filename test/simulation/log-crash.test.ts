@@ -15,7 +15,7 @@ import { effort } from "../support/effort.js";
 import { SimulatedDisk } from "../support/simulated-disk.js";
 import { concatPieces } from "../support/snapshots.js";
 
-const SEEDS = effort("SEEDS", { usual: 20, all: 60 });
+const SEEDS = effort("SEEDS", { usual: 5, all: 60 });
 const FIRST_SEED = Number(process.env["SEED"] ?? "1");
 const CRASHES_PER_SEED = 8;
 

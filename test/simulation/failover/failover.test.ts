@@ -2,33 +2,53 @@
  * Redis servers, their local agents and three coordinators, under faults of every kind. SEEDS=10000 runs more seeds;
  * SEED=7 replays one with its events: SEED=7 node --import tsx --test test/simulation/failover/failover.test.ts
  */
-import { test } from "node:test";
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { after, test } from "node:test";
 
-import { effort } from "../../support/effort.js";
-import { runFailoverSeed } from "./run.js";
+import { quickIf } from "../../support/effort.js";
+import type { ScenarioResult } from "../../support/failover-scenarios-program.js";
+import { testProgram } from "../../support/test-program.js";
+import type { ScenarioTitle } from "./scenario.js";
 
-test("under random faults, one primary accepts writes and no acknowledged write is destroyed", async (context) => {
-  const one = process.env["SEED"];
-  if (one !== undefined) {
-    await runFailoverSeed(Number(one), (line) => process.stdout.write(`${line}\n`));
-    return;
-  }
-  const totals = {
-    seeds: effort("SEEDS", { usual: 6, all: 100 }),
-    acknowledged: 0,
-    failovers: 0,
-    interventions: 0,
+const seed = process.env["SEED"];
+if (seed === undefined) await defineScenarioTests();
+else
+  test(`seed ${seed} breaks no rule`, async () => {
+    const { runFailoverSeed } = await import("./run.js");
+    await runFailoverSeed(Number(seed), (line) => process.stdout.write(`${line}\n`));
+  });
+
+/** The scenarios run in a child process, because the async hooks of node:test slow down every promise. */
+async function defineScenarioTests(): Promise<void> {
+  const child = spawn(
+    process.execPath,
+    ["--enable-source-maps", ...testProgram("failover-scenarios-program")],
+    {
+      stdio: ["ignore", "inherit", "inherit", "ipc"],
+    },
+  );
+  const exited = once(child, "exit");
+  const receive = async <Message>(): Promise<Message> => {
+    const [message] = await Promise.race([
+      once(child, "message"),
+      exited.then(([code, signal]) => assert.fail(`the simulation exited with ${code ?? signal}`)),
+    ]);
+    return message;
   };
-  for (let seed = 1; seed <= totals.seeds; seed++) {
-    const { acknowledged, failovers, interventions } = await runFailoverSeed(seed);
-    totals.acknowledged += acknowledged;
-    totals.failovers += failovers;
-    totals.interventions += interventions;
-  }
-  context.diagnostic(JSON.stringify(totals));
-});
+  const titles = await receive<ScenarioTitle[]>();
+  after(async () => {
+    child.kill();
+    await exited;
+  });
 
-test("a replica that was attached to one primary is backed up before the next primary overwrites it", async () => {
-  // The primary restarts with old data, and the operator promotes the primary before it, which lacks the replica's writes.
-  await runFailoverSeed(814);
-});
+  for (const [index, { name, isQuick }] of titles.entries())
+    quickIf(isQuick)(name, async (context) => {
+      child.send(index);
+      const { failure, note } = await receive<ScenarioResult>();
+
+      if (failure !== undefined) assert.fail(failure);
+      if (note !== undefined) context.diagnostic(note);
+    });
+}

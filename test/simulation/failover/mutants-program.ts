@@ -6,10 +6,7 @@
 import { withMutatedTree, runNode } from "../mutant-tree.js";
 import { MUTANTS, mutate } from "./mutants.js";
 
-const SEEDS = process.env["MUTANT_SEEDS"] ?? "300";
-const SCENARIOS = ["fencing", "availability", "scenarios"].map(
-  (name) => `test/simulation/failover/${name}.test.ts`,
-);
+process.env["SEEDS"] = process.env["MUTANT_SEEDS"] ?? "300";
 
 for (const mutant of MUTANTS) {
   const [name] = mutant;
@@ -19,15 +16,10 @@ for (const mutant of MUTANTS) {
 }
 
 async function hunt(folder: string): Promise<string | null> {
-  for (const file of SCENARIOS) {
-    const failed = /^not ok \d+ - (.*)$/m.exec(
-      await runNode(folder, ["--test", "--test-reporter=tap", file]),
-    )?.[1];
-    if (failed !== undefined) return `scenario: ${failed}`;
-  }
-  const [line = ""] = (
-    await runNode(folder, ["test/simulation/failover/hunt-program.ts", "1", SEEDS, "1"])
-  ).split("\n");
-  const { found, seed } = JSON.parse(line) as { readonly found?: string; readonly seed?: number };
-  return found === undefined ? null : `seed ${seed}: ${found}`;
+  const output = await runNode(folder, ["test/support/failover-scenarios-program.ts"]);
+  const { failed, failure = "" } = JSON.parse(output) as {
+    readonly failed?: string;
+    readonly failure?: string;
+  };
+  return failed === undefined ? null : `${failed} ${/SEED=\d+/.exec(failure)?.[0] ?? ""}`;
 }

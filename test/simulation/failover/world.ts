@@ -65,6 +65,8 @@ export class FailoverWorld {
   readonly #sentMs = [0];
   /** A stranger has changed a role since the cluster was last healthy. */
   wasChangedByStranger = false;
+  /** Every event that a coordinator or an agent has logged as an error. */
+  readonly loggedErrors: LogFields[] = [];
   /** The first rule that was broken. */
   failure: Error | null = null;
   /** Mean interval between writes. */
@@ -219,7 +221,7 @@ export class FailoverWorld {
   async run(durationMs: number): Promise<void> {
     const untilMs = this.clock.monotonicMs() + durationMs;
     while (this.clock.monotonicMs() < untilMs) {
-      // Lets the test runner time out a test that hangs.
+      // Lets a scenario that hangs notice the exit of its parent process.
       await nextTurn();
       await this.clock.advance(Math.min(STEP_MS, untilMs - this.clock.monotonicMs()));
       if (this.failure !== null) throw this.failure;
@@ -441,7 +443,10 @@ export class FailoverWorld {
       ...silentLogger,
       info: write,
       warn: write,
-      error: write,
+      error: (event, fields) => {
+        this.loggedErrors.push({ who, event, ...fields });
+        write(event, fields);
+      },
       child: () => logger,
     };
     return logger;

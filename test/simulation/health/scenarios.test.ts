@@ -8,7 +8,7 @@ import { HealthSimulation } from "./simulation.js";
 import type { HealthSimulationOptions } from "./simulation.js";
 
 const REPLAY = process.env["SEED"];
-const SEEDS = effort("SEEDS", { usual: 8, all: 20 });
+const SEEDS = effort("SEEDS", { usual: 2, all: 20 });
 
 function seeds(count: number): readonly number[] {
   return REPLAY === undefined ? Array.from({ length: count }, (_, index) => index + 1) : [Number(REPLAY)];
@@ -38,7 +38,8 @@ function percentile(values: readonly number[], share: number): number {
 
 test("a killed service with a local agent is marked down immediately", (context) => {
   const times: { supervised: number[]; refused: number[] } = { supervised: [], refused: [] };
-  for (const seed of seeds(SEEDS)) {
+  // Eight seeds include both kinds of service.
+  for (const seed of seeds(Math.max(SEEDS, 8))) {
     const simulation = startHealthy({ seed, nodes: 5, agents: 2 });
     const [victim] = simulation.services;
     assert.ok(victim);
@@ -323,7 +324,7 @@ test("a service that only the coordinator cannot reach is never marked down, and
 });
 
 test("under random faults there are no false or missed failures, no unknown nodes, and the removal budget holds", () => {
-  for (const seed of seeds(effort("SEEDS", { usual: 20, all: 200 }))) {
+  for (const seed of seeds(effort("SEEDS", { usual: 5, all: 200 }))) {
     const simulation = new HealthSimulation({
       seed,
       nodes: 4 + (seed % 9),

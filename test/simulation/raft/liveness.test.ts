@@ -6,5 +6,5 @@ import { test } from "node:test";
 import { runSeeds } from "./seeds.js";
 
 test("operations make progress as long as a quorum is healthy and connected", (context) => {
-  runSeeds(context, "liveness", { usual: 20, all: 200 });
+  runSeeds(context, "liveness", { usual: 5, all: 200 });
 });

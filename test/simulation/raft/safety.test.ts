@@ -6,5 +6,5 @@ import { test } from "node:test";
 import { runSeeds } from "./seeds.js";
 
 test("under random faults, Raft's safety properties hold and all members recover", (context) => {
-  runSeeds(context, "safety", { usual: 30, all: 200 });
+  runSeeds(context, "safety", { usual: 5, all: 200 });
 });

@@ -1,7 +1,6 @@
-import { availableParallelism } from "node:os";
-import { performance } from "node:perf_hooks";
 import type { TestContext } from "node:test";
 import { effort } from "../../support/effort.js";
+import { assertTotals } from "../totals.js";
 import { runRaftSeed } from "./run.js";
 import type { RaftSimulationMode } from "./run.js";
 
@@ -16,14 +15,6 @@ export function runSeeds(
     runRaftSeed(mode, Number(one), (line) => process.stdout.write(`${line}\n`));
     return;
   }
-  const startedMs = performance.now();
-  const totals = { seeds: effort("SEEDS", amount), acknowledged: 0, committed: 0, terms: 0 };
-  for (let seed = 1; seed <= totals.seeds; seed++) {
-    const report = runRaftSeed(mode, seed);
-    totals.acknowledged += report.acknowledged;
-    totals.committed += report.committed;
-    totals.terms += report.terms;
-  }
-  const seconds = Math.round((performance.now() - startedMs) / 1000);
-  context.diagnostic(`${JSON.stringify(totals)} in ${seconds} s, ${availableParallelism()} processors`);
+  const reports = Array.from({ length: effort("SEEDS", amount) }, (_, at) => runRaftSeed(mode, at + 1));
+  context.diagnostic(assertTotals(reports, { acknowledged: 20, committed: 20, terms: 1.5 }));
 }

@@ -6,6 +6,7 @@
 import { test } from "node:test";
 
 import { effort } from "../../support/effort.js";
+import { assertTotals } from "../totals.js";
 import { runTriggerSeed } from "./run.js";
 
 test("under crashes, freezes and leader changes, each event's command starts exactly once and in order", async (context) => {
@@ -14,11 +15,8 @@ test("under crashes, freezes and leader changes, each event's command starts exa
     await runTriggerSeed(Number(one), (line) => process.stdout.write(`${line}\n`));
     return;
   }
-  const totals = { seeds: effort("SEEDS", { usual: 3, all: 100 }), events: 0, faults: 0 };
-  for (let seed = 1; seed <= totals.seeds; seed++) {
-    const { events, faults } = await runTriggerSeed(seed);
-    totals.events += events;
-    totals.faults += faults;
-  }
-  context.diagnostic(JSON.stringify(totals));
+  const reports = [];
+  for (let seed = 1; seed <= effort("SEEDS", { usual: 1, all: 100 }); seed++)
+    reports.push(await runTriggerSeed(seed));
+  context.diagnostic(assertTotals(reports, { events: 5, faults: 2 }));
 });

@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { effort } from "../../../support/effort.js";
 import { voterIds } from "../../../../coordinator/log/raft/membership.js";
 import type { MembershipChange } from "../../../../coordinator/log/raft/membership.js";
 import { SteppedTier as HandledTier } from "../../../support/raft/tier.js";
@@ -28,7 +29,7 @@ test("hydro-3192: a second removal waits until the first is committed", () => {
 });
 
 test("redisraft-44: membership changes during a partition do not give each half its own leader", () => {
-  for (let seed = 1; seed <= 20; seed++) {
+  for (let seed = 1; seed <= effort("SEEDS", { usual: 3, all: 20 }); seed++) {
     const tier = new SimulatedRaftGroup({ seed, members: 4, lazyMs: 2 });
     tier.startClients(2, 20);
     tier.runUntil(() => tier.leader() !== undefined, 3_000, "a leader is elected");

@@ -1,0 +1,211 @@
+/** One scenario for each rule that prevents two primaries, or protects data from a server that is not ours. */
+import assert from "node:assert/strict";
+
+import { stopCoordinators } from "../harmless-faults.js";
+import { boot, killPod, partition, powerOff, reuseAddress, stallAgent, stallRedis } from "../host-faults.js";
+import { PRESUME_DEAD_MS, runUntilReplaced } from "../lasting-faults.js";
+import { runUntilHealthy } from "../run.js";
+import { quickScenario, scenario } from "../scenario.js";
+import { assertHasWrite, partitionFromCoordinators, start } from "../scene.js";
+import type { FailoverWorld } from "../world.js";
+
+async function assertNoFailover(world: FailoverWorld, durationMs: number): Promise<void> {
+  const before = world.committedPrimary?.addr;
+  await world.run(durationMs);
+  assert.equal(world.committedPrimary?.addr, before);
+  assert.notDeepEqual(world.problems, []);
+}
+
+quickScenario(
+  "a primary that wakes from a stall behind a partition acknowledges no write sent after its replacement",
+  async () => {
+    const { world, servers } = await start();
+    const [old] = servers;
+
+    const wake = stallRedis(old);
+    partition(world, old.host);
+    await runUntilReplaced(world, old, 6_000);
+    old.write(-1);
+    wake();
+
+    assert.ok(!old.entries.some(({ write }) => write === -1));
+  },
+);
+
+scenario(
+  "a new leader waits for the long lease of an agent that has not learned of a lower down_after",
+  async () => {
+    const { world, servers } = await start({ downAfterMs: 12_000 });
+    const [old] = servers;
+
+    const wake = stallAgent(world, old);
+    world.configure({ downAfterMs: 1_000 });
+    await world.run(700);
+    partition(world, old.host);
+    wake();
+    world.tier.leader?.process.kill();
+
+    await runUntilReplaced(world, old, 16_000);
+    assert.ok(!old.takesWrites);
+  },
+);
+
+for (const hasErrorStats of [true, false])
+  scenario(
+    `the leader waits for the failsafe to end, ${hasErrorStats ? "with" : "without"} a count of its queries`,
+    async () => {
+      const { world, servers } = await start();
+      const [old, ...others] = servers;
+      for (const redis of servers) redis.hasErrorStats = hasErrorStats;
+
+      // The primary's agent still reaches the replicas, but their agents cannot report that the primary works.
+      for (const redis of others) world.agentOf(redis).kill();
+      partitionFromCoordinators(world, old);
+
+      await runUntilReplaced(world, old, 12_000);
+      assert.ok(!old.takesWrites);
+    },
+  );
+
+scenario(
+  "a replica is not promotable until the primary's agent has stored that it must watch it",
+  async () => {
+    const { world, servers } = await start();
+    const [old, ...others] = servers;
+    const agent = world.agentOf(old);
+    for (const redis of others) world.setMaintenance(redis, true);
+    await world.run(2_000);
+
+    agent.saveMs = 60_000;
+    for (const redis of others) world.setMaintenance(redis, false);
+    await world.run(2_000);
+    partition(world, old.host);
+    agent.kill();
+    agent.start();
+
+    await assertNoFailover(world, 10_000);
+    assert.ok(old.takesWrites);
+  },
+);
+
+scenario("a primary whose agent died before a partition is not presumed dead", async () => {
+  const { world, servers } = await start();
+
+  world.agentOf(servers[0]).kill();
+  await world.run(5_000);
+  partition(world, servers[0].host);
+
+  await assertNoFailover(world, PRESUME_DEAD_MS + 10_000);
+});
+
+scenario(
+  "a vanished primary is not presumed dead early, and never with presume_dead_after: off",
+  async () => {
+    const { world, servers } = await start();
+
+    killPod(world, servers[0]);
+    await assertNoFailover(world, PRESUME_DEAD_MS - 1_000);
+    world.configure({ presumeDeadAfterMs: "off" });
+
+    await assertNoFailover(world, 10_000);
+  },
+);
+
+scenario(
+  "a primary that returns empty from a power loss, without its agent or a leader, overwrites no replica",
+  async () => {
+    const { world, servers, first } = await start();
+    const [old, ...others] = servers;
+
+    const restart = stopCoordinators(world.coordinators);
+    powerOff(world, old);
+    await world.run(8_000);
+    // These agents cannot win the race with Redis's reconnection now.
+    const wakes = others.map((redis) => stallAgent(world, redis));
+    world.network.power(old.host, true);
+    old.start({ isWiped: true, loadMs: 0 });
+    await world.run(6_000);
+    assertHasWrite(first, others);
+    for (const end of [...wakes, restart]) end();
+    boot(world, old);
+
+    await runUntilHealthy(world, "after the power loss");
+  },
+);
+
+for (const what of ["address", "name"] as const)
+  for (const [index, role] of ["the primary", "a replica"].entries())
+    scenario(`a foreign server that gets the ${what} of ${role} is neither changed nor trusted`, async () => {
+      const { world, servers, first } = await start();
+      const lost = servers[index === 0 ? 0 : 1];
+
+      if (what === "address") killPod(world, lost);
+      else lost.crash();
+      await world.run(2_000);
+      const end = reuseAddress(world, lost, what);
+      await runUntilReplaced(world, lost, PRESUME_DEAD_MS);
+      await world.run(5_000);
+      end();
+      await runUntilHealthy(world, "with the server back");
+
+      assertHasWrite(first, servers);
+    });
+
+scenario(
+  "replicas that have copied a foreign server do not replace the primary when it returns",
+  async () => {
+    const { world, servers, first } = await start();
+    const [old, ...others] = servers;
+    const wakes = others.map((redis) => stallAgent(world, redis));
+    killPod(world, old);
+    await world.run(500);
+    const end = reuseAddress(world, old, "address");
+    await world.run(4_000);
+    assert.ok(others.every(({ entries }) => entries.length > old.entries.length));
+
+    for (const wake of wakes) wake();
+    await world.run(1_000);
+    end();
+    await runUntilHealthy(world, "with the primary back");
+
+    assertHasWrite(first, servers);
+  },
+);
+
+quickScenario(
+  "a lease that expires after the node's name has moved does not fence the foreign server",
+  async () => {
+    const { world, servers } = await start();
+    stopCoordinators(world.coordinators);
+    servers[0].crash();
+    await world.run(500);
+    reuseAddress(world, servers[0], "name");
+
+    // The agent is connected, but has not learned yet which server this is.
+    const wake = stallRedis(world.listeners.get(servers[0].addr) ?? servers[0]);
+    await world.run(12_000);
+    wake();
+
+    await assert.doesNotReject(world.run(1_000));
+  },
+);
+
+scenario("a lagging replica does not become eligible by being attached again", async () => {
+  const { world, servers } = await start({ maxLagMs: 2_000 });
+  const [old, ...others] = servers;
+  // Their agents detach them after 5 s, and the leader attaches them again.
+  partition(
+    world,
+    old.host,
+    others.map(({ host }) => host),
+  );
+  await world.run(9_000);
+
+  const restart = stopCoordinators(world.coordinators);
+  world.runScript(old, 20_000);
+  restart();
+  await world.run(3_000);
+  old.crash();
+
+  await assertNoFailover(world, 3_000);
+});
