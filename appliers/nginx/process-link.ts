@@ -65,7 +65,7 @@ export function createProcessLink({ target, mode }: Pick<ApplierOptions, "target
 /** The base directory of relative paths (`-p`) of the running nginx. Null if it uses the compiled-in default. */
 export async function findNginxPrefix(target: PidSource): Promise<string | null> {
   const { master, command } = await findMaster(target);
-  const given = /^nginx: master process .* -p ?(\S+)/.exec(command)?.[1];
+  const given = command.startsWith(MASTER) ? optionOf(command, "p") : undefined;
   if (given === undefined) return null;
   return resolve(await readlink(`/proc/${master}/cwd`).catch(() => "/"), given);
 }
@@ -95,7 +95,19 @@ async function findMaster(target: PidSource): Promise<{ pidFile: string; master:
 async function findPidFile({ reload, path, extraFiles }: PidSource): Promise<string> {
   if (reload.kind === "pidFile") return reload.path;
   const text = await readFile(extraFiles[0] ?? path, "utf8").catch(() => "");
-  return /^[ \t]*pid\s+"?([^\s";]+)/m.exec(text)?.[1] ?? DEFAULT_PID_FILE;
+  const [, doubleQuoted, singleQuoted, bare] =
+    /^[ \t]*pid\s+(?:"([^"\n]+)"|'([^'\n]+)'|([^\s"';]+))/m.exec(text) ?? [];
+  return doubleQuoted ?? singleQuoted ?? bare ?? DEFAULT_PID_FILE;
+}
+
+/** The master's title joins its arguments without quotes, so a value extends to the next option. */
+function optionOf(command: string, letter: "c" | "p"): string | undefined {
+  return command
+    .split(/ -(?=[cegpq])/)
+    .slice(1)
+    .findLast((option) => option.startsWith(letter))
+    ?.slice(1)
+    .trim();
 }
 
 /** The oldest worker that is not shutting down. It changes after a successful reload, but not a failed one. */
@@ -118,7 +130,7 @@ async function findOldestWorker(
 
 /** An error if nginx was started with a different main file. Empty if it was not, or if that is unknown. */
 async function wrongFileError(command: string, { path, program }: ApplierOptions["target"]): Promise<string> {
-  const given = / -c ?(\S+)/.exec(command)?.[1] ?? (await defaultConfigPath(program));
+  const given = optionOf(command, "c") ?? (await defaultConfigPath(program));
   if (given === null || !given.startsWith("/")) return "";
   const real = async (file: string): Promise<string> => realpath(file).catch(() => file);
   if ((await real(given)) === (await real(path))) return "";

@@ -24,13 +24,29 @@ function fakeSystemctl(t: TestContext): { readonly folder: string; readonly call
   return { folder, calls: () => readFileSync(join(folder, "told"), "utf8") };
 }
 
+test("a program path with spaces or systemd's special characters is quoted in the unit", async (t) => {
+  const { folder } = fakeSystemctl(t);
+  const { argv } = process;
+  t.after(() => void (process.argv = argv));
+  process.argv = [process.execPath, "/opt/my apps/100%/${x}/duck-agent.js"];
+
+  await runWithSystemd("duck-agent", folder);
+
+  const unit = readFileSync(join(folder, "duck-agent.service"), "utf8");
+  for (const verb of ["run", "reload"])
+    assert.ok(unit.includes(` "/opt/my apps/100%%/$\${x}/duck-agent.js" ${verb} `), unit);
+});
+
 test("a missing unit is installed once, with the path of the running program", async (t) => {
   const { folder, calls } = fakeSystemctl(t);
 
   await runWithSystemd("duck-agent", folder);
 
   const unit = readFileSync(join(folder, "duck-agent.service"), "utf8");
-  assert.match(unit, new RegExp(`^ExecStart=${process.execPath} \\S+ run -c /etc/clusterduck`, "m"));
+  assert.match(
+    unit,
+    new RegExp(`^ExecStart="?${process.execPath}"? (\\S+|".+") run -c /etc/clusterduck`, "m"),
+  );
   assert.doesNotMatch(unit, /\/usr\/bin\/duck-agent/);
   const [enable, restart] = ["enable duck-agent.service", "reload-or-restart duck-agent.service"];
   const first = ["cat duck-agent.service", "daemon-reload", enable, restart];

@@ -42,13 +42,21 @@ export async function runWithSystemd(
     await systemctl("cat", unit);
   } catch {
     const packaged = `/usr/bin/${program}`;
-    const command = `${process.execPath} ${process.argv[1] ?? packaged}`;
-    await replaceFile(join(unitFolder, unit), (await readUnit(program)).replaceAll(packaged, command), 0o644);
+    // systemd expands variables in arguments, but not in the path of the executable.
+    const script = (process.argv[1] ?? packaged).replaceAll("$", () => "$$");
+    const command = `${unitArgument(process.execPath)} ${unitArgument(script)}`;
+    const text = (await readUnit(program)).replaceAll(packaged, () => command);
+    await replaceFile(join(unitFolder, unit), text, 0o644);
     await systemctl("daemon-reload");
   }
   await systemctl("enable", unit);
   // Reloads a running service without interrupting it, and starts a stopped one.
   await systemctl("reload-or-restart", unit);
+}
+
+/** Quotes a path for a unit's command line, where a space separates arguments and `%` starts a specifier. */
+function unitArgument(path: string): string {
+  return /^[\w/.@+-]+$/.test(path) ? path : JSON.stringify(path.replaceAll("%", "%%"));
 }
 
 /** Reads our unit file. @throws ClusterduckError NOT_FOUND in the single executable, which has no deploy folder. */

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 
 import { childrenOf, commandLineOf } from "../../appliers/file/process-table.js";
+import { needProgram } from "./needs.js";
 import { until } from "./until.js";
 
 export type NginxServer = {
@@ -18,6 +19,13 @@ export type NginxServer = {
   stop(): Promise<void>;
 };
 
+/** Directives for an `http` block. The compiled-in folders exist only if root has installed and started nginx. */
+export function temporaryPaths(folder: string): string {
+  return ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
+    .map((name) => `${name}_temp_path "${folder}/temporary";`)
+    .join(" ");
+}
+
 /** Starts nginx and waits until it has workers and has written `pidFile`, which its configuration must name. */
 export async function startNginx(options: {
   readonly file: string;
@@ -25,6 +33,7 @@ export async function startNginx(options: {
   /** The base directory for relative paths. */
   readonly prefix?: string;
 }): Promise<NginxServer> {
+  needProgram("nginx");
   const prefix = options.prefix === undefined ? [] : ["-p", options.prefix];
   // Use a separate process group, so that `crash` kills the workers and nothing else.
   const child = spawn("nginx", [...prefix, "-c", options.file, "-g", "daemon off;"], {
