@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { execFileSync, spawn, spawnSync } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,23 +8,30 @@ import type { TestContext } from "node:test";
 
 import { atEnd } from "../test/support/at-end.js";
 import { freePort } from "../test/support/free-port.js";
+import { needProgram } from "../test/support/needs.js";
 import { until } from "../test/support/until.js";
-import { findValkey } from "../test/support/valkey.js";
 import { findRedisProcess } from "./find-process.js";
 import { parseInfo } from "./info-text.js";
 
 const skip = spawnSync("unshare", ["--pid", "--net", "--fork", "true"]).status !== 0 && "it needs namespaces";
 const NOBODY = 65_534;
-const valkey = findValkey();
 
-type Container = { port: number; host?: string; hasOwnNetwork?: boolean; program?: string; flags?: string };
+type Container = {
+  port: number;
+  host?: string;
+  hasOwnNetwork?: boolean;
+  program?: "valkey-server";
+  flags?: string;
+};
 
 /** Starts a renamed server as PID 1, and keeps one connection to it open. */
 async function startContainer(t: TestContext, options: Container) {
   const { port, host = "127.0.0.1", hasOwnNetwork = false, program = "redis-server", flags = "" } = options;
+  needProgram("redis-server");
+  if (hasOwnNetwork) needProgram("ip");
   const cwd = mkdtempSync(join(tmpdir(), "duck-find-"));
   atEnd(t, () => rmSync(cwd, { recursive: true }));
-  symlinkSync(execFileSync("which", [program], { encoding: "utf8" }).trim(), join(cwd, "store"));
+  symlinkSync(needProgram(program), join(cwd, "store"));
   const script = `${hasOwnNetwork ? "ip link set lo up;" : ""} exec ./store --bind ${host} --port ${port} ${flags}`;
   const namespaces = ["--pid", "--kill-child", ...(hasOwnNetwork ? ["--net"] : [])];
   const server = spawn("unshare", [...namespaces, "sh", "-c", script], { cwd });
@@ -56,18 +63,11 @@ const LAYOUTS = [
   },
   { name: "one port in separate networks", hasOwnNetwork: true },
   { name: "one port on different addresses", otherHost: "127.0.0.2" },
-  { name: "Valkey on one port", hasOwnNetwork: true, program: valkey.program, missing: valkey.skip },
+  { name: "Valkey on one port", hasOwnNetwork: true, program: "valkey-server" as const },
 ];
 
-for (const {
-  name,
-  isSamePort = true,
-  otherHost = "127.0.0.1",
-  users = [0, NOBODY],
-  missing = false,
-  ...both
-} of LAYOUTS)
-  test(`two containers with ${name} are told apart`, { skip: skip || missing }, async (t) => {
+for (const { name, isSamePort = true, otherHost = "127.0.0.1", users = [0, NOBODY], ...both } of LAYOUTS)
+  test(`two containers with ${name} are told apart`, { skip }, async (t) => {
     const port = await freePort();
     const first = await startContainer(t, { ...both, port });
     const second = await startContainer(t, {

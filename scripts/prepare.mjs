@@ -23,7 +23,7 @@ if (!PURPOSES.includes(purpose)) fail(`usage: node scripts/prepare.mjs ${PURPOSE
 requireNode();
 if (purpose === "test-all") {
   await installPrograms(testPrograms(true));
-  downloadForPackageTests();
+  if (process.env["DUCK_TESTS_INSTALL"] !== "0") downloadForPackageTests();
   process.exit(0);
 }
 if (purpose === "install") removeLinkToTemporaryClone(root);
@@ -72,7 +72,9 @@ function isBuilt() {
     "coordinator",
     "proto",
     "redis",
+    "scripts/build.mjs",
     "scripts/bundle.mjs",
+    "scripts/sbom",
     "sentinel",
     "triggers",
     "web",

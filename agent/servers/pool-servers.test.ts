@@ -73,11 +73,18 @@ test("a pool's server gets its command's environment, and not the agent's", asyn
   assert.equal(readFileSync(join(cwd, "seen"), "utf8"), "own,\n");
 });
 
-test("a server of another user can write into its folder", { skip: process.getuid?.() !== 0 }, async (t) => {
-  const { stateDir } = await startOne(t, { command: ["touch", "{dir}/seen"], user: "nobody" });
+test(
+  "a server of another user can write into its folder",
+  { skip: process.getuid?.() !== 0 && "only root can switch users" },
+  async (t) => {
+    const { stateDir } = await startOne(t, { command: ["touch", "{dir}/seen"], user: "nobody" });
 
-  await until(() => existsSync(join(new ServerNotes(stateDir).dataDir("cache-pool-7"), "seen")), "its file");
-});
+    await until(
+      () => existsSync(join(new ServerNotes(stateDir).dataDir("cache-pool-7"), "seen")),
+      "its file",
+    );
+  },
+);
 
 test("a new pool server that keeps exiting is reported with its exit code", async (t) => {
   const { pool } = await startOne(t, { command: ["sh", "-c", "exit 3"] });

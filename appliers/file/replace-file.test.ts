@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 import { atEnd, temporaryFolder } from "../../test/support/at-end.js";
+import { needProgram } from "../../test/support/needs.js";
 import { decodeFile } from "./file-bytes.js";
 import { readOrNull, stageFile } from "./replace-file.js";
 
@@ -27,6 +28,8 @@ test("the old file stays until the commit, and its mode stays after it", async (
 const aclOf = (path: string): string => execFileSync("getfacl", ["-cnp", path], { encoding: "utf8" });
 
 test("a replaced file keeps its ACL and extended attributes, and gets nothing from its directory's default ACL", async (t) => {
+  needProgram("acl");
+  needProgram("attr");
   const dir = await temporaryFolder(t);
   const [shared, plain] = [join(dir, "shared.cfg"), join(dir, "plain.cfg")];
   for (const path of [shared, plain]) await writeFile(path, "old", { mode: 0o640 });

@@ -12,6 +12,7 @@ import type { TestContext } from "node:test";
 import { Client, Metadata, credentials, status } from "@grpc/grpc-js";
 import { AgentService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import { needProgram } from "../../test/support/needs.js";
 import { DAY_MS, createTlsTier } from "../../test/support/tls.js";
 import type { TestTlsTier } from "../../test/support/tls.js";
 import type { TlsConfig } from "../config/model.js";
@@ -120,6 +121,7 @@ test("a client certificate of the installation is accepted, and the handler gets
 });
 
 test("an untrusted certificate without a name or with a malformed address is refused like any other", async (t) => {
+  needProgram("openssl");
   const { server } = await start(t, await tier.issue("member", "c1"));
   const make = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout -";
 

@@ -17,6 +17,10 @@ const FONT_CONFIG = `<fontconfig>
   <dir prefix="relative">usr/share/fonts</dir>
   <cachedir prefix="xdg">fontconfig</cachedir>
 </fontconfig>`;
+/** An installed nginx loads this module through /etc. nginx uses only its last -g, so that one repeats the caller's. */
+const LOAD_STREAM_MODULE = `given= previous=
+for argument; do [ "$previous" = -g ] && given=$argument; previous=$argument; done
+set -- "$@" -g "load_module \\"$cache/debian/usr/lib/nginx/modules/ngx_stream_module.so\\"; $given"`;
 
 /** @param {readonly import("./table.mjs").ProgramName[]} names @param {AbortSignal} signal */
 export async function unpackIntoCache(names, signal) {
@@ -67,6 +71,7 @@ function launcherOf(path) {
     `export LD_LIBRARY_PATH="${libraries.map(inCache).join(":")}"`,
     `export PYTHONPATH="${inCache(TREE)}/usr/lib/python3/dist-packages"`,
     `export FONTCONFIG_FILE="${inCache(TREE)}/fonts.conf"`,
+    ...(path.endsWith("/nginx") ? [LOAD_STREAM_MODULE] : []),
     `exec "${inCache(path)}" "$@"`,
   ];
 }

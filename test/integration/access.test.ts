@@ -25,6 +25,7 @@ import { longTest } from "../support/effort.js";
 import { runDuckctl } from "../support/duckctl.js";
 import type { CliResult } from "../support/duckctl.js";
 import { freePort } from "../support/free-port.js";
+import { needProgram } from "../support/needs.js";
 import { runProgram } from "../support/program.js";
 import { createTlsTier } from "../support/tls.js";
 import { until } from "../support/until.js";
@@ -409,7 +410,7 @@ test("a public certificate with an RSA key is also presented", async (t) => {
     "-addext",
     "subjectAltName=DNS:duck.example.org",
   ];
-  execFileSync("openssl", [...request, "-keyout", key, "-out", cert], { stdio: "ignore" });
+  execFileSync(needProgram("openssl"), [...request, "-keyout", key, "-out", cert], { stdio: "ignore" });
   const port = await freePort();
   const place = `listen: "127.0.0.1:0", http: "0.0.0.0:${port}", tls: ${JSON.stringify(await tier.issue("member", "c1"))}, http_tls: ${JSON.stringify({ cert, key })}`;
   await startCoordinatorProgram(t, coordinatorYaml(CLUSTERS, place));

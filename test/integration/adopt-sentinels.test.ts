@@ -11,6 +11,7 @@ import { Redis } from "ioredis";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
 import { freePorts } from "../support/free-port.js";
+import { needProgram } from "../support/needs.js";
 import { startRealSentinel } from "../support/real-sentinel.js";
 import { startRedis } from "../support/redis-server.js";
 import { startTestTier } from "../support/test-tier.js";
@@ -251,7 +252,7 @@ function startSentinel(
     "sentinel sentinel-pass sentinel-pw",
   ];
   writeFileSync(file, [...lines, ...watches.map((line) => `sentinel ${line}`), ""].join("\n"));
-  const child = spawn("redis-server", [file, "--sentinel"], { stdio: "ignore" });
+  const child = spawn(needProgram("redis-server"), [file, "--sentinel"], { stdio: "ignore" });
   atEnd(t, async () => {
     const gone = once(child, "exit");
     child.kill("SIGKILL");

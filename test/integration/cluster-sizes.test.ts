@@ -14,6 +14,7 @@ import { longTest } from "../support/effort.js";
 import { envoyConfig } from "../support/envoy-golden.js";
 import { freePort } from "../support/free-port.js";
 import { clusterSlice, haproxyConfig, nodeSlice, viewOf } from "../support/haproxy-views.js";
+import { needProgram } from "../support/needs.js";
 import { nginxConfig } from "../support/nginx-golden.js";
 import { startRendered, renderedText, writeNginxFile } from "../support/rendered-proxy.js";
 import { startWebServer } from "../support/web-server.js";
@@ -88,7 +89,7 @@ test("nginx's zones fit memory pages of 16 and 64 KiB", async (t) => {
   const check = async (view: BalancerView, pageBytes: number): Promise<string> => {
     const { file } = await writeNginxFile(folder, view);
     const env = { ...process.env, LD_PRELOAD: library, PAGE_BYTES: String(pageBytes) };
-    return (await promisify(execFile)("nginx", ["-t", "-c", file], { env })).stderr;
+    return (await promisify(execFile)(needProgram("nginx"), ["-t", "-c", file], { env })).stderr;
   };
   // A zone is fullest just before its size doubles.
   const sizes = [1, 32, 160, 300, 416, 928];

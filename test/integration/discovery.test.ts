@@ -13,6 +13,7 @@ import { coordinatorYaml, startCoordinatorProgram } from "../support/coordinator
 import { startCoordinatorTier } from "../support/coordinator-tier.js";
 import { longTest } from "../support/effort.js";
 import { freePort, freePorts } from "../support/free-port.js";
+import { needProgram } from "../support/needs.js";
 import { runProgram } from "../support/program.js";
 import type { LoggedEvent, RunningProgram } from "../support/program.js";
 import { until } from "../support/until.js";
@@ -139,8 +140,8 @@ async function programsFor(t: TestContext, port: number) {
   writeFileSync(python, IN_PYTHON.replaceAll("PORT", String(port)));
   writeFileSync(go, IN_GO.replaceAll("PORT", String(port)));
   const commands = {
-    dig: ["dig", "@127.0.0.2", "-p", String(port), "+short", "web.service.duck", "SRV"],
-    Python: ["/usr/bin/python3", python],
+    dig: [needProgram("dig"), "@127.0.0.2", "-p", String(port), "+short", "web.service.duck", "SRV"],
+    Python: [needProgram("dnspython"), python],
     Go: [join(folder, "find")],
   };
   const buildError = await run("go", ["build", "-o", join(folder, "find"), go], { cwd: folder }).then(

@@ -13,6 +13,7 @@ import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { servicesOfCluster, clusterOfSize, startDns, startRecursor } from "../support/dns.js";
 import { freeDnsPort, freePort } from "../support/free-port.js";
 import { startHaproxy } from "../support/haproxy.js";
+import { needProgram } from "../support/needs.js";
 import { until } from "../support/until.js";
 
 const SERVICES = new Map([
@@ -130,11 +131,10 @@ async function assertResolves(resolver: Resolver): Promise<void> {
 async function startResolver(
   t: TestContext,
   port: number,
-  program: string,
+  program: "unbound" | "dnsmasq",
   args: readonly string[],
 ): Promise<Resolver> {
-  const env = { ...process.env, PATH: `${process.env["PATH"] ?? ""}:/usr/sbin` };
-  const child = spawn(program, args, { env, stdio: ["ignore", "ignore", "pipe"] });
+  const child = spawn(needProgram(program), args, { stdio: ["ignore", "ignore", "pipe"] });
   let output = "";
   child.stderr.on("data", (chunk: Buffer) => void (output += chunk.toString()));
   await once(child, "spawn");

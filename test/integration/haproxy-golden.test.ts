@@ -10,6 +10,7 @@ import { validateHaproxyConfig } from "../../appliers/haproxy/validate.js";
 import { temporaryFolder } from "../support/at-end.js";
 import { isOlderThanTwo } from "../support/haproxy.js";
 import { HAPROXY_GOLDEN_DIRECTORY, haproxyGoldenViews } from "../support/haproxy-golden.js";
+import { needProgram } from "../support/needs.js";
 
 /** The user's own configuration, which an include file or a marker block needs. */
 const MAIN = [
@@ -24,9 +25,10 @@ const MAIN = [
 ].join("\n");
 
 for (const name of Object.keys(haproxyGoldenViews)) {
-  const skip =
-    name === "http-attributes" && isOlderThanTwo(6) ? "HAProxy before 2.6 has no @system-ca" : false;
-  test(`HAProxy accepts ${name}.cfg`, { skip }, async (t) => {
+  test(`HAProxy accepts ${name}.cfg`, async (t) => {
+    needProgram("haproxy");
+    if (name === "http-attributes" && isOlderThanTwo(6))
+      return t.skip("HAProxy before 2.6 has no @system-ca");
     const dir = await temporaryFolder(t, "duck-golden-");
     const text = await readFile(join(HAPROXY_GOLDEN_DIRECTORY, `${name}.cfg`), "utf8");
     const hasListener = text.includes("  bind ");

@@ -22,9 +22,11 @@ import { freePort } from "../support/free-port.js";
 import { listenForTest, type ListeningServer } from "../support/listening.js";
 import { until } from "../support/until.js";
 
-const authority = createAuthority();
-const leaf = authority.issue(["DNS:duck.test", "IP:127.0.0.1"]);
-after(() => authority.remove());
+function createCertificates(context: TestContext) {
+  const authority = createAuthority();
+  context.after(() => authority.remove());
+  return { authority, leaf: authority.issue(["DNS:duck.test", "IP:127.0.0.1"]) };
+}
 
 function serve(
   context: TestContext,
@@ -505,6 +507,7 @@ test("a request over a Unix socket uses localhost as Host", async (context) => {
 });
 
 test("over TLS the certificate must be for the URL's host, whatever the node's address", async (context) => {
+  const { authority, leaf } = createCertificates(context);
   const names: unknown[] = [];
   const server = createHttpsServer(
     { cert: leaf.cert, key: leaf.key, SNICallback: (name, done) => (names.push(name), done(null)) },
@@ -532,6 +535,7 @@ test("over TLS the certificate must be for the URL's host, whatever the node's a
 });
 
 test("a client certificate is presented to a server that requests one", async (context) => {
+  const { authority, leaf } = createCertificates(context);
   const server = createHttpsServer(
     { cert: leaf.cert, key: leaf.key, ca: authority.ca, requestCert: true },
     ok,
@@ -549,6 +553,7 @@ test("a client certificate is presented to a server that requests one", async (c
 });
 
 test("a certificate that expires soon is a warning, or degrades the node if configured", async (context) => {
+  const { authority } = createCertificates(context);
   const ending = authority.issue(["IP:127.0.0.1"], { days: 5 });
   const { address } = await listenForTest(
     context,
@@ -567,6 +572,7 @@ test("a certificate that expires soon is a warning, or degrades the node if conf
 });
 
 test("HTTP/2 works over TLS, over plain TCP with prior knowledge, and by negotiation with auto", async (context) => {
+  const { authority, leaf } = createCertificates(context);
   const versions: string[] = [];
   const note = (request: { readonly httpVersion: string }) => versions.push(request.httpVersion);
   const secure = createSecureServer(
@@ -601,6 +607,7 @@ test("HTTP/2 works over TLS, over plain TCP with prior knowledge, and by negotia
 });
 
 test("requiring HTTP/2 from a server without it is a protocol failure", async (context) => {
+  const { authority, leaf } = createCertificates(context);
   const plain = await serve(context, ok);
   const secure = await listenForTest(
     context,

@@ -14,6 +14,7 @@ import { parse } from "yaml";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
 import { freePort } from "../support/free-port.js";
+import { needProgram } from "../support/needs.js";
 import { startRedis } from "../support/redis-server.js";
 import { startTestTier } from "../support/test-tier.js";
 import { longTest } from "../support/effort.js";
@@ -55,12 +56,14 @@ test("each alert links to its own section of the troubleshooting page, which giv
 });
 
 test("each alerting rule fires in its test scenario and in no other", async () => {
+  needProgram("prometheus");
   await promisify(execFile)("promtool", ["test", "rules", join(ROOT, "test/support/alerts.yaml")]);
 });
 
 longTest(
   "Prometheus accepts all metrics and rules, and every dashboard panel's query returns data",
   async (t) => {
+    needProgram("prometheus");
     const server = await startWebServer();
     atEnd(t, () => server.stop());
     const primary = await startRedis();

@@ -17,6 +17,7 @@ import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { freePort } from "../support/free-port.js";
 import { distinctResponses, bundleOf } from "../support/haproxy-fixture.js";
 import { nodeSlice, proxyTarget } from "../support/haproxy-views.js";
+import { needProgram } from "../support/needs.js";
 import { SmallDisk } from "../support/small-disk.js";
 import { startNginx } from "../support/nginx.js";
 import type { NginxServer } from "../support/nginx.js";
@@ -234,6 +235,7 @@ test("when nginx is killed, the new file is written and takes effect at its next
 });
 
 test("a full disk at any step of a change leaves nginx serving, and the error names the cause", async (t) => {
+  needProgram("nginx");
   if (process.getuid?.() !== 0) {
     t.skip("to mount a file system needs root");
     return;
@@ -343,6 +345,7 @@ test("the lines between the markers in the user's own file are managed, unless t
 });
 
 test("bytes outside the markers and the file's ACL survive an update and a rollback, in any encoding", async (t) => {
+  needProgram("acl");
   const { path, pidFile, port, make, webs, start } = await createFixture(t);
   const [first = "", second = ""] = webs.map((web) => web.addr);
   // Latin-1, UTF-8, a truncated UTF-8 sequence and a byte order mark, with Windows line endings.

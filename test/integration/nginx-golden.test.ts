@@ -7,12 +7,15 @@ import { test } from "node:test";
 import { validateStagedFile } from "../../appliers/nginx/validate.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { createAuthority } from "../support/certificates.js";
+import { needProgram } from "../support/needs.js";
 import { NGINX_GOLDEN_DIRECTORY, nginxGoldenViews } from "../support/nginx-golden.js";
+import { temporaryPaths } from "../support/nginx.js";
 
 const MODULES = "include /etc/nginx/modules-enabled/*.conf;\n";
 
 for (const name of Object.keys(nginxGoldenViews)) {
   test(`nginx accepts ${name}.conf`, async (t) => {
+    needProgram("nginx");
     const folder = await temporaryFolder(t, "duck-golden-");
     const authority = createAuthority();
     atEnd(t, () => authority.remove());
@@ -21,8 +24,9 @@ for (const name of Object.keys(nginxGoldenViews)) {
     const golden = (await readFile(join(NGINX_GOLDEN_DIRECTORY, `${name}.conf`), "utf8"))
       .replaceAll(/\/etc\/nginx\/\w+\.pem/g, join(folder, "site.pem"))
       .replaceAll("/run/nginx/", `${folder}/`);
+    const main = withMainConfig(golden).replace(/^http \{/m, `$& ${temporaryPaths(folder)}`);
     const path = join(folder, "golden.conf");
-    await writeFile(path, `pid ${folder}/pid;\n${withMainConfig(golden)}`);
+    await writeFile(path, `pid ${folder}/pid;\n${main}`);
 
     const validation = await validateStagedFile(
       { program: "nginx", path, extraFiles: [], reload: { kind: "none" } },
@@ -38,10 +42,10 @@ for (const name of Object.keys(nginxGoldenViews)) {
 function withMainConfig(text: string): string {
   if (text.includes("#<servers")) {
     const upstreams = text.replaceAll(/#<servers (\w+)>/g, "upstream $1 {").replaceAll("#</servers>", "}");
-    return `events {}\nhttp {\n${upstreams}}\n`;
+    return `events {}\nhttp {\naccess_log off;\n${upstreams}}\n`;
   }
   if (text.includes("within stream")) return `${MODULES}events {}\nstream {\n${text}}\n`;
-  return text.includes("within http") ? `events {}\nhttp {\n${text}}\n` : text;
+  return text.includes("within http") ? `events {}\nhttp {\naccess_log off;\n${text}}\n` : text;
 }
 
 test("every golden file has a view", async () => {

@@ -11,6 +11,7 @@ import { coordinatorYaml, startCoordinatorProgram, temporaryFolder } from "../su
 import { runDuckctl } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
 import { freePort, freePortRange } from "../support/free-port.js";
+import { needProgram } from "../support/needs.js";
 import { runProgram } from "../support/program.js";
 import { until } from "../support/until.js";
 
@@ -19,6 +20,7 @@ const CHECK = "health_checks: [{type: info, require_role: primary, every: 200ms}
 longTest(
   "a pool fills up across a coordinator restart, has one primary, and keeps its data when the primary dies",
   async (t) => {
+    needProgram("redis-server");
     const folder = temporaryFolder(t);
     const [first, second] = [await freePortRange(3), await freePortRange(3)];
     const grpc = `127.0.0.1:${await freePort()}`;

@@ -17,9 +17,9 @@ import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { aBackupOrder } from "../support/backup-order.js";
 import { backupProcessesOf } from "../support/backup-processes.js";
 import { startRedis } from "../support/redis-server.js";
+import type { RedisProgram } from "../support/redis-server.js";
 import type { RedisServerOptions } from "../support/redis-server.js";
 import { until } from "../support/until.js";
-import { findValkey } from "../support/valkey.js";
 
 const BINARY = randomBytes(300_000);
 const EXPIRY = String(Date.now() + 3_600_000);
@@ -56,7 +56,7 @@ async function start(t: TestContext, options: RedisServerOptions) {
   };
 }
 
-async function startFenced(t: TestContext, program: string) {
+async function startFenced(t: TestContext, program: RedisProgram) {
   const [fenced, dir] = [await start(t, { program }), await temporaryFolder(t)];
   await fenced.fill();
   await fenced.run("REPLICAOF 127.0.0.1 0");
@@ -67,82 +67,74 @@ async function startFenced(t: TestContext, program: string) {
   return { fenced, dir, backUp };
 }
 
-for (const [name, { program, skip }] of Object.entries({
-  Redis: { program: "redis-server", skip: false },
-  Valkey: findValkey(),
-})) {
-  test(
-    `${name} loads a backup with the same content, and a repeated order finds the file`,
-    { skip },
-    async (t) => {
-      const { fenced, dir, backUp } = await startFenced(t, program);
-      await fenced.run("ACL SETUSER default -memory");
+for (const [name, program] of Object.entries({
+  Redis: "redis-server",
+  Valkey: "valkey-server",
+} as const)) {
+  test(`${name} loads a backup with the same content, and a repeated order finds the file`, async (t) => {
+    const { fenced, dir, backUp } = await startFenced(t, program);
+    await fenced.run("ACL SETUSER default -memory");
 
-      const outcome = await backUp();
+    const outcome = await backUp();
 
-      assert.ok(outcome.phase === "saved", JSON.stringify(outcome));
-      assert.deepEqual(await backUp(), outcome);
-      const restored = await start(t, { program, dir, config: { dbfilename: basename(outcome.path) } });
-      assert.equal(await restored.run("DEBUG DIGEST"), await fenced.run("DEBUG DIGEST"));
-      assert.equal(await restored.run("FCALL f 0"), 7);
-    },
-  );
+    assert.ok(outcome.phase === "saved", JSON.stringify(outcome));
+    assert.deepEqual(await backUp(), outcome);
+    const restored = await start(t, { program, dir, config: { dbfilename: basename(outcome.path) } });
+    assert.equal(await restored.run("DEBUG DIGEST"), await fenced.run("DEBUG DIGEST"));
+    assert.equal(await restored.run("FCALL f 0"), 7);
+  });
 
-  test(
-    `${name} needs no backup only if the primary has the same content, or max_discard allows it`,
-    { skip },
-    async (t) => {
-      const { fenced, backUp } = await startFenced(t, program);
-      const primary = await start(t, { program });
-      const { runId } = await primary.status();
-      const after = async (change: string, comparison = {}, kind: DatasetOrder["kind"] = "diverged") => {
-        await primary.fill();
-        await primary.run(change);
-        return JSON.stringify(
-          await backUp({
-            kind,
-            filesMax: 0,
-            comparison: { primary: primary.addr, runId, discardBytesMax: 0, ...comparison },
-          }),
-        );
-      };
-
-      assert.match(await after("PING"), /"unneeded","bytes":0/);
-      assert.match(
-        await primary.client.info("commandstats"),
-        /cmdstat_getrange/,
-        "large keys are read in pages",
+  test(`${name} needs no backup only if the primary has the same content, or max_discard allows it`, async (t) => {
+    const { fenced, backUp } = await startFenced(t, program);
+    const primary = await start(t, { program });
+    const { runId } = await primary.status();
+    const after = async (change: string, comparison = {}, kind: DatasetOrder["kind"] = "diverged") => {
+      await primary.fill();
+      await primary.run(change);
+      return JSON.stringify(
+        await backUp({
+          kind,
+          filesMax: 0,
+          comparison: { primary: primary.addr, runId, discardBytesMax: 0, ...comparison },
+        }),
       );
-      for (const change of [
-        ...[
-          "SET 2 x",
-          "RENAME 2 other",
-          "PERSIST 1",
-          "EXPIRE 2 900",
-          "SET new 1",
-          "SETRANGE string 299000 changed",
-        ],
-        ...[
-          "RPOPLPUSH list list",
-          "SPOP set",
-          "SPOP small1",
-          "HSET hash 9 x",
-          `ZINCRBY zset 1 ${"v".repeat(700)}9`,
-          "SET hash x",
-        ],
-        ...["XDEL stream 99-1", "XACK stream group 9-1", "SWAPDB 9 8", "FUNCTION FLUSH"],
-        ...(name === "Valkey" ? ["HEXPIRE hash 900 FIELDS 1 9"] : []),
-      ])
-        assert.match(await after(change), /failed.*differs/, change);
-      assert.match(await after("SET new 1", {}, "precaution"), /unneeded/);
-      assert.match(await after("SET 2 x", { discardBytesMax: 1_000 }), /unneeded/);
-      assert.match(await after("DEL string", { discardBytesMax: 1_000 }), /failed.*max_discard/);
-      assert.match(await after("PING", { runId: "other" }), /failed.*is not the primary/);
-      await fenced.run("ACL SETUSER default -@read");
-      assert.match(await after("PING"), /failed.*NOPERM/);
-      assert.match(await after("FLUSHALL", { discardBytesMax: 1e9 }), /unneeded/);
-    },
-  );
+    };
+
+    assert.match(await after("PING"), /"unneeded","bytes":0/);
+    assert.match(
+      await primary.client.info("commandstats"),
+      /cmdstat_getrange/,
+      "large keys are read in pages",
+    );
+    for (const change of [
+      ...[
+        "SET 2 x",
+        "RENAME 2 other",
+        "PERSIST 1",
+        "EXPIRE 2 900",
+        "SET new 1",
+        "SETRANGE string 299000 changed",
+      ],
+      ...[
+        "RPOPLPUSH list list",
+        "SPOP set",
+        "SPOP small1",
+        "HSET hash 9 x",
+        `ZINCRBY zset 1 ${"v".repeat(700)}9`,
+        "SET hash x",
+      ],
+      ...["XDEL stream 99-1", "XACK stream group 9-1", "SWAPDB 9 8", "FUNCTION FLUSH"],
+      ...(name === "Valkey" ? ["HEXPIRE hash 900 FIELDS 1 9"] : []),
+    ])
+      assert.match(await after(change), /failed.*differs/, change);
+    assert.match(await after("SET new 1", {}, "precaution"), /unneeded/);
+    assert.match(await after("SET 2 x", { discardBytesMax: 1_000 }), /unneeded/);
+    assert.match(await after("DEL string", { discardBytesMax: 1_000 }), /failed.*max_discard/);
+    assert.match(await after("PING", { runId: "other" }), /failed.*is not the primary/);
+    await fenced.run("ACL SETUSER default -@read");
+    assert.match(await after("PING"), /failed.*NOPERM/);
+    assert.match(await after("FLUSHALL", { discardBytesMax: 1e9 }), /unneeded/);
+  });
 }
 
 test("a backup that fails says why, and leaves no file", async (t) => {

@@ -11,6 +11,7 @@ import { coordinatorYaml, startCoordinatorProgram, temporaryFolder } from "../su
 import { runDuckctl } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
 import { freePort } from "../support/free-port.js";
+import { needProgram } from "../support/needs.js";
 import { runProgram } from "../support/program.js";
 import type { RunningProgram } from "../support/program.js";
 import { until } from "../support/until.js";
@@ -18,6 +19,7 @@ import { until } from "../support/until.js";
 const CACHE = "cache: {type: redis, health_checks: [{type: basic, every: 200ms, commands: [[PING]]}]}";
 
 test("a supervised server stays a node of its cluster until it is stopped, even if it, its agent or its keeper is killed", async (t) => {
+  needProgram("redis-server");
   const folder = temporaryFolder(t);
   const { control, grpc } = await startCoordinatorProgram(t, coordinatorYaml(`clusters: {${CACHE}}`));
   const file = join(folder, "agent.yaml");
@@ -77,6 +79,7 @@ test("a supervised server stays a node of its cluster until it is stopped, even 
 });
 
 longTest("a server that keeps crashing is down even if its cluster has no checks", async (t) => {
+  needProgram("redis-server");
   const folder = temporaryFolder(t);
   const clusters = "clusters: {cache: {type: redis, pass_without_checks: true}}";
   const { control, grpc } = await startCoordinatorProgram(t, coordinatorYaml(clusters));
@@ -106,6 +109,7 @@ longTest("a server that keeps crashing is down even if its cluster has no checks
 });
 
 longTest("duck-agent run warns when no agent registers its server", async (t) => {
+  needProgram("redis-server");
   const folder = temporaryFolder(t);
   const file = join(folder, "agent.yaml");
   writeFileSync(file, `agent: {id: a1, coordinators: ["127.0.0.1:1"], state_dir: ${folder}/agent}\n`);

@@ -15,8 +15,8 @@ import { freePort } from "../support/free-port.js";
 import { runProgram } from "../support/program.js";
 import { startRealSentinel } from "../support/real-sentinel.js";
 import { startRedis } from "../support/redis-server.js";
+import type { RedisProgram } from "../support/redis-server.js";
 import { until } from "../support/until.js";
-import { findValkey } from "../support/valkey.js";
 
 const PASSWORD = "secret";
 
@@ -54,8 +54,7 @@ const CHANGES = [
 const FLAVOURS = [
   {
     title: "Redis 7",
-    program: "redis-server",
-    skip: false,
+    program: "redis-server" as const,
     state: STATE,
     syntax: [...SYNTAX, "hello; sentinel config get; sentinel config foo a"],
     anonymous: [...ANONYMOUS, "hello 3", "sentinel foo", "get a", "role x"],
@@ -63,7 +62,7 @@ const FLAVOURS = [
   },
   {
     title: "Valkey 9",
-    ...findValkey(),
+    program: "valkey-server" as const,
     state: [
       ...STATE,
       "sentinel get-primary-addr-by-name cache",
@@ -81,8 +80,8 @@ const FLAVOURS = [
   },
 ];
 
-for (const { title, program, skip, state, syntax, anonymous, foreignField } of FLAVOURS) {
-  test(`replies match the Sentinel of ${title} while replicas and the primary fail`, { skip }, async (t) => {
+for (const { title, program, state, syntax, anonymous, foreignField } of FLAVOURS) {
+  test(`replies match the Sentinel of ${title} while replicas and the primary fail`, async (t) => {
     const primary = await startServer(t, program, {});
     const replicaOf = (config: Record<string, string>) =>
       startServer(t, program, { replicaof: `127.0.0.1 ${primary.port}`, ...config });
@@ -139,57 +138,46 @@ for (const { title, program, skip, state, syntax, anonymous, foreignField } of F
     await untilRepliesMatch(sides, requests, /\ns_down,o_down,master,disconnected\r/);
   });
 
-  test(
-    `replies match the Sentinel of ${title} during a failover and without a quorum`,
-    { skip },
-    async (t) => {
-      const primary = await startServer(t, program, {});
-      const port = await freePort();
-      const config = { replicaof: `127.0.0.1 ${primary.port}`, "replica-announce-port": String(port) };
-      const replica = await startServer(t, program, config);
-      // The promotion never arrives, so both failovers stay in progress until they time out.
-      await forward(t, { host: "127.0.0.1", port }, replica.port, /\r\nno\r\n\$3\r\none\r\n/i);
-      const sides = await startSides(t, {
-        program,
-        ports: [primary.port, port],
-        failover: "manual",
-        downAfterMs: 8_000,
-      });
-      await untilRepliesMatch(sides, state, /master-link-status\s+\S+\s+ok[^]*slaves=1,sentinels=2/);
+  test(`replies match the Sentinel of ${title} during a failover and without a quorum`, async (t) => {
+    const primary = await startServer(t, program, {});
+    const port = await freePort();
+    const config = { replicaof: `127.0.0.1 ${primary.port}`, "replica-announce-port": String(port) };
+    const replica = await startServer(t, program, config);
+    // The promotion never arrives, so both failovers stay in progress until they time out.
+    await forward(t, { host: "127.0.0.1", port }, replica.port, /\r\nno\r\n\$3\r\none\r\n/i);
+    const sides = await startSides(t, {
+      program,
+      ports: [primary.port, port],
+      failover: "manual",
+      downAfterMs: 8_000,
+    });
+    await untilRepliesMatch(sides, state, /master-link-status\s+\S+\s+ok[^]*slaves=1,sentinels=2/);
 
-      const renames = "rename-command slaveof echo rename-command replicaof echo";
-      assert.equal(
-        await ask(sides.real, `sentinel set cache ${renames}; sentinel failover cache`),
-        "+OK\r\n+OK\r\n",
-      );
-      await until(
-        async () => /wait_promotion/.test(await ask(sides.real, "sentinel masters")),
-        "it promotes",
-      );
-      const promoting = runDuckctl(["nodes", "promote", "cache", `127.0.0.1:${port}`], {
-        env: { DUCK_SERVER: sides.grpc },
-      });
-      await untilRepliesMatch(
-        sides,
-        state,
-        /\nmaster,failover_in_progress,force_failover\r[^]*\nslave,promoted\r/,
-      );
-      await untilRepliesMatch(
-        { ...sides, ours: [sides.coordinator] },
-        ["sentinel failover cache"],
-        /^-INPROG/,
-      );
+    const renames = "rename-command slaveof echo rename-command replicaof echo";
+    assert.equal(
+      await ask(sides.real, `sentinel set cache ${renames}; sentinel failover cache`),
+      "+OK\r\n+OK\r\n",
+    );
+    await until(async () => /wait_promotion/.test(await ask(sides.real, "sentinel masters")), "it promotes");
+    const promoting = runDuckctl(["nodes", "promote", "cache", `127.0.0.1:${port}`], {
+      env: { DUCK_SERVER: sides.grpc },
+    });
+    await untilRepliesMatch(
+      sides,
+      state,
+      /\nmaster,failover_in_progress,force_failover\r[^]*\nslave,promoted\r/,
+    );
+    await untilRepliesMatch({ ...sides, ours: [sides.coordinator] }, ["sentinel failover cache"], /^-INPROG/);
 
-      await sides.killPeers();
-      await promoting;
-      await ask(sides.real, "sentinel set cache quorum 2");
-      await untilRepliesMatch(
-        { ...sides, ours: [sides.agent] },
-        ["sentinel sentinels cache", "sentinel ckquorum cache"],
-        /\ns_down,sentinel,disconnected\r[^]*NOQUORUM/,
-      );
-    },
-  );
+    await sides.killPeers();
+    await promoting;
+    await ask(sides.real, "sentinel set cache quorum 2");
+    await untilRepliesMatch(
+      { ...sides, ours: [sides.agent] },
+      ["sentinel sentinels cache", "sentinel ckquorum cache"],
+      /\ns_down,sentinel,disconnected\r[^]*NOQUORUM/,
+    );
+  });
 }
 
 type Sides = Awaited<ReturnType<typeof startSides>>;
@@ -197,7 +185,7 @@ type Sides = Awaited<ReturnType<typeof startSides>>;
 /** Two real Sentinels, and a coordinator with an agent, for the same servers. The first port is the primary's. */
 async function startSides(
   t: TestContext,
-  options: { program: string; ports: readonly number[]; failover: string; downAfterMs: number },
+  options: { program: RedisProgram; ports: readonly number[]; failover: string; downAfterMs: number },
 ) {
   const { program, ports, failover, downAfterMs } = options;
   const directives = [
@@ -333,7 +321,7 @@ async function send(port: number, commands: readonly string[]): Promise<string> 
   throw new Error(`No complete reply from port ${port}: ${text}`);
 }
 
-async function startServer(t: TestContext, program: string, config: Record<string, string>) {
+async function startServer(t: TestContext, program: RedisProgram, config: Record<string, string>) {
   const server = await startRedis({ program, config });
   atEnd(t, () => server.stop());
   return server;

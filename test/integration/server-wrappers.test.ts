@@ -14,6 +14,7 @@ import { identifyProcess, isRunning, listProcesses } from "../../common/process/
 import { silentLogger } from "../../common/logging/logger.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { freePort } from "../support/free-port.js";
+import { needCommand, needProgram } from "../support/needs.js";
 import { runProgram } from "../support/program.js";
 import { logOf, SAVING_SERVER } from "../support/saving-server.js";
 import { until } from "../support/until.js";
@@ -65,6 +66,7 @@ const WRAPPERS = [
 
 for (const [title, script, expected] of WRAPPERS) {
   test(`a server behind ${title} gets one SIGTERM and time to save`, LINUX, async (t) => {
+    if (script.includes("perl")) needCommand("perl");
     const { folder, note, serving, stop } = await supervise(t, script);
     await serving();
     const sessions = listProcesses()
@@ -94,6 +96,7 @@ for (const shell of ["sh", "bash"]) {
 }
 
 test("a script can stop its daemon with redis-cli", LINUX, async (t) => {
+  needProgram("redis-server");
   const { folder, serving, stop } = await supervise(
     t,
     `trap 'redis-cli -p $PORT shutdown save' TERM; ${REDIS_DAEMON} --save ''; sleep 600 & wait`,
@@ -133,6 +136,7 @@ test("a daemon that has not opened its port yet is supervised and stopped", LINU
 });
 
 test("Redis with --daemonize yes is supervised, and saves when it is stopped", LINUX, async (t) => {
+  needProgram("redis-server");
   const { folder, note, serving, stop } = await supervise(t, `exec ${REDIS_DAEMON} --save '3600 1'`);
   await serving();
   const pid = await until(() => pidIn(folder) || null, "Redis has written its pid file");
@@ -145,9 +149,10 @@ test("Redis with --daemonize yes is supervised, and saves when it is stopped", L
 });
 
 test("nginx as a daemon is restarted without its old workers when its master is killed", LINUX, async (t) => {
+  needProgram("nginx");
   const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path tmp;`);
   const config = `pid pid; events {} http { access_log off; ${paths.join(" ")} server { listen 127.0.0.1:$PORT; } }`;
-  const script = `echo "${config}" > nginx.conf; PATH=$PATH:/usr/sbin; exec nginx -p "$PWD" -c nginx.conf -e error.log`;
+  const script = `echo "${config}" > nginx.conf; exec nginx -p "$PWD" -c nginx.conf -e error.log`;
   const { folder, addr, note, serving, stop } = await supervise(t, script);
   await serving();
   const master = await until(

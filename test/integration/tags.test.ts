@@ -14,12 +14,14 @@ import { coordinatorYaml, startCoordinatorProgram, temporaryFolder } from "../su
 import { runDuckctl, succeed } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
 import { freeDnsPort, freePort } from "../support/free-port.js";
+import { needProgram } from "../support/needs.js";
 import { runProgram } from "../support/program.js";
 import { until } from "../support/until.js";
 
 const RULE = "traefik.http.routers.web.rule=Host(`a.example`, `b`) || Host(`c`)";
 
 test("tags reach DNS and the Consul API without secrets, change in place, and survive without coordinators", async (t) => {
+  needProgram("dig");
   const yamlWith = (tag: string): string => `clusters:
   web:
     type: tcp

@@ -9,11 +9,13 @@ import { isDeepStrictEqual } from "node:util";
 import { startWebService } from "../../bench/support/faulty-service.js";
 import type { FaultyService } from "../../bench/support/faulty-service.js";
 import { messageOf } from "../../common/errors.js";
+import { findProgram } from "../../scripts/programs/find.mjs";
 import { atEnd } from "../support/at-end.js";
 import { CLIENT_TAGS, CONSUL_CLIENTS } from "../support/consul-clients.js";
 import type { ConsulClient, ConsulEndpoint } from "../support/consul-clients.js";
 import { startCoordinatorTier } from "../support/coordinator-tier.js";
 import { freePort } from "../support/free-port.js";
+import { needProgram } from "../support/needs.js";
 import { runProgram } from "../support/program.js";
 import type { RunningProgram } from "../support/program.js";
 import { until } from "../support/until.js";
@@ -97,8 +99,9 @@ async function expectNodes(
   servers: readonly FaultyService[],
 ): Promise<void> {
   const wanted = addressesOf(servers);
-  for (const { name, skip } of CONSUL_CLIENTS) {
-    await t.test(`${name} ${title}`, { skip }, async () => {
+  for (const { name, program } of CONSUL_CLIENTS) {
+    await t.test(`${name} ${title}`, async () => {
+      if (program !== null) needProgram(program);
       const client = clients.get(name);
       assert.ok(client);
       let seen: readonly string[] = [];
@@ -116,8 +119,8 @@ async function expectNodes(
 
 async function startClients(t: TestContext, endpoint: ConsulEndpoint): Promise<Clients> {
   const clients = new Map<string, ConsulClient>();
-  for (const { name, skip, start } of CONSUL_CLIENTS)
-    if (skip === false) clients.set(name, await start(t, endpoint));
+  for (const { name, program, start } of CONSUL_CLIENTS)
+    if (program === null || findProgram(program) !== null) clients.set(name, await start(t, endpoint));
   return clients;
 }
 

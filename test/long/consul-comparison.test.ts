@@ -8,9 +8,9 @@ import { uuidOf } from "../../agent/consul/instance.js";
 import { mapValues } from "../../common/map-values.js";
 import { compareText } from "../../common/text/compare-text.js";
 import { atEnd } from "../support/at-end.js";
-import { findCondaProgram } from "../support/conda-programs.js";
 import { startCoordinatorProgram } from "../support/coordinator-program.js";
 import { freePort } from "../support/free-port.js";
+import { needProgram } from "../support/needs.js";
 import { startRealConsul } from "../support/real-consul.js";
 import type { RealConsul } from "../support/real-consul.js";
 import { until } from "../support/until.js";
@@ -80,7 +80,8 @@ const CLUSTER_TAGS = { web: ["public"], plain: [] } as const;
 type Json = Readonly<Record<string, unknown>>;
 type Reply = { readonly status: number } & Json;
 
-test("the agent responds as Consul does", { skip: findCondaProgram("consul").skip }, async (t) => {
+test("the agent responds as Consul does", async (t) => {
+  needProgram("consul");
   const instances: readonly Instance[] = [
     { service: "web", port: await startServer(t), state: "passing", meta: { rack: "r1", weight: 3 } },
     { service: "web", port: await startServer(t), state: "passing", tags: ["canary"], meta: { rack: "r2" } },

@@ -20,7 +20,7 @@ import { runDuckctl } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
 import { freeDnsPort, freePorts } from "../support/free-port.js";
 import { startHaproxy } from "../support/haproxy.js";
-import { patroniProblem, POSTGRES_BIN, psql, startPatroni } from "../support/patroni.js";
+import { postgresBin, psql, startPatroni } from "../support/patroni.js";
 import type { PatroniCluster, PatroniRoles } from "../support/patroni.js";
 import { until } from "../support/until.js";
 
@@ -31,8 +31,6 @@ const LIMIT_MS = 300_000;
 const WHICH_SERVER = "SELECT inet_server_addr(), pg_is_in_recovery()";
 
 longTest("writes reach only Patroni's primary, through a switchover and a crash", async (t) => {
-  const problem = patroniProblem();
-  if (problem !== null) return t.skip(problem);
   const [before, switchover, after, ...untested] = PAGE.filter(({ words }) => words.includes("patroni"));
   assert.deepEqual(untested, []);
   assert.deepEqual(PAGE.find(({ language }) => language === "yaml")?.lines, EXAMPLE.split("\n").slice(1, -1));
@@ -246,7 +244,11 @@ async function runBlock(
     ...duck.portNames,
     ["/etc/patroni/config.yml", primary.file],
   ];
-  const env = { PATH: `${POSTGRES_BIN}:/usr/bin:/bin`, DUCK_SERVER: duck.grpc, NODE: process.execPath };
+  const env = {
+    PATH: `${postgresBin()}:${process.env["PATH"]}`,
+    DUCK_SERVER: duck.grpc,
+    NODE: process.execPath,
+  };
   for (const step of stepsOf(block)) {
     assert.equal(step.kind, "run");
     const script = `duckctl() { "$NODE" bin/duckctl.js "$@"; }; ${replaceNames(step.command, names)}`;

@@ -14,6 +14,7 @@ import { atEnd } from "../support/at-end.js";
 import { coordinatorYaml, startCoordinatorProgram, temporaryFolder } from "../support/coordinator-program.js";
 import { effort } from "../support/effort.js";
 import { freePortRange } from "../support/free-port.js";
+import { needProgram } from "../support/needs.js";
 import { runProgram } from "../support/program.js";
 import type { RunningProgram } from "../support/program.js";
 import { until } from "../support/until.js";
@@ -25,6 +26,7 @@ const BACK_WITHIN_MS = 3_000;
 const SECONDS = effort("SECONDS", { usual: 30, all: 30 });
 
 test(`a pool is complete again within ${BACK_WITHIN_MS} ms after a server or an agent is killed`, async (t) => {
+  needProgram("redis-server");
   const check = "{type: basic, every: 200ms, commands: [[PING]]}";
   const pool = `min_active_nodes: ${WANTED}, pool: {start: redis, max_per_agent: 2}`;
   const folder = temporaryFolder(t);

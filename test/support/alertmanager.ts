@@ -8,6 +8,7 @@ import type { TestContext } from "node:test";
 
 import { atEnd, temporaryFolder } from "./at-end.js";
 import { freePort } from "./free-port.js";
+import { needProgram } from "./needs.js";
 import { until } from "./until.js";
 
 export type FiringAlert = {
@@ -34,7 +35,7 @@ export async function startAlertmanager(t: TestContext): Promise<Alertmanager> {
   const flags = [`--config.file=${config}`, `--storage.path=${folder}`, `--web.listen-address=${address}`];
   let child: ChildProcess | null = null;
   const start = async (): Promise<void> => {
-    child = spawn("prometheus-alertmanager", [...flags, "--cluster.listen-address="], { stdio: "ignore" });
+    child = spawn(needProgram("alertmanager"), [...flags, "--cluster.listen-address="], { stdio: "ignore" });
     const isReady = (): Promise<boolean> =>
       fetch(`${url}/-/ready`).then(
         ({ ok }) => ok,

@@ -6,9 +6,8 @@ import type { Browser, Page } from "playwright-core";
 import type { TestContext } from "node:test";
 
 import { atEnd } from "./at-end.js";
+import { needProgram } from "./needs.js";
 
-/** Debian's Chromium. Playwright's own build would have to be downloaded. */
-const CHROMIUM = "/usr/bin/chromium";
 /** For every step. It allows for a very busy machine. */
 const TIMEOUT_MS = 120_000;
 
@@ -17,7 +16,7 @@ export type BrowserPage = Page & { readonly complaints: readonly string[] };
 
 export async function startBrowser(t: Pick<TestContext, "after">): Promise<Browser> {
   const browser = await chromium.launch({
-    executablePath: CHROMIUM,
+    executablePath: needProgram("chromium"),
     args: [
       // Chromium's sandbox does not work as root.
       "--no-sandbox",

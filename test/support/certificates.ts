@@ -2,6 +2,7 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { needProgram } from "./needs.js";
 
 export type TestCertificate = {
   readonly cert: string;
@@ -21,6 +22,7 @@ export type TestAuthority = {
 
 /** Creates a certificate authority in a temporary directory, using the `openssl` program. */
 export function createAuthority(): TestAuthority {
+  needProgram("openssl");
   const directory = mkdtempSync(join(tmpdir(), "duck-ca-"));
   const file = (name: string) => join(directory, name);
   const openssl = (...args: string[]) => execFileSync("openssl", args, { cwd: directory, stdio: "pipe" });

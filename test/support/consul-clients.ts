@@ -1,5 +1,4 @@
 /** Unchanged programs and libraries that discover the service `web` through Consul's HTTP API. */
-import { existsSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
 import { get } from "node:http";
 import { join } from "node:path";
@@ -11,9 +10,10 @@ import Consul from "consul";
 
 import { startProgram } from "../../bench/support/program.js";
 import type { BenchProcess } from "../../bench/support/program.js";
+import type { ProgramName } from "../../scripts/programs/table.mjs";
 import { atEnd, temporaryFolder } from "./at-end.js";
-import { findCondaProgram } from "./conda-programs.js";
 import { freePort } from "./free-port.js";
+import { needProgram } from "./needs.js";
 
 /** The API's port on 127.0.0.1, and the token that clients send. */
 export type ConsulEndpoint = { readonly port: number; readonly token: string };
@@ -27,7 +27,8 @@ export type ConsulClient = {
 
 export type ConsulClientKind = {
   readonly name: string;
-  readonly skip: string | false;
+  /** Null for a library that npm installs. */
+  readonly program: ProgramName | null;
   readonly start: (t: TestContext, endpoint: ConsulEndpoint) => Promise<ConsulClient>;
 };
 
@@ -41,18 +42,11 @@ export const CLIENT_TAGS = [
 /** Traefik balances round robin, so this many requests reach each of up to three nodes twice. */
 const TRAEFIK_REQUESTS = 6;
 
-const PY_CONSUL = fileURLToPath(new URL("../../node_modules/.cache/py-consul", import.meta.url));
-
 export const CONSUL_CLIENTS: readonly ConsulClientKind[] = [
-  { name: "Traefik", skip: findCondaProgram("traefik").skip, start: startTraefik },
-  { name: "Prometheus", skip: findCondaProgram("prometheus").skip, start: startPrometheus },
-  { name: "npm consul", skip: false, start: startNpmWatch },
-  {
-    name: "py-consul",
-    skip:
-      !existsSync(PY_CONSUL) && "py-consul is not installed: put pip on the PATH and run npm test -- --all",
-    start: startPythonWatch,
-  },
+  { name: "Traefik", program: "traefik", start: startTraefik },
+  { name: "Prometheus", program: "prometheus-with-consul", start: startPrometheus },
+  { name: "npm consul", program: null, start: startNpmWatch },
+  { name: "py-consul", program: "py-consul", start: startPythonWatch },
 ];
 
 /** Each node must respond with its port. A failed request is listed by its status, such as `HTTP 502`. */
@@ -62,9 +56,7 @@ async function startTraefik(t: TestContext, endpoint: ConsulEndpoint): Promise<C
     8500: endpoint.port,
     8080: port,
   });
-  const traefik = await startClient(t, endpoint, findCondaProgram("traefik").program, [
-    `--configFile=${file}`,
-  ]);
+  const traefik = await startClient(t, endpoint, needProgram("traefik"), [`--configFile=${file}`]);
   const request = (): Promise<string> =>
     new Promise((resolve, reject) => {
       get({ host: "127.0.0.1", port, headers: { host: ROUTED_HOST } }, (response) => {
@@ -87,7 +79,7 @@ type PrometheusTarget = Readonly<Record<"labels" | "discoveredLabels", Readonly<
 async function startPrometheus(t: TestContext, endpoint: ConsulEndpoint): Promise<ConsulClient> {
   const folder = await temporaryFolder(t);
   const address = `127.0.0.1:${await freePort()}`;
-  const prometheus = await startClient(t, endpoint, findCondaProgram("prometheus").program, [
+  const prometheus = await startClient(t, endpoint, needProgram("prometheus-with-consul"), [
     `--config.file=${await copyExample(folder, "prometheus.yaml", { 8500: endpoint.port })}`,
     `--storage.tsdb.path=${join(folder, "data")}`,
     `--web.listen-address=${address}`,
@@ -120,7 +112,11 @@ function startNpmWatch(t: TestContext, { port, token }: ConsulEndpoint): Promise
 
 async function startPythonWatch(t: TestContext, endpoint: ConsulEndpoint): Promise<ConsulClient> {
   const script = fileURLToPath(new URL("./consul-watch.py", import.meta.url));
-  const python = await startClient(t, endpoint, "python3", ["-B", script, String(endpoint.port), "web"]);
+  const python = await startClient(t, endpoint, needProgram("py-consul"), [
+    script,
+    String(endpoint.port),
+    "web",
+  ]);
   let addresses: readonly string[] = [];
   if (python.child.stdout !== null)
     createInterface(python.child.stdout).on("line", (line) => (addresses = JSON.parse(line) as string[]));
@@ -135,7 +131,7 @@ async function startClient(
 ): Promise<BenchProcess> {
   // The user's own Consul and proxy settings would send the client elsewhere.
   const inherited = Object.entries(process.env).filter(([name]) => !/^CONSUL_|_proxy$/i.test(name));
-  const env = { ...Object.fromEntries(inherited), CONSUL_HTTP_TOKEN: token, PYTHONPATH: PY_CONSUL };
+  const env = { ...Object.fromEntries(inherited), CONSUL_HTTP_TOKEN: token };
   const program = await startProgram({ command, args, env, readyWhen: null });
   atEnd(t, () => program.stop());
   return program;

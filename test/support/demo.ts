@@ -8,6 +8,7 @@ import type { TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 
 import { atEnd, temporaryFolder } from "./at-end.js";
+import { needProgram } from "./needs.js";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -39,6 +40,8 @@ export async function startDemo(
   t: TestContext,
   { folder, clone }: { folder: string; clone: string },
 ): Promise<Demo> {
+  needProgram("redis-server");
+  needProgram("haproxy");
   const runtime = join(folder, "run");
   const child = spawn(process.execPath, ["bin/duck-coordinator.js", "--dev"], {
     cwd: clone,

@@ -2,6 +2,7 @@ import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 
+import { needProgram } from "./needs.js";
 import { until } from "./until.js";
 
 export type EnvoyServer = {
@@ -23,9 +24,13 @@ export async function startEnvoy(options: {
 }): Promise<EnvoyServer> {
   const { file, admin, name } = options;
   const args = ["-c", file, "--use-dynamic-base-id", "--concurrency", "1", "--log-level", "warning"];
-  const child = spawn("envoy", [...args, ...(name === undefined ? [] : ["--service-node", name])], {
-    stdio: ["ignore", "pipe", "pipe"],
-  });
+  const child = spawn(
+    needProgram("envoy"),
+    [...args, ...(name === undefined ? [] : ["--service-node", name])],
+    {
+      stdio: ["ignore", "pipe", "pipe"],
+    },
+  );
   let text = "";
   const appendOutput = (chunk: Buffer): void => {
     text = (text + chunk.toString()).slice(-8_000);

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import type { TestAuthority } from "./certificates.js";
 import { DATA_PARENT } from "./data-parent.js";
 import { freePorts } from "./free-port.js";
+import { needProgram } from "./needs.js";
 import type { Network } from "./netns.js";
 import { RawClient } from "./raft-kv.js";
 
@@ -110,6 +111,7 @@ export class EtcdTier {
   }
 
   static async start(options: EtcdOptions = {}): Promise<EtcdTier> {
+    needProgram("etcd");
     const { size = 3, heartbeatMs = 100, electionMs = 1_000 } = options;
     const directory = await mkdtemp(join(options.parent ?? DATA_PARENT, "duck-etcd-"));
     const ports = await freePorts(2 * size);

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { atEnd, temporaryFolder } from "./at-end.js";
 import { freePorts } from "./free-port.js";
+import { needProgram } from "./needs.js";
 import { until } from "./until.js";
 
 export const EXIM_PASSWORD = "hunter2";
@@ -45,6 +46,7 @@ const AUTHENTICATORS = {
 
 /** A real Exim named mail.example.com. It queues every mail and delivers none. The user is "duck". */
 export async function startExim(t: TestContext, settings: EximOptions = {}): Promise<Exim> {
+  const program = needProgram("exim");
   const { tls, acl = "", mechanism = "PLAIN" } = settings;
   const { options = "auth_advertise_hosts = ${if def:tls_in_cipher {*}{}}" } = settings;
   const folder = await temporaryFolder(t);
@@ -81,8 +83,7 @@ ${AUTHENTICATORS[mechanism]}
   );
   // Exim logs to standard error if a user other than root gives it a configuration.
   const mainLog = openSync(join(folder, "mainlog"), "a");
-  const child = spawn("exim4", ["-C", file, "-bdf"], {
-    env: { ...process.env, PATH: `${process.env["PATH"]}:/usr/sbin` },
+  const child = spawn(program, ["-C", file, "-bdf"], {
     stdio: ["ignore", "ignore", mainLog],
   });
   closeSync(mainLog);

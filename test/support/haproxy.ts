@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
 
 import { queryHaproxy } from "../../appliers/haproxy/cli.js";
+import { needProgram } from "./needs.js";
 
 export type HaproxyServer = {
   /** The master's process id. */
@@ -24,7 +25,9 @@ export function isOlderThanTwo(minor: number): boolean {
 
 /** Compares the version of the first HAProxy in PATH. Change PATH to test another one. */
 export function isOlderThan(major: number, minor: number): boolean {
-  const version = /version (\d+)\.(\d+)/.exec(execFileSync("haproxy", ["-v"], { encoding: "utf8" }));
+  const version = /version (\d+)\.(\d+)/.exec(
+    execFileSync(needProgram("haproxy"), ["-v"], { encoding: "utf8" }),
+  );
   return (Number(version?.[1]) - major || Number(version?.[2]) - minor) < 0;
 }
 
@@ -39,6 +42,7 @@ export async function startHaproxy(options: {
   /** Added to the environment of the test process. */
   readonly environment?: Readonly<Record<string, string>>;
 }): Promise<HaproxyServer> {
+  needProgram("haproxy");
   const { files, masterSocket, pidFile, folder, environment = {} } = options;
   const args = ["-W", "-db", "-S", masterSocket, ...(pidFile === undefined ? [] : ["-p", pidFile])];
   // Use a separate process group, so that `crash` kills the workers and nothing else.

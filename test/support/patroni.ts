@@ -1,17 +1,8 @@
 /** A real PostgreSQL cluster on loopback: three Patroni members and an etcd. */
 import { execFile, spawn, spawnSync } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
-import {
-  chownSync,
-  existsSync,
-  closeSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
-import { delimiter, join } from "node:path";
+import { chownSync, existsSync, closeSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import type { TestContext } from "node:test";
 
 import { atEnd } from "./at-end.js";
@@ -19,6 +10,7 @@ import { temporaryFolder } from "./coordinator-program.js";
 import { DATA_PARENT } from "./data-parent.js";
 import { EtcdTier } from "./etcd-tier.js";
 import { freePorts } from "./free-port.js";
+import { needProgram, skipTest } from "./needs.js";
 import { endProcessesOf, markOf, RUN_VARIABLE } from "./processes.js";
 import { until } from "./until.js";
 
@@ -26,30 +18,12 @@ import { until } from "./until.js";
 const HOSTS = ["127.0.5.11", "127.0.5.12", "127.0.5.13"];
 /** PostgreSQL refuses to run as root, so root runs it as `nobody`. */
 const NOBODY = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : null;
-const VERSIONS = "/usr/lib/postgresql";
 const LEADER_KEY = "/service/db/leader";
 const LIMIT_MS = 300_000;
 
-/** The folder with the programs of Debian's newest PostgreSQL server. Empty if there is none. */
-export const POSTGRES_BIN =
-  (existsSync(VERSIONS) ? readdirSync(VERSIONS) : [])
-    .sort((left, right) => Number(right) - Number(left))
-    .map((version) => join(VERSIONS, version, "bin"))
-    .find((folder) => existsSync(join(folder, "initdb"))) ?? "";
-
-/** Why Patroni cannot run on this machine, or null if it can. */
-export function patroniProblem(): string | null {
-  const isOnPath = (name: string): boolean =>
-    (process.env["PATH"] ?? "").split(delimiter).some((folder) => existsSync(join(folder, name)));
-  const missing = Object.entries({
-    postgresql: POSTGRES_BIN !== "",
-    patroni: existsSync("/usr/bin/patroni"),
-    "python3-etcd": existsSync("/usr/lib/python3/dist-packages/etcd"),
-    "etcd-server": isOnPath("etcd"),
-  }).flatMap(([name, isInstalled]) => (isInstalled ? [] : [name]));
-  if (missing.length > 0) return `needs the Debian packages ${missing.join(", ")}`;
-  const canEnter = spawnSync("test", ["-x", DATA_PARENT], { ...NOBODY }).status === 0;
-  return canEnter ? null : `needs an unprivileged user that can enter ${DATA_PARENT}`;
+/** The folder with PostgreSQL's programs. */
+export function postgresBin(): string {
+  return dirname(needProgram("postgresql"));
 }
 
 export type PatroniMember = {
@@ -80,6 +54,9 @@ export type PatroniRoles = {
 
 /** Starts the cluster `db` with the members `pg1` (the primary) to `pg3`. Does not wait for the replicas. */
 export async function startPatroni(t: TestContext): Promise<PatroniCluster> {
+  for (const path of [needProgram("patroni"), postgresBin(), DATA_PARENT])
+    if (spawnSync("test", ["-x", path], { ...NOBODY }).status !== 0)
+      skipTest(`needs an unprivileged user that can access ${path}`);
   const etcd = await EtcdTier.start({ size: 1 });
   atEnd(t, () => etcd.close());
   const [endpoint = ""] = etcd.endpoints;
@@ -141,7 +118,7 @@ export function psql(
   const args = ["-XAtq", "-v", "ON_ERROR_STOP=1", "-h", host, "-p", String(port), "-U", "postgres"];
   return new Promise((resolve) => {
     execFile(
-      join(POSTGRES_BIN, "psql"),
+      join(postgresBin(), "psql"),
       [...args, ...statements.flatMap((statement) => ["-c", statement])],
       { env: { PGSSLMODE: "disable", PGGSSENCMODE: "disable" }, timeout: 60_000 },
       (error, out, err) =>
@@ -186,7 +163,12 @@ function prepareMember(t: TestContext, options: MemberOptions): PatroniMember {
     const log = openSync(logFile, "a");
     // With `attempts:0`, the REST server's reverse lookup of its own address sends no DNS query.
     const env = { PATH: "/usr/bin:/bin", HOME: folder, RES_OPTIONS: "attempts:0", [RUN_VARIABLE]: mark };
-    patroni = spawn("/usr/bin/patroni", [file], { cwd: folder, env, stdio: ["ignore", log, log], ...NOBODY });
+    patroni = spawn(needProgram("patroni"), [file], {
+      cwd: folder,
+      env,
+      stdio: ["ignore", log, log],
+      ...NOBODY,
+    });
     closeSync(log);
   };
   const { name, host } = options;
@@ -215,7 +197,7 @@ function configOf({ name, host, postgresPort, apiPort, endpoint }: MemberOptions
     },
     postgresql: {
       ...addresses(postgresPort),
-      bin_dir: POSTGRES_BIN,
+      bin_dir: postgresBin(),
       data_dir: join(folder, "data"),
       pgpass: join(folder, "pgpass"),
       authentication: { superuser: { username: "postgres" }, replication: { username: "replicator" } },

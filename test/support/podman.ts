@@ -1,7 +1,7 @@
 /** A real Podman with its own storage and API socket. Its containers use the host's network and need no image. */
 import { execFile, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
 import { get } from "node:http";
 import type { RequestOptions } from "node:http";
 import { rm } from "node:fs/promises";
@@ -13,10 +13,9 @@ import { promisify } from "node:util";
 import { messageOf } from "../../common/errors.js";
 import { atEnd } from "./at-end.js";
 import { freePort } from "./free-port.js";
+import { needProgram } from "./needs.js";
 import { until } from "./until.js";
 
-/** The path where scripts/prepare.mjs installs Podman. */
-const CACHED = fileURLToPath(new URL("../../node_modules/.cache/podman/bin", import.meta.url));
 const SERVER = fileURLToPath(new URL("../../examples/first-run/web-server.mjs", import.meta.url));
 
 const TIMEOUT_MS = 45_000;
@@ -29,10 +28,9 @@ type Podman = ReturnType<typeof createPodman>;
 /** Runs `body`, or skips the test with the reason if Podman does not work on this machine. */
 export async function withPodman(t: TestContext, body: (engine: Podman) => Promise<void>): Promise<void> {
   if (process.getuid?.() !== 0) return t.skip("Podman needs root here");
-  const PATH = `${CACHED}${delimiter}${process.env["PATH"]}`;
-  const bin = PATH.split(delimiter).find((each) => existsSync(join(each, "podman")));
-  if (bin === undefined)
-    return t.skip("Podman is not installed: put micromamba on the PATH and run npm test -- --all");
+  // Its helper programs are in the same folder.
+  const bin = dirname(realpathSync(needProgram("podman")));
+  const PATH = `${bin}${delimiter}${process.env["PATH"]}`;
   const engine = createPodman(t, bin, PATH);
   try {
     await probe(engine).catch(failed);

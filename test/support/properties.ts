@@ -3,6 +3,7 @@
  * selects other values, and RUNS=10000 tries more of them.
  */
 import { relative } from "node:path";
+import { fileURLToPath } from "node:url";
 import fc from "fast-check";
 import type { RunDetails } from "fast-check";
 
@@ -25,7 +26,8 @@ export function runs(count: number): { readonly numRuns: number } {
 function throwWithCommand(details: RunDetails<unknown>): void {
   if (!details.failed) return;
   // In `npm test`, many test files share a process, so take the file from the stack rather than from argv.
-  const testFile = /[^\s(]+\.test\.ts(?=:\d)/.exec(new Error().stack ?? "")?.[0].replace("file://", "");
+  const frame = /(?:file:\/\/)?\/.*\.test\.ts(?=:\d)/.exec(new Error().stack ?? "")?.[0];
+  const testFile = frame?.startsWith("file:") ? fileURLToPath(frame) : frame;
   const file = relative(process.cwd(), testFile ?? process.argv[1] ?? "FILE");
   const allPrefix = isAll ? "DUCK_TESTS_ALL=1 " : "";
   const runsPrefix = RUNS === null ? allPrefix : `RUNS=${RUNS} `;

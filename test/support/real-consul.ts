@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 
 import { startProgram } from "../../bench/support/program.js";
-import { findCondaProgram } from "./conda-programs.js";
 import { freeDnsPort, freePort } from "./free-port.js";
+import { needProgram } from "./needs.js";
 import { until } from "./until.js";
 
 export type RealConsul = {
@@ -27,7 +27,7 @@ export async function startRealConsul(): Promise<RealConsul> {
     ),
   ];
   const consul = await startProgram({
-    command: findCondaProgram("consul").program,
+    command: needProgram("consul"),
     args: [
       ...["agent", "-dev", "-node=consul", "-bind=127.0.0.1", "-client=127.0.0.1", "-log-level=err"],
       ...settings.map((setting) => `-hcl=${setting}`),

@@ -9,6 +9,7 @@ import { Redis } from "ioredis";
 
 import { atEnd } from "./at-end.js";
 import { DATA_PARENT } from "./data-parent.js";
+import { needProgram } from "./needs.js";
 import { NO_NETWORK_FAULTS, createNetwork } from "./netns.js";
 import type { Network } from "./netns.js";
 import type { RunningProgram } from "./program.js";
@@ -32,6 +33,7 @@ export type RedisHosts = {
 };
 
 export async function startRedisHosts(context: CleanupContext): Promise<RedisHosts> {
+  needProgram("redis-server");
   const folder = mkdtempSync(join(DATA_PARENT, "duck-hosts-"));
   atEnd(context, () => rmSync(folder, { recursive: true, force: true, maxRetries: 20 }));
   const names = ["h1", "h2", "h3"];

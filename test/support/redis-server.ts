@@ -6,10 +6,13 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { DATA_PARENT } from "./data-parent.js";
 import { freePort } from "./free-port.js";
+import { needProgram } from "./needs.js";
+
+export type RedisProgram = "redis-server" | "valkey-server";
 
 export type RedisServerOptions = {
   /** Default: redis-server. */
-  readonly program?: string;
+  readonly program?: RedisProgram;
   /** Default: a free port. Set it to restart a server on its previous port. */
   readonly port?: number;
   /** Directives as in redis.conf: `{ maxmemory: "1mb", save: "" }`; a list repeats the directive. */
@@ -41,6 +44,7 @@ const START_TIMEOUT_MS = 10_000;
 
 /** Starts a redis-server on loopback, without persistence unless `config` asks for it. */
 export async function startRedis(options: RedisServerOptions = {}): Promise<RedisServer> {
+  needProgram(options.program ?? "redis-server");
   const dir = options.dir ?? (await mkdtemp(join(DATA_PARENT, "duck-redis-")));
   const removeDir = async (): Promise<void> => {
     if (options.dir === undefined) await rm(dir, { recursive: true, force: true, maxRetries: 20 });

@@ -24,7 +24,7 @@ let etcd: EtcdTier;
 before(async () => {
   etcd = await EtcdTier.start({ size: 1, heartbeatMs: 10, electionMs: 100 });
 });
-after(() => etcd.close());
+after(() => etcd?.close());
 
 let tiers = 0;
 

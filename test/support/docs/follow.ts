@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import type { TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 
+import { needProgram } from "../needs.js";
 import { until } from "../until.js";
 import type { FencedBlock } from "./markdown.js";
 import { mismatch } from "./output.js";
@@ -33,6 +34,18 @@ const EXAMPLE: Run = {
   lineNumber: 0,
 };
 
+/** The commands and settings that need each program. The demo and the agent start servers themselves. */
+const PROGRAM_USES = [
+  ["redis-server", /^npm start\b|\bredis-(server|cli) |duck-agent run .*\bredis\b|\bstart: redis\b/],
+  ["haproxy", /^npm start\b|\bhaproxy -/],
+  ["nginx", /\bnginx -/],
+  ["envoy", /\benvoy -/],
+  ["etcd", /\betcd -/],
+  ["curl", /\bcurl /],
+  ["dig", /\bdig /],
+  ["openssl", /\bopenssl /],
+] as const;
+
 const SKIPPED = /^npm (test|run )/;
 const STARTS_COORDINATOR =
   /^npm start\b|duck-coordinator( --dev| -d| -c)|duck-coordinator (run|init|status|validate)/;
@@ -53,13 +66,16 @@ export async function followPage(
   blocks: readonly FencedBlock[],
   page: string,
 ): Promise<void> {
-  const bench = await Workbench.open();
-  t.after(() => bench.close());
   const steps = blocks.flatMap((block) => stepsOf(block));
   const commands = steps.flatMap((step) => (step.kind === "run" ? [step.command] : []));
   const firstUse =
     commands.find((text) => NEEDS_COORDINATOR.test(text) || STARTS_COORDINATOR.test(text)) ?? "";
   const needsExample = NEEDS_COORDINATOR.test(firstUse) && !STARTS_COORDINATOR.test(firstUse);
+  const files = steps.flatMap((step) => (step.kind === "write" ? [step.text] : []));
+  for (const text of [...(needsExample ? [EXAMPLE.command] : []), ...commands, ...files])
+    needProgramsOf(text);
+  const bench = await Workbench.open();
+  t.after(() => bench.close());
   let foreground: RunningCommand | null = null;
   if (needsExample) foreground = await start(bench, EXAMPLE, page);
   for (const step of steps) {
@@ -76,6 +92,10 @@ export async function followPage(
       else await run(bench, step, page, foreground);
     }
   }
+}
+
+function needProgramsOf(text: string): void {
+  for (const [name, pattern] of PROGRAM_USES) if (pattern.test(text)) needProgram(name);
 }
 
 /** Starts a foreground command, and waits until it prints the documented output or exits with the expected code. */

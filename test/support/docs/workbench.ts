@@ -105,7 +105,7 @@ export class Workbench {
     const { PATH = "", LANG = "C.UTF-8" } = process.env;
     mkdirSync(this.#home, { recursive: true });
     return {
-      PATH: `${makeShims(join(this.#directory, "bin"), this.#clone)}:${PATH}:/usr/sbin`,
+      PATH: `${makeShims(join(this.#directory, "bin"), this.#clone)}:${PATH}`,
       HOME: this.#home,
       LANG,
       NO_COLOR: "1",
