@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 import { temporaryFolder } from "../support/at-end.js";
-import { eventually, startCoordinatorTier } from "../support/coordinator-tier.js";
+import { eventually, STABLE_LEADER, startCoordinatorTier } from "../support/coordinator-tier.js";
 import type { CoordinatorTier } from "../support/coordinator-tier.js";
 import { freePort } from "../support/free-port.js";
 import { shiftedClock } from "../support/shifted-clock.js";
@@ -17,7 +17,7 @@ const IDS = ["c1", "c2", "c3"];
 
 type Listed = { readonly addr: string; readonly state: string; readonly overlay?: string };
 
-test("clock jumps of a day forward and two days back change neither the leader nor any deadline", async (t) => {
+test("clock jumps of a day forward and two days back change neither the leader nor any deadline, and a new leader whose clock is a day ahead keeps the deadlines", async (t) => {
   const { tier, clocks, servers, dead } = await startShiftable(t);
   const leader = await tier.leader();
   const before = await termOf(tier);
@@ -34,11 +34,7 @@ test("clock jumps of a day forward and two days back change neither the leader n
 
   assert.equal((await tier.leader()).id, leader.id);
   assert.equal(await termOf(tier), before);
-});
 
-test("a new leader whose clock is a day ahead keeps the existing deadlines", async (t) => {
-  const { tier, clocks, dead } = await startShiftable(t);
-  const leader = await tier.leader();
   const next = IDS.find((id) => id !== leader.id) ?? "";
   await clockOf(clocks, next).set(tier.of(next).program(), DAY_MS);
 
@@ -46,9 +42,9 @@ test("a new leader whose clock is a day ahead keeps the existing deadlines", asy
     const { code } = await tier.duckctl("coordinators", "transfer-leader", next);
     return code === 0;
   });
-  await runCommand(tier, "nodes", "add", "quiet", "10.0.0.2:80");
+  await runCommand(tier, "nodes", "add", "quiet", "10.0.0.9:80");
 
-  await assertExpiresOnTime(tier, "quiet/10.0.0.2:80");
+  await assertExpiresOnTime(tier, "quiet/10.0.0.9:80");
   await assertDeadlinesKept(tier, dead);
 });
 
@@ -76,8 +72,7 @@ async function startShiftable(t: Parameters<typeof startCoordinatorTier>[0]) {
     purge_unavailable: 1h
     policy: {removal_budget: 100%}
   quiet: {type: tcp, nodes: ["10.0.0.1:80"]}`,
-    // A long election timeout, so that a busy machine does not cause an election.
-    raft: () => "election_timeout: 5s",
+    raft: () => STABLE_LEADER,
     env: (id) => ({ ...process.env, ...clockOf(clocks, id).env }),
   });
   await tier.settled();

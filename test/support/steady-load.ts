@@ -14,8 +14,8 @@ export interface SteadyLoad {
 }
 
 const CLIENTS = 4;
-/** Allows up to 400 requests per second. Without a pause, the clients use a whole core. */
-const PAUSE_MS = 20;
+/** Allows up to 200 requests per second. Without a pause, the clients use a whole core. */
+const PAUSE_MS = 40;
 const REQUEST_TIMEOUT_MS = 10_000;
 
 /** Starts clients that send requests to a proxy continuously. Any result other than status 200 is a failure. */
