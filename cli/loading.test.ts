@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { cp } from "node:fs/promises";
 import { join } from "node:path";
-import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { cachedDataVersionTag } from "node:v8";
 import type { Metafile, Plugin } from "esbuild";
@@ -11,56 +10,63 @@ import type { Metafile, Plugin } from "esbuild";
 import { VERSION } from "../common/version.js";
 import { buildPrograms } from "../scripts/build.mjs";
 import { temporaryFolder } from "../test/support/at-end.js";
+import { longTest } from "../test/support/effort.js";
 
-test("version, help and completion load no protobuf, and commands that call a coordinator load few packages", async (t) => {
-  const metafiles: Metafile[] = [];
-  const keepMetafile: Plugin = {
-    name: "keep-metafile",
-    setup(build) {
-      build.initialOptions.metafile = true;
-      build.onEnd(({ metafile }) => void (metafile !== undefined && metafiles.push(metafile)));
-    },
-  };
-  await buildPrograms({
-    outdir: join(await temporaryFolder(t), "dist"),
-    plugins: [keepMetafile],
-    hasCodeCache: false,
-  });
+longTest(
+  "version, help and completion load no protobuf, and commands that call a coordinator load few packages",
+  async (t) => {
+    const metafiles: Metafile[] = [];
+    const keepMetafile: Plugin = {
+      name: "keep-metafile",
+      setup(build) {
+        build.initialOptions.metafile = true;
+        build.onEnd(({ metafile }) => void (metafile !== undefined && metafiles.push(metafile)));
+      },
+    };
+    await buildPrograms({
+      outdir: join(await temporaryFolder(t), "dist"),
+      plugins: [keepMetafile],
+      hasCodeCache: false,
+    });
 
-  const packagesOf = (source: string): readonly string[] => packagesLoadedBy(source, metafiles);
+    const packagesOf = (source: string): readonly string[] => packagesLoadedBy(source, metafiles);
 
-  assert.deepEqual(packagesOf("cli/program.ts"), ["commander", "parse-duration"]);
-  assert.deepEqual(packagesOf("cli/commands/online-commands.ts"), [
-    "@bufbuild/protobuf",
-    "commander",
-    "ipaddr.js",
-    "parse-duration",
-  ]);
-  assert.deepEqual(packagesOf("cli/client/open-session.ts"), [
-    "@bufbuild/protobuf",
-    "commander",
-    "ipaddr.js",
-    "parse-duration",
-    "ulid",
-  ]);
-});
+    assert.deepEqual(packagesOf("cli/program.ts"), ["commander", "parse-duration"]);
+    assert.deepEqual(packagesOf("cli/commands/online-commands.ts"), [
+      "@bufbuild/protobuf",
+      "commander",
+      "ipaddr.js",
+      "parse-duration",
+    ]);
+    assert.deepEqual(packagesOf("cli/client/open-session.ts"), [
+      "@bufbuild/protobuf",
+      "commander",
+      "ipaddr.js",
+      "parse-duration",
+      "ulid",
+    ]);
+  },
+);
 
-test("duckctl starts with V8's default flags, because other flags recompile Node's built-in modules (30 ms)", async (t) => {
-  const root = fileURLToPath(new URL("..", import.meta.url));
-  const folder = await temporaryFolder(t);
-  await buildPrograms({ outdir: join(folder, "dist"), hasCodeCache: false });
-  for (const each of ["bin", "package.json"])
-    await cp(join(root, each), join(folder, each), { recursive: true });
-  const printFlags = `import v8 from "node:v8"; process.on("exit", () => console.log(v8.cachedDataVersionTag()));`;
+longTest(
+  "duckctl starts with V8's default flags, because other flags recompile Node's built-in modules (30 ms)",
+  async (t) => {
+    const root = fileURLToPath(new URL("..", import.meta.url));
+    const folder = await temporaryFolder(t);
+    await buildPrograms({ outdir: join(folder, "dist"), hasCodeCache: false });
+    for (const each of ["bin", "package.json"])
+      await cp(join(root, each), join(folder, each), { recursive: true });
+    const printFlags = `import v8 from "node:v8"; process.on("exit", () => console.log(v8.cachedDataVersionTag()));`;
 
-  const { stdout } = spawnSync(
-    process.execPath,
-    ["--import", `data:text/javascript,${printFlags}`, join(folder, "bin", "duckctl.js"), "version"],
-    { encoding: "utf8", env: {} },
-  );
+    const { stdout } = spawnSync(
+      process.execPath,
+      ["--import", `data:text/javascript,${printFlags}`, join(folder, "bin", "duckctl.js"), "version"],
+      { encoding: "utf8", env: {} },
+    );
 
-  assert.equal(stdout.replace(/ \(commit \S+\)/, ""), `${VERSION}\n${cachedDataVersionTag()}\n`);
-});
+    assert.equal(stdout.replace(/ \(commit \S+\)/, ""), `${VERSION}\n${cachedDataVersionTag()}\n`);
+  },
+);
 
 /** The packages that are initialized with a source file. Those behind `import()` are initialized on first use. */
 function packagesLoadedBy(source: string, metafiles: readonly Metafile[]): readonly string[] {

@@ -11,7 +11,7 @@ import { parseDocument } from "yaml";
 import { loadConfig } from "../common/config/load.js";
 import { messageOf } from "../common/errors.js";
 import { configJsonSchema } from "../common/config/json-schema.js";
-import { longTest } from "./support/effort.js";
+import { longTest, quickIf } from "./support/effort.js";
 import { anchorsOf, blocksOf, linksOf } from "./support/docs/markdown.js";
 import { defaultOf, keysOf, propertiesAt } from "./support/docs/schema-keys.js";
 import { tablesOf } from "./support/docs/tables.js";
@@ -22,9 +22,8 @@ const ROOT = fileURLToPath(new URL("..", import.meta.url));
 const PAGES = ["README.md", ...listPages(join(ROOT, "docs"))];
 const DEVELOPER_PAGES = ["CONTRIBUTING.md", "bench/README.md"];
 
-/** The pages that new users read first. The others take minutes, so they are long tests. */
-const INTRO_PAGES = ["README.md", "docs/tutorial.md"];
 const REFERENCE = ["docs/reference/configuration.md", "docs/reference/checks.md"];
+const SCHEMA = configJsonSchema();
 
 // Each page has its own clone and ports, and spends most of its time waiting for servers.
 describe("pages", { concurrency: 2 }, () => {
@@ -34,8 +33,8 @@ describe("pages", { concurrency: 2 }, () => {
     const steps = blocks.flatMap((block) => stepsOf(block)).filter((step) => step.kind !== "write");
     if (steps.length === 0) continue;
 
-    const pageTest = INTRO_PAGES.includes(page) ? test : longTest;
-    pageTest(`${page}: every command does what the page says`, async (t) => {
+    // The README runs the demo. The other pages take minutes together.
+    quickIf(page === "README.md")(`${page}: every command does what the page says`, async (t) => {
       await followPage(t, blocks, page);
     });
   }
@@ -187,7 +186,7 @@ test("the reference names every key of the configuration and of every check, and
   const described = new Set(
     REFERENCE.flatMap((page) => tablesOf(read(page)).flatMap(({ rows }) => [...rows.keys()])),
   );
-  const keys = keysOf(configJsonSchema());
+  const keys = keysOf(SCHEMA);
 
   assert.deepEqual(difference(keys, described), [], "keys that the reference leaves out");
   assert.deepEqual(difference(described, keys), [], "rows about keys that there are not");
@@ -197,7 +196,7 @@ test("each table of the reference has the keys and the defaults of its part of t
   for (const page of REFERENCE) {
     for (const { place, rows, lineNumber } of tablesOf(read(page))) {
       if (place === null) continue;
-      const properties = propertiesAt(configJsonSchema(), place);
+      const properties = propertiesAt(SCHEMA, place);
       const where = `${page}:${lineNumber}: ${place}`;
       assert.deepEqual([...rows.keys()].sort(), [...properties.keys()].sort(), where);
       for (const [key, cells] of rows) {

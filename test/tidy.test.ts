@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { Visitor, parseSync } from "oxc-parser";
 import { analyse } from "scslre";
+import { longTest } from "./support/effort.js";
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 
@@ -146,21 +147,24 @@ test("files are named in kebab-case", () => {
   assert.deepEqual(violations, []);
 });
 
-test("no regular expression takes super-linear time, since any of them may receive untrusted input", () => {
-  const violations: string[] = [];
-  for (const file of sources.filter((each) => folderOf(each) !== "" && !isTest(each))) {
-    const visitor = new Visitor({
-      Literal: (node) => {
-        if (!("regex" in node)) return;
-        const { pattern: source, flags } = node.regex;
-        if (analyse({ source, flags }).reports.length > 0) violations.push(`${file}: ${node.raw}`);
-      },
-    });
-    visitor.visit(parseSync(file, readFileSync(join(ROOT, file), "utf8")).program);
-  }
+longTest(
+  "no regular expression takes super-linear time, since any of them may receive untrusted input",
+  () => {
+    const violations: string[] = [];
+    for (const file of sources.filter((each) => folderOf(each) !== "" && !isTest(each))) {
+      const visitor = new Visitor({
+        Literal: (node) => {
+          if (!("regex" in node)) return;
+          const { pattern: source, flags } = node.regex;
+          if (analyse({ source, flags }).reports.length > 0) violations.push(`${file}: ${node.raw}`);
+        },
+      });
+      visitor.visit(parseSync(file, readFileSync(join(ROOT, file), "utf8")).program);
+    }
 
-  assert.deepEqual(violations, []);
-});
+    assert.deepEqual(violations, []);
+  },
+);
 
 test("an exported name is declared in only one source file", () => {
   const declaration = /^export (?:abstract |async )?(?:type|interface|class|function\*?|const) (\w+)/gm;

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { ClusterduckError } from "../../common/errors.js";
 import type { CallOptions } from "../../common/grpc/service.js";
 import { connectFailure, serverError } from "../../test/support/call-errors.js";
+import { longTest } from "../../test/support/effort.js";
 import { hedgedQuery } from "./query.js";
 
 /** Simulates a hung server: the call only ends when it times out or is aborted. */
@@ -52,7 +53,7 @@ test("a slow server can still respond while the others are queried", async () =>
   assert.equal(await query, "late");
 });
 
-test("a no-leader error is preferred to timeouts, whichever server is queried first", async () => {
+longTest("a no-leader error is preferred to timeouts, whichever server is queried first", async () => {
   const noLeader = serverError("UNREACHABLE", "No leader in term 5", "Start c1");
   for (const living of [0, 2]) {
     const answer = hedgedQuery({

@@ -9,6 +9,7 @@ import { bindService } from "../../common/grpc/service.js";
 import type { ServiceHandlers } from "../../common/grpc/service.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import { longTest } from "../../test/support/effort.js";
 import { startFakeServer } from "../../test/support/fake-server.js";
 import { createTierClient } from "./tier-client.js";
 import { runDuckctl } from "../../test/support/duckctl.js";
@@ -59,7 +60,7 @@ test("concurrent calls each move on from a hung server to the next", async (t) =
   assert.ok(performance.now() - beganMs < 5_000);
 });
 
-test("the error lists each server with its own failure", async (t) => {
+longTest("the error lists each server with its own failure", async (t) => {
   const [stopped, closed] = [await startHung(t), await closedPort()];
 
   const { code, err } = await runDuckctl(["-s", `${stopped},${closed}`, "ls"]);
@@ -68,7 +69,7 @@ test("the error lists each server with its own failure", async (t) => {
   assert.match(err, new RegExp(`${stopped}: the host does not respond; ${closed}: connection refused`));
 });
 
-test("the client waits for a slow no-leader response if the other servers are down", async (t) => {
+longTest("the client waits for a slow no-leader response if the other servers are down", async (t) => {
   const slow = await start(t, {
     listNodes: async () => {
       await delay(3_500);

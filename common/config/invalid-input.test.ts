@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { longTest } from "../../test/support/effort.js";
 import { CONFIG_LIMITS } from "./defaults.js";
 import { parseConfigText } from "./load.js";
 import { ConfigError } from "./problem.js";
@@ -128,7 +129,7 @@ test("common mistakes get advice that works", () => {
   for (const [text, advice] of cases) assert.match(errorOf(text).message, advice);
 });
 
-test("a text beyond a limit is refused before it is parsed", () => {
+longTest("a text beyond a limit is refused before it is parsed", () => {
   const { tokens, entries, valueLength } = CONFIG_LIMITS;
   const cases: readonly (readonly [string, RegExp])[] = [
     ["\n".repeat(tokens + 1), /more than 1000000 YAML tokens/],
@@ -167,7 +168,7 @@ test("aliases and variables cannot multiply a long value without limit", () => {
   );
 });
 
-test("validation stops at the first problems of a file that is full of them", () => {
+longTest("validation stops at the first problems of a file that is full of them", () => {
   const { problems, message } = errorOf(inCluster(`nodes:\n${"  - bad\n".repeat(6_000)}`));
 
   assert.equal(problems.length, CONFIG_LIMITS.problems);
@@ -207,13 +208,13 @@ test("a carriage return alone is a line break", () => {
   assert.equal(decodeConfig(Buffer.from("a: b\rc: d\r"), "a.yaml"), "a: b\nc: d\n");
 });
 
-test("a long file that is not YAML gets the same errors as its beginning", () => {
+longTest("a long file that is not YAML gets the same errors as its beginning", () => {
   const lines = (count: number): string => "a: b\n]\n".repeat(count);
 
   assert.deepEqual(errorOf(lines(30_000)).problems, errorOf(lines(100)).problems);
 });
 
-test("a long file is refused by its beginning only for problems that the rest cannot change", () => {
+longTest("a long file is refused by its beginning only for problems that the rest cannot change", () => {
   const padding = `# ${"x".repeat(200_000)}\n`;
   const nodes = Array.from({ length: 1_500 }, (_, index) => `      - h:${index + 1}\n`).join("");
   const typeLast = `balancers: {b: {type: haproxy, clusters: z}}\nclusters:\n  a:\n    nodes:\n${nodes}    type: tcp\n  z: {type: tcp}\n`;

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { ClusterduckError } from "../errors.js";
+import { longTest } from "../../test/support/effort.js";
 import { CONFIG_LIMITS } from "./defaults.js";
 import { emptyReplicatedConfig, loadConfig, parseConfigText, readFileConfig } from "./load.js";
 import { ConfigError } from "./problem.js";
@@ -647,7 +648,7 @@ agent:
   ]);
 });
 
-test("ten thousand nodes load in less than five seconds of CPU time", () => {
+longTest("ten thousand nodes load in less than five seconds of CPU time", () => {
   const nodes = Array.from(
     { length: 10_000 },
     (_, index) => `      - {addr: "10.0.${index >> 8}.${index & 255}:80", weight: 5}\n`,

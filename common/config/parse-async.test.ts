@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { longTest } from "../../test/support/effort.js";
 import { parseConfigText } from "./load.js";
 import { parseConfigAsync } from "./parse-async.js";
 
@@ -72,7 +73,7 @@ test("concurrent requests each get their own result", async () => {
   );
 });
 
-test("a request that arrives while the idle parser is exiting starts a new parser", async (t) => {
+longTest("a request that arrives while the idle parser is exiting starts a new parser", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   await parseConfigAsync(yamlOf(300), NAME, ENV);
 

@@ -14,6 +14,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { longTest } from "../../test/support/effort.js";
 import { testProgram } from "../../test/support/test-program.js";
 import { claimPidFile, readPidFile } from "./pid-file.js";
 import { identifyProcess, isRunning } from "../process/processes.js";
@@ -74,7 +75,7 @@ test("a pid file with a dead pid, a reused pid or invalid content is replaced", 
   assert.deepEqual(readdirSync(directory), []);
 });
 
-test("only one of many concurrent processes claims a stale pid file", async (context) => {
+longTest("only one of many concurrent processes claims a stale pid file", async (context) => {
   const { path } = temporaryPidFile(context);
   writeFileSync(path, `${deadPid()} 1 a\n`);
   // A lock left by a process that was killed while it replaced the file.

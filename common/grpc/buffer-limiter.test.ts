@@ -9,6 +9,7 @@ import { Server, ServerCredentials } from "@grpc/grpc-js";
 import type { ServerDuplexStream, sendUnaryData } from "@grpc/grpc-js";
 import { grpcFrame } from "../../test/fuzz/raw-grpc-client.js";
 import { silentLogger } from "../logging/logger.js";
+import { longTest } from "../../test/support/effort.js";
 import { authInterceptor } from "./auth-interceptor.js";
 import { BufferLimiter } from "./buffer-limiter.js";
 
@@ -30,7 +31,7 @@ const MISBEHAVIOURS: Readonly<Record<string, (from: ClientHttp2Session) => reado
 };
 
 for (const [behaviour, begin] of Object.entries(MISBEHAVIOURS))
-  test(
+  longTest(
     `a client that ${behaviour} has its calls reset, and other clients are not affected`,
     { timeout: 60_000 },
     async (t) => {

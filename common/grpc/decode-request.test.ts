@@ -9,6 +9,7 @@ import {
 } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { IntroduceRequestSchema } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import { DeltaDiscoveryRequestSchema } from "../../proto/gen/envoy/service/discovery/v3/ads_pb.js";
+import { longTest } from "../../test/support/effort.js";
 import { decodeRequest } from "./decode-request.js";
 
 /** The bytes of repeated content in each request. Lengths are encoded as four-byte varints. */
@@ -38,7 +39,7 @@ for (const [what, desc, bytes] of [
   });
 }
 
-test("decodeRequest() accepts 10,000 nodes with attributes, and long strings", () => {
+longTest("decodeRequest() accepts 10,000 nodes with attributes, and long strings", () => {
   const nodes = Array.from({ length: 10_000 }, (_, at) => ({
     node: { cluster: "web", addr: `10.0.${at >> 8}.${at & 255}:8080` },
     attributes: { comment: "rack 7" },

@@ -415,23 +415,26 @@ test("after any number of refused connections, the next call reaches a server th
   assert.equal(await isReached(), true);
 });
 
-test("a call counts as unsent only if there was no connection, whatever its error message says", async (t) => {
-  const misleading = "Cannot reach 10.0.0.9:6379: connect ECONNREFUSED, no connection in time";
-  const { server, client } = await startControl(t, {
-    getConfig: async () => {
-      throw new ClusterduckError("UNREACHABLE", misleading);
-    },
-    removeNode: () => {
-      void server.close(0);
-      return new Promise(() => undefined);
-    },
-  });
-  const outcomeOf = (call: Promise<unknown>): Promise<unknown> =>
-    call.catch((thrown: ClusterduckError) => [thrown.code, isUnsent(thrown), isServerError(thrown)]);
-  const absent = createGrpcClient(ControlService, `127.0.0.1:${await freePort()}`);
-  t.after(() => absent.close());
+longTest(
+  "a call counts as unsent only if there was no connection, whatever its error message says",
+  async (t) => {
+    const misleading = "Cannot reach 10.0.0.9:6379: connect ECONNREFUSED, no connection in time";
+    const { server, client } = await startControl(t, {
+      getConfig: async () => {
+        throw new ClusterduckError("UNREACHABLE", misleading);
+      },
+      removeNode: () => {
+        void server.close(0);
+        return new Promise(() => undefined);
+      },
+    });
+    const outcomeOf = (call: Promise<unknown>): Promise<unknown> =>
+      call.catch((thrown: ClusterduckError) => [thrown.code, isUnsent(thrown), isServerError(thrown)]);
+    const absent = createGrpcClient(ControlService, `127.0.0.1:${await freePort()}`);
+    t.after(() => absent.close());
 
-  assert.deepEqual(await outcomeOf(client.call.getConfig({})), ["UNREACHABLE", false, true]);
-  assert.equal(await client.call.removeNode({}).catch(isUnsent), false);
-  assert.deepEqual(await outcomeOf(absent.call.getConfig({})), ["UNREACHABLE", true, false]);
-});
+    assert.deepEqual(await outcomeOf(client.call.getConfig({})), ["UNREACHABLE", false, true]);
+    assert.equal(await client.call.removeNode({}).catch(isUnsent), false);
+    assert.deepEqual(await outcomeOf(absent.call.getConfig({})), ["UNREACHABLE", true, false]);
+  },
+);

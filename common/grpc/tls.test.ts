@@ -12,6 +12,7 @@ import type { TestContext } from "node:test";
 import { Client, Metadata, credentials, status } from "@grpc/grpc-js";
 import { AgentService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import { longTest } from "../../test/support/effort.js";
 import { needProgram } from "../../test/support/needs.js";
 import { DAY_MS, createTlsTier } from "../../test/support/tls.js";
 import type { TestTlsTier } from "../../test/support/tls.js";
@@ -274,68 +275,74 @@ test("the error says so if only one side uses TLS", async (t) => {
   assert.match(other.message, /the server does not use TLS/);
 });
 
-test("without a certificate every method is refused, including health, and the server closes the connection", async (t) => {
-  const { server } = await start(t, await tier.issue("member", "c1"));
-  const raw = new Client(server.address, credentials.createSsl(Buffer.from(tier.ca)), {
-    "grpc.ssl_target_name_override": "localhost",
-  });
-  t.after(() => raw.close());
+longTest(
+  "without a certificate every method is refused, including health, and the server closes the connection",
+  async (t) => {
+    const { server } = await start(t, await tier.issue("member", "c1"));
+    const raw = new Client(server.address, credentials.createSsl(Buffer.from(tier.ca)), {
+      "grpc.ssl_target_name_override": "localhost",
+    });
+    t.after(() => raw.close());
 
-  for (const path of ["/grpc.health.v1.Health/Check", "/clusterduck.v1.ControlService/GetConfig"]) {
-    const answer = await new Promise<{ code: number; details: string }>((resolve) =>
-      raw
-        .makeUnaryRequest(
-          path,
-          (bytes: Buffer) => bytes,
-          (bytes) => bytes,
-          Buffer.alloc(0),
-          new Metadata(),
-          () => undefined,
-        )
-        .on("status", resolve),
-    );
+    for (const path of ["/grpc.health.v1.Health/Check", "/clusterduck.v1.ControlService/GetConfig"]) {
+      const answer = await new Promise<{ code: number; details: string }>((resolve) =>
+        raw
+          .makeUnaryRequest(
+            path,
+            (bytes: Buffer) => bytes,
+            (bytes) => bytes,
+            Buffer.alloc(0),
+            new Metadata(),
+            () => undefined,
+          )
+          .on("status", resolve),
+      );
 
-    assert.equal(answer.code, status.UNAUTHENTICATED, path);
-    assert.match(answer.details, /a client certificate is required, and none was presented/);
-  }
-  const idle = connectTls({
-    port: server.port,
-    host: "127.0.0.1",
-    ca: tier.ca,
-    servername: "localhost",
-    ALPNProtocols: ["h2"],
-  });
-  idle.on("error", () => undefined).resume();
-  await once(idle, "close");
-});
-
-test("unauthenticated clients can hold only a few connections, and valid clients are still served", async (t) => {
-  const { server } = await start(t, await tier.issue("member", "c1"));
-  const unauthenticated = Array.from({ length: 40 }, () =>
-    connectTls({
+      assert.equal(answer.code, status.UNAUTHENTICATED, path);
+      assert.match(answer.details, /a client certificate is required, and none was presented/);
+    }
+    const idle = connectTls({
       port: server.port,
       host: "127.0.0.1",
       ca: tier.ca,
       servername: "localhost",
       ALPNProtocols: ["h2"],
-    })
-      .on("error", () => undefined)
-      .resume(),
-  );
-  t.after(() => unauthenticated.forEach((socket) => socket.destroy()));
-  let closed = 0;
-  const enough = new Promise<void>((resolve) => {
-    for (const socket of unauthenticated)
-      socket.once("close", () => (++closed >= 24 ? resolve() : undefined));
-  });
+    });
+    idle.on("error", () => undefined).resume();
+    await once(idle, "close");
+  },
+);
 
-  await callWith(t, server.address, { files: await tier.issue("client", "admin") });
-  await enough;
+longTest(
+  "unauthenticated clients can hold only a few connections, and valid clients are still served",
+  async (t) => {
+    const { server } = await start(t, await tier.issue("member", "c1"));
+    const unauthenticated = Array.from({ length: 40 }, () =>
+      connectTls({
+        port: server.port,
+        host: "127.0.0.1",
+        ca: tier.ca,
+        servername: "localhost",
+        ALPNProtocols: ["h2"],
+      })
+        .on("error", () => undefined)
+        .resume(),
+    );
+    t.after(() => unauthenticated.forEach((socket) => socket.destroy()));
+    let closed = 0;
+    const enough = new Promise<void>((resolve) => {
+      for (const socket of unauthenticated)
+        socket.once("close", () => (++closed >= 24 ? resolve() : undefined));
+    });
 
-  assert.ok(closed >= 24);
-});
+    await callWith(t, server.address, { files: await tier.issue("client", "admin") });
+    await enough;
 
-test("unauthenticated connections from one address do not lock out another address", async (t) => {
+    assert.ok(closed >= 24);
+  },
+);
+
+longTest("unauthenticated connections from one address do not lock out another address", async (t) => {
   const { server } = await start(t, await tier.issue("member", "c1"));
   const open = (localAddress: string) =>
     connectTls({

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { test } from "node:test";
+import { longTest } from "../../test/support/effort.js";
 import { testProgram } from "../../test/support/test-program.js";
 
 for (const [role, other] of [
   ["client", "server"],
   ["server", "client"],
 ] as const) {
-  test(`a ${other} that sends incomplete headers and disconnects does not crash the ${role}`, () => {
+  longTest(`a ${other} that sends incomplete headers and disconnects does not crash the ${role}`, () => {
     const args = ["--expose-gc", ...testProgram("http2-handles-program"), role];
     const { status, signal, stderr } = spawnSync(process.execPath, args, { timeout: 60_000 });
 

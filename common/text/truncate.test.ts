@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
+import { longTest } from "../../test/support/effort.js";
 import { truncate } from "./truncate.js";
 
-test("truncate() keeps the beginning of a text, and does not retain the rest in memory", () => {
+longTest("truncate() keeps the beginning of a text, and does not retain the rest in memory", () => {
   setFlagsFromString("--expose-gc");
   const collect = runInNewContext("gc") as () => void;
 

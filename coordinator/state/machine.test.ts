@@ -4,6 +4,7 @@ import type { BalancerConfig, ClusterConfig, ReplicatedConfig } from "../../comm
 import type { Transition } from "../../common/model/decision.js";
 import type { NodeState, Overlay } from "../../common/model/node.js";
 import { clusterOf, nodeOf, triggerOf } from "../../test/support/cluster-config.js";
+import { longTest } from "../../test/support/effort.js";
 import { haproxyConfig } from "../../test/support/haproxy-views.js";
 import { encodeCommand } from "./codec.js";
 import type { Command } from "./commands.js";
@@ -721,7 +722,7 @@ test("an entry from a newer version throws VERSION_UNSUPPORTED and names the ent
   }
 });
 
-test("finished runs, events and decisions are bounded", () => {
+longTest("finished runs, events and decisions are bounded", () => {
   const tier = new Tier().configure(
     clusterOf({ name: "web", nodes: [nodeOf(A)], triggers: [triggerOf("t", ["state"])] }),
   );

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { clusterOf } from "../../test/support/cluster-config.js";
+import { longTest } from "../../test/support/effort.js";
 import { restoreMachine, snapshotOf } from "../../test/support/snapshots.js";
 import { MAX_REQUESTS, REQUEST_TTL_MS } from "./bounds.js";
 import { encodeCommand } from "./codec.js";
@@ -83,7 +84,7 @@ test("results expire by the timestamps of the log", () => {
   assert.deepEqual([...machine.view.requests.keys()], ["r2", "r3", "r4"]);
 });
 
-test("the number of stored results is bounded, and the oldest are evicted first", () => {
+longTest("the number of stored results is bounded, and the oldest are evicted first", () => {
   const { machine, propose } = tier();
   for (let at = 0; at <= MAX_REQUESTS; at++) propose(remove, `r${at}`);
 

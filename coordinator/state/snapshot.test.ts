@@ -46,7 +46,7 @@ test("a snapshot may be split at any byte, and a truncated one changes nothing",
   assert.deepEqual(machine.view.events, events);
 });
 
-test("runs created by a mass failure share their address lists in a snapshot", () => {
+longTest("runs created by a mass failure share their address lists in a snapshot", () => {
   const machine = new StateMachine();
   const apply = (command: Command): void => {
     const payload = encodeCommand({ atMs: 1, by: "test", command });

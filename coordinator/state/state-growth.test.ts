@@ -9,6 +9,7 @@ import type { BalancerConfig, ClusterConfig } from "../../common/config/model.js
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeState } from "../../common/model/node.js";
 import { clusterOf, nodeOf, triggerOf } from "../../test/support/cluster-config.js";
+import { longTest } from "../../test/support/effort.js";
 import { haproxyConfig } from "../../test/support/haproxy-views.js";
 import { snapshotOf } from "../../test/support/snapshots.js";
 import { nodeChores } from "../decide/housekeeping.js";
@@ -38,7 +39,7 @@ const LISTED_FOR_WEEKS: ReadonlySet<string> = new Set([
   "clusterAvailability",
 ]);
 
-test("after a month the state is no larger than after three days", () => {
+longTest("after a month the state is no larger than after three days", () => {
   const fleet = new Fleet();
   fleet.fillHistory();
   for (let day = 0; day < 3; day++) fleet.simulateDay();

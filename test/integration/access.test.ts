@@ -140,7 +140,7 @@ longTest(
   },
 );
 
-test("an agent cannot connect over a port without TLS", async (t) => {
+longTest("an agent cannot connect over a port without TLS", async (t) => {
   const { grpc } = await start(t);
   // No Unix socket matches this spelling of 127.0.0.1, so the client uses the TCP port, as any local user can.
   const client = createGrpcClient(AgentService, grpc.replace("127.0.0.1", "[::ffff:127.0.0.1]"));
@@ -158,27 +158,33 @@ test("an agent cannot connect over a port without TLS", async (t) => {
   });
 });
 
-test("an older duckctl or agent on the plain port gets an error that says why it is refused and which socket works", async (t) => {
-  const { grpc } = await start(t);
-  // Older versions use grpc-js directly: they neither look for the socket nor send a user name.
-  const callAsOlderVersion = (address: string, method: DescMethod) => {
-    const client = new Client(address, credentials.createInsecure());
-    t.after(() => client.close());
-    const same = (bytes: Buffer) => bytes;
-    return new Promise<ServiceError | null>((resolve) => {
-      client.makeUnaryRequest(methodPath(method), same, same, Buffer.alloc(0), resolve);
-    });
-  };
+longTest(
+  "an older duckctl or agent on the plain port gets an error that says why it is refused and which socket works",
+  async (t) => {
+    const { grpc } = await start(t);
+    // Older versions use grpc-js directly: they neither look for the socket nor send a user name.
+    const callAsOlderVersion = (address: string, method: DescMethod) => {
+      const client = new Client(address, credentials.createInsecure());
+      t.after(() => client.close());
+      const same = (bytes: Buffer) => bytes;
+      return new Promise<ServiceError | null>((resolve) => {
+        client.makeUnaryRequest(methodPath(method), same, same, Buffer.alloc(0), resolve);
+      });
+    };
 
-  const duckctl = await callAsOlderVersion(grpc, ControlService.method.getConfig);
-  const agent = await callAsOlderVersion(grpc, AgentService.method.connect);
+    const duckctl = await callAsOlderVersion(grpc, ControlService.method.getConfig);
+    const agent = await callAsOlderVersion(grpc, AgentService.method.connect);
 
-  assert.match(duckctl?.details ?? "", /port is read-only without TLS.*older version/);
-  const hint = String(duckctl?.metadata.get("duck-hint-bin")[0]);
-  const [, socket = ""] = /^Upgrade duckctl, .* --server (unix:\S+)$/.exec(hint) ?? [];
-  assert.equal(await callAsOlderVersion(socket, ControlService.method.getConfig), null, hint);
-  assert.ok(agent?.details.endsWith(`older version. Upgrade it, or connect it to ${socket}`), agent?.details);
-});
+    assert.match(duckctl?.details ?? "", /port is read-only without TLS.*older version/);
+    const hint = String(duckctl?.metadata.get("duck-hint-bin")[0]);
+    const [, socket = ""] = /^Upgrade duckctl, .* --server (unix:\S+)$/.exec(hint) ?? [];
+    assert.equal(await callAsOlderVersion(socket, ControlService.method.getConfig), null, hint);
+    assert.ok(
+      agent?.details.endsWith(`older version. Upgrade it, or connect it to ${socket}`),
+      agent?.details,
+    );
+  },
+);
 
 test("a token grants its role on its clusters until it is revoked", async (t) => {
   const { grpc, http, root } = await start(t);
@@ -251,53 +257,56 @@ test("a token grants its role on its clusters until it is revoked", async (t) =>
   assert.equal(await roleOf(), "guest");
 });
 
-test("a one-time code signs a browser in to the web UI, and cross-site requests change nothing", async (t) => {
-  const { http, root } = await start(t);
-  const api = `http://${http}/api/v1`;
-  const post = (path: string, headers: Record<string, string>, body: object) =>
-    fetch(`${api}${path}`, {
-      method: "POST",
-      headers: { "content-type": "application/json", ...headers },
-      body: JSON.stringify(body),
-    });
-  const { address } = JSON.parse((await root("dashboard", "-o", "json")).out) as { address: string };
-  const { origin, hash } = new URL(address);
-  assert.equal(origin, `http://${http}`);
-  const code = new URLSearchParams(hash.slice(1)).get("code");
-  const signedIn = await post("/session", {}, { code });
-  const cookie = signedIn.headers.get("set-cookie") ?? "";
-  const disable = "/nodes/web/127.0.0.1:9/disable";
+longTest(
+  "a one-time code signs a browser in to the web UI, and cross-site requests change nothing",
+  async (t) => {
+    const { http, root } = await start(t);
+    const api = `http://${http}/api/v1`;
+    const post = (path: string, headers: Record<string, string>, body: object) =>
+      fetch(`${api}${path}`, {
+        method: "POST",
+        headers: { "content-type": "application/json", ...headers },
+        body: JSON.stringify(body),
+      });
+    const { address } = JSON.parse((await root("dashboard", "-o", "json")).out) as { address: string };
+    const { origin, hash } = new URL(address);
+    assert.equal(origin, `http://${http}`);
+    const code = new URLSearchParams(hash.slice(1)).get("code");
+    const signedIn = await post("/session", {}, { code });
+    const cookie = signedIn.headers.get("set-cookie") ?? "";
+    const disable = "/nodes/web/127.0.0.1:9/disable";
 
-  assert.equal((await post("/session", {}, { code })).status, 401);
-  assert.equal((await post(disable, {}, { reason: "" })).status, 403);
-  assert.equal((await post(disable, { cookie, origin: "http://127.0.0.1:1" }, {})).status, 403);
-  assert.equal((await post(disable, { cookie, "content-type": "text/plain" }, {})).status, 415);
-  assert.equal((await fetch(`${api}${disable}`, { headers: { cookie } })).status, 405);
-  assert.equal((await post(disable, { cookie, origin }, { reason: "" })).status, 200);
-  assert.equal((await fetch(`${api}/log`)).status, 403);
-  const log = await fetch(`${api}/log`, { headers: { cookie } });
+    assert.equal((await post("/session", {}, { code })).status, 401);
+    assert.equal((await post(disable, {}, { reason: "" })).status, 403);
+    assert.equal((await post(disable, { cookie, origin: "http://127.0.0.1:1" }, {})).status, 403);
+    assert.equal((await post(disable, { cookie, "content-type": "text/plain" }, {})).status, 415);
+    assert.equal((await fetch(`${api}${disable}`, { headers: { cookie } })).status, 405);
+    assert.equal((await post(disable, { cookie, origin }, { reason: "" })).status, 200);
+    assert.equal((await fetch(`${api}/log`)).status, 403);
+    const log = await fetch(`${api}/log`, { headers: { cookie } });
 
-  assert.equal((await fetch(`${api}/session`, { method: "DELETE", headers: { cookie } })).status, 204);
-  assert.equal((await post(disable, { cookie, origin }, { reason: "" })).status, 403);
-  // Signing out ends the session's log stream.
-  assert.match(await log.text(), /^data: .*"event":"coordinator.started"/m);
-  for (let attempt = 0; attempt < 10; attempt++) await post("/session", {}, { code: "guess" });
-  assert.equal((await post("/session", {}, { code: "guess" })).status, 429);
-  // DNS rebinding: the browser sends a foreign host name that resolves to this address.
-  for (const path of ["/", "/metrics", "/api/v1/nodes"])
-    assert.equal(await statusWithHost("evil.example", `http://${http}${path}`), 403, path);
-  // A refusal is sent before its audit entry is committed, so wait for the last of the entries checked below.
-  const auditLog = await until(async () => {
-    const { out } = await root("audit", "list");
-    return /unknown session at 127\.0\.0\.1 +refused/.test(out) && out;
-  }, "the audit log has the ended session");
-  assert.match(auditLog, /another website at 127\.0\.0\.1 +refused/);
-  assert.match(auditLog, /refused +GET \/api\/v1\/nodes\/web\/127\.0\.0\.1:9\/disable .* use POST/);
-  assert.match(
-    auditLog,
-    /refused +POST \/api\/v1\/nodes\/web\/127\.0\.0\.1:9\/disable .* text\/plain: expected application\/json/,
-  );
-});
+    assert.equal((await fetch(`${api}/session`, { method: "DELETE", headers: { cookie } })).status, 204);
+    assert.equal((await post(disable, { cookie, origin }, { reason: "" })).status, 403);
+    // Signing out ends the session's log stream.
+    assert.match(await log.text(), /^data: .*"event":"coordinator.started"/m);
+    for (let attempt = 0; attempt < 10; attempt++) await post("/session", {}, { code: "guess" });
+    assert.equal((await post("/session", {}, { code: "guess" })).status, 429);
+    // DNS rebinding: the browser sends a foreign host name that resolves to this address.
+    for (const path of ["/", "/metrics", "/api/v1/nodes"])
+      assert.equal(await statusWithHost("evil.example", `http://${http}${path}`), 403, path);
+    // A refusal is sent before its audit entry is committed, so wait for the last of the entries checked below.
+    const auditLog = await until(async () => {
+      const { out } = await root("audit", "list");
+      return /unknown session at 127\.0\.0\.1 +refused/.test(out) && out;
+    }, "the audit log has the ended session");
+    assert.match(auditLog, /another website at 127\.0\.0\.1 +refused/);
+    assert.match(auditLog, /refused +GET \/api\/v1\/nodes\/web\/127\.0\.0\.1:9\/disable .* use POST/);
+    assert.match(
+      auditLog,
+      /refused +POST \/api\/v1\/nodes\/web\/127\.0\.0\.1:9\/disable .* text\/plain: expected application\/json/,
+    );
+  },
+);
 
 async function statusWithHost(host: string, url: string): Promise<number | undefined> {
   return statusOf(get(url, { headers: { host } }));
@@ -309,7 +318,7 @@ async function statusOf(request: ClientRequest): Promise<number | undefined> {
   return response.statusCode;
 }
 
-test("over TLS a certificate has a role, and a token needs no certificate", async (t) => {
+longTest("over TLS a certificate has a role, and a token needs no certificate", async (t) => {
   const tier = await createTlsTier();
   t.after(() => tier.remove());
   const member = await tier.issue("member", "c1");
@@ -352,7 +361,7 @@ test("over TLS a certificate has a role, and a token needs no certificate", asyn
   assert.equal((await runDuckctl([...ci, `${token}x`, "status"])).code, 7);
 });
 
-test("the stale socket of a killed coordinator does not prevent a restart", async (t) => {
+longTest("the stale socket of a killed coordinator does not prevent a restart", async (t) => {
   const port = await freePort();
   const yaml = coordinatorYaml(CLUSTERS, `listen: "127.0.0.1:${port}", http: off`);
   const folder = temporaryFolder(t);
@@ -374,28 +383,31 @@ test("the stale socket of a killed coordinator does not prevent a restart", asyn
   assert.equal((await runDuckctl(["-s", `unix:${path}`, "status"])).code, 0);
 });
 
-test("the HTTP port presents the public certificate to browsers and the coordinator's own to programs", async (t) => {
-  const [tier, authority] = [await createTlsTier(), await createTlsTier("public")];
-  t.after(() => [tier, authority].forEach((each) => each.remove()));
-  const member = await tier.issue("member", "c1");
-  const { cert, key } = await authority.issue("member", "page", { hosts: ["duck.example.org"] });
-  const port = await freePort();
-  const place = `listen: "127.0.0.1:0", http: "0.0.0.0:${port}", tls: ${JSON.stringify(member)}, http_tls: ${JSON.stringify({ cert, key })}`;
-  await startCoordinatorProgram(t, coordinatorYaml(CLUSTERS, place));
-  const trusts = async (ca: string, servername: string): Promise<boolean> => {
-    const socket = connect({ host: "127.0.0.1", port, ca, servername, rejectUnauthorized: false });
-    await once(socket, "secureConnect");
-    const { authorized } = socket;
-    socket.destroy();
-    return authorized;
-  };
+longTest(
+  "the HTTP port presents the public certificate to browsers and the coordinator's own to programs",
+  async (t) => {
+    const [tier, authority] = [await createTlsTier(), await createTlsTier("public")];
+    t.after(() => [tier, authority].forEach((each) => each.remove()));
+    const member = await tier.issue("member", "c1");
+    const { cert, key } = await authority.issue("member", "page", { hosts: ["duck.example.org"] });
+    const port = await freePort();
+    const place = `listen: "127.0.0.1:0", http: "0.0.0.0:${port}", tls: ${JSON.stringify(member)}, http_tls: ${JSON.stringify({ cert, key })}`;
+    await startCoordinatorProgram(t, coordinatorYaml(CLUSTERS, place));
+    const trusts = async (ca: string, servername: string): Promise<boolean> => {
+      const socket = connect({ host: "127.0.0.1", port, ca, servername, rejectUnauthorized: false });
+      await once(socket, "secureConnect");
+      const { authorized } = socket;
+      socket.destroy();
+      return authorized;
+    };
 
-  assert.equal(await trusts(authority.ca, "duck.example.org"), true);
-  assert.equal(await trusts(tier.ca, "localhost"), true);
-  assert.equal(await trusts(authority.ca, "localhost"), false);
-});
+    assert.equal(await trusts(authority.ca, "duck.example.org"), true);
+    assert.equal(await trusts(tier.ca, "localhost"), true);
+    assert.equal(await trusts(authority.ca, "localhost"), false);
+  },
+);
 
-test("a public certificate with an RSA key is also presented", async (t) => {
+longTest("a public certificate with an RSA key is also presented", async (t) => {
   const tier = await createTlsTier();
   t.after(() => tier.remove());
   const [cert, key] = [join(tier.folder, "page.crt"), join(tier.folder, "page.key")];

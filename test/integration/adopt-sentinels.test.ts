@@ -84,69 +84,81 @@ test("adopt takes a cluster over from the Sentinels, and after a switchover rest
   assert.equal(record[record.indexOf("down-after-milliseconds") + 1], "4321");
 });
 
-test("a server that is listed by name and by address becomes one node, and the checklist names such a pair", async (t) => {
-  const primary = await startRedis();
-  const replica = await startRedis({
-    config: { replicaof: `127.0.0.1 ${primary.port}`, bind: "127.0.0.1 -::1" },
-  });
-  atEnd(t, () => Promise.all([primary.stop(), replica.stop()]));
-  const byName = `localhost:${replica.port}`;
-  const { port } = await startRealSentinel(t, [
-    "sentinel resolve-hostnames yes",
-    "sentinel announce-hostnames yes",
-    `sentinel monitor cache 127.0.0.1 ${primary.port} 1`,
-    ...[replica.addr, byName].map((addr) => `sentinel known-replica cache ${addr.replace(":", " ")}`),
-  ]);
-  const nodes = JSON.stringify([primary.addr, replica.addr, byName]);
-  const tier = await startTestTier({
-    yaml: `clusters: {twice: {type: redis, failover: off, nodes: ${nodes}, health_checks: [{type: info}]}}\n`,
-  });
-  atEnd(t, () => tier.stop());
-  const adopt = ["sentinels", "adopt", `127.0.0.1:${port}`, `localhost:${port}`, "--dry-run"];
+longTest(
+  "a server that is listed by name and by address becomes one node, and the checklist names such a pair",
+  async (t) => {
+    const primary = await startRedis();
+    const replica = await startRedis({
+      config: { replicaof: `127.0.0.1 ${primary.port}`, bind: "127.0.0.1 -::1" },
+    });
+    atEnd(t, () => Promise.all([primary.stop(), replica.stop()]));
+    const byName = `localhost:${replica.port}`;
+    const { port } = await startRealSentinel(t, [
+      "sentinel resolve-hostnames yes",
+      "sentinel announce-hostnames yes",
+      `sentinel monitor cache 127.0.0.1 ${primary.port} 1`,
+      ...[replica.addr, byName].map((addr) => `sentinel known-replica cache ${addr.replace(":", " ")}`),
+    ]);
+    const nodes = JSON.stringify([primary.addr, replica.addr, byName]);
+    const tier = await startTestTier({
+      yaml: `clusters: {twice: {type: redis, failover: off, nodes: ${nodes}, health_checks: [{type: info}]}}\n`,
+    });
+    atEnd(t, () => tier.stop());
+    const adopt = ["sentinels", "adopt", `127.0.0.1:${port}`, `localhost:${port}`, "--dry-run"];
 
-  await tier.eventually(adopt, ({ out }) =>
-    out.includes(`${replica.addr} is left out: it is the same Redis server as ${byName}`),
-  );
+    await tier.eventually(adopt, ({ out }) =>
+      out.includes(`${replica.addr} is left out: it is the same Redis server as ${byName}`),
+    );
 
-  const shown = await succeed(tier, ...adopt);
-  assert.ok(shown.startsWith(`cluster cache with nodes ${primary.addr}, ${byName}\n`), shown);
-  assert.ok(shown.endsWith(`Sentinel at 127.0.0.1:${port}\n`), shown);
-  const { out } = await tier.duckctl("failovers", "check", "twice");
-  assert.match(out, new RegExp(`warning +duplicates +${replica.addr}, ${byName} are the same Redis server`));
-  assert.match(out, /warning +start-fenced .*\n.*--replicaof 127.0.0.1 0/);
-});
+    const shown = await succeed(tier, ...adopt);
+    assert.ok(shown.startsWith(`cluster cache with nodes ${primary.addr}, ${byName}\n`), shown);
+    assert.ok(shown.endsWith(`Sentinel at 127.0.0.1:${port}\n`), shown);
+    const { out } = await tier.duckctl("failovers", "check", "twice");
+    assert.match(
+      out,
+      new RegExp(`warning +duplicates +${replica.addr}, ${byName} are the same Redis server`),
+    );
+    assert.match(out, /warning +start-fenced .*\n.*--replicaof 127.0.0.1 0/);
+  },
+);
 
-test("a failed readiness item stops the adoption and leaves nothing behind, unless it is forced", async (t) => {
-  const config = { "rename-command": ['REPLICAOF ""', 'SLAVEOF ""'] };
-  const primary = await startRedis({ config });
-  atEnd(t, () => primary.stop());
-  const { port } = await startRealSentinel(t, [`sentinel monitor cache 127.0.0.1 ${primary.port} 1`]);
-  const sentinel = new Redis(port, "127.0.0.1", { enableReadyCheck: false }).on("error", () => undefined);
-  atEnd(t, () => sentinel.disconnect());
-  await until(
-    async () => /,flags,master,link/.test(String(await sentinel.call("SENTINEL", "masters"))),
-    "Sentinel connects",
-  );
-  const tier = await startTestTier({ yaml: "# ours\nclusters: {}\n" });
-  atEnd(t, () => tier.stop());
-  const before = await succeed(tier, "config", "show");
-  const saved = join(await temporaryFolder(t), "sentinels.json");
-  const args = ["sentinels", "adopt", `127.0.0.1:${port}`, "--save", saved];
+longTest(
+  "a failed readiness item stops the adoption and leaves nothing behind, unless it is forced",
+  async (t) => {
+    const config = { "rename-command": ['REPLICAOF ""', 'SLAVEOF ""'] };
+    const primary = await startRedis({ config });
+    atEnd(t, () => primary.stop());
+    const { port } = await startRealSentinel(t, [`sentinel monitor cache 127.0.0.1 ${primary.port} 1`]);
+    const sentinel = new Redis(port, "127.0.0.1", { enableReadyCheck: false }).on("error", () => undefined);
+    atEnd(t, () => sentinel.disconnect());
+    await until(
+      async () => /,flags,master,link/.test(String(await sentinel.call("SENTINEL", "masters"))),
+      "Sentinel connects",
+    );
+    const tier = await startTestTier({ yaml: "# ours\nclusters: {}\n" });
+    atEnd(t, () => tier.stop());
+    const before = await succeed(tier, "config", "show");
+    const saved = join(await temporaryFolder(t), "sentinels.json");
+    const args = ["sentinels", "adopt", `127.0.0.1:${port}`, "--save", saved];
 
-  const { code, out, err } = await tier.duckctl(...args);
+    const { code, out, err } = await tier.duckctl(...args);
 
-  assert.notEqual(code, 0);
-  assert.match(out, /failed +commands +REPLICAOF is renamed or disabled/);
-  assert.match(err, /Failover stays with the Sentinels: the failover checklist failed for cache\n.*--force/);
-  assert.equal(await succeed(tier, "config", "show"), before);
-  assert.equal(existsSync(saved), false);
-  assert.notEqual(await sentinel.call("SENTINEL", "get-master-addr-by-name", "cache"), null);
+    assert.notEqual(code, 0);
+    assert.match(out, /failed +commands +REPLICAOF is renamed or disabled/);
+    assert.match(
+      err,
+      /Failover stays with the Sentinels: the failover checklist failed for cache\n.*--force/,
+    );
+    assert.equal(await succeed(tier, "config", "show"), before);
+    assert.equal(existsSync(saved), false);
+    assert.notEqual(await sentinel.call("SENTINEL", "get-master-addr-by-name", "cache"), null);
 
-  await succeed(tier, ...args, "--force");
-  assert.equal(await sentinel.call("SENTINEL", "get-master-addr-by-name", "cache"), null);
-});
+    await succeed(tier, ...args, "--force");
+    assert.equal(await sentinel.call("SENTINEL", "get-master-addr-by-name", "cache"), null);
+  },
+);
 
-test("Sentinels and servers that require mutual TLS are adopted and restored", async (t) => {
+longTest("Sentinels and servers that require mutual TLS are adopted and restored", async (t) => {
   const authority = await createTlsTier();
   atEnd(t, () => authority.remove());
   const { ca, cert, key } = await authority.issue("member", "redis", { hosts: ["redis.test"] });

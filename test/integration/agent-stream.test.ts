@@ -16,6 +16,7 @@ import type { AgentRequest } from "../../agent/stream/stream-session.js";
 import type { AgentProxyConfig } from "../../common/config/model.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { ApplyOutcome, Bundle } from "../../common/model/delivery.js";
+import { longTest } from "../support/effort.js";
 import {
   ManualState,
   ReceivedMessages,
@@ -173,7 +174,7 @@ test("an agent that restarts without a reachable coordinator keeps checking its 
   await until(() => status.streams.length === 1, "a stream");
 });
 
-test("a thousand nodes are assigned together and reported without loss", async (t) => {
+longTest("a thousand nodes are assigned together and reported without loss", async (t) => {
   const state = new ManualState();
   const addrs = Array.from({ length: 1_000 }, (_, at) => `127.0.0.1:${10_000 + at}`);
   state.add(addrs);
@@ -391,37 +392,40 @@ test("a second agent with the same ID is refused from another host, and takes ov
   );
 });
 
-test("an agent that does not read its stream neither grows the coordinator's heap nor delays other agents", async (t) => {
-  const state = new ManualState();
-  const addrs = Array.from({ length: 1_000 }, (_, at) => `127.0.0.1:${10_000 + at}`);
-  const { address, heard, fleet } = await startCoordinator(t, { state });
-  const client = createGrpcClient(AgentService, address);
-  atEnd(t, () => client.close());
-  const silent = client.call.connect(sendThenIdle([hello("slow")]));
-  await silent[Symbol.asyncIterator]().next();
-  await until(() => heard.events.includes("found slow"), "found");
-  const beforeBytes = heapBytes();
+longTest(
+  "an agent that does not read its stream neither grows the coordinator's heap nor delays other agents",
+  async (t) => {
+    const state = new ManualState();
+    const addrs = Array.from({ length: 1_000 }, (_, at) => `127.0.0.1:${10_000 + at}`);
+    const { address, heard, fleet } = await startCoordinator(t, { state });
+    const client = createGrpcClient(AgentService, address);
+    atEnd(t, () => client.close());
+    const silent = client.call.connect(sendThenIdle([hello("slow")]));
+    await silent[Symbol.asyncIterator]().next();
+    await until(() => heard.events.includes("found slow"), "found");
+    const beforeBytes = heapBytes();
 
-  // Each round changes the slow agent's assignment of 1,000 nodes, about 100 kB.
-  for (let round = 0; round < 200; round += 1) {
-    state.checks = [{ ...TCP_CHECK, timeoutMs: 1_000 + round }];
-    state.add(addrs, "slow");
-    fleet.probe(
-      "slow",
-      { node: { cluster: "web", addr: `n:${(round % 9) + 1}` }, epoch: 1, clusterType: "tcp", checks: [] },
-      1,
-    );
-    await new Promise((resolve) => setImmediate(resolve));
-  }
+    // Each round changes the slow agent's assignment of 1,000 nodes, about 100 kB.
+    for (let round = 0; round < 200; round += 1) {
+      state.checks = [{ ...TCP_CHECK, timeoutMs: 1_000 + round }];
+      state.add(addrs, "slow");
+      fleet.probe(
+        "slow",
+        { node: { cluster: "web", addr: `n:${(round % 9) + 1}` }, epoch: 1, clusterType: "tcp", checks: [] },
+        1,
+      );
+      await new Promise((resolve) => setImmediate(resolve));
+    }
 
-  const grownMiB = (heapBytes() - beforeBytes) / 1_048_576;
-  assert.ok(grownMiB < 20, `the heap grew by ${grownMiB.toFixed(1)} MiB for one agent that does not read`);
-  state.add([LOCAL_ADDR], "a1");
-  const { schedule } = await startAgent(t, { coordinators: [address] });
-  await until(() => heard.events.includes("found a1"), "another agent");
-  schedule.pass([LOCAL_ADDR]);
-  await until(() => heard.numbers(LOCAL_ADDR).length === 1, "its report");
-});
+    const grownMiB = (heapBytes() - beforeBytes) / 1_048_576;
+    assert.ok(grownMiB < 20, `the heap grew by ${grownMiB.toFixed(1)} MiB for one agent that does not read`);
+    state.add([LOCAL_ADDR], "a1");
+    const { schedule } = await startAgent(t, { coordinators: [address] });
+    await until(() => heard.events.includes("found a1"), "another agent");
+    schedule.pass([LOCAL_ADDR]);
+    await until(() => heard.numbers(LOCAL_ADDR).length === 1, "its report");
+  },
+);
 
 /** Returns the size of the live heap, after a garbage collection. */
 function heapBytes(): number {
@@ -465,7 +469,7 @@ async function copyState(t: TestContext, from: string): Promise<string> {
   return to;
 }
 
-test("an agent that stops sending heartbeats is lost, and no further error is logged", async (t) => {
+longTest("an agent that stops sending heartbeats is lost, and no further error is logged", async (t) => {
   const { heard, address } = await startCoordinator(t, { state: new ManualState() });
   const client = createGrpcClient(AgentService, address);
   atEnd(t, () => client.close());

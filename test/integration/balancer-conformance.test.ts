@@ -12,6 +12,7 @@ import type { ProxyProgram } from "../support/conformance/balancers.js";
 import { CASES, DIFFERS } from "../support/conformance/cases.js";
 import { exchange, outcomeOf, send } from "../support/conformance/client.js";
 import { startSites } from "../support/conformance/sites.js";
+import { longTest } from "../support/effort.js";
 import { isOlderThan } from "../support/haproxy.js";
 
 const DIFFERENCES = readDifferences();
@@ -25,7 +26,7 @@ const SHORT_TIMEOUTS: Readonly<Record<ProxyProgram, readonly [string, string]>> 
 };
 
 for (const program of PROXY_PROGRAMS) {
-  test(program, async (t) => {
+  longTest(program, async (t) => {
     const { sites, handlers } = await startSites(t);
     const [usual, short] = SHORT_TIMEOUTS[program];
     const edit = (text: string): string => {
@@ -60,7 +61,7 @@ test("the table in the docs lists exactly the cases in which the load balancers 
   for (const [title, cells] of DIFFERENCES) assert.ok(new Set(cells).size > 1, title);
 });
 
-test("the user's own lines keep their effect, and conflict with no generated line", async (t) => {
+longTest("the user's own lines keep their effect, and conflict with no generated line", async (t) => {
   const { sites, handlers } = await startSites(t);
   handlers.set("/large", (request, response) =>
     response.setHeader("cookie", request.headers.cookie ?? "").end(),

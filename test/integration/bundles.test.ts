@@ -6,7 +6,7 @@ import { createServer } from "node:http";
 import { createSecureServer, createServer as createHttp2Server } from "node:http2";
 import type { Server } from "node:net";
 import { join } from "node:path";
-import { test, type TestContext } from "node:test";
+import type { TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { Server as GrpcServer, ServerCredentials } from "@grpc/grpc-js";
@@ -16,7 +16,7 @@ import type { CheckType, ProxyType } from "../../common/config/model.js";
 import { formatAddress } from "../../common/model/address.js";
 import { NodeState } from "../../proto/gen/clusterduck/v1/model_pb.js";
 import { atEnd } from "../support/at-end.js";
-import { longTest } from "../support/effort.js";
+import { quickIf } from "../support/effort.js";
 import { createAuthority } from "../support/certificates.js";
 import { startCoordinatorProgram, temporaryFolder } from "../support/coordinator-program.js";
 import { freePorts } from "../support/free-port.js";
@@ -108,8 +108,7 @@ async function serveRedis(t: TestContext): Promise<string> {
 }
 
 for (const form of ["one process", "a coordinator and an agent"] as const) {
-  const formTest = form === "one process" ? longTest : test;
-  formTest(
+  quickIf(form !== "one process")(
     `every check passes, every trigger runs and every proxy's file is written by the built programs, as ${form}`,
     async (t) => {
       const folder = temporaryFolder(t);

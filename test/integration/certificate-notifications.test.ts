@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { createServer } from "node:https";
-import { test } from "node:test";
 
 import { formatAddress } from "../../common/model/address.js";
 import { startAlertmanager } from "../support/alertmanager.js";
 import { atEnd } from "../support/at-end.js";
 import { createAuthority } from "../support/certificates.js";
 import { succeed } from "../support/duckctl.js";
+import { longTest } from "../support/effort.js";
 import { startExim } from "../support/exim.js";
 import { listenForTest } from "../support/listening.js";
 import { respondWith, startReceiver } from "../support/receiver.js";
@@ -21,7 +21,7 @@ type Page = {
   readonly payload: { severity: string };
 };
 
-test("every receiver gets one message before the expiry and one after the renewal", async (t) => {
+longTest("every receiver gets one message before the expiry and one after the renewal", async (t) => {
   const authority = createAuthority();
   atEnd(t, () => authority.remove());
   const expiring = authority.issue(["IP:127.0.0.1"], { days: 5 });

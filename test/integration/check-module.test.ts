@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { test } from "node:test";
 import type { TestContext } from "node:test";
 import type { HealthCheck } from "../../checks/check.js";
 import { createModuleCheck } from "../../checks/module.js";
@@ -9,6 +8,7 @@ import type { JsonObject } from "../../common/config/model.js";
 import type { Observation } from "../../common/model/observation.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { checkContext, runOnce, summary } from "../support/check-context.js";
+import { longTest } from "../support/effort.js";
 import { until } from "../support/until.js";
 
 /** A check module whose behavior depends on the node's port. */
@@ -53,25 +53,32 @@ async function startCheckModule(t: TestContext) {
 
 const detailOf = (seen: Observation): string => (seen.outcome === "passed" ? "" : seen.detail);
 
-test("a module's result determines the outcome, and an error in the module itself is inconclusive", async (t) => {
-  const { checkOf } = await startCheckModule(t);
-  const expected: readonly (readonly [port: number, summary: string, detail: string])[] = [
-    [2, "degraded/mismatch", "web 10.0.0.1:2 10.0.0.1 10.0.0.1 quack"],
-    [3, "failed/mismatch", "it is upset"],
-    [4, "failed/refused", "connect ECONNREFUSED"],
-    [5, "inconclusive/internal", `extension "look": Cannot read properties of undefined (reading 'length')`],
-    [9, "inconclusive/internal", "too many files"],
-  ];
+longTest(
+  "a module's result determines the outcome, and an error in the module itself is inconclusive",
+  async (t) => {
+    const { checkOf } = await startCheckModule(t);
+    const expected: readonly (readonly [port: number, summary: string, detail: string])[] = [
+      [2, "degraded/mismatch", "web 10.0.0.1:2 10.0.0.1 10.0.0.1 quack"],
+      [3, "failed/mismatch", "it is upset"],
+      [4, "failed/refused", "connect ECONNREFUSED"],
+      [
+        5,
+        "inconclusive/internal",
+        `extension "look": Cannot read properties of undefined (reading 'length')`,
+      ],
+      [9, "inconclusive/internal", "too many files"],
+    ];
 
-  for (const [port, outcome, detail] of expected) {
-    const seen = await runOnce(checkOf(port, undefined, { word: "quack" }));
+    for (const [port, outcome, detail] of expected) {
+      const seen = await runOnce(checkOf(port, undefined, { word: "quack" }));
 
-    assert.deepEqual([summary(seen), detailOf(seen)], [outcome, detail]);
-  }
-  assert.equal(summary(await runOnce(checkOf(8), 200)), "failed/timedOut");
-});
+      assert.deepEqual([summary(seen), detailOf(seen)], [outcome, detail]);
+    }
+    assert.equal(summary(await runOnce(checkOf(8), 200)), "failed/timedOut");
+  },
+);
 
-test("a module that hangs or exits is restarted, and the affected checks are inconclusive", async (t) => {
+longTest("a module that hangs or exits is restarted, and the affected checks are inconclusive", async (t) => {
   const { checkOf, untilResponding } = await startCheckModule(t);
 
   const [ended, concurrent] = await Promise.all([runOnce(checkOf(7)), runOnce(checkOf(8))]);
@@ -88,7 +95,7 @@ test("a module that hangs or exits is restarted, and the affected checks are inc
     );
 });
 
-test("a check is inconclusive on a host whose configuration does not list the module", async () => {
+longTest("a check is inconclusive on a host whose configuration does not list the module", async () => {
   const address = { kind: "tcp", host: "10.0.0.1", port: 1 } as const;
   const context = checkContext({ type: "module", address, options: { module: "mysql", options: {} } });
 

@@ -17,6 +17,7 @@ import { parseAddress } from "../../common/model/address.js";
 import type { Observation } from "../../common/model/observation.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { makeCheck, summary } from "../support/check-context.js";
+import { longTest } from "../support/effort.js";
 import { startFakeServer } from "../support/fake-server.js";
 import { freePort } from "../support/free-port.js";
 import { startRedis, type RedisServer, type RedisServerOptions } from "../support/redis-server.js";
@@ -440,55 +441,61 @@ test("a busy script is degraded", async (t) => {
   await script;
 });
 
-test("a silent server is busy while its process runs, and times out when it sleeps or is stopped", async (t) => {
-  const redis = await server(t, { config: { "busy-reply-threshold": "600000" } });
-  const checks = [check(t, "basic", redis.addr, {}), check(t, "info", redis.addr, {})];
-  const summaries = async (): Promise<string> =>
-    (await Promise.all(checks.map(async (checker) => summary(await run(checker, 700))))).join(" ");
-  await until(async () => (await summaries()) === "passed passed", "both checks pass");
-  const admin = client(t, redis);
+longTest(
+  "a silent server is busy while its process runs, and times out when it sleeps or is stopped",
+  async (t) => {
+    const redis = await server(t, { config: { "busy-reply-threshold": "600000" } });
+    const checks = [check(t, "basic", redis.addr, {}), check(t, "info", redis.addr, {})];
+    const summaries = async (): Promise<string> =>
+      (await Promise.all(checks.map(async (checker) => summary(await run(checker, 700))))).join(" ");
+    await until(async () => (await summaries()) === "passed passed", "both checks pass");
+    const admin = client(t, redis);
 
-  const sleep = admin.call("DEBUG", "SLEEP", "3");
-  await until(
-    async () => (await summaries()) === "failed/timedOut failed/timedOut",
-    "a sleeping server fails",
-  );
-  await sleep;
-  // The basic check finds the process in the background, so the first script may come too early.
-  await until(async () => {
-    if ((await summaries()) !== "passed passed") return false;
-    const script = admin.eval(
-      "local t = redis.call('TIME')[1] while redis.call('TIME')[1] - t < 3 do end",
-      0,
+    const sleep = admin.call("DEBUG", "SLEEP", "3");
+    await until(
+      async () => (await summaries()) === "failed/timedOut failed/timedOut",
+      "a sleeping server fails",
     );
-    const isBusy = (await summaries()) === "degraded/busy degraded/busy";
-    if (!isBusy) await script;
-    else script.catch(() => undefined);
-    return isBusy;
-  }, "a working server is busy");
-  await redis.kill("SIGSTOP");
+    await sleep;
+    // The basic check finds the process in the background, so the first script may come too early.
+    await until(async () => {
+      if ((await summaries()) !== "passed passed") return false;
+      const script = admin.eval(
+        "local t = redis.call('TIME')[1] while redis.call('TIME')[1] - t < 3 do end",
+        0,
+      );
+      const isBusy = (await summaries()) === "degraded/busy degraded/busy";
+      if (!isBusy) await script;
+      else script.catch(() => undefined);
+      return isBusy;
+    }, "a working server is busy");
+    await redis.kill("SIGSTOP");
 
-  assert.equal(await summaries(), "failed/timedOut failed/timedOut");
-});
+    assert.equal(await summaries(), "failed/timedOut failed/timedOut");
+  },
+);
 
-test("paused writes are degraded rather than timed out, and a wholly paused server times out", async (t) => {
-  const redis = await server(t);
-  const admin = client(t, redis);
-  const set = check(t, "basic", redis.addr, { commands: [["SET", "x", "y"]] });
-  const info = check(t, "info", redis.addr, { canary: "duck:canary" });
-  assert.equal(summary(await run(info)), "passed");
-  assert.equal(await admin.get("duck:canary"), "clusterduck");
+longTest(
+  "paused writes are degraded rather than timed out, and a wholly paused server times out",
+  async (t) => {
+    const redis = await server(t);
+    const admin = client(t, redis);
+    const set = check(t, "basic", redis.addr, { commands: [["SET", "x", "y"]] });
+    const info = check(t, "info", redis.addr, { canary: "duck:canary" });
+    assert.equal(summary(await run(info)), "passed");
+    assert.equal(await admin.get("duck:canary"), "clusterduck");
 
-  await admin.call("CLIENT", "PAUSE", "60000", "WRITE");
-  assert.equal(summary(await run(set)), "degraded/notWritable");
-  assert.equal(summary(await run(info)), "degraded/notWritable");
-  assert.equal(summary(await run(set)), "degraded/notWritable");
-  await admin.call("CLIENT", "UNPAUSE");
-  assert.equal(summary(await run(set)), "passed");
+    await admin.call("CLIENT", "PAUSE", "60000", "WRITE");
+    assert.equal(summary(await run(set)), "degraded/notWritable");
+    assert.equal(summary(await run(info)), "degraded/notWritable");
+    assert.equal(summary(await run(set)), "degraded/notWritable");
+    await admin.call("CLIENT", "UNPAUSE");
+    assert.equal(summary(await run(set)), "passed");
 
-  await admin.call("CLIENT", "PAUSE", "60000", "ALL");
-  assert.equal(summary(await run(set, TIMEOUT_MS)), "failed/timedOut");
-});
+    await admin.call("CLIENT", "PAUSE", "60000", "ALL");
+    assert.equal(summary(await run(set, TIMEOUT_MS)), "failed/timedOut");
+  },
+);
 
 test("info collects facts, checks the role, and tracks a replica from its first sync to the loss of its primary", async (t) => {
   const primary = await server(t);
@@ -573,7 +580,7 @@ test("a server that is not Redis fails with a protocol error", async (t) => {
   assert.equal(summary(await run(check(t, "basic", ssh.addr, {}))), "failed/protocol");
 });
 
-test("endless replies, huge arrays and slow replies use bounded time and memory", async (t) => {
+longTest("endless replies, huge arrays and slow replies use bounded time and memory", async (t) => {
   const megabyte = Buffer.alloc(1024 * 1024, "x");
   const endless = await startFakeServer((socket) => {
     socket.write("$999999999\r\n");

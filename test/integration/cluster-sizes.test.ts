@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { execFile, spawnSync } from "node:child_process";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { promisify } from "node:util";
 
@@ -60,8 +59,9 @@ async function assertServes(
   assert.equal(await (await fetch(`http://127.0.0.1:${port}/`)).text(), String(web.port));
 }
 
-test("nginx starts with HTTP and TCP clusters of every size", (t) =>
-  assertServes(t, "nginx", [...EVERY_SIZE.map(plainCluster), ...clustersOf(EVERY_SIZE, "tcp")]));
+longTest("nginx starts with HTTP and TCP clusters of every size", (t) =>
+  assertServes(t, "nginx", [...EVERY_SIZE.map(plainCluster), ...clustersOf(EVERY_SIZE, "tcp")]),
+);
 
 /** HAProxy and Envoy take several seconds for all sizes together, which is too close to the time limit for a start. */
 const BATCHES = 5;
@@ -75,7 +75,7 @@ for (const type of ["haproxy", "envoy"] as const) {
   }
 }
 
-test("nginx's zones fit memory pages of 16 and 64 KiB", async (t) => {
+longTest("nginx's zones fit memory pages of 16 and 64 KiB", async (t) => {
   const folder = await temporaryFolder(t);
   const [source, library] = [join(folder, "pages.c"), join(folder, "pages.so")];
   await writeFile(
@@ -101,7 +101,7 @@ test("nginx's zones fit memory pages of 16 and 64 KiB", async (t) => {
   for (const pageBytes of [16_384, 65_536]) assert.match(await check(view, pageBytes), /test is successful/);
 });
 
-test("nginx gets weights that keep its consistent hash small, in the same proportions", () => {
+longTest("nginx gets weights that keep its consistent hash small, in the same proportions", () => {
   const nodes = Array.from({ length: 300 }, (_, at) =>
     nodeSlice(`127.0.0.1:${at + 1}`, { attributes: { weight: at === 0 ? 16_384 : 32_768 } }),
   );
@@ -112,13 +112,13 @@ test("nginx gets weights that keep its consistent hash small, in the same propor
 });
 
 for (const type of ["haproxy", "nginx"] as const) {
-  test(`${type} starts with the longest comment`, (t) => {
+  longTest(`${type} starts with the longest comment`, (t) => {
     const node = nodeSlice("127.0.0.1:1", { attributes: { comment: "€ ".repeat(2_048) } });
     return assertServes(t, type, [clusterSlice([node], { name: "noted" })]);
   });
 }
 
-test("HAProxy starts with the most words that a server line can have", (t) => {
+longTest("HAProxy starts with the most words that a server line can have", (t) => {
   const counts = "maxconn minconn maxqueue pool-max-conn fall rise port agent-port error-limit".split(" ");
   const times = "pool-purge-delay inter fastinter downinter agent-inter slowstart".split(" ");
   const words = "cookie check-sni check-alpn verifyhost".split(" ");
@@ -147,7 +147,7 @@ test("HAProxy starts with the most words that a server line can have", (t) => {
   return assertServes(t, "haproxy", [cluster]);
 });
 
-test("Envoy starts with LOGICAL_DNS and more than one node", (t) => {
+longTest("Envoy starts with LOGICAL_DNS and more than one node", (t) => {
   const { envoy } = envoyConfig({}, { dnsType: "LOGICAL_DNS" });
   const named = clusterSlice([nodeSlice("localhost:1"), nodeSlice("localhost:2")], { name: "named" });
   return assertServes(t, "envoy", [named], envoy === undefined ? {} : { envoy });

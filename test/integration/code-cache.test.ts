@@ -9,6 +9,7 @@ import { fileURLToPath } from "node:url";
 
 import { PROGRAMS } from "../../scripts/build.mjs";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
+import { longTest } from "../support/effort.js";
 import { runProgram } from "../support/program.js";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
@@ -19,7 +20,7 @@ test("the build leaves a cache that V8 accepts for every program", () => {
   assert.deepEqual(cachedAmong(programs, ROOT), programs);
 });
 
-test("a bundle that was edited without a change of length runs its new code", async (t) => {
+longTest("a bundle that was edited without a change of length runs its new code", async (t) => {
   const { root, bundle, run } = await cachedPackage(t);
 
   writeFileSync(bundle, readFileSync(bundle, "utf8").replace("old", "new"));
@@ -28,7 +29,7 @@ test("a bundle that was edited without a change of length runs its new code", as
   assert.deepEqual(cachedAmong(["duckctl"], root), []);
 });
 
-test("a damaged, truncated, empty or missing cache is ignored silently", async (t) => {
+longTest("a damaged, truncated, empty or missing cache is ignored silently", async (t) => {
   const { cache, run } = await cachedPackage(t);
   const intact = readFileSync(cache);
   const damaged = Buffer.from(intact);
@@ -42,7 +43,7 @@ test("a damaged, truncated, empty or missing cache is ignored silently", async (
   assert.equal(run(), "old\n");
 });
 
-test("a cache is not used with another Node version, architecture or V8 flag", async (t) => {
+longTest("a cache is not used with another Node version, architecture or V8 flag", async (t) => {
   const { root, run } = await cachedPackage(t);
   const pretend = (name: string) =>
     `--import=data:text/javascript,Object.defineProperty(process,"${name}",{value:"other"})`;
@@ -53,7 +54,7 @@ test("a cache is not used with another Node version, architecture or V8 flag", a
   }
 });
 
-test("only the owner may write a cache, and a start writes no file", async (t) => {
+longTest("only the owner may write a cache, and a start writes no file", async (t) => {
   const umask = process.umask(0);
   const { root, cache, run } = await cachedPackage(t).finally(() => process.umask(umask));
   assert.equal(statSync(cache).mode & 0o777, 0o644);
@@ -64,7 +65,7 @@ test("only the owner may write a cache, and a start writes no file", async (t) =
   assert.deepEqual(readdirSync(join(root, "dist", "bundles")), ["duckctl.js"]);
 });
 
-test("an installation succeeds with a warning if the caches cannot be written", async (t) => {
+longTest("an installation succeeds with a warning if the caches cannot be written", async (t) => {
   const { root, cache } = await cachedPackage(t);
   rmSync(cache);
 
@@ -77,7 +78,7 @@ test("an installation succeeds with a warning if the caches cannot be written", 
   assert.match(stderr, /^warning: Cannot write the code cache, .*missing/);
 });
 
-test("a coordinator loads code on first use after an upgrade has removed its files", async (t) => {
+longTest("a coordinator loads code on first use after an upgrade has removed its files", async (t) => {
   const root = await temporaryFolder(t);
   for (const part of ["bin", "dist", "package.json"])
     cpSync(join(ROOT, part), join(root, part), { recursive: true });

@@ -5,7 +5,6 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { test } from "node:test";
 
 import { parseDocument } from "yaml";
 import { atEnd } from "../support/at-end.js";
@@ -42,8 +41,7 @@ function edit({ file }: TierProcess, from: string, to: string): void {
 }
 
 for (const size of [1, 3]) {
-  const sizedTest = size > 1 ? longTest : test;
-  sizedTest(
+  longTest(
     `with ${size} coordinators the latest change wins, whichever coordinator restarts`,
     async (context) => {
       const tier = await startCoordinatorTier(context, { size, yaml: CLUSTERS });
@@ -136,62 +134,70 @@ for (const size of [1, 3]) {
   );
 }
 
-test("an agent's invalid file fails the reload and is a problem in the status until it is fixed", async (context) => {
-  const tier = await startCoordinatorTier(context, { size: 1, yaml: CLUSTERS });
-  const [coordinator] = tier.members;
-  assert.ok(coordinator !== undefined);
-  const file = join(tier.folder, "agent.yaml");
-  const good = `agent: {id: a1, coordinators: ["${coordinator.grpc}"], state_dir: ${tier.folder}/agent, nodes: [{cluster: later, addr: "127.0.0.9:1"}]}\n`;
-  writeFileSync(file, good);
-  const agent = runProgram("duck-agent", ["-c", file]);
-  atEnd(context, () => agent.kill());
-  await agent.event(({ event }) => event === "agent.started");
-  const untilStatusShows = (words: string | RegExp) =>
-    eventually(String(words), async () => (await tier.duckctl("status")).out.search(words) >= 0);
-  await untilStatusShows(
-    /agent a1: The agent declares "later\/127\.0\.0\.9:1", but there is no cluster "later"/,
-  );
+longTest(
+  "an agent's invalid file fails the reload and is a problem in the status until it is fixed",
+  async (context) => {
+    const tier = await startCoordinatorTier(context, { size: 1, yaml: CLUSTERS });
+    const [coordinator] = tier.members;
+    assert.ok(coordinator !== undefined);
+    const file = join(tier.folder, "agent.yaml");
+    const good = `agent: {id: a1, coordinators: ["${coordinator.grpc}"], state_dir: ${tier.folder}/agent, nodes: [{cluster: later, addr: "127.0.0.9:1"}]}\n`;
+    writeFileSync(file, good);
+    const agent = runProgram("duck-agent", ["-c", file]);
+    atEnd(context, () => agent.kill());
+    await agent.event(({ event }) => event === "agent.started");
+    const untilStatusShows = (words: string | RegExp) =>
+      eventually(String(words), async () => (await tier.duckctl("status")).out.search(words) >= 0);
+    await untilStatusShows(
+      /agent a1: The agent declares "later\/127\.0\.0\.9:1", but there is no cluster "later"/,
+    );
 
-  writeFileSync(file, `${good}clusters: {web: {type: htpp}}\n`);
-  const reloader = runProgram("duck-agent", ["reload", "--pid", String(agent.pid), "-c", file]);
+    writeFileSync(file, `${good}clusters: {web: {type: htpp}}\n`);
+    const reloader = runProgram("duck-agent", ["reload", "--pid", String(agent.pid), "-c", file]);
 
-  assert.equal(await reloader.ended, 2);
-  assert.match(reloader.text(), /agent\.yaml:2:\d+: clusters\.web\.type/);
-  await untilStatusShows(/error: agent a1: The configuration file was rejected: .*agent\.yaml:1:/);
-  assert.equal((await tier.duckctl("status", "--check")).code, 5);
-  writeFileSync(file, good);
-  await eventually(
-    "the end of it",
-    async () => !(await tier.duckctl("status")).out.includes("The configuration file was rejected"),
-  );
-});
+    assert.equal(await reloader.ended, 2);
+    assert.match(reloader.text(), /agent\.yaml:2:\d+: clusters\.web\.type/);
+    await untilStatusShows(/error: agent a1: The configuration file was rejected: .*agent\.yaml:1:/);
+    assert.equal((await tier.duckctl("status", "--check")).code, 5);
+    writeFileSync(file, good);
+    await eventually(
+      "the end of it",
+      async () => !(await tier.duckctl("status")).out.includes("The configuration file was rejected"),
+    );
+  },
+);
 
-test("-d fails when the port is in use, even while the coordinator waits for the other bootstrap members", async (context) => {
-  const folder = temporaryFolder(context);
-  const taken = createServer().listen(0, "127.0.0.1");
-  await once(taken, "listening");
-  context.after(() => taken.close());
-  const { port } = taken.address() as AddressInfo;
-  const [raft = 0, other = 0] = await freePorts(2);
-  const file = join(folder, "clusterduck.yaml");
-  writeFileSync(
-    file,
-    `${CLUSTERS}coordinator: {id: c1, data_dir: data, listen: "127.0.0.1:${port}", http: off}
+longTest(
+  "-d fails when the port is in use, even while the coordinator waits for the other bootstrap members",
+  async (context) => {
+    const folder = temporaryFolder(context);
+    const taken = createServer().listen(0, "127.0.0.1");
+    await once(taken, "listening");
+    context.after(() => taken.close());
+    const { port } = taken.address() as AddressInfo;
+    const [raft = 0, other = 0] = await freePorts(2);
+    const file = join(folder, "clusterduck.yaml");
+    writeFileSync(
+      file,
+      `${CLUSTERS}coordinator: {id: c1, data_dir: data, listen: "127.0.0.1:${port}", http: off}
 transports: [{type: raft, address: "127.0.0.1:${raft}", bootstrap: ["127.0.0.1:${raft}", "127.0.0.1:${other}"]}]
 `,
-  );
+    );
 
-  const launched = runProgram("duck-coordinator", ["-d", "-c", file]);
+    const launched = runProgram("duck-coordinator", ["-d", "-c", file]);
 
-  assert.equal(await launched.ended, 1);
-  assert.match(
-    launched.text(),
-    new RegExp(`Cannot listen on 127\\.0\\.0\\.1:${port}: the address is in use`),
-  );
-});
+    assert.equal(await launched.ended, 1);
+    assert.match(
+      launched.text(),
+      new RegExp(`Cannot listen on 127\\.0\\.0\\.1:${port}: the address is in use`),
+    );
+  },
+);
 
-test("a file with relative paths has no diff against itself, and the status reports a load balancer without a proxy", async (context) => {
-  const yaml = coordinatorYaml(`
+longTest(
+  "a file with relative paths has no diff against itself, and the status reports a load balancer without a proxy",
+  async (context) => {
+    const yaml = coordinatorYaml(`
 clusters:
   web:
     type: tcp
@@ -201,16 +207,17 @@ clusters:
       - {type: template, name: list, template: "{{ cluster.name }}", path: list.txt, reload: none}
       - {type: haproxy, name: nowhere}
       - {type: envoy, name: later}`);
-  const { file, grpc } = await startCoordinatorProgram(context, yaml);
-  const duckctl = (...words: string[]) => runDuckctl(words, { env: { DUCK_SERVER: grpc }, width: 400 });
+    const { file, grpc } = await startCoordinatorProgram(context, yaml);
+    const duckctl = (...words: string[]) => runDuckctl(words, { env: { DUCK_SERVER: grpc }, width: 400 });
 
-  const diff = await duckctl("config", "diff", file);
-  assert.deepEqual([diff.code, diff.out], [0, ""], diff.err);
-  await eventually("the status reports the load balancers without a proxy", async () => {
-    const { out } = await duckctl("status");
-    return (
-      /balancer nowhere: No agent manages this load balancer: add "nowhere" to agent\.proxies/.test(out) &&
-      /balancer later: No Envoy has connected yet\n +try: duckctl balancers bootstrap later /.test(out)
-    );
-  });
-});
+    const diff = await duckctl("config", "diff", file);
+    assert.deepEqual([diff.code, diff.out], [0, ""], diff.err);
+    await eventually("the status reports the load balancers without a proxy", async () => {
+      const { out } = await duckctl("status");
+      return (
+        /balancer nowhere: No agent manages this load balancer: add "nowhere" to agent\.proxies/.test(out) &&
+        /balancer later: No Envoy has connected yet\n +try: duckctl balancers bootstrap later /.test(out)
+      );
+    });
+  },
+);

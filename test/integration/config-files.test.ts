@@ -6,11 +6,11 @@ import { createServer } from "node:http";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { test } from "node:test";
 import { coordinatorYaml, startCoordinatorProgram } from "../support/coordinator-program.js";
 import { runDuckctl } from "../support/duckctl.js";
+import { longTest } from "../support/effort.js";
 
-test("text reaches a server as written, and survives config show and apply", async (context) => {
+longTest("text reaches a server as written, and survives config show and apply", async (context) => {
   const server = createServer((_request, response) => response.end()).listen(0, "127.0.0.1");
   context.after(() => server.close().closeAllConnections());
   await once(server, "listening");
@@ -52,7 +52,7 @@ clusters: {web: {type: http, nodes: [{addr: ${addr}, rack: 007}], health_checks:
   assert.match(String((await program.event(({ event }) => event === "config.warning"))["message"]), /60s/);
 });
 
-test("an oversized configuration is refused by duckctl and through gRPC", async (context) => {
+longTest("an oversized configuration is refused by duckctl and through gRPC", async (context) => {
   const { folder, grpc, control } = await startCoordinatorProgram(context, coordinatorYaml(""));
   const list = `[${"1,".repeat(200_000)}1]`;
   const file = join(folder, "huge.yaml");

@@ -5,6 +5,7 @@ import { test } from "node:test";
 
 import { atEnd } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
+import { longTest } from "../support/effort.js";
 import { runDuckctl, startTestTier } from "../support/test-tier.js";
 
 const SECRET = "hunter2";
@@ -71,27 +72,30 @@ test("every configuration is kept with who applied it and why, and can be shown,
   assert.match(unknown.err, /No configuration revision 999999: the history has 4 revisions, from \d+ to \d+/);
 });
 
-test("an interactive revert needs confirmation, and fails if the configuration changes during the prompt", async (context) => {
-  const tier = await startTestTier({ yaml: textOf(`nodes: ["127.0.0.1:1"]`) });
-  atEnd(context, () => tier.stop());
-  const file = join(tier.folder, "next.yaml");
-  const apply = async (addr: string): Promise<void> => {
-    writeFileSync(file, textOf(`nodes: ["${addr}"]`));
-    await succeed(tier, "config", "apply", file, "--yes");
-  };
-  const first = (await succeed(tier, "config", "history", "-o", "name")).trim();
-  await apply("127.0.0.2:1");
-  const revert = (prompt: () => Promise<string>) =>
-    runDuckctl(["config", "revert", first], { env: { DUCK_SERVER: tier.coordinator.grpcAddress }, prompt });
+longTest(
+  "an interactive revert needs confirmation, and fails if the configuration changes during the prompt",
+  async (context) => {
+    const tier = await startTestTier({ yaml: textOf(`nodes: ["127.0.0.1:1"]`) });
+    atEnd(context, () => tier.stop());
+    const file = join(tier.folder, "next.yaml");
+    const apply = async (addr: string): Promise<void> => {
+      writeFileSync(file, textOf(`nodes: ["${addr}"]`));
+      await succeed(tier, "config", "apply", file, "--yes");
+    };
+    const first = (await succeed(tier, "config", "history", "-o", "name")).trim();
+    await apply("127.0.0.2:1");
+    const revert = (prompt: () => Promise<string>) =>
+      runDuckctl(["config", "revert", first], { env: { DUCK_SERVER: tier.coordinator.grpcAddress }, prompt });
 
-  const refused = await revert(async () => {
-    await apply("127.0.0.3:1");
-    return "yes";
-  });
-  const declined = await revert(async () => "no");
+    const refused = await revert(async () => {
+      await apply("127.0.0.3:1");
+      return "yes";
+    });
+    const declined = await revert(async () => "no");
 
-  assert.equal(refused.code, 6, refused.err);
-  assert.match(refused.out, /^\+ node web\/127\.0\.0\.1:1$/m);
-  assert.equal(declined.code, 1);
-  assert.equal(await succeed(tier, "nodes", "list", "-o", "name"), "web/127.0.0.3:1\n");
-});
+    assert.equal(refused.code, 6, refused.err);
+    assert.match(refused.out, /^\+ node web\/127\.0\.0\.1:1$/m);
+    assert.equal(declined.code, 1);
+    assert.equal(await succeed(tier, "nodes", "list", "-o", "name"), "web/127.0.0.3:1\n");
+  },
+);

@@ -13,6 +13,7 @@ import { verifyLog } from "../../coordinator/log/storage/verify.js";
 import { encodeCommand } from "../../coordinator/state/codec.js";
 import type { Command } from "../../coordinator/state/commands.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
+import { longTest } from "../support/effort.js";
 import { runProgram } from "../support/program.js";
 import type { RunningProgram } from "../support/program.js";
 import { concatPieces } from "../support/snapshots.js";
@@ -43,26 +44,29 @@ test("a second log on the same directory is refused", async (context) => {
   await log.close();
 });
 
-test("a damaged file is refused with the offset of the damage, which verifyLog also finds", async (context) => {
-  const dir = await temporaryFolder(context);
-  const log = await openIn(dir);
-  for (let at = 0; at < 5; at++) await log.propose(new Uint8Array(600).fill(65 + at));
-  await log.close();
-  const [file = ""] = (await readdir(dir)).filter((name) => name.endsWith(".wal"));
-  const handle = await open(join(dir, file), "r+");
-  await handle.write(new Uint8Array([255]), 0, 1, 1500);
-  await handle.close();
+longTest(
+  "a damaged file is refused with the offset of the damage, which verifyLog also finds",
+  async (context) => {
+    const dir = await temporaryFolder(context);
+    const log = await openIn(dir);
+    for (let at = 0; at < 5; at++) await log.propose(new Uint8Array(600).fill(65 + at));
+    await log.close();
+    const [file = ""] = (await readdir(dir)).filter((name) => name.endsWith(".wal"));
+    const handle = await open(join(dir, file), "r+");
+    await handle.write(new Uint8Array([255]), 0, 1, 1500);
+    await handle.close();
 
-  const report = await verifyLog(dir);
+    const report = await verifyLog(dir);
 
-  assert.equal(report.damages.length, 1);
-  await assert.rejects(openIn(dir), {
-    code: "LOG_CORRUPT",
-    message: new RegExp(`at offset ${report.damages[0]?.offset}`),
-  });
-});
+    assert.equal(report.damages.length, 1);
+    await assert.rejects(openIn(dir), {
+      code: "LOG_CORRUPT",
+      message: new RegExp(`at offset ${report.damages[0]?.offset}`),
+    });
+  },
+);
 
-test("an entry that cannot be applied prevents startup until an operator skips it", async (context) => {
+longTest("an entry that cannot be applied prevents startup until an operator skips it", async (context) => {
   const folder = await temporaryFolder(context);
   const file = join(folder, "clusterduck.yaml");
   await writeFile(

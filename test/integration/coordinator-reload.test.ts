@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { coordinatorYaml, startCoordinatorProgram } from "../support/coordinator-program.js";
+import { longTest } from "../support/effort.js";
 import type { LoggedEvent } from "../support/program.js";
 
 const NODES = ["127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3", "127.0.0.1:4"];
@@ -41,7 +42,7 @@ test("a reload applies a valid file completely and an invalid file not at all", 
   assert.deepEqual(await addrs(), NODES.slice(0, 2));
 });
 
-test("a reload that changes process settings logs that they need a restart", async (context) => {
+longTest("a reload that changes process settings logs that they need a restart", async (context) => {
   const { file, program } = await startCoordinatorProgram(context, coordinatorYaml(clusters(NODES)));
 
   writeFileSync(file, coordinatorYaml(clusters(NODES), 'listen: "127.0.0.1:0", http: off'));

@@ -235,7 +235,7 @@ test("init replaces the untouched sample, prints the remaining steps, and does n
   assert.deepEqual(filesIn(host.dir), before);
 });
 
-test("init changes nothing if files exist, the port is in use or an argument is invalid", async (t) => {
+longTest("init changes nothing if files exist, the port is in use or an argument is invalid", async (t) => {
   for (const [path, message] of [
     ["clusterduck.yaml", /configuration .* already exists/],
     ["coordinator/log", /data directory .* is not empty/],

@@ -12,6 +12,7 @@ import { claimPidFile, readPidFile } from "../../common/daemon/pid-file.js";
 import { identifyProcess } from "../../common/process/processes.js";
 import { requestReload } from "../../common/daemon/reload.js";
 import { findRunningDaemon, signalDaemon, stopDaemon } from "../../common/daemon/stop.js";
+import { longTest } from "../support/effort.js";
 import { testProgram } from "../support/test-program.js";
 import { until } from "../support/until.js";
 
@@ -83,71 +84,83 @@ test("the watchdog restarts a child that was killed with -9", async (context) =>
   assert.equal(identifyProcess(pids()[1] ?? 0), null);
 });
 
-test("the child keeps running when its watchdog is killed with -9, and stop finds it", async (context) => {
-  const { run, pids, pidFile, stop, stderrLog } = setUp(context);
-  assert.equal(run("start").status, 0);
-  const [child] = pids();
+longTest(
+  "the child keeps running when its watchdog is killed with -9, and stop finds it",
+  async (context) => {
+    const { run, pids, pidFile, stop, stderrLog } = setUp(context);
+    assert.equal(run("start").status, 0);
+    const [child] = pids();
 
-  process.kill(readPidFile(pidFile)?.pid ?? 0, "SIGKILL");
-  await until(() => readPidFile(pidFile)?.pid === child, "the child takes over the pid file");
+    process.kill(readPidFile(pidFile)?.pid ?? 0, "SIGKILL");
+    await until(() => readPidFile(pidFile)?.pid === child, "the child takes over the pid file");
 
-  assert.match(stderrLog(), /daemon.watchdog_lost/);
-  assert.deepEqual(await stop(), { kind: "stopped", pid: child, wasKilled: false });
-  await until(() => !existsSync(pidFile), "the pid file is gone");
-});
+    assert.match(stderrLog(), /daemon.watchdog_lost/);
+    assert.deepEqual(await stop(), { kind: "stopped", pid: child, wasKilled: false });
+    await until(() => !existsSync(pidFile), "the pid file is gone");
+  },
+);
 
-test("a child takes over the pid file only after the disconnected watchdog has exited", async (context) => {
-  const { args, pids, pidFile, stop, lines } = setUp(context);
-  const dying = spawn(process.execPath, ["-e", "setInterval(() => {}, 1000)"], { stdio: "ignore" });
-  context.after(() => dying.kill("SIGKILL"));
-  const watchdogFile = claimPidFile(pidFile, "duck-test", dying.pid);
-  const role: DaemonRole = { role: "child", program: "duck-test", pidFile, logs: [] };
-  const child = spawn(process.execPath, [...PROGRAM, "foreground", ...args("well")], {
-    stdio: ["ignore", "ignore", "pipe", "ipc"],
-    env: { ...process.env, [ROLE_VARIABLE]: JSON.stringify(role) },
-  });
-  await until(() => pids().length === 1, "the child runs");
+longTest(
+  "a child takes over the pid file only after the disconnected watchdog has exited",
+  async (context) => {
+    const { args, pids, pidFile, stop, lines } = setUp(context);
+    const dying = spawn(process.execPath, ["-e", "setInterval(() => {}, 1000)"], { stdio: "ignore" });
+    context.after(() => dying.kill("SIGKILL"));
+    const watchdogFile = claimPidFile(pidFile, "duck-test", dying.pid);
+    const role: DaemonRole = { role: "child", program: "duck-test", pidFile, logs: [] };
+    const child = spawn(process.execPath, [...PROGRAM, "foreground", ...args("well")], {
+      stdio: ["ignore", "ignore", "pipe", "ipc"],
+      env: { ...process.env, [ROLE_VARIABLE]: JSON.stringify(role) },
+    });
+    await until(() => pids().length === 1, "the child runs");
 
-  assert.ok(child.stderr !== null);
-  const log = createInterface({ input: child.stderr });
-  const lost = new Promise<void>((resolve) =>
-    log.on("line", (line) => line.includes("daemon.watchdog_lost") && resolve()),
-  );
-  child.disconnect();
-  await lost;
-  assert.equal(readPidFile(watchdogFile.path)?.pid, dying.pid);
-  dying.kill("SIGKILL");
+    assert.ok(child.stderr !== null);
+    const log = createInterface({ input: child.stderr });
+    const lost = new Promise<void>((resolve) =>
+      log.on("line", (line) => line.includes("daemon.watchdog_lost") && resolve()),
+    );
+    child.disconnect();
+    await lost;
+    assert.equal(readPidFile(watchdogFile.path)?.pid, dying.pid);
+    dying.kill("SIGKILL");
 
-  await until(() => readPidFile(pidFile)?.pid === child.pid, "the child takes over the pid file");
-  assert.equal((await stop()).kind, "stopped");
-  assert.deepEqual(lines().slice(1), ["stopping SIGTERM"]);
-});
+    await until(() => readPidFile(pidFile)?.pid === child.pid, "the child takes over the pid file");
+    assert.equal((await stop()).kind, "stopped");
+    assert.deepEqual(lines().slice(1), ["stopping SIGTERM"]);
+  },
+);
 
-test("the launcher returns the exit code and error message of a child that fails to start", async (context) => {
-  const { run, pidFile } = setUp(context);
+longTest(
+  "the launcher returns the exit code and error message of a child that fails to start",
+  async (context) => {
+    const { run, pidFile } = setUp(context);
 
-  const launched = run("start", "failing");
+    const launched = run("start", "failing");
 
-  assert.equal(launched.status, 2);
-  assert.match(launched.stderr, /Cannot start duck-test: it exited with code 2 before it was ready/);
-  assert.match(launched.stderr, /the configuration is wrong/);
-  await until(() => !existsSync(pidFile), "the watchdog has ended");
-});
+    assert.equal(launched.status, 2);
+    assert.match(launched.stderr, /Cannot start duck-test: it exited with code 2 before it was ready/);
+    assert.match(launched.stderr, /the configuration is wrong/);
+    await until(() => !existsSync(pidFile), "the watchdog has ended");
+  },
+);
 
-test("a child that never reports ready is stopped, and the launcher reports the timeout", async (context) => {
-  const { run, pids, pidFile } = setUp(context);
+longTest(
+  "a child that never reports ready is stopped, and the launcher reports the timeout",
+  async (context) => {
+    const { run, pids, pidFile } = setUp(context);
 
-  const launched = run("start", "mute");
+    const launched = run("start", "mute");
 
-  assert.equal(launched.status, 1);
-  assert.match(launched.stderr, /was not ready within 1s/);
-  await until(
-    () => pids().every((pid) => identifyProcess(pid) === null) && !existsSync(pidFile),
-    "all have ended",
-  );
-});
+    assert.equal(launched.status, 1);
+    assert.match(launched.stderr, /was not ready within 1s/);
+    await until(
+      () => pids().every((pid) => identifyProcess(pid) === null) && !existsSync(pidFile),
+      "all have ended",
+    );
+  },
+);
 
-test("a second daemon is refused, by the launcher and in the foreground", async (context) => {
+longTest("a second daemon is refused, by the launcher and in the foreground", async (context) => {
   const { run, pidFile, stop } = setUp(context);
   assert.equal(run("start").status, 0);
   const holder = readPidFile(pidFile);
@@ -163,57 +176,65 @@ test("a second daemon is refused, by the launcher and in the foreground", async 
   await stop();
 });
 
-test("a reload request through the watchdog returns its outcome and leaves no files behind", async (context) => {
-  for (const [behaviour, outcome] of [
-    ["well", ["no change"]],
-    ["refusing", /line 3 is wrong/],
-  ] as const) {
-    const { run, lines, pidFile, directory, stop } = setUp(context);
-    assert.equal(run("start", behaviour).status, 0);
-    const running = findRunningDaemon("duck-test", { pidFile, pid: null });
-    const reload = () =>
-      requestReload({
-        program: "duck-test",
-        process: running,
-        stateDir: directory,
-        isAgreed: false,
-        signal: () => signalDaemon("duck-test", running.pid, "SIGHUP"),
-        timeoutMs: 20_000,
-      });
+longTest(
+  "a reload request through the watchdog returns its outcome and leaves no files behind",
+  async (context) => {
+    for (const [behaviour, outcome] of [
+      ["well", ["no change"]],
+      ["refusing", /line 3 is wrong/],
+    ] as const) {
+      const { run, lines, pidFile, directory, stop } = setUp(context);
+      assert.equal(run("start", behaviour).status, 0);
+      const running = findRunningDaemon("duck-test", { pidFile, pid: null });
+      const reload = () =>
+        requestReload({
+          program: "duck-test",
+          process: running,
+          stateDir: directory,
+          isAgreed: false,
+          signal: () => signalDaemon("duck-test", running.pid, "SIGHUP"),
+          timeoutMs: 20_000,
+        });
 
-    if (outcome instanceof RegExp)
-      await assert.rejects(reload(), { code: "CONFIG_INVALID", message: outcome, hint: "Fix line 3" });
-    else assert.deepEqual(await reload(), outcome);
+      if (outcome instanceof RegExp)
+        await assert.rejects(reload(), { code: "CONFIG_INVALID", message: outcome, hint: "Fix line 3" });
+      else assert.deepEqual(await reload(), outcome);
 
-    assert.ok(lines().includes("reloaded"));
-    assert.deepEqual(
-      readdirSync(directory).filter((name) => name.startsWith("reload-")),
-      [],
+      assert.ok(lines().includes("reloaded"));
+      assert.deepEqual(
+        readdirSync(directory).filter((name) => name.startsWith("reload-")),
+        [],
+      );
+      await stop();
+    }
+  },
+);
+
+longTest(
+  "a process that ignores SIGTERM is not killed without force, and exits on a second signal",
+  async (context) => {
+    const { args, pids, pidFile, lines } = setUp(context);
+    const child = spawn(process.execPath, [...PROGRAM, "foreground", ...args("stubborn")], {
+      stdio: "ignore",
+    });
+    const ended = new Promise<readonly [number | null, string | null]>((resolve) =>
+      child.on("exit", (code, signal) => resolve([code, signal])),
     );
-    await stop();
-  }
-});
+    await until(() => pids().length === 1 && existsSync(pidFile), "it runs");
 
-test("a process that ignores SIGTERM is not killed without force, and exits on a second signal", async (context) => {
-  const { args, pids, pidFile, lines } = setUp(context);
-  const child = spawn(process.execPath, [...PROGRAM, "foreground", ...args("stubborn")], {
-    stdio: "ignore",
-  });
-  const ended = new Promise<readonly [number | null, string | null]>((resolve) =>
-    child.on("exit", (code, signal) => resolve([code, signal])),
-  );
-  await until(() => pids().length === 1 && existsSync(pidFile), "it runs");
+    await assert.rejects(stopDaemon({ program: "duck-test", pidFile, timeoutMs: 200 }), {
+      code: "TIMED_OUT",
+    });
+    await until(() => lines().length > 1, "it has heard the signal");
+    assert.notEqual(identifyProcess(pids()[0] ?? 0), null);
+    assert.deepEqual(lines().slice(1), ["stopping SIGTERM"]);
+    child.kill("SIGTERM");
 
-  await assert.rejects(stopDaemon({ program: "duck-test", pidFile, timeoutMs: 200 }), { code: "TIMED_OUT" });
-  await until(() => lines().length > 1, "it has heard the signal");
-  assert.notEqual(identifyProcess(pids()[0] ?? 0), null);
-  assert.deepEqual(lines().slice(1), ["stopping SIGTERM"]);
-  child.kill("SIGTERM");
+    assert.deepEqual(await ended, [143, null]);
+  },
+);
 
-  assert.deepEqual(await ended, [143, null]);
-});
-
-test("stop with force kills a process that ignores SIGTERM", async (context) => {
+longTest("stop with force kills a process that ignores SIGTERM", async (context) => {
   const { args, pids, pidFile } = setUp(context);
   const child = spawn(process.execPath, [...PROGRAM, "foreground", ...args("stubborn")], {
     stdio: "ignore",

@@ -3,13 +3,13 @@
  */
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { test } from "node:test";
 import type { Command } from "commander";
 import { buildProgram } from "../../cli/command-line.js";
 import { loadCommand } from "../../cli/commands/commands.js";
 import { SILENT_IO } from "../../cli/io.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { runDuckctl } from "../support/duckctl.js";
+import { longTest } from "../support/effort.js";
 import { startTestTier } from "../support/test-tier.js";
 
 const JUNK = [
@@ -44,7 +44,7 @@ function leavesOf(command: Command, path: readonly string[] = []): readonly Leaf
     .flatMap((child) => leavesOf(child, [...path, child.name()]));
 }
 
-test("every command rejects invalid arguments with a clear error", async (t) => {
+longTest("every command rejects invalid arguments with a clear error", async (t) => {
   const tier = await startTestTier({
     yaml: "clusters: {shop: {type: tcp, nodes: ['127.0.0.1:9'], health_checks: [{type: tcp}]}}",
   });

@@ -93,65 +93,71 @@ test("an Envoy that uses state-of-the-world xDS is also served", async (t) => {
 });
 
 for (const form of ["DELTA_GRPC", "GRPC"]) {
-  test(`requests do not stall when clusters are removed, added back, or changed with the same nodes (${form})`, async (t) => {
-    const [first, second] = await startWebServers(t);
-    const ports = { web: await freePort(), shop: await freePort() };
-    const nodes = { web: first.addr, shop: second.addr };
-    const yamlOf = (names: readonly (keyof typeof ports)[], algorithm = "roundrobin"): string => {
-      const clusters = names.map(
-        (name) => `${name}: {type: http, pass_without_checks: true, nodes: ["${nodes[name]}"]}`,
-      );
-      const frontends = names.map((name) => `${name}: {bind: "127.0.0.1:${ports[name]}"}`);
-      return `clusters: {${clusters.join(", ")}}
+  longTest(
+    `requests do not stall when clusters are removed, added back, or changed with the same nodes (${form})`,
+    async (t) => {
+      const [first, second] = await startWebServers(t);
+      const ports = { web: await freePort(), shop: await freePort() };
+      const nodes = { web: first.addr, shop: second.addr };
+      const yamlOf = (names: readonly (keyof typeof ports)[], algorithm = "roundrobin"): string => {
+        const clusters = names.map(
+          (name) => `${name}: {type: http, pass_without_checks: true, nodes: ["${nodes[name]}"]}`,
+        );
+        const frontends = names.map((name) => `${name}: {bind: "127.0.0.1:${ports[name]}"}`);
+        return `clusters: {${clusters.join(", ")}}
 balancers: {edge: {type: envoy, algorithm: ${algorithm}, clusters: [${names.join(", ")}], frontends: {${frontends.join(", ")}}}}
 `;
-    };
-    const { tier } = await startWithEnvoy(t, yamlOf(["web", "shop"]), (text) =>
-      text.replace("DELTA_GRPC", form),
-    );
-    const file = join(tier.folder, "next.yaml");
-    const apply = async (...wanted: Parameters<typeof yamlOf>): Promise<void> => {
-      await writeFile(file, yamlOf(...wanted));
-      await succeed(tier, "config", "apply", file, "--yes");
-      await succeed(tier, "wait", "balancers", "edge", "--timeout", "1m");
-    };
-    assert.deepEqual([await get(ports.web), await get(ports.shop)], [200, 200]);
+      };
+      const { tier } = await startWithEnvoy(t, yamlOf(["web", "shop"]), (text) =>
+        text.replace("DELTA_GRPC", form),
+      );
+      const file = join(tier.folder, "next.yaml");
+      const apply = async (...wanted: Parameters<typeof yamlOf>): Promise<void> => {
+        await writeFile(file, yamlOf(...wanted));
+        await succeed(tier, "config", "apply", file, "--yes");
+        await succeed(tier, "wait", "balancers", "edge", "--timeout", "1m");
+      };
+      assert.deepEqual([await get(ports.web), await get(ports.shop)], [200, 200]);
 
-    await apply(["web"]);
-    await until(
-      async () => (await get(ports.shop).catch(() => 0)) !== 200,
-      "the removed cluster's port stops serving",
-    );
-    await apply(["web", "shop"]);
-    // Envoy would wait 15 seconds for a cluster whose endpoints do not arrive.
-    const beganMs = performance.now();
-    await until(async () => (await get(ports.shop).catch(() => 0)) === 200, "answers again");
-    await apply(["web", "shop"], "leastconn");
-    assert.equal(await get(ports.web), 200);
-    assert.ok(performance.now() - beganMs < 10_000, `it took ${performance.now() - beganMs} ms`);
-  });
+      await apply(["web"]);
+      await until(
+        async () => (await get(ports.shop).catch(() => 0)) !== 200,
+        "the removed cluster's port stops serving",
+      );
+      await apply(["web", "shop"]);
+      // Envoy would wait 15 seconds for a cluster whose endpoints do not arrive.
+      const beganMs = performance.now();
+      await until(async () => (await get(ports.shop).catch(() => 0)) === 200, "answers again");
+      await apply(["web", "shop"], "leastconn");
+      assert.equal(await get(ports.web), 200);
+      assert.ok(performance.now() - beganMs < 10_000, `it took ${performance.now() - beganMs} ms`);
+    },
+  );
 }
 
-test("a configuration that Envoy rejects is reported, and a corrected one clears the error", async (t) => {
-  const [first, second] = await startWebServers(t);
-  const occupant = createServer().listen(0, "127.0.0.1");
-  await once(occupant, "listening");
-  atEnd(t, () => occupant.close());
-  const { port: taken } = occupant.address() as { readonly port: number };
-  const { tier } = await startWithEnvoy(t, webYaml([first, second], taken), (text) => text, "failed");
+longTest(
+  "a configuration that Envoy rejects is reported, and a corrected one clears the error",
+  async (t) => {
+    const [first, second] = await startWebServers(t);
+    const occupant = createServer().listen(0, "127.0.0.1");
+    await once(occupant, "listening");
+    atEnd(t, () => occupant.close());
+    const { port: taken } = occupant.address() as { readonly port: number };
+    const { tier } = await startWithEnvoy(t, webYaml([first, second], taken), (text) => text, "failed");
 
-  const { out } = await tier.duckctl("balancers", "get", "edge");
-  assert.match(out, new RegExp(`Envoy rejected its listeners: .*${taken}.*[Aa]ddress already in use`));
+    const { out } = await tier.duckctl("balancers", "get", "edge");
+    assert.match(out, new RegExp(`Envoy rejected its listeners: .*${taken}.*[Aa]ddress already in use`));
 
-  const port = await freePort();
-  const file = join(tier.folder, "next.yaml");
-  await writeFile(file, webYaml([first, second], port));
-  await succeed(tier, "config", "apply", file, "--yes");
-  await succeed(tier, "wait", "balancers", "edge", "--timeout", "1m");
-  assert.equal(await get(port), 200);
-});
+    const port = await freePort();
+    const file = join(tier.folder, "next.yaml");
+    await writeFile(file, webYaml([first, second], port));
+    await succeed(tier, "config", "apply", file, "--yes");
+    await succeed(tier, "wait", "balancers", "edge", "--timeout", "1m");
+    assert.equal(await get(port), 200);
+  },
+);
 
-test("a missing certificate file stays an error across reloads, until the file exists", async (t) => {
+longTest("a missing certificate file stays an error across reloads, until the file exists", async (t) => {
   const authority = await createTlsTier();
   t.after(() => authority.remove());
   const site = join(await temporaryFolder(t, "duck-envoy-"), "site.pem");
@@ -176,40 +182,42 @@ test("a missing certificate file stays an error across reloads, until the file e
   assert.notEqual((await certificatesAt(port)).shown, "");
 });
 
-test("Envoy presents a renewed certificate to clients and nodes after its file is replaced by a rename", async (t) => {
-  const authority = await createTlsTier();
-  t.after(() => authority.remove());
-  const folder = await temporaryFolder(t, "duck-envoy-");
-  const site = join(folder, "site.pem");
-  const renew = async (): Promise<string> => {
-    const { cert, key } = await authority.issue("member", "site");
-    const pem = await readFile(cert, "utf8");
-    await writeFile(`${site}.new`, pem + (await readFile(key, "utf8")));
-    await rename(`${site}.new`, site);
-    return new X509Certificate(pem).serialNumber;
-  };
-  const first = await renew();
-  const own = await authority.issue("member", "node");
-  const node = createHttpsServer(
-    {
-      cert: await readFile(own.cert),
-      key: await readFile(own.key),
-      requestCert: true,
-      rejectUnauthorized: false,
-    },
-    ({ socket }, response) => {
-      // Force a new connection for each request, so that it shows Envoy's current certificate.
-      response.setHeader("connection", "close");
-      response.end((socket as TLSSocket).getPeerCertificate().serialNumber);
-    },
-  ).listen(0, "127.0.0.1");
-  await once(node, "listening");
-  atEnd(t, () => node.close());
-  const { port: nodePort } = node.address() as { readonly port: number };
-  const port = await freePort();
-  await startWithEnvoy(
-    t,
-    `
+longTest(
+  "Envoy presents a renewed certificate to clients and nodes after its file is replaced by a rename",
+  async (t) => {
+    const authority = await createTlsTier();
+    t.after(() => authority.remove());
+    const folder = await temporaryFolder(t, "duck-envoy-");
+    const site = join(folder, "site.pem");
+    const renew = async (): Promise<string> => {
+      const { cert, key } = await authority.issue("member", "site");
+      const pem = await readFile(cert, "utf8");
+      await writeFile(`${site}.new`, pem + (await readFile(key, "utf8")));
+      await rename(`${site}.new`, site);
+      return new X509Certificate(pem).serialNumber;
+    };
+    const first = await renew();
+    const own = await authority.issue("member", "node");
+    const node = createHttpsServer(
+      {
+        cert: await readFile(own.cert),
+        key: await readFile(own.key),
+        requestCert: true,
+        rejectUnauthorized: false,
+      },
+      ({ socket }, response) => {
+        // Force a new connection for each request, so that it shows Envoy's current certificate.
+        response.setHeader("connection", "close");
+        response.end((socket as TLSSocket).getPeerCertificate().serialNumber);
+      },
+    ).listen(0, "127.0.0.1");
+    await once(node, "listening");
+    atEnd(t, () => node.close());
+    const { port: nodePort } = node.address() as { readonly port: number };
+    const port = await freePort();
+    await startWithEnvoy(
+      t,
+      `
 clusters:
   web:
     type: http
@@ -217,16 +225,17 @@ clusters:
     pass_without_checks: true
     balancers: [{type: envoy, name: edge, bind: "127.0.0.1:${port} ssl crt ${site}"}]
 `,
-  );
-  assert.deepEqual(await certificatesAt(port), { shown: first, toNode: first });
+    );
+    assert.deepEqual(await certificatesAt(port), { shown: first, toNode: first });
 
-  const second = await renew();
+    const second = await renew();
 
-  await until(async () => {
-    const { shown, toNode } = await certificatesAt(port);
-    return shown === second && toNode === second;
-  }, "the new certificate");
-});
+    await until(async () => {
+      const { shown, toNode } = await certificatesAt(port);
+      return shown === second && toNode === second;
+    }, "the new certificate");
+  },
+);
 
 longTest("Envoy receives a thousand clusters, and a stopped Envoy is reported as unreachable", async (t) => {
   const [server] = await startWebServers(t);

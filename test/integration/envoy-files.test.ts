@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { readdir, stat, unlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { test } from "node:test";
 
 import { atEnd } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
@@ -13,83 +12,86 @@ import { until } from "../support/until.js";
 import { startWebServer } from "../support/web-server.js";
 import { longTest } from "../support/effort.js";
 
-test("a node change rewrites only its endpoints, servers update while options are rejected, and a deleted file is restored", async (t) => {
-  const [first, second] = [await startWebServer(), await startWebServer()];
-  for (const server of [first, second]) atEnd(t, () => server.stop());
-  const [port = 0, admin = 0] = await freePorts(2);
-  const yamlWith = (keys: string, bind = ""): string => `
+longTest(
+  "a node change rewrites only its endpoints, servers update while options are rejected, and a deleted file is restored",
+  async (t) => {
+    const [first, second] = [await startWebServer(), await startWebServer()];
+    for (const server of [first, second]) atEnd(t, () => server.stop());
+    const [port = 0, admin = 0] = await freePorts(2);
+    const yamlWith = (keys: string, bind = ""): string => `
 clusters:
   web: {type: http, nodes: ["${first.addr}", "${second.addr}"], pass_without_checks: true}
 balancers:
   edge: {type: envoy, mode: file, path: FOLDER/envoy.yaml, clusters: web, bind: ["127.0.0.1:${port}"${bind}]${keys}}
 `;
-  const tier = await startTestTier({ yaml: yamlWith("") });
-  atEnd(t, () => tier.stop());
-  const duckctl = (...args: readonly string[]): Promise<string> => succeed(tier, ...args);
-  await duckctl("wait", "balancers", "edge", "--timeout", "1m");
-  const folder = join(tier.folder, "envoy.yaml.d");
-  const versions = async (): Promise<ReadonlyMap<string, number>> => {
-    const files = (await readdir(folder)).filter((file) => !file.startsWith("."));
-    return new Map(
-      await Promise.all(files.map(async (file) => [file, (await stat(join(folder, file))).ino] as const)),
+    const tier = await startTestTier({ yaml: yamlWith("") });
+    atEnd(t, () => tier.stop());
+    const duckctl = (...args: readonly string[]): Promise<string> => succeed(tier, ...args);
+    await duckctl("wait", "balancers", "edge", "--timeout", "1m");
+    const folder = join(tier.folder, "envoy.yaml.d");
+    const versions = async (): Promise<ReadonlyMap<string, number>> => {
+      const files = (await readdir(folder)).filter((file) => !file.startsWith("."));
+      return new Map(
+        await Promise.all(files.map(async (file) => [file, (await stat(join(folder, file))).ino] as const)),
+      );
+    };
+    const envoy = await startEnvoy({ file: join(tier.folder, "envoy.yaml") });
+    atEnd(t, () => envoy.stop());
+    const answers = async (count: number): Promise<ReadonlySet<string>> => {
+      const seen = new Set<string>();
+      for (let request = 0; request < count; request++) {
+        const before = [first.requests(), second.requests()];
+        const response = await fetch(`http://127.0.0.1:${port}/`);
+        assert.equal(response.status, 200);
+        await response.text();
+        seen.add(first.requests() > (before[0] ?? 0) ? first.addr : second.addr);
+      }
+      return seen;
+    };
+    await until(async () => (await answers(4).catch(() => new Set())).size === 2, "answers of both servers");
+
+    const before = await versions();
+    await duckctl("nodes", "drain", "web", first.addr, "--yes");
+    await duckctl("wait", "balancers", "edge");
+    await until(async () => !(await answers(10)).has(first.addr), "no more requests at the first");
+    const after = await versions();
+    assert.deepEqual(
+      [...after].filter(([file, id]) => before.get(file) !== id).map(([file]) => file),
+      ["endpoints-web.json", "rendered.json"],
     );
-  };
-  const envoy = await startEnvoy({ file: join(tier.folder, "envoy.yaml") });
-  atEnd(t, () => envoy.stop());
-  const answers = async (count: number): Promise<ReadonlySet<string>> => {
-    const seen = new Set<string>();
-    for (let request = 0; request < count; request++) {
-      const before = [first.requests(), second.requests()];
-      const response = await fetch(`http://127.0.0.1:${port}/`);
-      assert.equal(response.status, 200);
-      await response.text();
-      seen.add(first.requests() > (before[0] ?? 0) ? first.addr : second.addr);
-    }
-    return seen;
-  };
-  await until(async () => (await answers(4).catch(() => new Set())).size === 2, "answers of both servers");
 
-  const before = await versions();
-  await duckctl("nodes", "drain", "web", first.addr, "--yes");
-  await duckctl("wait", "balancers", "edge");
-  await until(async () => !(await answers(10)).has(first.addr), "no more requests at the first");
-  const after = await versions();
-  assert.deepEqual(
-    [...after].filter(([file, id]) => before.get(file) !== id).map(([file]) => file),
-    ["endpoints-web.json", "rendered.json"],
-  );
+    const apply = async (yaml: string): Promise<void> => {
+      const file = join(tier.folder, "next.yaml");
+      await writeFile(file, yaml.replaceAll("FOLDER", tier.folder));
+      await duckctl("config", "apply", file, "--yes");
+    };
+    await apply(yamlWith("", `, "127.0.0.1:${admin} ssl crt /nowhere.pem"`));
+    await tier.eventually(["balancers", "get", "edge"], ({ out }) => /Envoy rejected .*nowhere/.test(out));
+    await duckctl("nodes", "undrain", "web", first.addr);
+    await duckctl("nodes", "drain", "web", second.addr, "--yes");
+    await until(async () => !(await answers(10)).has(second.addr), "no more requests at the second");
 
-  const apply = async (yaml: string): Promise<void> => {
-    const file = join(tier.folder, "next.yaml");
-    await writeFile(file, yaml.replaceAll("FOLDER", tier.folder));
-    await duckctl("config", "apply", file, "--yes");
-  };
-  await apply(yamlWith("", `, "127.0.0.1:${admin} ssl crt /nowhere.pem"`));
-  await tier.eventually(["balancers", "get", "edge"], ({ out }) => /Envoy rejected .*nowhere/.test(out));
-  await duckctl("nodes", "undrain", "web", first.addr);
-  await duckctl("nodes", "drain", "web", second.addr, "--yes");
-  await until(async () => !(await answers(10)).has(second.addr), "no more requests at the second");
+    await envoy.stop();
+    await apply(yamlWith(`, admin: "127.0.0.1:${admin}"`));
+    await tier.eventually(["balancers", "list", "edge"], ({ out }) =>
+      /failed .*Cannot reach Envoy's admin interface/.test(out),
+    );
+    const again = await startEnvoy({ file: join(tier.folder, "envoy.yaml"), admin: `127.0.0.1:${admin}` });
+    atEnd(t, () => again.stop());
+    await duckctl("wait", "balancers", "edge", "--timeout", "1m");
+    const [row] = JSON.parse(await duckctl("balancers", "list", "edge", "-o", "json")) as {
+      proxies: { wanted: string; observed: string }[];
+    }[];
+    assert.equal(row?.proxies[0]?.observed, row?.proxies[0]?.wanted);
 
-  await envoy.stop();
-  await apply(yamlWith(`, admin: "127.0.0.1:${admin}"`));
-  await tier.eventually(["balancers", "list", "edge"], ({ out }) =>
-    /failed .*Cannot reach Envoy's admin interface/.test(out),
-  );
-  const again = await startEnvoy({ file: join(tier.folder, "envoy.yaml"), admin: `127.0.0.1:${admin}` });
-  atEnd(t, () => again.stop());
-  await duckctl("wait", "balancers", "edge", "--timeout", "1m");
-  const [row] = JSON.parse(await duckctl("balancers", "list", "edge", "-o", "json")) as {
-    proxies: { wanted: string; observed: string }[];
-  }[];
-  assert.equal(row?.proxies[0]?.observed, row?.proxies[0]?.wanted);
-
-  await unlink(join(folder, "endpoints-web.json"));
-  await until(async () => (await versions()).has("endpoints-web.json"), "the file that was removed");
-  assert.match(
-    (await tier.duckctl("balancers", "bootstrap", "edge")).err,
-    /start Envoy with the file in its "path" setting/,
-  );
-});
+    await unlink(join(folder, "endpoints-web.json"));
+    await until(async () => (await versions()).has("endpoints-web.json"), "the file that was removed");
+    assert.match(
+      (await tier.duckctl("balancers", "bootstrap", "edge")).err,
+      /start Envoy with the file in its "path" setting/,
+    );
+  },
+);
 
 longTest(
   "a configuration that the running Envoy rejects is rolled back, and node changes still apply",

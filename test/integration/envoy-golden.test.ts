@@ -12,12 +12,13 @@ import { XDS_KINDS } from "../../common/model/envoy-resources.js";
 import type { EnvoyResources } from "../../common/model/envoy-resources.js";
 import { staticConfig } from "../../appliers/envoy/validate.js";
 import { temporaryFolder } from "../support/at-end.js";
+import { longTest } from "../support/effort.js";
 import { ENVOY_GOLDEN, envoyGoldenViews } from "../support/envoy-golden.js";
 import { needProgram } from "../support/needs.js";
 import { createTlsTier } from "../support/tls.js";
 
 for (const name of Object.keys(envoyGoldenViews)) {
-  test(`Envoy accepts ${name}.json`, async (t) => {
+  longTest(`Envoy accepts ${name}.json`, async (t) => {
     needProgram("envoy");
     const dir = await temporaryFolder(t, "duck-envoy-");
     const authority = await createTlsTier();

@@ -14,6 +14,7 @@ import { WebSocket, WebSocketServer } from "ws";
 import { atEnd } from "../support/at-end.js";
 import { sendRaw } from "../support/conformance/client.js";
 import { succeed } from "../support/duckctl.js";
+import { longTest } from "../support/effort.js";
 import { startEnvoy } from "../support/envoy.js";
 import { freePort } from "../support/free-port.js";
 import { callForPort, startGrpcServer, toBytes } from "../support/grpc-echo.js";
@@ -36,63 +37,69 @@ const KINDS: Readonly<Record<"http" | "grpc" | "tcp", Kind>> = {
 };
 
 for (const [type, { serve, open }] of Object.entries(KINDS)) {
-  test(`${type}: open connections to a drained node continue, and new ones go to another node`, async (t) => {
-    const [first, second, port] = [await serve(t), await serve(t), await freePort()];
-    const duckctl = await startWithEnvoy(t, { type, nodes: [first, second], port });
-    const begin = async (): Promise<Session> => {
-      const session = await open(port);
-      atEnd(t, () => session.end());
-      return session;
-    };
-    const sessions = [await begin(), await begin(), await begin(), await begin()];
-    const places = await Promise.all(sessions.map((session) => session.say("")));
-    assert.deepEqual(new Set(places), new Set([`${first} `, `${second} `]));
+  longTest(
+    `${type}: open connections to a drained node continue, and new ones go to another node`,
+    async (t) => {
+      const [first, second, port] = [await serve(t), await serve(t), await freePort()];
+      const duckctl = await startWithEnvoy(t, { type, nodes: [first, second], port });
+      const begin = async (): Promise<Session> => {
+        const session = await open(port);
+        atEnd(t, () => session.end());
+        return session;
+      };
+      const sessions = [await begin(), await begin(), await begin(), await begin()];
+      const places = await Promise.all(sessions.map((session) => session.say("")));
+      assert.deepEqual(new Set(places), new Set([`${first} `, `${second} `]));
 
-    await duckctl("nodes", "drain", "web", `127.0.0.1:${first}`, "--yes");
-    await duckctl("wait", "balancers", "edge", "--timeout", "1m");
+      await duckctl("nodes", "drain", "web", `127.0.0.1:${first}`, "--yes");
+      await duckctl("wait", "balancers", "edge", "--timeout", "1m");
 
-    const later = [await begin(), await begin(), await begin(), await begin()];
-    for (const session of later) assert.equal(await session.say("new"), `${second} new`);
-    for (const [at, session] of sessions.entries())
-      assert.equal(await session.say("still"), `${places[at]}still`);
-  });
+      const later = [await begin(), await begin(), await begin(), await begin()];
+      for (const session of later) assert.equal(await session.say("new"), `${second} new`);
+      for (const [at, session] of sessions.entries())
+        assert.equal(await session.say("still"), `${places[at]}still`);
+    },
+  );
 }
 
-test("gRPC: one client's calls are spread over the nodes, and none fails while a node is drained and stopped", async (t) => {
-  const servers = [await startGrpcServer(t), await startGrpcServer(t)] as const;
-  const port = await freePort();
-  const duckctl = await startWithEnvoy(t, {
-    type: "grpc",
-    nodes: servers.map((server) => server.port),
-    port,
-  });
-  const client = new Client(`127.0.0.1:${port}`, credentials.createInsecure());
-  atEnd(t, () => client.close());
-  const answers: string[] = [];
-  let isOver = false;
-  const calling = (async () => {
-    while (!isOver) answers.push(await callForPort(client));
-  })();
-  /** Collects the responses to the next `count` calls. Rejects if a call fails. */
-  const answersOf = async (count: number): Promise<ReadonlySet<string>> => {
-    const from = answers.length;
-    await Promise.race([calling, until(() => answers.length >= from + count, `${count} more answers`)]);
-    return new Set(answers.slice(from));
-  };
-  assert.equal((await answersOf(20)).size, 2);
+longTest(
+  "gRPC: one client's calls are spread over the nodes, and none fails while a node is drained and stopped",
+  async (t) => {
+    const servers = [await startGrpcServer(t), await startGrpcServer(t)] as const;
+    const port = await freePort();
+    const duckctl = await startWithEnvoy(t, {
+      type: "grpc",
+      nodes: servers.map((server) => server.port),
+      port,
+    });
+    const client = new Client(`127.0.0.1:${port}`, credentials.createInsecure());
+    atEnd(t, () => client.close());
+    const answers: string[] = [];
+    let isOver = false;
+    const calling = (async () => {
+      while (!isOver) answers.push(await callForPort(client));
+    })();
+    /** Collects the responses to the next `count` calls. Rejects if a call fails. */
+    const answersOf = async (count: number): Promise<ReadonlySet<string>> => {
+      const from = answers.length;
+      await Promise.race([calling, until(() => answers.length >= from + count, `${count} more answers`)]);
+      return new Set(answers.slice(from));
+    };
+    assert.equal((await answersOf(20)).size, 2);
 
-  await duckctl("nodes", "drain", "web", `127.0.0.1:${servers[0].port}`, "--yes");
-  await duckctl("wait", "balancers", "edge", "--timeout", "1m");
-  await answersOf(5);
-  assert.deepEqual(await answersOf(50), new Set([String(servers[1].port)]));
-  servers[0].server.forceShutdown();
-  await answersOf(50);
+    await duckctl("nodes", "drain", "web", `127.0.0.1:${servers[0].port}`, "--yes");
+    await duckctl("wait", "balancers", "edge", "--timeout", "1m");
+    await answersOf(5);
+    assert.deepEqual(await answersOf(50), new Set([String(servers[1].port)]));
+    servers[0].server.forceShutdown();
+    await answersOf(50);
 
-  isOver = true;
-  await calling;
-});
+    isOver = true;
+    await calling;
+  },
+);
 
-test("the settings for Upgrade offers and the PROXY protocol reach Envoy over xDS", async (t) => {
+longTest("the settings for Upgrade offers and the PROXY protocol reach Envoy over xDS", async (t) => {
   const node = createHttpServer((request, response) => response.end(request.headers["x-forwarded-for"]));
   const port = await freePort();
   await startWithEnvoy(t, { type: "http", nodes: [await listen(t, node)], port, bind: "accept-proxy" });

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import { json } from "node:stream/consumers";
-import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { Redis } from "ioredis";
 
@@ -10,27 +9,30 @@ import { formatAddress } from "../../common/model/address.js";
 import { atEnd } from "../support/at-end.js";
 import { openPage, startBrowser } from "../support/browser.js";
 import { succeed } from "../support/duckctl.js";
+import { longTest } from "../support/effort.js";
 import { listenForTest } from "../support/listening.js";
 import { startRedis } from "../support/redis-server.js";
 import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 
-test("a switchover loses no data, and a failover reports its data loss once the former primary is back", async (t) => {
-  const old = await startRedis();
-  const config = { replicaof: `127.0.0.1 ${old.port}` };
-  const next = await startRedis({ config });
-  atEnd(t, () => Promise.all([old.stop(), next.stop()]));
-  const [one, two] = [client(t, old.port), client(t, next.port)];
-  const notified: string[] = [];
-  const receiver = createServer((request, response) => {
-    void json(request).then((body) => {
-      notified.push((body as { text: string }).text);
-      response.end();
+longTest(
+  "a switchover loses no data, and a failover reports its data loss once the former primary is back",
+  async (t) => {
+    const old = await startRedis();
+    const config = { replicaof: `127.0.0.1 ${old.port}` };
+    const next = await startRedis({ config });
+    atEnd(t, () => Promise.all([old.stop(), next.stop()]));
+    const [one, two] = [client(t, old.port), client(t, next.port)];
+    const notified: string[] = [];
+    const receiver = createServer((request, response) => {
+      void json(request).then((body) => {
+        notified.push((body as { text: string }).text);
+        response.end();
+      });
     });
-  });
-  const { address } = await listenForTest(t, receiver);
-  const tier = await startTestTier({
-    yaml: `
+    const { address } = await listenForTest(t, receiver);
+    const tier = await startTestTier({
+      yaml: `
 clusters:
   cache:
     type: redis
@@ -39,82 +41,86 @@ clusters:
     triggers: [{name: people, do: {type: notify, via: url, url: "http://${formatAddress(address)}/"}}]
     incidents: {wait: 1h}
 `,
-  });
-  atEnd(t, () => tier.stop());
-  await succeed(tier, "wait", "nodes", "cache", "--timeout", "1m");
+    });
+    atEnd(t, () => tier.stop());
+    await succeed(tier, "wait", "nodes", "cache", "--timeout", "1m");
 
-  await succeed(tier, "nodes", "promote", "cache", next.addr);
-  const planned = await succeed(tier, "failovers", "show");
-  assert.match(
-    planned,
-    new RegExp(
-      `^cache: switched over from ${old.addr} to ${next.addr} at .*; writes were unavailable for \\d`,
-    ),
-  );
-  assert.match(planned, /Data loss: none\n/);
-  assert.match(
-    planned,
-    new RegExp(`ms  ${old.addr} stopped accepting writes.*ms  ${next.addr} is the primary\n`, "s"),
-  );
+    await succeed(tier, "nodes", "promote", "cache", next.addr);
+    const planned = await succeed(tier, "failovers", "show");
+    assert.match(
+      planned,
+      new RegExp(
+        `^cache: switched over from ${old.addr} to ${next.addr} at .*; writes were unavailable for \\d`,
+      ),
+    );
+    assert.match(planned, /Data loss: none\n/);
+    assert.match(
+      planned,
+      new RegExp(`ms  ${old.addr} stopped accepting writes.*ms  ${next.addr} is the primary\n`, "s"),
+    );
 
-  await until(async () => (await one.info("replication")).includes("master_link_status:up"), "it follows");
-  // The replica is disconnected and cannot reconnect, so it misses the last write.
-  await old.kill("SIGSTOP");
-  await two.call("CLIENT", "KILL", "TYPE", "replica");
-  await two.set("late", "1");
-  await next.kill("SIGSTOP");
-  await old.kill("SIGCONT");
-  await tier.eventually(["nodes", "list"], ({ out }) => new RegExp(`${next.addr} +down`).test(out));
-  const refused = await tier.duckctl("nodes", "promote", "cache", old.addr);
-  assert.match(refused.err, new RegExp(`${next.addr} may still accept writes.*--force`, "s"));
-  await succeed(tier, "nodes", "promote", "cache", old.addr, "--force");
-  const unplanned = await succeed(tier, "failovers", "show");
-  assert.match(
-    unplanned,
-    new RegExp(
-      `^cache: failed over from ${next.addr} to ${old.addr} at .*unavailable for .*Data loss: unknown`,
-      "s",
-    ),
-  );
-  assert.match(unplanned, new RegExp(`${next.addr} is down: .*ms  ${old.addr} is the primary\n`, "s"));
-  await next.kill("SIGCONT");
+    await until(async () => (await one.info("replication")).includes("master_link_status:up"), "it follows");
+    // The replica is disconnected and cannot reconnect, so it misses the last write.
+    await old.kill("SIGSTOP");
+    await two.call("CLIENT", "KILL", "TYPE", "replica");
+    await two.set("late", "1");
+    await next.kill("SIGSTOP");
+    await old.kill("SIGCONT");
+    await tier.eventually(["nodes", "list"], ({ out }) => new RegExp(`${next.addr} +down`).test(out));
+    const refused = await tier.duckctl("nodes", "promote", "cache", old.addr);
+    assert.match(refused.err, new RegExp(`${next.addr} may still accept writes.*--force`, "s"));
+    await succeed(tier, "nodes", "promote", "cache", old.addr, "--force");
+    const unplanned = await succeed(tier, "failovers", "show");
+    assert.match(
+      unplanned,
+      new RegExp(
+        `^cache: failed over from ${next.addr} to ${old.addr} at .*unavailable for .*Data loss: unknown`,
+        "s",
+      ),
+    );
+    assert.match(unplanned, new RegExp(`${next.addr} is down: .*ms  ${old.addr} is the primary\n`, "s"));
+    await next.kill("SIGCONT");
 
-  const lossReport = new RegExp(`[1-9]\\d* bytes of writes never reached.*${next.addr} is back, with`, "s");
-  await tier.eventually(["failovers", "show"], ({ out }) => lossReport.test(out));
-  const page = await openPage(await startBrowser(t), `http://${tier.coordinator.httpAddress}/cache`);
-  const history = page.getByRole("region", { name: "Failover history" });
-  await history.getByText(/^[1-9]\d* bytes of writes never reached the new primary$/).waitFor();
-  await history.getByText(`${next.addr} is back, with`).waitFor();
+    const lossReport = new RegExp(`[1-9]\\d* bytes of writes never reached.*${next.addr} is back, with`, "s");
+    await tier.eventually(["failovers", "show"], ({ out }) => lossReport.test(out));
+    const page = await openPage(await startBrowser(t), `http://${tier.coordinator.httpAddress}/cache`);
+    const history = page.getByRole("region", { name: "Failover history" });
+    await history.getByText(/^[1-9]\d* bytes of writes never reached the new primary$/).waitFor();
+    await history.getByText(`${next.addr} is back, with`).waitFor();
 
-  // Every view shows the same summary, even after the cluster is healthy again.
-  const [summary = ""] = unplanned.split("\n");
-  const status = await tier.eventually(["status", "--check"], ({ out }) => out.includes("No problems"));
-  assert.equal(status.code, 0);
-  assert.ok(status.out.includes(`Recent failovers\n${summary}.`), status.out);
-  const { recentFailovers } = JSON.parse(await succeed(tier, "status", "-o", "json")) as {
-    recentFailovers: readonly { summary: string; from: string }[];
-  };
-  assert.deepEqual([recentFailovers[0]?.summary, recentFailovers[0]?.from], [summary, next.addr]);
-  await until(() => notified.some((text) => text.includes("Data loss")), "the loss is notified");
-  assert.ok(
-    notified.every((text) => text.startsWith(summary)),
-    notified.join("\n"),
-  );
-  assert.ok((await succeed(tier, "events")).includes(summary));
-  const metrics = await (await fetch(`http://${tier.coordinator.httpAddress}/metrics`)).text();
-  assert.ok(metrics.includes(`summary="${summary}"} 1`));
-  assert.match(metrics, /^clusterduck_failovers_total\{cluster="cache",kind="failover",outcome="done"\} 1$/m);
-  assert.match(
-    metrics,
-    /^clusterduck_failovers_total\{cluster="cache",kind="failover",outcome="undone"\} 0$/m,
-  );
-  assert.match(metrics, /^clusterduck_last_failover_lost_bytes\{cluster="cache",kind="failover"\} [1-9]/m);
-  await page.getByRole("link", { name: "Overview" }).click();
-  await page.getByRole("region", { name: "Recent failovers" }).getByText(summary).waitFor();
-  assert.deepEqual(page.complaints, []);
-  assert.match(await succeed(tier, "events"), /bytes of writes never reached/);
-  assert.match(await succeed(tier, "explain", "cache", old.addr), /Failover history\n +\d+: /);
-});
+    // Every view shows the same summary, even after the cluster is healthy again.
+    const [summary = ""] = unplanned.split("\n");
+    const status = await tier.eventually(["status", "--check"], ({ out }) => out.includes("No problems"));
+    assert.equal(status.code, 0);
+    assert.ok(status.out.includes(`Recent failovers\n${summary}.`), status.out);
+    const { recentFailovers } = JSON.parse(await succeed(tier, "status", "-o", "json")) as {
+      recentFailovers: readonly { summary: string; from: string }[];
+    };
+    assert.deepEqual([recentFailovers[0]?.summary, recentFailovers[0]?.from], [summary, next.addr]);
+    await until(() => notified.some((text) => text.includes("Data loss")), "the loss is notified");
+    assert.ok(
+      notified.every((text) => text.startsWith(summary)),
+      notified.join("\n"),
+    );
+    assert.ok((await succeed(tier, "events")).includes(summary));
+    const metrics = await (await fetch(`http://${tier.coordinator.httpAddress}/metrics`)).text();
+    assert.ok(metrics.includes(`summary="${summary}"} 1`));
+    assert.match(
+      metrics,
+      /^clusterduck_failovers_total\{cluster="cache",kind="failover",outcome="done"\} 1$/m,
+    );
+    assert.match(
+      metrics,
+      /^clusterduck_failovers_total\{cluster="cache",kind="failover",outcome="undone"\} 0$/m,
+    );
+    assert.match(metrics, /^clusterduck_last_failover_lost_bytes\{cluster="cache",kind="failover"\} [1-9]/m);
+    await page.getByRole("link", { name: "Overview" }).click();
+    await page.getByRole("region", { name: "Recent failovers" }).getByText(summary).waitFor();
+    assert.deepEqual(page.complaints, []);
+    assert.match(await succeed(tier, "events"), /bytes of writes never reached/);
+    assert.match(await succeed(tier, "explain", "cache", old.addr), /Failover history\n +\d+: /);
+  },
+);
 
 function client(t: TestContext, port: number): Redis {
   const redis = new Redis(port, "127.0.0.1", { maxRetriesPerRequest: null });

@@ -6,6 +6,7 @@ import { Redis } from "ioredis";
 
 import { atEnd } from "../support/at-end.js";
 import { runDuckctl, succeed } from "../support/duckctl.js";
+import { longTest } from "../support/effort.js";
 import { startRedis } from "../support/redis-server.js";
 import { startTestAgent } from "../support/test-agent.js";
 import { startTestTier } from "../support/test-tier.js";
@@ -44,65 +45,71 @@ test("status is clean while failover would work, and warns of revoked rights and
   assert.match(out, /there\s+is\s+no\s+automatic\s+failover/);
 });
 
-test("removing the primary's agent needs confirmation, switches over without losing a write, and is refused without a replica", async (t) => {
-  const { tier, primary, replica } = await startCluster(t, "auto");
-  const env = { DUCK_SERVER: tier.coordinator.grpcAddress };
-  const answering = (answer: string) =>
-    runDuckctl(["agents", "remove", "first"], { env, prompt: async () => answer });
-  const untilLost = (id: string) =>
-    tier.eventually(["agents", "list"], ({ out }) => new RegExp(`^${id} +disconnected`, "m").test(out));
+longTest(
+  "removing the primary's agent needs confirmation, switches over without losing a write, and is refused without a replica",
+  async (t) => {
+    const { tier, primary, replica } = await startCluster(t, "auto");
+    const env = { DUCK_SERVER: tier.coordinator.grpcAddress };
+    const answering = (answer: string) =>
+      runDuckctl(["agents", "remove", "first"], { env, prompt: async () => answer });
+    const untilLost = (id: string) =>
+      tier.eventually(["agents", "list"], ({ out }) => new RegExp(`^${id} +disconnected`, "m").test(out));
 
-  const connected = await answering("y");
-  assert.match(connected.err, /it is still connected/);
-  await primary.stopAgent();
-  await untilLost("first");
-  const declined = await answering("n");
-  assert.equal(declined.code, 1);
-  assert.match(
-    declined.err,
-    new RegExp(`primary of cache. The cluster switches over to ${replica.addr} before`),
-  );
-  assert.equal(await primary.client.set("before", "1"), "OK");
+    const connected = await answering("y");
+    assert.match(connected.err, /it is still connected/);
+    await primary.stopAgent();
+    await untilLost("first");
+    const declined = await answering("n");
+    assert.equal(declined.code, 1);
+    assert.match(
+      declined.err,
+      new RegExp(`primary of cache. The cluster switches over to ${replica.addr} before`),
+    );
+    assert.equal(await primary.client.set("before", "1"), "OK");
 
-  const removed = await answering("y");
-  assert.equal(removed.code, 0, removed.err);
-  assert.match(removed.out, /^agent first removed \(index \d+\)\n$/);
-  assert.equal(await replica.client.get("before"), "1");
-  assert.equal(await replica.client.set("after", "1"), "OK");
-  await assert.rejects(primary.client.set("after", "2"), /READONLY/);
-  await tier.eventually(["status"], ({ out }) => out.includes(`${replica.addr} is the only node`));
+    const removed = await answering("y");
+    assert.equal(removed.code, 0, removed.err);
+    assert.match(removed.out, /^agent first removed \(index \d+\)\n$/);
+    assert.equal(await replica.client.get("before"), "1");
+    assert.equal(await replica.client.set("after", "1"), "OK");
+    await assert.rejects(primary.client.set("after", "2"), /READONLY/);
+    await tier.eventually(["status"], ({ out }) => out.includes(`${replica.addr} is the only node`));
 
-  await replica.stopAgent();
-  await untilLost("second");
-  const refused = await tier.duckctl("agents", "remove", "second", "--yes");
-  assert.equal(refused.code, 6);
-  assert.match(refused.err, /cannot be replaced: no enabled replica would remain.*--force/s);
-  await succeed(tier, "agents", "remove", "second", "--force");
-  assert.equal(await replica.client.get("after"), "1");
-});
+    await replica.stopAgent();
+    await untilLost("second");
+    const refused = await tier.duckctl("agents", "remove", "second", "--yes");
+    assert.equal(refused.code, 6);
+    assert.match(refused.err, /cannot be replaced: no enabled replica would remain.*--force/s);
+    await succeed(tier, "agents", "remove", "second", "--force");
+    assert.equal(await replica.client.get("after"), "1");
+  },
+);
 
-test("removing the primary node through the REST API switches over first, if a replica is eligible", async (t) => {
-  const { tier, primary, replica } = await startCluster(t, "manual");
-  // Agents fence only with failover: auto, and the checklist evaluates that mode.
-  assert.match(await succeed(tier, "failovers", "check", "cache"), /^ok +fencing/m);
-  await succeed(tier, "nodes", "disable", "cache", replica.addr);
-  const token = (await succeed(tier, "access", "create", "test", "--role", "operator")).trim();
-  const remove = () =>
-    fetch(`http://${tier.coordinator.httpAddress}/api/v1/nodes/cache/${primary.addr}/remove`, {
-      method: "POST",
-      headers: { authorization: `Bearer ${token}`, "content-type": "application/json" },
-      body: "{}",
-    });
+longTest(
+  "removing the primary node through the REST API switches over first, if a replica is eligible",
+  async (t) => {
+    const { tier, primary, replica } = await startCluster(t, "manual");
+    // Agents fence only with failover: auto, and the checklist evaluates that mode.
+    assert.match(await succeed(tier, "failovers", "check", "cache"), /^ok +fencing/m);
+    await succeed(tier, "nodes", "disable", "cache", replica.addr);
+    const token = (await succeed(tier, "access", "create", "test", "--role", "operator")).trim();
+    const remove = () =>
+      fetch(`http://${tier.coordinator.httpAddress}/api/v1/nodes/cache/${primary.addr}/remove`, {
+        method: "POST",
+        headers: { authorization: `Bearer ${token}`, "content-type": "application/json" },
+        body: "{}",
+      });
 
-  const refused = await remove();
-  assert.equal(refused.status, 409);
-  assert.match(await refused.text(), /no enabled replica would remain/);
+    const refused = await remove();
+    assert.equal(refused.status, 409);
+    assert.match(await refused.text(), /no enabled replica would remain/);
 
-  await succeed(tier, "nodes", "enable", "cache", replica.addr);
-  const { switchovers } = (await (await remove()).json()) as { switchovers: unknown };
-  assert.deepEqual(switchovers, [{ cluster: "cache", from: primary.addr, to: replica.addr, problem: "" }]);
-  assert.equal(await replica.client.set("key", "1"), "OK");
-});
+    await succeed(tier, "nodes", "enable", "cache", replica.addr);
+    const { switchovers } = (await (await remove()).json()) as { switchovers: unknown };
+    assert.deepEqual(switchovers, [{ cluster: "cache", from: primary.addr, to: replica.addr, problem: "" }]);
+    assert.equal(await replica.client.set("key", "1"), "OK");
+  },
+);
 
 /** Resolves when the replica is eligible. Each node is declared by an agent of its own. */
 async function startCluster(t: TestContext, failover: "auto" | "manual") {

@@ -54,7 +54,7 @@ const CRASH_POINTS: readonly CrashPoint[] = [
 ];
 
 for (const { died, done, isDone } of CRASH_POINTS) {
-  test(`the next leader resolves a failover whose leader died ${died}`, async (t) => {
+  longTest(`the next leader resolves a failover whose leader died ${died}`, async (t) => {
     const old = await startRedis();
     const next = await startRedis({
       config: { replicaof: `127.0.0.1 ${old.port}` },
@@ -105,37 +105,40 @@ longTest(
   },
 );
 
-test("a replica needs no backup when the promoted node was fenced before the next leader took over", async (t) => {
-  const old = await startRedis();
-  const config = { replicaof: `127.0.0.1 ${old.port}` };
-  const [next, other] = [await startRedis({ config }), await startRedis({ config })];
-  atEnd(t, () => Promise.all([old.stop(), next.stop(), other.stop()]));
-  const [one, two, three] = [client(t, old.port), client(t, next.port), client(t, other.port)];
-  const nodes = JSON.stringify([old.addr, next.addr, other.addr]);
-  const { replica, propose } = replicaOf(
-    `clusters: {cache: {type: redis, failover: auto, nodes: ${nodes}, health_checks: [{type: info}]}}`,
-  );
-  propose({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: "" });
-  await one.set("before", "1");
-  const firstLeader = takeOver(t, replica);
-  const inSync = () =>
-    Object.values(primaryRecord(replica.state, "cache")?.replication?.replicas ?? {}).filter(
-      ({ exclusion }) => exclusion === null,
+longTest(
+  "a replica needs no backup when the promoted node was fenced before the next leader took over",
+  async (t) => {
+    const old = await startRedis();
+    const config = { replicaof: `127.0.0.1 ${old.port}` };
+    const [next, other] = [await startRedis({ config }), await startRedis({ config })];
+    atEnd(t, () => Promise.all([old.stop(), next.stop(), other.stop()]));
+    const [one, two, three] = [client(t, old.port), client(t, next.port), client(t, other.port)];
+    const nodes = JSON.stringify([old.addr, next.addr, other.addr]);
+    const { replica, propose } = replicaOf(
+      `clusters: {cache: {type: redis, failover: auto, nodes: ${nodes}, health_checks: [{type: info}]}}`,
     );
-  await until(() => inSync().length === 2, "both replicas are recorded as in sync");
-  await firstLeader.close();
-  await one.replicaof("127.0.0.1", 0);
-  propose({ type: "beginFailover", cluster: "cache", from: null, to: next.addr }, BY_AUTO_FAILOVER);
-  await two.replicaof("NO", "ONE");
-  await two.set("between", "1");
-  // Its agent fences it. The second promotion makes Redis forget the old primary's replication ID.
-  await two.replicaof("127.0.0.1", 0);
+    propose({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: "" });
+    await one.set("before", "1");
+    const firstLeader = takeOver(t, replica);
+    const inSync = () =>
+      Object.values(primaryRecord(replica.state, "cache")?.replication?.replicas ?? {}).filter(
+        ({ exclusion }) => exclusion === null,
+      );
+    await until(() => inSync().length === 2, "both replicas are recorded as in sync");
+    await firstLeader.close();
+    await one.replicaof("127.0.0.1", 0);
+    propose({ type: "beginFailover", cluster: "cache", from: null, to: next.addr }, BY_AUTO_FAILOVER);
+    await two.replicaof("NO", "ONE");
+    await two.set("between", "1");
+    // Its agent fences it. The second promotion makes Redis forget the old primary's replication ID.
+    await two.replicaof("127.0.0.1", 0);
 
-  takeOver(t, replica);
+    takeOver(t, replica);
 
-  await until(async () => (await three.get("between")) === "1", "the other replica has synced");
-  assert.equal(await three.get("before"), "1");
-});
+    await until(async () => (await three.get("between")) === "1", "the other replica has synced");
+    assert.equal(await three.get("before"), "1");
+  },
+);
 
 /** Simulates another coordinator becoming the leader. */
 function takeOver(t: TestContext, replica: FailoverOptions["replica"]): FailoverManager {

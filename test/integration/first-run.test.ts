@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
-import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { Redis } from "ioredis";
 
@@ -14,7 +13,7 @@ import { longTest } from "../support/effort.js";
 import { freePortRange } from "../support/free-port.js";
 import { until } from "../support/until.js";
 
-test("two demos run side by side under long paths, each with its own servers and proxy", async (t) => {
+longTest("two demos run side by side under long paths, each with its own servers and proxy", async (t) => {
   const firstPort = await freePortRange(2 * DEMO_PORTS);
   const places = [await makeClone(t, firstPort), await makeClone(t, firstPort)];
   const examples = await Promise.all(places.map((place) => startDemo(t, place)));

@@ -37,40 +37,43 @@ test("ten decisions in a row reach HAProxy without a reload", async (t) => {
 });
 
 for (const isReloaded of [false, true])
-  test(`a TCP client is disconnected when its node is marked down${isReloaded ? ", even from an old worker after a reload" : ""}`, async (t) => {
-    const sockets = new Set<Socket>();
-    const server = createServer((socket) => {
-      sockets.add(socket);
-      socket.on("error", () => undefined);
-      socket.write("hello");
-    });
-    server.listen(0, "127.0.0.1");
-    await once(server, "listening");
-    atEnd(t, () => {
-      for (const socket of sockets) socket.destroy();
-      server.close();
-    });
-    const { port } = server.address() as { port: number };
-    const addr = `127.0.0.1:${port}`;
-    const { replica, delivery, haproxy, port: front } = await deliver(t, { protocol: "tcp" }, [addr]);
-    const client = connect(front, "127.0.0.1");
-    await once(client, "data");
-    if (isReloaded) {
-      const outcome = await reloadByMaster(haproxy.masterSocket, {
-        clock: systemClock,
-        signal: AbortSignal.timeout(10_000),
-        worker: async () => null,
-        settleMs: 0,
+  longTest(
+    `a TCP client is disconnected when its node is marked down${isReloaded ? ", even from an old worker after a reload" : ""}`,
+    async (t) => {
+      const sockets = new Set<Socket>();
+      const server = createServer((socket) => {
+        sockets.add(socket);
+        socket.on("error", () => undefined);
+        socket.write("hello");
       });
-      assert.equal(outcome.kind, "reloaded");
-    }
+      server.listen(0, "127.0.0.1");
+      await once(server, "listening");
+      atEnd(t, () => {
+        for (const socket of sockets) socket.destroy();
+        server.close();
+      });
+      const { port } = server.address() as { port: number };
+      const addr = `127.0.0.1:${port}`;
+      const { replica, delivery, haproxy, port: front } = await deliver(t, { protocol: "tcp" }, [addr]);
+      const client = connect(front, "127.0.0.1");
+      await once(client, "data");
+      if (isReloaded) {
+        const outcome = await reloadByMaster(haproxy.masterSocket, {
+          clock: systemClock,
+          signal: AbortSignal.timeout(10_000),
+          worker: async () => null,
+          settleMs: 0,
+        });
+        assert.equal(outcome.kind, "reloaded");
+      }
 
-    const closed = once(client, "close", { signal: AbortSignal.timeout(10_000) });
-    await change(replica, delivery, addr, "down");
-    await closed;
-  });
+      const closed = once(client, "close", { signal: AbortSignal.timeout(10_000) });
+      await change(replica, delivery, addr, "down");
+      await closed;
+    },
+  );
 
-test("a manual edit of the file is recorded as drift and reverted", async (t) => {
+longTest("a manual edit of the file is recorded as drift and reverted", async (t) => {
   const web = await startWebServer();
   atEnd(t, () => web.stop());
   const { replica, delivery, path } = await deliver(t, {}, [web.addr], 20);

@@ -4,11 +4,11 @@ import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { chmod, copyFile, mkdir, readFile, rm, rmdir, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { test } from "node:test";
 
 import { createHaproxyApplier } from "../../appliers/haproxy/applier.js";
 import { systemClock } from "../../common/async/clock.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
+import { longTest } from "../support/effort.js";
 import { nodeSlice, proxyTarget } from "../support/haproxy-views.js";
 import { distinctResponses, startHaproxyFixture } from "../support/haproxy-fixture.js";
 import { SmallDisk } from "../support/small-disk.js";
@@ -16,7 +16,7 @@ import { until } from "../support/until.js";
 
 const signal = new AbortController().signal;
 
-test("a directory at the file's path is reported, and a dead server is still taken out", async (t) => {
+longTest("a directory at the file's path is reported, and a dead server is still taken out", async (t) => {
   const { applier, front, webs, path } = await startHaproxyFixture(t, { webs: 2 });
   const [dead = "", alive = ""] = webs.map((web) => web.addr);
   await rm(path);
@@ -35,33 +35,36 @@ test("a directory at the file's path is reported, and a dead server is still tak
   assert.deepEqual([recovered.error, recovered.observedGeneration], ["", bundle.generation]);
 });
 
-test("a dead server is taken out although the disk is full, and the file is updated when space is available", async (t) => {
-  if (process.getuid?.() !== 0) {
-    t.skip("to mount a file system needs root");
-    return;
-  }
-  const disk = new SmallDisk(await temporaryFolder(t), 1);
-  disk.mount();
-  atEnd(t, () => disk.unmount());
-  const { applier, front, webs, path } = await startHaproxyFixture(t, { webs: 2, home: disk.path });
-  const [dead = "", alive = ""] = webs.map((web) => web.addr);
-  const before = await readFile(path, "utf8");
+longTest(
+  "a dead server is taken out although the disk is full, and the file is updated when space is available",
+  async (t) => {
+    if (process.getuid?.() !== 0) {
+      t.skip("to mount a file system needs root");
+      return;
+    }
+    const disk = new SmallDisk(await temporaryFolder(t), 1);
+    disk.mount();
+    atEnd(t, () => disk.unmount());
+    const { applier, front, webs, path } = await startHaproxyFixture(t, { webs: 2, home: disk.path });
+    const [dead = "", alive = ""] = webs.map((web) => web.addr);
+    const before = await readFile(path, "utf8");
 
-  disk.fill();
-  const bundle = front([nodeSlice(dead, { place: "out" }), nodeSlice(alive)]);
-  const refused = await applier.apply(bundle, signal);
-  const whileFull = await readFile(path, "utf8");
-  const answered = await distinctResponses(front.port, 4);
-  disk.free();
-  const recovered = await applier.apply(bundle, signal);
+    disk.fill();
+    const bundle = front([nodeSlice(dead, { place: "out" }), nodeSlice(alive)]);
+    const refused = await applier.apply(bundle, signal);
+    const whileFull = await readFile(path, "utf8");
+    const answered = await distinctResponses(front.port, 4);
+    disk.free();
+    const recovered = await applier.apply(bundle, signal);
 
-  assert.match(refused.error, /Cannot write ".*haproxy\.cfg": ENOSPC.*free up disk space/);
-  assert.equal(whileFull, before);
-  assert.deepEqual(answered, new Set([String(webs[1]?.port)]));
-  assert.deepEqual([recovered.error, recovered.observedGeneration], ["", bundle.generation]);
-});
+    assert.match(refused.error, /Cannot write ".*haproxy\.cfg": ENOSPC.*free up disk space/);
+    assert.equal(whileFull, before);
+    assert.deepEqual(answered, new Set([String(webs[1]?.port)]));
+    assert.deepEqual([recovered.error, recovered.observedGeneration], ["", bundle.generation]);
+  },
+);
 
-test("only the servers with an attribute that HAProxy rejects are omitted", async (t) => {
+longTest("only the servers with an attribute that HAProxy rejects are omitted", async (t) => {
   const { applier, front, webs, path } = await startHaproxyFixture(t, { webs: 2 });
   const [good = "", other = ""] = webs.map((web) => web.addr);
   const missing = join(dirname(path), "missing.pem");
@@ -90,7 +93,7 @@ test("only the servers with an attribute that HAProxy rejects are omitted", asyn
   assert.deepEqual(await distinctResponses(front.port, 4), new Set([String(webs[1]?.port)]));
 });
 
-test("a program that is not HAProxy is reported with its output, and the old file stays", async (t) => {
+longTest("a program that is not HAProxy is reported with its output, and the old file stays", async (t) => {
   const { front, webs, path, make } = await startHaproxyFixture(t, { webs: 1 });
   const before = await readFile(path, "utf8");
   const program = join(dirname(path), "other");
@@ -112,41 +115,44 @@ test("a program that is not HAProxy is reported with its output, and the old fil
   assert.equal(await readFile(path, "utf8"), before);
 });
 
-test("a second applier for the same file is refused until the first one's claim has expired", async (t) => {
-  const { front, webs, path, make } = await startHaproxyFixture(t, { webs: 1 });
-  const before = await readFile(path, "utf8");
-  let wallMs = Date.now();
-  const rival = createHaproxyApplier({
-    balancer: "front",
-    mode: "file",
-    target: proxyTarget({ path, reload: { kind: "master", socket: join(dirname(path), "m.sock") } }),
-    stateDir: join(dirname(path), "of-the-rival"),
-    clock: { ...systemClock, wallMs: () => wallMs },
-  });
-  const other = () =>
-    front(
-      webs.map((web) => nodeSlice(web.addr)),
-      { backendOptions: ["http-reuse safe"] },
+longTest(
+  "a second applier for the same file is refused until the first one's claim has expired",
+  async (t) => {
+    const { front, webs, path, make } = await startHaproxyFixture(t, { webs: 1 });
+    const before = await readFile(path, "utf8");
+    let wallMs = Date.now();
+    const rival = createHaproxyApplier({
+      balancer: "front",
+      mode: "file",
+      target: proxyTarget({ path, reload: { kind: "master", socket: join(dirname(path), "m.sock") } }),
+      stateDir: join(dirname(path), "of-the-rival"),
+      clock: { ...systemClock, wallMs: () => wallMs },
+    });
+    const other = () =>
+      front(
+        webs.map((web) => nodeSlice(web.addr)),
+        { backendOptions: ["http-reuse safe"] },
+      );
+
+    const refused = await rival.apply(other(), signal);
+    const still = await make().apply(front(webs.map((web) => nodeSlice(web.addr))), signal);
+    wallMs += 61_000;
+    const takenOver = await rival.apply(other(), signal);
+
+    assert.match(
+      refused.error,
+      new RegExp(
+        `process ${process.pid} \\(state directory ".*state"\\) already manages it; stop one of the two`,
+      ),
     );
+    assert.deepEqual([still.error, still.method], ["", "unchanged"]);
+    assert.equal(takenOver.error, "");
+    assert.notEqual(await readFile(path, "utf8"), before);
+    assert.deepEqual(await distinctResponses(front.port, 2), new Set([String(webs[0]?.port)]));
+  },
+);
 
-  const refused = await rival.apply(other(), signal);
-  const still = await make().apply(front(webs.map((web) => nodeSlice(web.addr))), signal);
-  wallMs += 61_000;
-  const takenOver = await rival.apply(other(), signal);
-
-  assert.match(
-    refused.error,
-    new RegExp(
-      `process ${process.pid} \\(state directory ".*state"\\) already manages it; stop one of the two`,
-    ),
-  );
-  assert.deepEqual([still.error, still.method], ["", "unchanged"]);
-  assert.equal(takenOver.error, "");
-  assert.notEqual(await readFile(path, "utf8"), before);
-  assert.deepEqual(await distinctResponses(front.port, 2), new Set([String(webs[0]?.port)]));
-});
-
-test("a hung validator does not block a later update that takes a dead server out", async (t) => {
+longTest("a hung validator does not block a later update that takes a dead server out", async (t) => {
   const { front, webs, path, make } = await startHaproxyFixture(t, { webs: 2 });
   const [dead = "", alive = ""] = webs.map((web) => web.addr);
   const program = join(dirname(path), "hanging");
@@ -172,38 +178,41 @@ test("a hung validator does not block a later update that takes a dead server ou
   assert.ok(tookMs < 15_000, `the dead server left HAProxy after ${tookMs} ms`);
 });
 
-test("a bind-mounted file, as used in containers, is written, restored and repaired like any other", async (t) => {
-  if (process.getuid?.() !== 0) {
-    t.skip("to mount a file needs root");
-    return;
-  }
-  const { applier, front, webs, path, make } = await startHaproxyFixture(t, { webs: 1 });
-  const outside = join(dirname(path), "outside.cfg");
-  await copyFile(path, outside);
-  execFileSync("mount", ["--bind", outside, path]);
-  atEnd(t, () => execFileSync("umount", [path]));
-  const bundle = (...options: string[]) =>
-    front(
-      webs.map((web) => nodeSlice(web.addr)),
-      { backendOptions: options },
-    );
+longTest(
+  "a bind-mounted file, as used in containers, is written, restored and repaired like any other",
+  async (t) => {
+    if (process.getuid?.() !== 0) {
+      t.skip("to mount a file needs root");
+      return;
+    }
+    const { applier, front, webs, path, make } = await startHaproxyFixture(t, { webs: 1 });
+    const outside = join(dirname(path), "outside.cfg");
+    await copyFile(path, outside);
+    execFileSync("mount", ["--bind", outside, path]);
+    atEnd(t, () => execFileSync("umount", [path]));
+    const bundle = (...options: string[]) =>
+      front(
+        webs.map((web) => nodeSlice(web.addr)),
+        { backendOptions: options },
+      );
 
-  const longer = await applier.apply(bundle("http-reuse safe", "option httpchk GET /health"), signal);
-  const good = await readFile(outside, "utf8");
-  // /bin/true as the validator accepts the file, so the failure happens in the reload.
-  const refused = await make({ program: "/bin/true" }).apply(bundle("nonsense"), signal);
-  const putBack = await readFile(outside, "utf8");
-  // Simulates a power failure in the middle of a write.
-  await writeFile(outside, good.slice(0, good.length / 2));
-  const torn = await applier.observe();
-  const recovered = await applier.apply(bundle("http-reuse safe", "option httpchk GET /health"), signal);
+    const longer = await applier.apply(bundle("http-reuse safe", "option httpchk GET /health"), signal);
+    const good = await readFile(outside, "utf8");
+    // /bin/true as the validator accepts the file, so the failure happens in the reload.
+    const refused = await make({ program: "/bin/true" }).apply(bundle("nonsense"), signal);
+    const putBack = await readFile(outside, "utf8");
+    // Simulates a power failure in the middle of a write.
+    await writeFile(outside, good.slice(0, good.length / 2));
+    const torn = await applier.observe();
+    const recovered = await applier.apply(bundle("http-reuse safe", "option httpchk GET /health"), signal);
 
-  assert.deepEqual([longer.error, longer.method], ["", "reload"]);
-  assert.match(good, /http-reuse safe/);
-  assert.equal(refused.method, "restored");
-  assert.equal(putBack, good);
-  assert.notEqual(torn.appliedGeneration, longer.wantedGeneration);
-  assert.deepEqual([recovered.error, recovered.observedGeneration], ["", longer.wantedGeneration]);
-  assert.equal(await readFile(outside, "utf8"), good);
-  assert.deepEqual(await distinctResponses(front.port, 2), new Set([String(webs[0]?.port)]));
-});
+    assert.deepEqual([longer.error, longer.method], ["", "reload"]);
+    assert.match(good, /http-reuse safe/);
+    assert.equal(refused.method, "restored");
+    assert.equal(putBack, good);
+    assert.notEqual(torn.appliedGeneration, longer.wantedGeneration);
+    assert.deepEqual([recovered.error, recovered.observedGeneration], ["", longer.wantedGeneration]);
+    assert.equal(await readFile(outside, "utf8"), good);
+    assert.deepEqual(await distinctResponses(front.port, 2), new Set([String(webs[0]?.port)]));
+  },
+);

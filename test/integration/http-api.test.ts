@@ -5,6 +5,7 @@ import { z } from "zod";
 
 import type { CloudEvent } from "../../common/events/cloud-event.js";
 import { succeed } from "../support/duckctl.js";
+import { longTest } from "../support/effort.js";
 import { startTestTier } from "../support/test-tier.js";
 import type { TestTier } from "../support/test-tier.js";
 
@@ -114,7 +115,7 @@ test("a configuration is applied only if If-Match names the current revision", a
   assert.notEqual((await callApi("/config")).headers.get("etag"), revision);
 });
 
-test("only the configuration endpoint accepts a large body", async () => {
+longTest("only the configuration endpoint accepts a large body", async () => {
   const long = "#".repeat(1024 * 1024);
 
   const drained = await post(`/nodes/web/${NODE}/drain`, { reason: long });
@@ -124,7 +125,7 @@ test("only the configuration endpoint accepts a large body", async () => {
   assert.notEqual(applied.status, 413);
 });
 
-test("a configuration with a huge list is refused, as text and as JSON", async () => {
+longTest("a configuration with a huge list is refused, as text and as JSON", async () => {
   const list = Array<number>(200_000).fill(1);
 
   const asText = await post("/config", { yaml: `a: "\\""\nclusters: ${JSON.stringify(list)}` });

@@ -8,7 +8,7 @@ import { createServer as createHttpsServer } from "node:https";
 import { createServer as createTcpServer } from "node:net";
 import type { Socket } from "node:net";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { createHttpCheck } from "../../checks/http/http.js";
 import type { HealthCheck } from "../../checks/check.js";
@@ -17,6 +17,7 @@ import type { Address } from "../../common/model/address.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { createAuthority } from "../support/certificates.js";
 import { withoutLatency, makeCheck as checkMade, runOnce } from "../support/check-context.js";
+import { longTest } from "../support/effort.js";
 import { startFakeServer } from "../support/fake-server.js";
 import { freePort } from "../support/free-port.js";
 import { listenForTest, type ListeningServer } from "../support/listening.js";
@@ -301,40 +302,43 @@ test("an unanswered TLS handshake times out when the signal aborts", async (cont
   await until(() => sockets.size === 0, "the connection is closed");
 });
 
-test("a 100 MB body is read only up to max_body, and fails as too large only if the check needs all of it", async (context) => {
-  let written = 0;
-  const chunk = Buffer.alloc(65_536, "x");
-  const { address, sockets } = await serve(context, (_request, response) => {
-    const more = () => {
-      while (written < 100_000_000 && !response.destroyed) {
-        written += chunk.length;
-        if (!response.write(chunk)) return;
-      }
-      response.end();
-    };
-    response.on("drain", more);
-    more();
-  });
+longTest(
+  "a 100 MB body is read only up to max_body, and fails as too large only if the check needs all of it",
+  async (context) => {
+    let written = 0;
+    const chunk = Buffer.alloc(65_536, "x");
+    const { address, sockets } = await serve(context, (_request, response) => {
+      const more = () => {
+        while (written < 100_000_000 && !response.destroyed) {
+          written += chunk.length;
+          if (!response.write(chunk)) return;
+        }
+        response.end();
+      };
+      response.on("drain", more);
+      more();
+    });
 
-  const irrelevant = await runOnce(makeCheck(context, address, { max_body: "64KiB" }));
-  await until(() => sockets.size === 0, "the first connection is closed");
-  const writtenFirst = written;
-  written = 0;
-  const expected = await runOnce(
-    makeCheck(context, address, { max_body: "64KiB", expect_body: { json: ["a", "exists"] } }),
-  );
-  await until(() => sockets.size === 0, "the second connection is closed");
-  const found = await runOnce(makeCheck(context, address, { max_body: "64KiB", expect_body: "xxx" }));
+    const irrelevant = await runOnce(makeCheck(context, address, { max_body: "64KiB" }));
+    await until(() => sockets.size === 0, "the first connection is closed");
+    const writtenFirst = written;
+    written = 0;
+    const expected = await runOnce(
+      makeCheck(context, address, { max_body: "64KiB", expect_body: { json: ["a", "exists"] } }),
+    );
+    await until(() => sockets.size === 0, "the second connection is closed");
+    const found = await runOnce(makeCheck(context, address, { max_body: "64KiB", expect_body: "xxx" }));
 
-  assert.equal(irrelevant.outcome, "passed");
-  assert.equal(expected.outcome === "failed" && expected.reason, "tooLarge");
-  assert.equal(found.outcome, "passed");
-  // Socket buffers on both sides hold a few megabytes at most.
-  assert.ok(
-    writtenFirst < 16_000_000 && written < 32_000_000,
-    `the server wrote ${writtenFirst} and ${written} bytes`,
-  );
-});
+    assert.equal(irrelevant.outcome, "passed");
+    assert.equal(expected.outcome === "failed" && expected.reason, "tooLarge");
+    assert.equal(found.outcome, "passed");
+    // Socket buffers on both sides hold a few megabytes at most.
+    assert.ok(
+      writtenFirst < 16_000_000 && written < 32_000_000,
+      `the server wrote ${writtenFirst} and ${written} bytes`,
+    );
+  },
+);
 
 test("a run that overlaps an unanswered one uses a standby connection", async (context) => {
   const waiting: ServerResponse[] = [];

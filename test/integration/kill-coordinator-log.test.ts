@@ -3,11 +3,10 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
-import { test } from "node:test";
 import { seededRandom } from "../../common/async/random.js";
 import { verifyLog } from "../../coordinator/log/storage/verify.js";
 import { temporaryFolder } from "../support/at-end.js";
-import { effort } from "../support/effort.js";
+import { effort, longTest } from "../support/effort.js";
 import { killRounds } from "../support/kill-rounds.js";
 import type { NodeChange, RunningSystem, KillableSystem } from "../support/kill-rounds.js";
 import type { ChildReply, ChildRequest } from "../support/replica-program.js";
@@ -17,7 +16,7 @@ const ROUNDS = effort("ROUNDS", { usual: 3, all: 10 });
 const SEED = Number(process.env["SEED"] ?? "1");
 const CHILD = testProgram("replica-program");
 
-test(`every acknowledged change survives ${ROUNDS} kills, and none is half applied`, async (context) => {
+longTest(`every acknowledged change survives ${ROUNDS} kills, and none is half applied`, async (context) => {
   const directory = await temporaryFolder(context, "duck-kill-");
 
   const report = await killRounds({

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { identifyProcess } from "../../common/process/processes.js";
 import { readRunNote } from "../../triggers/run-notes.js";
@@ -74,7 +73,7 @@ longTest(
   },
 );
 
-test("a restarted coordinator waits for the running command and records its result", async (t) => {
+longTest("a restarted coordinator waits for the running command and records its result", async (t) => {
   const { started, begun, again, folder } = await startRun(
     t,
     `timeout: 5m, commands: ['echo x >> begun; while [ ! -e go ]; do sleep 0.05; done; echo last words; exit 3']`,
@@ -187,7 +186,7 @@ longTest("a run whose note is lost fails with an explanation", async (t) => {
   assert.match(run.error, /stopped before it could record the result/);
 });
 
-test("killing only the keeper fails the run and stops the command, and the next run works", async (t) => {
+longTest("killing only the keeper fails the run and stops the command, and the next run works", async (t) => {
   const { started, begun, folder } = await startRun(
     t,
     `commands: ['echo $$ >> begun; test "$(wc -l < begun)" -ge 2 || sleep 600']`,

@@ -6,13 +6,12 @@ import assert from "node:assert/strict";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { test } from "node:test";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { NodeAttributes } from "../../common/model/node.js";
 import { seededRandom } from "../../common/async/random.js";
 import { verifyLog } from "../../coordinator/log/storage/verify.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { effort } from "../support/effort.js";
+import { effort, longTest } from "../support/effort.js";
 import { killRounds } from "../support/kill-rounds.js";
 import type { RunningSystem, KillableSystem } from "../support/kill-rounds.js";
 import { runProgram } from "../support/program.js";
@@ -21,7 +20,7 @@ const ROUNDS = effort("ROUNDS", { usual: 2, all: 5 });
 const SEED = Number(process.env["SEED"] ?? "1");
 const CLUSTER = "web";
 
-test(`every change that duck-coordinator acknowledged survives ${ROUNDS} kills`, async (context) => {
+longTest(`every change that duck-coordinator acknowledged survives ${ROUNDS} kills`, async (context) => {
   const folder = await mkdtemp(join(tmpdir(), "duck-kill-"));
   const subject = await coordinatorIn(folder);
   context.after(async () => {

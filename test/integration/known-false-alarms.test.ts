@@ -18,6 +18,7 @@ import { NodeState } from "../../proto/gen/clusterduck/v1/model_pb.js";
 import { atEnd } from "../support/at-end.js";
 import { makeCheck, runOnce } from "../support/check-context.js";
 import { coordinatorYaml, startCoordinatorProgram } from "../support/coordinator-program.js";
+import { longTest } from "../support/effort.js";
 import { startFakeServer } from "../support/fake-server.js";
 import { freePort } from "../support/free-port.js";
 import { startRedis } from "../support/redis-server.js";
@@ -188,7 +189,7 @@ for (const [name, situation] of Object.entries(SITUATIONS)) {
   });
 }
 
-test("the built coordinator reports all of these servers as healthy", async (t) => {
+longTest("the built coordinator reports all of these servers as healthy", async (t) => {
   const clusters: Record<string, unknown> = {};
   for (const [index, situation] of Object.values(SITUATIONS).entries()) {
     const { type, options, timeoutMs = 5_000 } = situation;
@@ -215,65 +216,75 @@ test("the built coordinator reports all of these servers as healthy", async (t) 
   );
 });
 
-test("NginxProxyManager/nginx-proxy-manager 5853: an unresolvable host name does not keep other servers out of the proxy", async (t) => {
-  const nodes = '["127.0.0.1:81", "gone.invalid:81"]';
-  const tier = await startTestTier({
-    yaml: `
+longTest(
+  "NginxProxyManager/nginx-proxy-manager 5853: an unresolvable host name does not keep other servers out of the proxy",
+  async (t) => {
+    const nodes = '["127.0.0.1:81", "gone.invalid:81"]';
+    const tier = await startTestTier({
+      yaml: `
 clusters:
   web: {type: http, nodes: ${nodes}, pass_without_checks: true}
 balancers:
   one: {type: nginx, clusters: web, mode: include, path: FOLDER/nginx.conf, reload: none}
   two: {type: haproxy, clusters: web, mode: file, path: FOLDER/haproxy.cfg, reload: none, bind: "127.0.0.1:${await freePort()}"}
 `,
-  });
-  atEnd(t, () => tier.stop());
+    });
+    atEnd(t, () => tier.stop());
 
-  for (const file of ["nginx.conf", "haproxy.cfg"])
-    await until(
-      async () => (await readFile(join(tier.folder, file), "utf8").catch(() => "")).includes("127.0.0.1:81"),
-      `${file} has the server that there is`,
+    for (const file of ["nginx.conf", "haproxy.cfg"])
+      await until(
+        async () =>
+          (await readFile(join(tier.folder, file), "utf8").catch(() => "")).includes("127.0.0.1:81"),
+        `${file} has the server that there is`,
+      );
+    const { out } = await tier.eventually(["status"], (result) => /is running without gone/.test(result.out));
+    assert.match(out, /gone\.invalid:81: host name not found on this host/);
+  },
+);
+
+longTest(
+  "grpc-ecosystem/grpc-health-probe 2, hashicorp/consul 3959: a server without the health service is up",
+  async (t) => {
+    const server = new Server();
+    const port = await new Promise<number>((resolve, reject) => {
+      server.bindAsync("127.0.0.1:0", ServerCredentials.createInsecure(), (error, bound) =>
+        error === null ? resolve(bound) : reject(error),
+      );
+    });
+    atEnd(t, () => server.forceShutdown());
+    const check = makeCheck(t, createHealthCheck, {
+      type: "grpc",
+      options: {},
+      address: parseAddress(`127.0.0.1:${port}`),
+    });
+
+    const seen = await runOnce(check);
+
+    assert.equal(seen.outcome, "passed");
+    assert.match("warnings" in seen ? (seen.warnings?.join() ?? "") : "", /does not implement grpc\.health/);
+  },
+);
+
+longTest(
+  "a healthy node whose checks become inconclusive stays healthy, and the status says why",
+  async (t) => {
+    const server = await startRedis();
+    atEnd(t, () => server.stop());
+    const checks = "health_checks: [{type: basic, every: 200ms, timeout: 5s}]";
+    const tier = await startTestTier({
+      yaml: `clusters: {cache: {type: redis, nodes: ["${server.addr}"], ${checks}}}`,
+    });
+    atEnd(t, () => tier.stop());
+    await tier.eventually(["nodes", "list"], ({ out }) => /healthy/.test(out));
+    const admin = new Redis(server.port, "127.0.0.1");
+    atEnd(t, () => admin.disconnect());
+
+    await admin.config("SET", "requirepass", "new");
+    await admin.call("CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes");
+
+    const { out } = await tier.eventually(["status"], (result) =>
+      /is inconclusive, so the node stays/.test(result.out),
     );
-  const { out } = await tier.eventually(["status"], (result) => /is running without gone/.test(result.out));
-  assert.match(out, /gone\.invalid:81: host name not found on this host/);
-});
-
-test("grpc-ecosystem/grpc-health-probe 2, hashicorp/consul 3959: a server without the health service is up", async (t) => {
-  const server = new Server();
-  const port = await new Promise<number>((resolve, reject) => {
-    server.bindAsync("127.0.0.1:0", ServerCredentials.createInsecure(), (error, bound) =>
-      error === null ? resolve(bound) : reject(error),
-    );
-  });
-  atEnd(t, () => server.forceShutdown());
-  const check = makeCheck(t, createHealthCheck, {
-    type: "grpc",
-    options: {},
-    address: parseAddress(`127.0.0.1:${port}`),
-  });
-
-  const seen = await runOnce(check);
-
-  assert.equal(seen.outcome, "passed");
-  assert.match("warnings" in seen ? (seen.warnings?.join() ?? "") : "", /does not implement grpc\.health/);
-});
-
-test("a healthy node whose checks become inconclusive stays healthy, and the status says why", async (t) => {
-  const server = await startRedis();
-  atEnd(t, () => server.stop());
-  const checks = "health_checks: [{type: basic, every: 200ms, timeout: 5s}]";
-  const tier = await startTestTier({
-    yaml: `clusters: {cache: {type: redis, nodes: ["${server.addr}"], ${checks}}}`,
-  });
-  atEnd(t, () => tier.stop());
-  await tier.eventually(["nodes", "list"], ({ out }) => /healthy/.test(out));
-  const admin = new Redis(server.port, "127.0.0.1");
-  atEnd(t, () => admin.disconnect());
-
-  await admin.config("SET", "requirepass", "new");
-  await admin.call("CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes");
-
-  const { out } = await tier.eventually(["status"], (result) =>
-    /is inconclusive, so the node stays/.test(result.out),
-  );
-  assert.match(out, /stays healthy: NOAUTH/);
-});
+    assert.match(out, /stays healthy: NOAUTH/);
+  },
+);

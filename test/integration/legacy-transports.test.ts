@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { copyFile, mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { test } from "node:test";
 import type { TestContext } from "node:test";
 
 import { longTest } from "../support/effort.js";
@@ -96,7 +95,7 @@ longTest(
   },
 );
 
-test("tls:// on a non-loopback address requires the original's default certificate files", async (t) => {
+longTest("tls:// on a non-loopback address requires the original's default certificate files", async (t) => {
   const [port = 0] = await freePorts(1);
   const [instance] = await prepare(t, () => README(port, []).replace("127.0.0.1", "0.0.0.0"), 1);
   assert.ok(instance);

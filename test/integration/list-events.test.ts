@@ -1,17 +1,17 @@
 /** Tests `GET /api/v1/events/recent` against a real coordinator. */
 import assert from "node:assert/strict";
-import { test } from "node:test";
 
 import type { CloudEvent } from "../../common/events/cloud-event.js";
 import { atEnd } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
+import { longTest } from "../support/effort.js";
 import { freePort } from "../support/free-port.js";
 import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 
 const SECRET = "attribute-value-for-signed-in-users";
 
-test("the list of recent events", async (t) => {
+longTest("the list of recent events", async (t) => {
   const tier = await startTestTier({ yaml: "clusters: {web: {type: tcp}, shop: {type: tcp}}" });
   atEnd(t, () => tier.stop());
   const tokenFor = async (...options: readonly string[]): Promise<string> =>

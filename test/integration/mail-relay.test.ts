@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { createServer } from "node:net";
 import { createInterface } from "node:readline";
-import { test } from "node:test";
 import type { TestContext } from "node:test";
 
 import { systemClock } from "../../common/async/clock.js";
@@ -12,6 +11,7 @@ import type { ActionOutcome } from "../../triggers/actions/action.js";
 import { runNotify } from "../../triggers/actions/notify.js";
 import { heloName } from "../../triggers/notices/smtp.js";
 import { atEnd } from "../support/at-end.js";
+import { longTest } from "../support/effort.js";
 import { EXIM_PASSWORD, startExim } from "../support/exim.js";
 import { listenForTest } from "../support/listening.js";
 import { createTlsTier } from "../support/tls.js";
@@ -22,7 +22,7 @@ const REMOTE = "127.1";
 const LOGIN = { username: "duck", password: EXIM_PASSWORD };
 const AT_MS = Date.UTC(2026, 0, 1, 3, 7);
 
-test("a relay with a private certificate gets mail, and each TLS error names its setting", async (t) => {
+longTest("a relay with a private certificate gets mail, and each TLS error names its setting", async (t) => {
   const tier = await createTlsTier();
   atEnd(t, () => tier.remove());
   const { ca, cert, key } = await tier.issue("member", "mail", { hosts: ["box"] });
@@ -58,7 +58,7 @@ test("a relay with a private certificate gets mail, and each TLS error names its
 });
 
 for (const mechanism of ["PLAIN", "LOGIN", "CRAM-MD5"] as const)
-  test(`AUTH ${mechanism} without TLS needs allow_insecure_auth`, async (t) => {
+  longTest(`AUTH ${mechanism} without TLS needs allow_insecure_auth`, async (t) => {
     const exim = await startExim(t, { mechanism, options: "", acl: "deny !authenticated = *" });
     const server = `smtp://${REMOTE}:${exim.port}`;
 
@@ -71,36 +71,39 @@ for (const mechanism of ["PLAIN", "LOGIN", "CRAM-MD5"] as const)
     assert.match(exim.mails()[0]?.arrival ?? "", / P=esmtpa A=login:duck /);
   });
 
-test("local users, display names and non-ASCII text arrive intact, and text adds no header", async (t) => {
-  const exim = await startExim(t);
-  const to = ["root", "Doe, Jane <jane@example.com>", "jane@example.com", "Jörg <j@bücher.example>"];
-  const settings = { server: `smtp://127.0.0.1:${exim.port}`, from: "Alerts: prod (eu) <duck>", to };
-  const node = { addr: "größe\r\nBcc: other@example.com", to: "down", cause: "" };
+longTest(
+  "local users, display names and non-ASCII text arrive intact, and text adds no header",
+  async (t) => {
+    const exim = await startExim(t);
+    const to = ["root", "Doe, Jane <jane@example.com>", "jane@example.com", "Jörg <j@bücher.example>"];
+    const settings = { server: `smtp://127.0.0.1:${exim.port}`, from: "Alerts: prod (eu) <duck>", to };
+    const node = { addr: "größe\r\nBcc: other@example.com", to: "down", cause: "" };
 
-  assert.equal((await send(settings, { node })).error, "");
+    assert.equal((await send(settings, { node })).error, "");
 
-  const [mail] = exim.mails();
-  assert.deepEqual(mail?.recipients, [
-    "root@mail.example.com",
-    "jane@example.com",
-    "j@xn--bcher-kva.example",
-  ]);
-  for (const header of [
-    'From: "Alerts: prod (eu)" <duck@mail.example.com>',
-    '"Doe, Jane" <jane@example.com>',
-    "=?UTF-8?Q?J=C3=B6rg?=",
-    "Subject: =?UTF-8?Q?gr=C3=B6=C3=9Fe",
-    "Date: Thu, 01 Jan 2026 03:07:00 +0000",
-    `Message-ID: <run_1_0.${AT_MS}@mail.example.com>`,
-    "Auto-Submitted: auto-generated",
-  ])
-    assert.ok(mail.headers.includes(header), `${header} in ${mail.headers}`);
-  assert.doesNotMatch(mail.headers, /^(\d+. )?Bcc:/m);
-  await until(() => exim.log().includes("closed by QUIT"), "the session ends with QUIT");
-  await assert.rejects(send({ to: "a@example.com\r\nBcc: b@example.com" }), /line break/);
-});
+    const [mail] = exim.mails();
+    assert.deepEqual(mail?.recipients, [
+      "root@mail.example.com",
+      "jane@example.com",
+      "j@xn--bcher-kva.example",
+    ]);
+    for (const header of [
+      'From: "Alerts: prod (eu)" <duck@mail.example.com>',
+      '"Doe, Jane" <jane@example.com>',
+      "=?UTF-8?Q?J=C3=B6rg?=",
+      "Subject: =?UTF-8?Q?gr=C3=B6=C3=9Fe",
+      "Date: Thu, 01 Jan 2026 03:07:00 +0000",
+      `Message-ID: <run_1_0.${AT_MS}@mail.example.com>`,
+      "Auto-Submitted: auto-generated",
+    ])
+      assert.ok(mail.headers.includes(header), `${header} in ${mail.headers}`);
+    assert.doesNotMatch(mail.headers, /^(\d+. )?Bcc:/m);
+    await until(() => exim.log().includes("closed by QUIT"), "the session ends with QUIT");
+    await assert.rejects(send({ to: "a@example.com\r\nBcc: b@example.com" }), /line break/);
+  },
+);
 
-test("a test mail has the current time in its Date and Message-ID", async (t) => {
+longTest("a test mail has the current time in its Date and Message-ID", async (t) => {
   const exim = await startExim(t);
 
   await send({ server: `smtp://127.0.0.1:${exim.port}` }, { test: "This is a test" });
@@ -109,7 +112,7 @@ test("a test mail has the current time in its Date and Message-ID", async (t) =>
   assert.doesNotMatch(headers, new RegExp(`Message-ID: .*${AT_MS}|Date: .*01 Jan 2026 03:07`));
 });
 
-test("a relay that refuses the EHLO name gets the one in helo", async (t) => {
+longTest("a relay that refuses the EHLO name gets the one in helo", async (t) => {
   const acl = "deny !condition = ${if eq{$sender_helo_name}{duck.example.com}}\nmessage = bad HELO name";
   const server = `smtp://127.0.0.1:${(await startExim(t, { acl })).port}`;
 
@@ -117,14 +120,14 @@ test("a relay that refuses the EHLO name gets the one in helo", async (t) => {
   assert.equal((await send({ server, helo: "duck.example.com" })).error, "");
 });
 
-test("the default EHLO name is fully qualified, or the address of the connection", () => {
+longTest("the default EHLO name is fully qualified, or the address of the connection", () => {
   assert.equal(heloName("c1.example.com", "192.0.2.7"), "c1.example.com");
   for (const name of ["c1", "localhost.localdomain", "my_host.example.com", "192.0.2.9"])
     assert.equal(heloName(name, "192.0.2.7"), "[192.0.2.7]");
   assert.equal(heloName("c1", "fe80::1%eth0"), "[IPv6:fe80::1]");
 });
 
-test("only a 5xx reply to the mail itself ends the retries", async (t) => {
+longTest("only a 5xx reply to the mail itself ends the retries", async (t) => {
   for (const [replies, isRetried] of [
     [{ EHLO: "421 busy" }, true],
     [{ AUTH: "535 wrong" }, true],
@@ -143,7 +146,7 @@ test("only a 5xx reply to the mail itself ends the retries", async (t) => {
   }
 });
 
-test("a newer event in a waiting run is sent to every recipient again", async (t) => {
+longTest("a newer event in a waiting run is sent to every recipient again", async (t) => {
   const exim = await startExim(t, { acl: "defer local_parts = oncall" });
   const settings = { server: `smtp://127.0.0.1:${exim.port}`, to: ["ops@example.com", "oncall@example.com"] };
 
@@ -155,7 +158,7 @@ test("a newer event in a waiting run is sent to every recipient again", async (t
   assert.equal(exim.mails().length, 2);
 });
 
-test("optional TLS that fails falls back to plain text, and required TLS does not", async (t) => {
+longTest("optional TLS that fails falls back to plain text, and required TLS does not", async (t) => {
   for (const reply of ["454 TLS not available", "220 go ahead"]) {
     const server = await scriptedServer(t, { EHLO: "250-box\r\n250 STARTTLS", STAR: reply });
 
@@ -164,7 +167,7 @@ test("optional TLS that fails falls back to plain text, and required TLS does no
   }
 });
 
-test("Postfix's refusals name the setting that helps", async (t) => {
+longTest("Postfix's refusals name the setting that helps", async (t) => {
   for (const [replies, error] of [
     [
       { EHLO: "421 4.7.1 relay.example.com Error: No client certificate presented" },
@@ -179,14 +182,14 @@ test("Postfix's refusals name the setting that helps", async (t) => {
     assert.match((await send({ server: await scriptedServer(t, replies), tls: false })).error, error);
 });
 
-test("a password that the server echoes is not recorded", async (t) => {
+longTest("a password that the server echoes is not recorded", async (t) => {
   const encoded = Buffer.from(`\0duck\0${EXIM_PASSWORD}`).toString("base64");
   const server = await scriptedServer(t, { AUTH: `500 unknown command AUTH PLAIN ${encoded}` });
 
   assert.match((await send({ server, ...LOGIN })).error, /AUTH PLAIN \(secret\)$/);
 });
 
-test("only the receiver's timeout limits the wait for a greeting", async (t) => {
+longTest("only the receiver's timeout limits the wait for a greeting", async (t) => {
   const { address, sockets } = await listenForTest(t, createServer());
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const sent = send({ server: `smtp://${formatAddress(address)}`, timeout: "5m" });

@@ -55,7 +55,7 @@ test("each alert links to its own section of the troubleshooting page, which giv
   assert.deepEqual(sections, alerts);
 });
 
-test("each alerting rule fires in its test scenario and in no other", async () => {
+longTest("each alerting rule fires in its test scenario and in no other", async () => {
   needProgram("prometheus");
   await promisify(execFile)("promtool", ["test", "rules", join(ROOT, "test/support/alerts.yaml")]);
 });

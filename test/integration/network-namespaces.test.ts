@@ -5,7 +5,6 @@ import { once } from "node:events";
 import { rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
-import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -13,6 +12,7 @@ import { promisify } from "node:util";
 import { findControlSocket, socketPathsFor } from "../../common/net/local-socket.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { coordinatorYaml, startCoordinatorProgram } from "../support/coordinator-program.js";
+import { longTest } from "../support/effort.js";
 import { freePort } from "../support/free-port.js";
 import { runProgram } from "../support/program.js";
 import type { RunningProgram } from "../support/program.js";
@@ -22,7 +22,7 @@ const skip = spawnSync("unshare", ["-n", "true"]).status === 0 ? false : "needs 
 const DUCKCTL = fileURLToPath(new URL("../../bin/duckctl.js", import.meta.url));
 const run = promisify(execFile);
 
-test(
+longTest(
   "an agent that starts before its coordinator does not join the one in another namespace",
   { skip },
   async (t) => {
@@ -47,7 +47,7 @@ test(
   },
 );
 
-test("a socket that a coordinator in another namespace has replaced is not used", { skip }, async (t) => {
+longTest("a socket that a coordinator in another namespace has replaced is not used", { skip }, async (t) => {
   const address = { kind: "tcp", host: "127.0.0.1", port: await freePort() } as const;
   const [path = ""] = socketPathsFor(address);
   rmSync(path, { force: true });
@@ -63,53 +63,57 @@ test("a socket that a coordinator in another namespace has replaced is not used"
   assert.equal(findControlSocket(address), null);
 });
 
-test("status and agents list report nodes at an address that their host has lost", { skip }, async (t) => {
-  const { enter, ip, duckctl } = await newNamespace(t);
-  await ip(
-    "link add eth0 type veth peer name eth1",
-    "link set eth0 up",
-    "link set eth1 up",
-    "address add 192.0.2.1/32 dev eth0",
-  );
-  const grpc = `127.0.0.1:${await freePort()}`;
-  const web = '{type: tcp, nodes: ["192.0.2.1:81"], health_checks: [{type: tcp, every: 200ms}]}';
-  await startCoordinatorProgram(
-    t,
-    coordinatorYaml(`clusters: {web: ${web}}`, `listen: "${grpc}", http: off`),
-    undefined,
-    enter,
-  );
-  // The second node was never on this host.
-  const nodes = '[{cluster: web, addr: "192.0.2.1:80"}, {cluster: web, addr: "192.0.2.200:80"}]';
-  const startAgent = await prepareAgent(t, enter, `coordinators: ["${grpc}"], nodes: ${nodes}`);
-  let status = "";
-  const untilStatus = (isRight: () => boolean): Promise<boolean> =>
-    until(
-      async () => (status = await duckctl("-s", grpc, "status")) !== "" && isRight(),
-      () => status,
+longTest(
+  "status and agents list report nodes at an address that their host has lost",
+  { skip },
+  async (t) => {
+    const { enter, ip, duckctl } = await newNamespace(t);
+    await ip(
+      "link add eth0 type veth peer name eth1",
+      "link set eth0 up",
+      "link set eth1 up",
+      "address add 192.0.2.1/32 dev eth0",
     );
-  const first = startAgent();
-  await untilStatus(() => /^h1 +connected .* 3 /m.test(status));
-  assert.doesNotMatch(status, /old address/);
+    const grpc = `127.0.0.1:${await freePort()}`;
+    const web = '{type: tcp, nodes: ["192.0.2.1:81"], health_checks: [{type: tcp, every: 200ms}]}';
+    await startCoordinatorProgram(
+      t,
+      coordinatorYaml(`clusters: {web: ${web}}`, `listen: "${grpc}", http: off`),
+      undefined,
+      enter,
+    );
+    // The second node was never on this host.
+    const nodes = '[{cluster: web, addr: "192.0.2.1:80"}, {cluster: web, addr: "192.0.2.200:80"}]';
+    const startAgent = await prepareAgent(t, enter, `coordinators: ["${grpc}"], nodes: ${nodes}`);
+    let status = "";
+    const untilStatus = (isRight: () => boolean): Promise<boolean> =>
+      until(
+        async () => (status = await duckctl("-s", grpc, "status")) !== "" && isRight(),
+        () => status,
+      );
+    const first = startAgent();
+    await untilStatus(() => /^h1 +connected .* 3 /m.test(status));
+    assert.doesNotMatch(status, /old address/);
 
-  first.signal("SIGTERM");
-  await first.ended;
-  await ip("address del 192.0.2.1/32 dev eth0", "address add 192.0.2.33/32 dev eth0");
-  startAgent();
+    first.signal("SIGTERM");
+    await first.ended;
+    await ip("address del 192.0.2.1/32 dev eth0", "address add 192.0.2.33/32 dev eth0");
+    startAgent();
 
-  await untilStatus(() => status.includes("2 at an old address (host has 192.0.2.33)"));
-  assert.match(
-    status,
-    /agent h1: The host's address has changed from 192\.0\.2\.1 to 192\.0\.2\.33, but .*web\/192\.0\.2\.1:80/,
-  );
-  assert.match(
-    await duckctl("-s", grpc, "agents", "list", "-o", "wide"),
-    /2 at an old address .* 192\.0\.2\.33$/m,
-  );
+    await untilStatus(() => status.includes("2 at an old address (host has 192.0.2.33)"));
+    assert.match(
+      status,
+      /agent h1: The host's address has changed from 192\.0\.2\.1 to 192\.0\.2\.33, but .*web\/192\.0\.2\.1:80/,
+    );
+    assert.match(
+      await duckctl("-s", grpc, "agents", "list", "-o", "wide"),
+      /2 at an old address .* 192\.0\.2\.33$/m,
+    );
 
-  await ip("address add 192.0.2.1/32 dev eth0");
-  await untilStatus(() => !status.includes("old address"));
-});
+    await ip("address add 192.0.2.1/32 dev eth0");
+    await untilStatus(() => !status.includes("old address"));
+  },
+);
 
 /** @param script Runs in the namespace and keeps it alive. It prints a line when it is ready. */
 async function newNamespace(t: TestContext, script = "console.log()") {

@@ -12,6 +12,7 @@ import { connectGrpc } from "../../agent/stream/stream.js";
 import type { ConnectStream } from "../../agent/stream/stream.js";
 import { parseConfigText } from "../../common/config/load.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
+import { longTest } from "../support/effort.js";
 import { recordedContainer, startFakeDocker } from "../support/fake-docker.js";
 import { ManualState, startAgent, startCoordinator } from "../support/fleet-harness.js";
 import { startSourceTier } from "../support/source-tier.js";
@@ -141,35 +142,38 @@ test("an older coordinator gets changed nodes in the hello of a new stream", asy
   assert.ok(streams.count > streamsBefore);
 });
 
-test("neither a crash nor a bridge network reopens the stream, but another new address does", async (t) => {
-  const interfaces: Record<string, { address: string }[]> = { docker0: [{ address: "172.17.0.1" }] };
-  const mocked = t.mock.method(os, "networkInterfaces", () => interfaces);
-  syncBuiltinESMExports();
-  atEnd(t, () => {
-    mocked.mock.restore();
+longTest(
+  "neither a crash nor a bridge network reopens the stream, but another new address does",
+  async (t) => {
+    const interfaces: Record<string, { address: string }[]> = { docker0: [{ address: "172.17.0.1" }] };
+    const mocked = t.mock.method(os, "networkInterfaces", () => interfaces);
     syncBuiltinESMExports();
-  });
-  const { agent, streams, declares } = await startCountedAgent(t, { isCoordinatorOld: true });
-  const daemon = await startFakeDocker(t);
-  daemon.set(recordedContainer("random", "a"));
-  const sources = [{ type: "docker", socket: daemon.socket, host: "127.0.0.1" }] as const;
-  agent.running.reconfigure({ ...agent.config, sources });
-  await declares("127.0.0.1:32768");
-  const streamsBefore = streams.count;
-  const stored = join(agent.config.stateDir, "assignment.json");
+    atEnd(t, () => {
+      mocked.mock.restore();
+      syncBuiltinESMExports();
+    });
+    const { agent, streams, declares } = await startCountedAgent(t, { isCoordinatorOld: true });
+    const daemon = await startFakeDocker(t);
+    daemon.set(recordedContainer("random", "a"));
+    const sources = [{ type: "docker", socket: daemon.socket, host: "127.0.0.1" }] as const;
+    agent.running.reconfigure({ ...agent.config, sources });
+    await declares("127.0.0.1:32768");
+    const streamsBefore = streams.count;
+    const stored = join(agent.config.stateDir, "assignment.json");
 
-  daemon.set(recordedContainer("killed-random", "a"));
-  delete interfaces["docker0"];
-  interfaces["br-0123456789ab"] = [{ address: "172.18.0.1" }];
-  await until(
-    () => existsSync(stored) && readFileSync(stored, "utf8").includes("172.18.0.1"),
-    "the agent has seen the bridge",
-  );
-  assert.equal(streams.count, streamsBefore);
+    daemon.set(recordedContainer("killed-random", "a"));
+    delete interfaces["docker0"];
+    interfaces["br-0123456789ab"] = [{ address: "172.18.0.1" }];
+    await until(
+      () => existsSync(stored) && readFileSync(stored, "utf8").includes("172.18.0.1"),
+      "the agent has seen the bridge",
+    );
+    assert.equal(streams.count, streamsBefore);
 
-  interfaces["br-lan"] = [{ address: "192.0.2.1" }];
-  await until(() => streams.count > streamsBefore, "the agent sends a new hello");
-});
+    interfaces["br-lan"] = [{ address: "192.0.2.1" }];
+    await until(() => streams.count > streamsBefore, "the agent sends a new hello");
+  },
+);
 
 test("the labels of the Compose example make nodes of the example's cluster", async (t) => {
   const { agent, replicated } = parseConfigText(example("clusterduck.yaml"), "clusterduck.yaml", {});

@@ -7,17 +7,20 @@ import { test } from "node:test";
 import { startAlertmanager } from "../support/alertmanager.js";
 import { atEnd } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
+import { longTest } from "../support/effort.js";
 import { respondWith, startReceiver } from "../support/receiver.js";
 import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 import { startWebServer } from "../support/web-server.js";
 
-test("Alertmanager has one alert from the first failure until the recovery, and config show masks its URL", async (t) => {
-  const { url: alertmanager, alerts, stop, start } = await startAlertmanager(t);
-  const [one, two] = [await startWebServer(), await startWebServer()];
-  atEnd(t, () => Promise.all([one.stop(), two.stop()]));
-  const tier = await startTestTier({
-    yaml: `
+longTest(
+  "Alertmanager has one alert from the first failure until the recovery, and config show masks its URL",
+  async (t) => {
+    const { url: alertmanager, alerts, stop, start } = await startAlertmanager(t);
+    const [one, two] = [await startWebServer(), await startWebServer()];
+    atEnd(t, () => Promise.all([one.stop(), two.stop()]));
+    const tier = await startTestTier({
+      yaml: `
 clusters:
   web:
     type: http
@@ -28,49 +31,55 @@ clusters:
       - name: people
         do: {type: notify, via: alertmanager, url: "${alertmanager}", labels: {team: shop}}
 `,
-  });
-  atEnd(t, () => tier.stop());
-  await succeed(tier, "wait", "nodes", "web", "--timeout", "1m");
+    });
+    atEnd(t, () => tier.stop());
+    await succeed(tier, "wait", "nodes", "web", "--timeout", "1m");
 
-  await one.stop();
+    await one.stop();
 
-  const alert = await until(async () => (await alerts())[0] ?? null, "an alert");
-  const [id = ""] = (await succeed(tier, "incidents", "list", "-o", "name")).split("\n");
-  const { reported = "", ...labels } = alert.labels;
-  assert.deepEqual(labels, { alertname: "ClusterduckIncident", cluster: "web", incident: id, team: "shop" });
-  assert.match(reported, /^\d{4}-.*Z$/);
-  assert.equal(alert.annotations.summary, "web: 1 of 2 nodes down");
-  assert.match(
-    alert.annotations.description,
-    new RegExp(
-      `^${one.addr} in web is down \\(http: .*\\)\\. 1 of 2 nodes is healthy\\. The incident began at .*\\.$`,
-    ),
-  );
-  assert.match(await succeed(tier, "incidents", "ack"), /^Incident \d+, open: .*\nAcknowledged by \S+\.\n/);
-  assert.ok(!(await succeed(tier, "config", "show")).includes(alertmanager));
+    const alert = await until(async () => (await alerts())[0] ?? null, "an alert");
+    const [id = ""] = (await succeed(tier, "incidents", "list", "-o", "name")).split("\n");
+    const { reported = "", ...labels } = alert.labels;
+    assert.deepEqual(labels, {
+      alertname: "ClusterduckIncident",
+      cluster: "web",
+      incident: id,
+      team: "shop",
+    });
+    assert.match(reported, /^\d{4}-.*Z$/);
+    assert.equal(alert.annotations.summary, "web: 1 of 2 nodes down");
+    assert.match(
+      alert.annotations.description,
+      new RegExp(
+        `^${one.addr} in web is down \\(http: .*\\)\\. 1 of 2 nodes is healthy\\. The incident began at .*\\.$`,
+      ),
+    );
+    assert.match(await succeed(tier, "incidents", "ack"), /^Incident \d+, open: .*\nAcknowledged by \S+\.\n/);
+    assert.ok(!(await succeed(tier, "config", "show")).includes(alertmanager));
 
-  await tier.eventually(["incidents", "show"], ({ out }) => /acknowledged: notified/.test(out));
-  await stop();
-  await tier.restart();
-  await tier.eventually(["status"], ({ out }) =>
-    /web\/people[^]*Cannot resend alerts to Alertmanager/.test(out),
-  );
-  await start();
-  await tier.restart();
-  const resent = await until(async () => (await alerts())[0] ?? null, "the alert is resent");
-  assert.deepEqual(resent.labels, alert.labels);
+    await tier.eventually(["incidents", "show"], ({ out }) => /acknowledged: notified/.test(out));
+    await stop();
+    await tier.restart();
+    await tier.eventually(["status"], ({ out }) =>
+      /web\/people[^]*Cannot resend alerts to Alertmanager/.test(out),
+    );
+    await start();
+    await tier.restart();
+    const resent = await until(async () => (await alerts())[0] ?? null, "the alert is resent");
+    assert.deepEqual(resent.labels, alert.labels);
 
-  const again = await startWebServer(one.port);
-  atEnd(t, () => again.stop());
+    const again = await startWebServer(one.port);
+    atEnd(t, () => again.stop());
 
-  await until(async () => (await alerts()).length === 0, "no alert any more");
-  const shown = await succeed(tier, "incidents", "show");
-  assert.match(shown, /^Incident \d+, resolved: The incident in web was resolved after /);
-  assert.match(
-    shown,
-    /opened: notified people\n(?:.*\n)*.*acknowledged: notified people\n(?:.*\n)*.*resolved: notified people\n/,
-  );
-});
+    await until(async () => (await alerts()).length === 0, "no alert any more");
+    const shown = await succeed(tier, "incidents", "show");
+    assert.match(shown, /^Incident \d+, resolved: The incident in web was resolved after /);
+    assert.match(
+      shown,
+      /opened: notified people\n(?:.*\n)*.*acknowledged: notified people\n(?:.*\n)*.*resolved: notified people\n/,
+    );
+  },
+);
 
 test("a shared receiver gets one message for all affected clusters, also those added later", async (t) => {
   const [chat, team] = [

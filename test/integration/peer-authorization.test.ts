@@ -1,6 +1,6 @@
 /** A peer with a valid certificate cannot exceed its permissions. Uses the built programs over TLS. */
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 import type { TestContext } from "node:test";
 import { createServer } from "node:net";
 import type { AddressInfo } from "node:net";
@@ -23,6 +23,7 @@ import { atEnd } from "../support/at-end.js";
 import { eventually, startCoordinatorTier } from "../support/coordinator-tier.js";
 import type { CoordinatorTier } from "../support/coordinator-tier.js";
 import { aReport, REFUSED } from "../support/decision-fixtures.js";
+import { longTest } from "../support/effort.js";
 import { until } from "../support/until.js";
 import { createTlsTier } from "../support/tls.js";
 import type { TestTlsTier } from "../support/tls.js";
@@ -39,7 +40,7 @@ after(() => tls.remove());
 const ELSEWHERE = "239.255.0.1";
 const YAML = `clusters: {web: {type: http, nodes: ["127.0.0.1:1"], health_checks: [{type: tcp, every: 1h}]}}`;
 
-test("a coordinator that never joined is not accepted as the leader", async (t) => {
+longTest("a coordinator that never joined is not accepted as the leader", async (t) => {
   const tier = await startCoordinatorTier(t, { size: 1, yaml: YAML, tls });
   await tier.settled();
   const added = {
@@ -58,36 +59,39 @@ test("a coordinator that never joined is not accepted as the leader", async (t) 
   assert.match(end, /"mallory" is not a member/);
 });
 
-test("an agent cannot mark nodes of other hosts down, whatever observations or addresses it claims", async (t) => {
-  const service = await startTcpServer(t);
-  const node = { cluster: "web", addr: service };
-  const tier = await startCoordinatorTier(t, {
-    size: 1,
-    yaml: `clusters: {web: {type: http, nodes: ["${service}", "${ELSEWHERE}:80"], health_checks: [{type: tcp, every: 200ms}]}}`,
-    tls,
-  });
-  await eventually("the node is up", async () => (await stateOf(tier, service)) === "healthy");
-  const mallory = await connectAgent(t, tier.of("c1").grpc, { addresses: [ELSEWHERE], host: "elsewhere" });
+longTest(
+  "an agent cannot mark nodes of other hosts down, whatever observations or addresses it claims",
+  async (t) => {
+    const service = await startTcpServer(t);
+    const node = { cluster: "web", addr: service };
+    const tier = await startCoordinatorTier(t, {
+      size: 1,
+      yaml: `clusters: {web: {type: http, nodes: ["${service}", "${ELSEWHERE}:80"], health_checks: [{type: tcp, every: 200ms}]}}`,
+      tls,
+    });
+    await eventually("the node is up", async () => (await stateOf(tier, service)) === "healthy");
+    const mallory = await connectAgent(t, tier.of("c1").grpc, { addresses: [ELSEWHERE], host: "elsewhere" });
 
-  mallory.report({
-    node,
-    check: "tcp",
-    consecutive: 9,
-    refusals: 9,
-    hasProcessExited: true,
-    isDoubt: false,
-    observation: { outcome: "failed", reason: "refused", detail: "so I say", latencyMs: 1 },
-    takenAtMs: performance.now(),
-  });
-  await mallory.acknowledged();
+    mallory.report({
+      node,
+      check: "tcp",
+      consecutive: 9,
+      refusals: 9,
+      hasProcessExited: true,
+      isDoubt: false,
+      observation: { outcome: "failed", reason: "refused", detail: "so I say", latencyMs: 1 },
+      takenAtMs: performance.now(),
+    });
+    await mallory.acknowledged();
 
-  const explained = await tier.duckctl("explain", "web", service);
-  assert.doesNotMatch(explained.out, /mallory/);
-  assert.match(explained.out, /healthy/);
-  assert.deepEqual(mallory.assigned(), []);
-});
+    const explained = await tier.duckctl("explain", "web", service);
+    assert.doesNotMatch(explained.out, /mallory/);
+    assert.match(explained.out, /healthy/);
+    assert.deepEqual(mallory.assigned(), []);
+  },
+);
 
-test("an agent that exceeds the limit for observation numbers is disconnected", async (t) => {
+longTest("an agent that exceeds the limit for observation numbers is disconnected", async (t) => {
   const tier = await startCoordinatorTier(t, { size: 1, yaml: YAML, tls });
   const mallory = await connectAgent(t, tier.of("c1").grpc, {});
   const node = { cluster: "web", addr: "127.0.0.1:1" };
@@ -97,7 +101,7 @@ test("an agent that exceeds the limit for observation numbers is disconnected", 
   assert.match(await mallory.ended, /has the number 65537, expected at most 65536/);
 });
 
-test("an agent gets no secrets of a cluster that has not admitted its nodes", async (t) => {
+longTest("an agent gets no secrets of a cluster that has not admitted its nodes", async (t) => {
   const tier = await startCoordinatorTier(t, {
     size: 1,
     yaml: `clusters: {cache: {type: redis, nodes: ["127.0.0.1:1"], health_checks: [{type: basic, password: s3cret}]}}`,
@@ -121,23 +125,26 @@ test("an agent gets no secrets of a cluster that has not admitted its nodes", as
   assert.doesNotMatch(inspect(mallory.assigned(), { depth: null }), /s3cret/);
 });
 
-test("an agent that is asked for a second opinion gets no secrets of a cluster in which it has no nodes", async (t) => {
-  const checks = "[{type: basic, password: s3cret, every: 200ms}, {type: tcp, every: 200ms}]";
-  const tier = await startCoordinatorTier(t, {
-    size: 1,
-    yaml: `clusters: {cache: {type: redis, nodes: ["127.0.0.2:1", "${ELSEWHERE}:1"], health_checks: ${checks}}}`,
-    tls,
-  });
+longTest(
+  "an agent that is asked for a second opinion gets no secrets of a cluster in which it has no nodes",
+  async (t) => {
+    const checks = "[{type: basic, password: s3cret, every: 200ms}, {type: tcp, every: 200ms}]";
+    const tier = await startCoordinatorTier(t, {
+      size: 1,
+      yaml: `clusters: {cache: {type: redis, nodes: ["127.0.0.2:1", "${ELSEWHERE}:1"], health_checks: ${checks}}}`,
+      tls,
+    });
 
-  const mallory = await connectAgent(t, tier.of("c1").grpc, {});
-  const keepAlive = setInterval(() => void mallory.acknowledged(), 1_000);
-  atEnd(t, () => clearInterval(keepAlive));
-  await until(() => mallory.probed().length > 0, "mallory is asked");
+    const mallory = await connectAgent(t, tier.of("c1").grpc, {});
+    const keepAlive = setInterval(() => void mallory.acknowledged(), 1_000);
+    atEnd(t, () => clearInterval(keepAlive));
+    await until(() => mallory.probed().length > 0, "mallory is asked");
 
-  const probes = inspect(mallory.probed(), { depth: null });
-  assert.match(probes, /'tcp'/);
-  assert.doesNotMatch(probes, /s3cret/);
-});
+    const probes = inspect(mallory.probed(), { depth: null });
+    assert.match(probes, /'tcp'/);
+    assert.doesNotMatch(probes, /s3cret/);
+  },
+);
 
 async function stateOf(tier: CoordinatorTier, addr: string): Promise<string> {
   const { out } = await tier.duckctl("nodes", "list", "-o", "json");

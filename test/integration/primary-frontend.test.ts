@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
-import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis";
@@ -23,8 +22,7 @@ const SLOW_TIMERS = "quiet: 10m, quiet_max: 10m, reload_every: 10m";
 const CHECK = "health_checks: [{type: info, every: 200ms}]";
 
 for (const kind of ["haproxy", "nginx", "envoy"] as const) {
-  const proxyTest = kind === "haproxy" ? test : longTest;
-  proxyTest(
+  longTest(
     `${kind}: clients of a silent primary are disconnected, and no timer delays the new primary`,
     async (t) => {
       const first = await redis(t);
@@ -98,29 +96,32 @@ longTest("envoy: clients of a lost host are disconnected also when Redis has a p
   await until(() => established.status === "end", "the connection to the lost host is closed");
 });
 
-test("a slow script gets its reply through HAProxy, and its server is degraded but never down", async (t) => {
-  // With default settings Redis is silent for five seconds, then replies -BUSY.
-  const first = await redis(t);
-  const second = await replicaOf(t, first);
-  const cluster = `failover: auto, nodes: ["${first.addr}", "${second.addr}"], ${CHECK}`;
-  const { tier, port } = await serve(t, "haproxy", cluster);
-  const caller = await connectTo(t, port, first);
-  await waitForAgentCheck(tier, first);
-  const script = `local began = redis.call("TIME")[1]
+longTest(
+  "a slow script gets its reply through HAProxy, and its server is degraded but never down",
+  async (t) => {
+    // With default settings Redis is silent for five seconds, then replies -BUSY.
+    const first = await redis(t);
+    const second = await replicaOf(t, first);
+    const cluster = `failover: auto, nodes: ["${first.addr}", "${second.addr}"], ${CHECK}`;
+    const { tier, port } = await serve(t, "haproxy", cluster);
+    const caller = await connectTo(t, port, first);
+    await waitForAgentCheck(tier, first);
+    const script = `local began = redis.call("TIME")[1]
     while redis.call("TIME")[1] - began < 7 do end
     return redis.call("INCR", "runs")`;
 
-  const reply = await caller.eval(script, 0);
+    const reply = await caller.eval(script, 0);
 
-  assert.equal(reply, 1);
-  await succeed(tier, "wait", "nodes", "cache", "--timeout", "1m");
-  const events = await succeed(tier, "events", "-o", "json");
-  assert.match(events, /info: busy \(timed out while the Redis process was running/);
-  assert.doesNotMatch(events, /(healthy|degraded) → down/);
-  await connectTo(t, port, first);
-});
+    assert.equal(reply, 1);
+    await succeed(tier, "wait", "nodes", "cache", "--timeout", "1m");
+    const events = await succeed(tier, "events", "-o", "json");
+    assert.match(events, /info: busy \(timed out while the Redis process was running/);
+    assert.doesNotMatch(events, /(healthy|degraded) → down/);
+    await connectTo(t, port, first);
+  },
+);
 
-test("a server that stays busy beyond busy_timeout is down", async (t) => {
+longTest("a server that stays busy beyond busy_timeout is down", async (t) => {
   const server = await redis(t, { config: { "busy-reply-threshold": "600000" } });
   const cluster = `nodes: ["${server.addr}"], failover_policy: {busy_timeout: 2s}, ${CHECK}`;
   const tier = await startTestTier({ withAgent: true, yaml: `clusters: {cache: {type: redis, ${cluster}}}` });

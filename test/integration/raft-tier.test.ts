@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { open, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { test } from "node:test";
 import type { MembershipChange } from "../../coordinator/log/raft/membership.js";
 import { longTest } from "../support/effort.js";
 import { RaftTier } from "../support/raft-tier.js";
@@ -12,7 +11,7 @@ import { until } from "../support/until.js";
 const TIMING = { heartbeatMs: 50, electionMs: 500 };
 /** A bundled member starts several times faster than from source, and these tests start about fifty. */
 
-test("nothing acknowledged is lost when leaders are killed under load", async (context) => {
+longTest("nothing acknowledged is lost when leaders are killed under load", async (context) => {
   const tier = await startTier(context);
   const load = new Load(tier, 16);
 

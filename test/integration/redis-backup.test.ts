@@ -16,6 +16,7 @@ import { parseStatus } from "../../redis/status.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { aBackupOrder } from "../support/backup-order.js";
 import { backupProcessesOf } from "../support/backup-processes.js";
+import { longTest } from "../support/effort.js";
 import { startRedis } from "../support/redis-server.js";
 import type { RedisProgram } from "../support/redis-server.js";
 import type { RedisServerOptions } from "../support/redis-server.js";
@@ -84,57 +85,60 @@ for (const [name, program] of Object.entries({
     assert.equal(await restored.run("FCALL f 0"), 7);
   });
 
-  test(`${name} needs no backup only if the primary has the same content, or max_discard allows it`, async (t) => {
-    const { fenced, backUp } = await startFenced(t, program);
-    const primary = await start(t, { program });
-    const { runId } = await primary.status();
-    const after = async (change: string, comparison = {}, kind: DatasetOrder["kind"] = "diverged") => {
-      await primary.fill();
-      await primary.run(change);
-      return JSON.stringify(
-        await backUp({
-          kind,
-          filesMax: 0,
-          comparison: { primary: primary.addr, runId, discardBytesMax: 0, ...comparison },
-        }),
-      );
-    };
+  longTest(
+    `${name} needs no backup only if the primary has the same content, or max_discard allows it`,
+    async (t) => {
+      const { fenced, backUp } = await startFenced(t, program);
+      const primary = await start(t, { program });
+      const { runId } = await primary.status();
+      const after = async (change: string, comparison = {}, kind: DatasetOrder["kind"] = "diverged") => {
+        await primary.fill();
+        await primary.run(change);
+        return JSON.stringify(
+          await backUp({
+            kind,
+            filesMax: 0,
+            comparison: { primary: primary.addr, runId, discardBytesMax: 0, ...comparison },
+          }),
+        );
+      };
 
-    assert.match(await after("PING"), /"unneeded","bytes":0/);
-    assert.match(
-      await primary.client.info("commandstats"),
-      /cmdstat_getrange/,
-      "large keys are read in pages",
-    );
-    for (const change of [
-      ...[
-        "SET 2 x",
-        "RENAME 2 other",
-        "PERSIST 1",
-        "EXPIRE 2 900",
-        "SET new 1",
-        "SETRANGE string 299000 changed",
-      ],
-      ...[
-        "RPOPLPUSH list list",
-        "SPOP set",
-        "SPOP small1",
-        "HSET hash 9 x",
-        `ZINCRBY zset 1 ${"v".repeat(700)}9`,
-        "SET hash x",
-      ],
-      ...["XDEL stream 99-1", "XACK stream group 9-1", "SWAPDB 9 8", "FUNCTION FLUSH"],
-      ...(name === "Valkey" ? ["HEXPIRE hash 900 FIELDS 1 9"] : []),
-    ])
-      assert.match(await after(change), /failed.*differs/, change);
-    assert.match(await after("SET new 1", {}, "precaution"), /unneeded/);
-    assert.match(await after("SET 2 x", { discardBytesMax: 1_000 }), /unneeded/);
-    assert.match(await after("DEL string", { discardBytesMax: 1_000 }), /failed.*max_discard/);
-    assert.match(await after("PING", { runId: "other" }), /failed.*is not the primary/);
-    await fenced.run("ACL SETUSER default -@read");
-    assert.match(await after("PING"), /failed.*NOPERM/);
-    assert.match(await after("FLUSHALL", { discardBytesMax: 1e9 }), /unneeded/);
-  });
+      assert.match(await after("PING"), /"unneeded","bytes":0/);
+      assert.match(
+        await primary.client.info("commandstats"),
+        /cmdstat_getrange/,
+        "large keys are read in pages",
+      );
+      for (const change of [
+        ...[
+          "SET 2 x",
+          "RENAME 2 other",
+          "PERSIST 1",
+          "EXPIRE 2 900",
+          "SET new 1",
+          "SETRANGE string 299000 changed",
+        ],
+        ...[
+          "RPOPLPUSH list list",
+          "SPOP set",
+          "SPOP small1",
+          "HSET hash 9 x",
+          `ZINCRBY zset 1 ${"v".repeat(700)}9`,
+          "SET hash x",
+        ],
+        ...["XDEL stream 99-1", "XACK stream group 9-1", "SWAPDB 9 8", "FUNCTION FLUSH"],
+        ...(name === "Valkey" ? ["HEXPIRE hash 900 FIELDS 1 9"] : []),
+      ])
+        assert.match(await after(change), /failed.*differs/, change);
+      assert.match(await after("SET new 1", {}, "precaution"), /unneeded/);
+      assert.match(await after("SET 2 x", { discardBytesMax: 1_000 }), /unneeded/);
+      assert.match(await after("DEL string", { discardBytesMax: 1_000 }), /failed.*max_discard/);
+      assert.match(await after("PING", { runId: "other" }), /failed.*is not the primary/);
+      await fenced.run("ACL SETUSER default -@read");
+      assert.match(await after("PING"), /failed.*NOPERM/);
+      assert.match(await after("FLUSHALL", { discardBytesMax: 1e9 }), /unneeded/);
+    },
+  );
 }
 
 test("a backup that fails says why, and leaves no file", async (t) => {
@@ -153,7 +157,7 @@ test("a backup that fails says why, and leaves no file", async (t) => {
   assert.deepEqual(await readdir(dir), []);
 });
 
-test("backups in a row share one process, which exits when none follows", async (t) => {
+longTest("backups in a row share one process, which exits when none follows", async (t) => {
   const fenced = await start(t, {});
   await fenced.fill();
   await fenced.run("REPLICAOF 127.0.0.1 0");

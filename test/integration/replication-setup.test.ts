@@ -150,7 +150,7 @@ longTest("no server is reconfigured while several have their own data", async (t
   assert.equal(await right.get("right"), "1");
 });
 
-test("a replica of a server outside the cluster and a chained replica are both reported", async (t) => {
+longTest("a replica of a server outside the cluster and a chained replica are both reported", async (t) => {
   const [primary, outsider] = await servers(t, [{}, {}]);
   const of = ({ port }: RedisServer) => ({ config: { replicaof: `127.0.0.1 ${port}` } });
   const [first, theirs] = await servers(t, [of(primary), of(outsider)]);

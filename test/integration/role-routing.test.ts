@@ -101,8 +101,7 @@ test("DNS, the agent's API, status and triggers follow a switchover, a split bra
 });
 
 for (const kind of ["haproxy", "nginx", "envoy"] as const) {
-  const proxyTest = kind === "haproxy" ? test : longTest;
-  proxyTest(`${kind}: clients leave a demoted primary without waiting for fall`, async (t) => {
+  longTest(`${kind}: clients leave a demoted primary without waiting for fall`, async (t) => {
     const [a, b] = [await startRoleNode(t, "primary"), await startRoleNode(t, "replica")];
     const [writes = 0, reads = 0] = await freePorts(2);
     const { balancer, file, start } = SERVED_PROXIES[kind];

@@ -1,11 +1,10 @@
 /** Each kind of proxy routes one port to the primary and one to a replica, across a switchover. */
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import { Redis } from "ioredis";
 
 import { atEnd } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
-import { longTest } from "../support/effort.js";
+import { quickIf } from "../support/effort.js";
 import { freePorts } from "../support/free-port.js";
 import { startRedis } from "../support/redis-server.js";
 import { SERVED_PROXIES } from "../support/served-proxies.js";
@@ -13,8 +12,7 @@ import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 
 for (const kind of ["haproxy", "nginx", "envoy"] as const) {
-  const proxyTest = kind === "haproxy" ? test : longTest;
-  proxyTest(
+  quickIf(kind === "haproxy")(
     `${kind}: writes go to the primary and reads to a replica, before and after a switchover`,
     async (t) => {
       const first = await startRedis();

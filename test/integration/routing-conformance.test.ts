@@ -8,7 +8,6 @@ import { connect as connectHttp2 } from "node:http2";
 import { createServer as createHttpsServer } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { connect as connectTls } from "node:tls";
 import { WebSocket, WebSocketServer } from "ws";
@@ -21,6 +20,7 @@ import { PROXY_PROGRAMS, startRendered } from "../support/conformance/balancers.
 import type { ProxyProgram } from "../support/conformance/balancers.js";
 import { send, sendRaw } from "../support/conformance/client.js";
 import type { ConformanceResponse } from "../support/conformance/client.js";
+import { quickIf } from "../support/effort.js";
 import { freePort, freePorts } from "../support/free-port.js";
 import { clusterSlice, nodeSlice, viewOf } from "../support/haproxy-views.js";
 import { listenForTest } from "../support/listening.js";
@@ -125,7 +125,7 @@ const HANDSHAKES: readonly (readonly [string, string])[] = [
 type Received = { cluster: string; url: string; host: string; forwarded: string; body: string };
 
 for (const program of PROXY_PROGRAMS) {
-  test(program, { timeout: 120_000 }, async (t) => {
+  quickIf(program === "HAProxy")(program, { timeout: 120_000 }, async (t) => {
     const { strict, lenient, secure, single, plain } = await startRouting(t, program);
 
     await t.test("routes each request, and passes its host and path on unchanged", async () => {

@@ -13,6 +13,7 @@ import { systemClock } from "../../common/async/clock.js";
 import type { ScheduledNode } from "../../common/model/assignment.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
 import { seededRandom } from "../../common/async/random.js";
+import { longTest } from "../support/effort.js";
 import { VirtualClock } from "../support/virtual-clock.js";
 import { fakeCheckConfig } from "../support/fake-service.js";
 import { freePort } from "../support/free-port.js";
@@ -297,7 +298,7 @@ const isSlow = ({ report: { observation } }: Observed): boolean =>
   observation.outcome === "passed" &&
   (observation.warnings ?? []).some((words) => words.startsWith("slow: the response took"));
 
-test("an observer that stalls while 300 replies are waiting reports no timeout", async () => {
+longTest("an observer that stalls while 300 replies are waiting reports no timeout", async () => {
   const checks = Array.from({ length: 300 }, (_, index) =>
     fakeCheckConfig({ id: String(index), everyMs: 300, timeoutMs: 50, fall: 1 }),
   );

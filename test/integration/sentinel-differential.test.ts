@@ -4,13 +4,13 @@ import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
-import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { coordinatorYaml, startCoordinatorProgram } from "../support/coordinator-program.js";
 import { runDuckctl } from "../support/duckctl.js";
+import { longTest } from "../support/effort.js";
 import { freePort } from "../support/free-port.js";
 import { runProgram } from "../support/program.js";
 import { startRealSentinel } from "../support/real-sentinel.js";
@@ -81,7 +81,7 @@ const FLAVOURS = [
 ];
 
 for (const { title, program, state, syntax, anonymous, foreignField } of FLAVOURS) {
-  test(`replies match the Sentinel of ${title} while replicas and the primary fail`, async (t) => {
+  longTest(`replies match the Sentinel of ${title} while replicas and the primary fail`, async (t) => {
     const primary = await startServer(t, program, {});
     const replicaOf = (config: Record<string, string>) =>
       startServer(t, program, { replicaof: `127.0.0.1 ${primary.port}`, ...config });
@@ -138,7 +138,7 @@ for (const { title, program, state, syntax, anonymous, foreignField } of FLAVOUR
     await untilRepliesMatch(sides, requests, /\ns_down,o_down,master,disconnected\r/);
   });
 
-  test(`replies match the Sentinel of ${title} during a failover and without a quorum`, async (t) => {
+  longTest(`replies match the Sentinel of ${title} during a failover and without a quorum`, async (t) => {
     const primary = await startServer(t, program, {});
     const port = await freePort();
     const config = { replicaof: `127.0.0.1 ${primary.port}`, "replica-announce-port": String(port) };

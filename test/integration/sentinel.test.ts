@@ -13,6 +13,7 @@ import { Redis } from "ioredis";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { coordinatorYaml, startCoordinatorProgram } from "../support/coordinator-program.js";
 import { runDuckctl, succeed } from "../support/duckctl.js";
+import { longTest } from "../support/effort.js";
 import { freePort } from "../support/free-port.js";
 import { runProgram } from "../support/program.js";
 import type { RunningProgram } from "../support/program.js";
@@ -101,45 +102,54 @@ test("queries get the same replies as from Sentinel, and subscribers are notifie
   assert.deepEqual(await sentinel("get-master-addr-by-name", "cache"), ["127.0.0.1", String(next.port)]);
 });
 
-test("a client with the password can query and trigger a switchover, and the password changes without a restart", async (t) => {
-  const file = join(await temporaryFolder(t), "password");
-  writeFileSync(file, "first\n");
-  const { port, old, next } = await startSentinelCluster(t, `password_file: ${file}`);
-  const send = lineClient(t, connect(port, "127.0.0.1"));
+longTest(
+  "a client with the password can query and trigger a switchover, and the password changes without a restart",
+  async (t) => {
+    const file = join(await temporaryFolder(t), "password");
+    writeFileSync(file, "first\n");
+    const { port, old, next } = await startSentinelCluster(t, `password_file: ${file}`);
+    const send = lineClient(t, connect(port, "127.0.0.1"));
 
-  assert.match(await send("PING"), /^-NOAUTH Authentication required\.\r\n$/);
-  assert.match(await send("SENTINEL masters"), /^-NOAUTH /);
-  assert.match(await send("HELLO 3"), /^-NOAUTH HELLO must be called with the client already authenticated/);
-  assert.match(await send("HELLO 3 AUTH default wrong"), /^-WRONGPASS invalid username-password pair/);
-  assert.match(await send("AUTH other first"), /^-WRONGPASS /);
-  assert.match(await send("HELLO 3 AUTH default first SETNAME a"), /^%6\r\n/);
-  assert.match(await send("SENTINEL set cache quorum 1"), /^\+OK/);
-  assert.match(await send("SENTINEL set cache quorum 2"), /^-ERR Cannot set 'quorum': .*config edit/);
-  assert.match(await send("SENTINEL reset c*"), /^:1\r\n$/);
+    assert.match(await send("PING"), /^-NOAUTH Authentication required\.\r\n$/);
+    assert.match(await send("SENTINEL masters"), /^-NOAUTH /);
+    assert.match(
+      await send("HELLO 3"),
+      /^-NOAUTH HELLO must be called with the client already authenticated/,
+    );
+    assert.match(await send("HELLO 3 AUTH default wrong"), /^-WRONGPASS invalid username-password pair/);
+    assert.match(await send("AUTH other first"), /^-WRONGPASS /);
+    assert.match(await send("HELLO 3 AUTH default first SETNAME a"), /^%6\r\n/);
+    assert.match(await send("SENTINEL set cache quorum 1"), /^\+OK/);
+    assert.match(await send("SENTINEL set cache quorum 2"), /^-ERR Cannot set 'quorum': .*config edit/);
+    assert.match(await send("SENTINEL reset c*"), /^:1\r\n$/);
 
-  writeFileSync(file, "first\nsecond\n");
-  const client = new Redis({
-    sentinels: [{ host: "127.0.0.1", port }],
-    name: "cache",
-    sentinelPassword: "second",
-    maxRetriesPerRequest: null,
-  });
-  client.on("error", () => undefined);
-  atEnd(t, () => client.disconnect());
-  assert.equal(await client.set("before", "1"), "OK");
-  assert.match(await send("SENTINEL failover cache"), /^\+OK\r\n$/);
+    writeFileSync(file, "first\nsecond\n");
+    const client = new Redis({
+      sentinels: [{ host: "127.0.0.1", port }],
+      name: "cache",
+      sentinelPassword: "second",
+      maxRetriesPerRequest: null,
+    });
+    client.on("error", () => undefined);
+    atEnd(t, () => client.disconnect());
+    assert.equal(await client.set("before", "1"), "OK");
+    assert.match(await send("SENTINEL failover cache"), /^\+OK\r\n$/);
 
-  assert.match(await send("SENTINEL get-master-addr-by-name cache"), new RegExp(`\r\n${next.port}\r\n$`));
-  await until(async () => (await client.set("after", "1").catch(() => "")) === "OK", "the client writes on");
-  assert.deepEqual(await client.config("GET", "port"), ["port", String(next.port)]);
-  await old.kill("SIGKILL");
-  await until(
-    async () => /^-NOGOODSLAVE /.test(await send("SENTINEL failover cache")),
-    "no replica can be promoted",
-  );
-});
+    assert.match(await send("SENTINEL get-master-addr-by-name cache"), new RegExp(`\r\n${next.port}\r\n$`));
+    await until(
+      async () => (await client.set("after", "1").catch(() => "")) === "OK",
+      "the client writes on",
+    );
+    assert.deepEqual(await client.config("GET", "port"), ["port", String(next.port)]);
+    await old.kill("SIGKILL");
+    await until(
+      async () => /^-NOGOODSLAVE /.test(await send("SENTINEL failover cache")),
+      "no replica can be promoted",
+    );
+  },
+);
 
-test("with a certificate, the port accepts only TLS", async (t) => {
+longTest("with a certificate, the port accepts only TLS", async (t) => {
   const authority = await createTlsTier();
   atEnd(t, () => authority.remove());
   const { ca, cert, key } = await authority.issue("member", "c1", { hosts: ["127.0.0.1"] });
@@ -159,52 +169,55 @@ test("with a certificate, the port accepts only TLS", async (t) => {
   assert.equal(await inline(port, "PING").catch(() => "cut off"), "cut off");
 });
 
-test("an agent gives the same replies as the coordinators, even after it restarts without them", async (t) => {
-  const folder = await temporaryFolder(t);
-  const { port: coordinatorPort, old, next, promote, grpc, coordinator } = await startSentinelCluster(t);
-  const port = await freePort();
-  const file = join(folder, "agent.yaml");
-  writeFileSync(file, `agent: {id: a2, coordinators: ["${grpc}"], state_dir: agent, sentinel: ${port}}\n`);
-  const start = (): RunningProgram => {
-    const program = runProgram("duck-agent", ["-c", file]);
-    atEnd(t, () => program.kill());
-    return program;
-  };
-  const querier = new Redis(port, "127.0.0.1", { enableReadyCheck: false, maxRetriesPerRequest: null });
-  querier.on("error", () => undefined);
-  atEnd(t, () => querier.disconnect());
-  const sentinel = (...args: readonly string[]): Promise<unknown> => querier.call("SENTINEL", ...args);
-  const untilPrimaryIs = (server: { readonly port: number }) =>
-    until(async () => {
-      const answer = await sentinel("get-master-addr-by-name", "cache");
-      return isDeepStrictEqual(answer, ["127.0.0.1", String(server.port)]);
-    }, `the agent tells ${server.port}`);
+longTest(
+  "an agent gives the same replies as the coordinators, even after it restarts without them",
+  async (t) => {
+    const folder = await temporaryFolder(t);
+    const { port: coordinatorPort, old, next, promote, grpc, coordinator } = await startSentinelCluster(t);
+    const port = await freePort();
+    const file = join(folder, "agent.yaml");
+    writeFileSync(file, `agent: {id: a2, coordinators: ["${grpc}"], state_dir: agent, sentinel: ${port}}\n`);
+    const start = (): RunningProgram => {
+      const program = runProgram("duck-agent", ["-c", file]);
+      atEnd(t, () => program.kill());
+      return program;
+    };
+    const querier = new Redis(port, "127.0.0.1", { enableReadyCheck: false, maxRetriesPerRequest: null });
+    querier.on("error", () => undefined);
+    atEnd(t, () => querier.disconnect());
+    const sentinel = (...args: readonly string[]): Promise<unknown> => querier.call("SENTINEL", ...args);
+    const untilPrimaryIs = (server: { readonly port: number }) =>
+      until(async () => {
+        const answer = await sentinel("get-master-addr-by-name", "cache");
+        return isDeepStrictEqual(answer, ["127.0.0.1", String(server.port)]);
+      }, `the agent tells ${server.port}`);
 
-  const agent = start();
-  await untilPrimaryIs(old);
-  const [peer] = (await sentinel("sentinels", "cache")) as readonly (readonly string[])[];
-  assert.deepEqual(peer?.slice(2, 6), ["ip", "127.0.0.1", "port", String(coordinatorPort)]);
-  assert.match(String(await sentinel("ckquorum", "cache")), /^OK 1 usable/);
-  await assert.rejects(sentinel("failover", "cache"), /NOPERM .*is not available on an agent/);
-  await promote();
-  await untilPrimaryIs(next);
+    const agent = start();
+    await untilPrimaryIs(old);
+    const [peer] = (await sentinel("sentinels", "cache")) as readonly (readonly string[])[];
+    assert.deepEqual(peer?.slice(2, 6), ["ip", "127.0.0.1", "port", String(coordinatorPort)]);
+    assert.match(String(await sentinel("ckquorum", "cache")), /^OK 1 usable/);
+    await assert.rejects(sentinel("failover", "cache"), /NOPERM .*is not available on an agent/);
+    await promote();
+    await untilPrimaryIs(next);
 
-  await coordinator.kill();
-  await until(
-    async () =>
-      /^ReplyError: NOQUORUM 0 usable/.test(String(await sentinel("ckquorum", "cache").catch(String))),
-    "the agent reports that there is no quorum",
-  );
-  await untilPrimaryIs(next);
-  const storedPrimary = new RegExp(`"primary":{"host":"127.0.0.1","port":${next.port},`);
-  await until(
-    () => storedPrimary.test(readFileSync(join(folder, "agent", "assignment.json"), "utf8")),
-    "the agent has stored the primary",
-  );
-  await agent.kill();
-  start();
-  await untilPrimaryIs(next);
-});
+    await coordinator.kill();
+    await until(
+      async () =>
+        /^ReplyError: NOQUORUM 0 usable/.test(String(await sentinel("ckquorum", "cache").catch(String))),
+      "the agent reports that there is no quorum",
+    );
+    await untilPrimaryIs(next);
+    const storedPrimary = new RegExp(`"primary":{"host":"127.0.0.1","port":${next.port},`);
+    await until(
+      () => storedPrimary.test(readFileSync(join(folder, "agent", "assignment.json"), "utf8")),
+      "the agent has stored the primary",
+    );
+    await agent.kill();
+    start();
+    await untilPrimaryIs(next);
+  },
+);
 
 async function startSentinelCluster(t: TestContext, options = "") {
   const old = await startRedis();

@@ -13,6 +13,7 @@ import { signalProcesses } from "../../common/process/process-group.js";
 import { identifyProcess, isRunning, listProcesses } from "../../common/process/processes.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
+import { longTest } from "../support/effort.js";
 import { freePort } from "../support/free-port.js";
 import { needCommand, needProgram } from "../support/needs.js";
 import { runProgram } from "../support/program.js";
@@ -65,7 +66,7 @@ const WRAPPERS = [
 ] as const;
 
 for (const [title, script, expected] of WRAPPERS) {
-  test(`a server behind ${title} gets one SIGTERM and time to save`, LINUX, async (t) => {
+  longTest(`a server behind ${title} gets one SIGTERM and time to save`, LINUX, async (t) => {
     if (script.includes("perl")) needCommand("perl");
     const { folder, note, serving, stop } = await supervise(t, script);
     await serving();
@@ -84,7 +85,7 @@ for (const [title, script, expected] of WRAPPERS) {
 }
 
 for (const shell of ["sh", "bash"]) {
-  test(`a ${shell} script can translate SIGTERM into another signal`, LINUX, async (t) => {
+  longTest(`a ${shell} script can translate SIGTERM into another signal`, LINUX, async (t) => {
     const script = `trap "kill -QUIT \\$!; wait" TERM; STOP_SIGNAL=SIGQUIT ${SERVER} & wait`;
     const { folder, serving, stop } = await supervise(t, `exec ${shell} -c '${script}'`);
     await serving();
@@ -108,7 +109,7 @@ test("a script can stop its daemon with redis-cli", LINUX, async (t) => {
   assert.ok(existsSync(join(folder, "dump.rdb")));
 });
 
-test("a server gets SIGTERM in time if its script neither stops it nor exits", LINUX, async (t) => {
+longTest("a server gets SIGTERM in time if its script neither stops it nor exits", LINUX, async (t) => {
   const { folder, serving, stop } = await supervise(t, `trap : TERM; ${SERVER} & wait; wait`, 6_000);
   await serving();
 
@@ -117,14 +118,18 @@ test("a server gets SIGTERM in time if its script neither stops it nor exits", L
   assert.equal(logOf(folder), SAVED);
 });
 
-test("a daemon that has overwritten its environment is supervised before it listens", LINUX, async (t) => {
-  const { folder, note, stop } = await supervise(t, `touch wait; setsid -f env -i PORT=$PORT ${SERVER}`);
-  await until(() => note()?.server?.pid === pidIn(folder), "the daemon is followed");
+longTest(
+  "a daemon that has overwritten its environment is supervised before it listens",
+  LINUX,
+  async (t) => {
+    const { folder, note, stop } = await supervise(t, `touch wait; setsid -f env -i PORT=$PORT ${SERVER}`);
+    await until(() => note()?.server?.pid === pidIn(folder), "the daemon is followed");
 
-  assert.equal(await stop(), "stopped");
+    assert.equal(await stop(), "stopped");
 
-  assert.equal(logOf(folder), SAVED);
-});
+    assert.equal(logOf(folder), SAVED);
+  },
+);
 
 test("a daemon that has not opened its port yet is supervised and stopped", LINUX, async (t) => {
   const { folder, note, stop } = await supervise(t, `touch wait; setsid ${SERVER} &`);
@@ -148,31 +153,37 @@ test("Redis with --daemonize yes is supervised, and saves when it is stopped", L
   assert.ok(existsSync(join(folder, "dump.rdb")));
 });
 
-test("nginx as a daemon is restarted without its old workers when its master is killed", LINUX, async (t) => {
-  needProgram("nginx");
-  const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path tmp;`);
-  const config = `pid pid; events {} http { access_log off; ${paths.join(" ")} server { listen 127.0.0.1:$PORT; } }`;
-  const script = `echo "${config}" > nginx.conf; exec nginx -p "$PWD" -c nginx.conf -e error.log`;
-  const { folder, addr, note, serving, stop } = await supervise(t, script);
-  await serving();
-  const master = await until(
-    () => (note()?.server?.pid === pidIn(folder) ? pidIn(folder) : null),
-    "the master",
-  );
-  const worker = await until(
-    () => listProcesses().find(({ parent }) => parent === master) ?? null,
-    "a worker",
-  );
+longTest(
+  "nginx as a daemon is restarted without its old workers when its master is killed",
+  LINUX,
+  async (t) => {
+    needProgram("nginx");
+    const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map(
+      (name) => `${name}_temp_path tmp;`,
+    );
+    const config = `pid pid; events {} http { access_log off; ${paths.join(" ")} server { listen 127.0.0.1:$PORT; } }`;
+    const script = `echo "${config}" > nginx.conf; exec nginx -p "$PWD" -c nginx.conf -e error.log`;
+    const { folder, addr, note, serving, stop } = await supervise(t, script);
+    await serving();
+    const master = await until(
+      () => (note()?.server?.pid === pidIn(folder) ? pidIn(folder) : null),
+      "the master",
+    );
+    const worker = await until(
+      () => listProcesses().find(({ parent }) => parent === master) ?? null,
+      "a worker",
+    );
 
-  process.kill(master, "SIGKILL");
+    process.kill(master, "SIGKILL");
 
-  await until(() => pidIn(folder) !== master && note()?.server?.pid === pidIn(folder), "a new master");
-  assert.equal(identifyProcess(worker.pid), null);
-  assert.equal(await stop(), "stopped");
-  assert.equal(await canConnect(addr), false);
-});
+    await until(() => pidIn(folder) !== master && note()?.server?.pid === pidIn(folder), "a new master");
+    assert.equal(identifyProcess(worker.pid), null);
+    assert.equal(await stop(), "stopped");
+    assert.equal(await canConnect(addr), false);
+  },
+);
 
-test("a server whose wrapper is killed can save before it is restarted", LINUX, async (t) => {
+longTest("a server whose wrapper is killed can save before it is restarted", LINUX, async (t) => {
   const { folder, note, serving } = await supervise(t, `${SERVER}; echo exited`);
   await serving();
   const first = pidIn(folder);
@@ -199,7 +210,7 @@ test("another daemon that has taken the port is not signalled", LINUX, async (t)
   assert.ok(isRunning(other));
 });
 
-test(
+longTest(
   "a server with the same name and state directory, as in a container, is not signalled",
   LINUX,
   async (t) => {
@@ -215,7 +226,7 @@ test(
   },
 );
 
-test("duck-agent run reports a server that it had to kill, and names the flag", LINUX, async (t) => {
+longTest("duck-agent run reports a server that it had to kill, and names the flag", LINUX, async (t) => {
   const folder = await serverFolder(t);
   rmSync(join(folder, "finish"));
   const keeper = runProgram("duck-agent", [
@@ -235,7 +246,7 @@ test("duck-agent run reports a server that it had to kill, and names the flag", 
   assert.equal(identifyProcess(pidIn(folder)), null);
 });
 
-test("as PID 1, duck-agent run warns about zombies and does not wait for them", async (t) => {
+longTest("as PID 1, duck-agent run warns about zombies and does not wait for them", async (t) => {
   const unshare = ["--map-root-user", "--pid", "--fork", "--mount-proc", "--kill-child"];
   if (spawnSync("unshare", [...unshare, "true"]).status !== 0) return t.skip("it needs PID namespaces");
   const folder = await serverFolder(t);

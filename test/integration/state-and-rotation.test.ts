@@ -8,6 +8,7 @@ import { Redis } from "ioredis";
 import { atEnd } from "../support/at-end.js";
 import { coordinatorYaml, startCoordinatorProgram } from "../support/coordinator-program.js";
 import { runDuckctl } from "../support/duckctl.js";
+import { longTest } from "../support/effort.js";
 import { startRedis } from "../support/redis-server.js";
 import { until } from "../support/until.js";
 
@@ -40,7 +41,7 @@ test("ten servers that all return 500 are marked down, but stay in rotation in p
   assert.match(status.out, /error: cluster web: 10 nodes are down: http: bad status \(status 500/);
 });
 
-test("a hung Redis primary is down, and its read-only replica stays healthy on standby", async (t) => {
+longTest("a hung Redis primary is down, and its read-only replica stays healthy on standby", async (t) => {
   const primary = await startRedis();
   atEnd(t, () => primary.stop());
   const replica = await startRedis({ config: { replicaof: `127.0.0.1 ${primary.port}` } });
@@ -62,69 +63,75 @@ test("a hung Redis primary is down, and its read-only replica stays healthy on s
   await tier.become("healthy/out/standby", 1);
 });
 
-test("a primary at maxmemory counts as unhealthy in every view, and is reported as still receiving traffic", async (t) => {
-  const primary = await startRedis();
-  atEnd(t, () => primary.stop());
-  const replica = await startRedis({
-    config: { replicaof: `127.0.0.1 ${primary.port}` },
-  });
-  atEnd(t, () => replica.stop());
-  const tier = await tierOf(
-    t,
-    `cache: {type: redis, nodes: [${nodesYaml([primary.addr, replica.addr])}], health_checks: [{type: info, require_role: primary}], incidents: {wait: 1s}}`,
-  );
-  await tier.become("healthy/in/state", 1);
-  await tier.become("healthy/out/standby", 1);
-  const client = new Redis(primary.port, "127.0.0.1");
-  await client.config("SET", "maxmemory", "100kb");
-  client.disconnect();
-  await tier.become("degraded/out/state", 1);
+longTest(
+  "a primary at maxmemory counts as unhealthy in every view, and is reported as still receiving traffic",
+  async (t) => {
+    const primary = await startRedis();
+    atEnd(t, () => primary.stop());
+    const replica = await startRedis({
+      config: { replicaof: `127.0.0.1 ${primary.port}` },
+    });
+    atEnd(t, () => replica.stop());
+    const tier = await tierOf(
+      t,
+      `cache: {type: redis, nodes: [${nodesYaml([primary.addr, replica.addr])}], health_checks: [{type: info, require_role: primary}], incidents: {wait: 1s}}`,
+    );
+    await tier.become("healthy/in/state", 1);
+    await tier.become("healthy/out/standby", 1);
+    const client = new Redis(primary.port, "127.0.0.1");
+    await client.config("SET", "maxmemory", "100kb");
+    client.disconnect();
+    await tier.become("degraded/out/state", 1);
 
-  const status = await tier.say("status", "--check");
+    const status = await tier.say("status", "--check");
 
-  assert.equal(status.code, 5);
-  assert.match(
-    status.out,
-    /^1 of 2 nodes of cache is healthy\. .* degraded .* the primary are still routed to it\.\n/,
-  );
-  assert.doesNotMatch(status.out, /No nodes in rotation|Out of rotation|taken it out of rotation/);
-  assert.match((await tier.say("explain", "cache")).out, /1 of 2 nodes is healthy\n/);
-  assert.match(
-    (await tier.say("explain", "cache", primary.addr)).out,
-    /request the primary are routed to it/,
-  );
-  await until(
-    async () =>
-      (await tier.say("incidents", "show")).out.includes(
-        "1 of 2 nodes is healthy. There is no healthy primary.",
-      ),
-    "the incident has the same count",
-  );
-});
+    assert.equal(status.code, 5);
+    assert.match(
+      status.out,
+      /^1 of 2 nodes of cache is healthy\. .* degraded .* the primary are still routed to it\.\n/,
+    );
+    assert.doesNotMatch(status.out, /No nodes in rotation|Out of rotation|taken it out of rotation/);
+    assert.match((await tier.say("explain", "cache")).out, /1 of 2 nodes is healthy\n/);
+    assert.match(
+      (await tier.say("explain", "cache", primary.addr)).out,
+      /request the primary are routed to it/,
+    );
+    await until(
+      async () =>
+        (await tier.say("incidents", "show")).out.includes(
+          "1 of 2 nodes is healthy. There is no healthy primary.",
+        ),
+      "the incident has the same count",
+    );
+  },
+);
 
-test("status --check reports two primaries, a cluster with no nodes in rotation, and a configuration that cannot be rendered", async (t) => {
-  const servers = [await startRedis(), await startRedis()];
-  for (const server of servers) atEnd(t, () => server.stop());
-  const addr = await webServer(t, { status: 200 });
-  const tier = await tierOf(
-    t,
-    `cache: {type: redis, nodes: [${nodesYaml(servers.map((server) => server.addr))}], health_checks: [{type: info, require_role: primary}]}
+longTest(
+  "status --check reports two primaries, a cluster with no nodes in rotation, and a configuration that cannot be rendered",
+  async (t) => {
+    const servers = [await startRedis(), await startRedis()];
+    for (const server of servers) atEnd(t, () => server.stop());
+    const addr = await webServer(t, { status: 200 });
+    const tier = await tierOf(
+      t,
+      `cache: {type: redis, nodes: [${nodesYaml(servers.map((server) => server.addr))}], health_checks: [{type: info, require_role: primary}]}
   web: {type: http, nodes: [${nodesYaml([addr])}], health_checks: [{type: http}]}
   empty: {type: http, health_checks: [{type: http}], balancers: [{type: haproxy, mode: include, path: backends.cfg, reload: none}]}`,
-  );
-  await tier.become("healthy/in/state", 3);
+    );
+    await tier.become("healthy/in/state", 3);
 
-  await tier.say("nodes", "disable", addr, "--yes");
+    await tier.say("nodes", "disable", addr, "--yes");
 
-  const { code, out } = await tier.say("status", "--check");
-  assert.equal(code, 5);
-  assert.match(out, /error: cluster cache: Split brain: 2 nodes are primaries/);
-  assert.match(out, /error: cluster web: No nodes in rotation: its only node was set aside/);
-  assert.match(
-    out,
-    /error: balancer empty-haproxy: Cannot render the configuration: cluster "empty" has no nodes/,
-  );
-});
+    const { code, out } = await tier.say("status", "--check");
+    assert.equal(code, 5);
+    assert.match(out, /error: cluster cache: Split brain: 2 nodes are primaries/);
+    assert.match(out, /error: cluster web: No nodes in rotation: its only node was set aside/);
+    assert.match(
+      out,
+      /error: balancer empty-haproxy: Cannot render the configuration: cluster "empty" has no nodes/,
+    );
+  },
+);
 
 async function tierOf(t: TestContext, clusters: string) {
   const { grpc } = await startCoordinatorProgram(t, coordinatorYaml(`clusters:\n  ${clusters}`));

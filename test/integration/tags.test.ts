@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { isDeepStrictEqual, promisify } from "node:util";
 
@@ -20,9 +19,11 @@ import { until } from "../support/until.js";
 
 const RULE = "traefik.http.routers.web.rule=Host(`a.example`, `b`) || Host(`c`)";
 
-test("tags reach DNS and the Consul API without secrets, change in place, and survive without coordinators", async (t) => {
-  needProgram("dig");
-  const yamlWith = (tag: string): string => `clusters:
+longTest(
+  "tags reach DNS and the Consul API without secrets, change in place, and survive without coordinators",
+  async (t) => {
+    needProgram("dig");
+    const yamlWith = (tag: string): string => `clusters:
   web:
     type: tcp
     pass_without_checks: true
@@ -32,61 +33,62 @@ test("tags reach DNS and the Consul API without secrets, change in place, and su
       - {addr: "127.0.0.12:1", tags: [${tag}], disabled: true}
     balancers: [{name: edge, type: haproxy, mode: file, path: haproxy.cfg, bind: 8080, reload: none, program: "true"}]
   cache: {type: redis, health_checks: [{type: basic, password: hunter2}]}`;
-  const coordinator = await startCoordinatorProgram(t, coordinatorYaml(yamlWith("1.10")));
-  const cli = { duckctl: (...args: readonly string[]) => runDuckctl(["-s", coordinator.grpc, ...args]) };
-  const agent = await prepareAgent(
-    t,
-    coordinator.grpc,
-    'nodes: [{cluster: web, addr: "127.0.0.13:1", tags: [declared]}]',
-  );
-  const first = agent.start();
-  await succeed(cli, "nodes", "add", "web", "127.0.0.14:1", "--tag", "0123", "--tag", "a=b, c");
-  const token = (await succeed(cli, "access", "create", "test", "--role", "operator")).trim();
-  const response = await fetch(`http://${coordinator.http}/api/v1/nodes`, {
-    method: "POST",
-    headers: { "content-type": "application/json", authorization: `Bearer ${token}` },
-    body: JSON.stringify({ cluster: "web", addr: "127.0.0.15:1", tags: ["rest"] }),
-  });
-  assert.ok(response.ok, await response.text());
-  const refused = await cli.duckctl("nodes", "add", "web", "127.0.0.16:1", "--tag", "Primary");
-  assert.deepEqual([refused.code, /The tag "Primary" is reserved/.test(refused.err)], [2, true]);
-  const tagsWith = (tag: string) =>
-    [[tag], [tag], ["declared"], ["0123", "a=b, c"], ["rest"]].map((tags) => [RULE, ...tags]);
+    const coordinator = await startCoordinatorProgram(t, coordinatorYaml(yamlWith("1.10")));
+    const cli = { duckctl: (...args: readonly string[]) => runDuckctl(["-s", coordinator.grpc, ...args]) };
+    const agent = await prepareAgent(
+      t,
+      coordinator.grpc,
+      'nodes: [{cluster: web, addr: "127.0.0.13:1", tags: [declared]}]',
+    );
+    const first = agent.start();
+    await succeed(cli, "nodes", "add", "web", "127.0.0.14:1", "--tag", "0123", "--tag", "a=b, c");
+    const token = (await succeed(cli, "access", "create", "test", "--role", "operator")).trim();
+    const response = await fetch(`http://${coordinator.http}/api/v1/nodes`, {
+      method: "POST",
+      headers: { "content-type": "application/json", authorization: `Bearer ${token}` },
+      body: JSON.stringify({ cluster: "web", addr: "127.0.0.15:1", tags: ["rest"] }),
+    });
+    assert.ok(response.ok, await response.text());
+    const refused = await cli.duckctl("nodes", "add", "web", "127.0.0.16:1", "--tag", "Primary");
+    assert.deepEqual([refused.code, /The tag "Primary" is reserved/.test(refused.err)], [2, true]);
+    const tagsWith = (tag: string) =>
+      [[tag], [tag], ["declared"], ["0123", "a=b, c"], ["rest"]].map((tags) => [RULE, ...tags]);
 
-  await agent.untilTags(tagsWith("1.10"));
-  assert.equal(await agent.dig("1.10.web.service.consul"), "127.0.0.11");
-  assert.equal(await agent.dig("_web._rest.service.dc1.consul", "SRV"), "0 1 1 127-0-0-15.addr.consul.");
-  assert.equal(await agent.dig("declared.web.service.duck"), "127.0.0.13");
-  for (const verb of ["get", "show"])
-    assert.match(await succeed(cli, "nodes", verb, "web", "127.0.0.14:1"), /Tag: +a=b, c$/m);
-  assert.match(await succeed(cli, "config", "show"), /1\.10/);
-  const asGuest = await (await fetch(`http://${coordinator.http}/api/v1/nodes`)).text();
-  assert.deepEqual([/"tags": ?\[\]/.test(asGuest), asGuest.includes("traefik")], [true, false]);
+    await agent.untilTags(tagsWith("1.10"));
+    assert.equal(await agent.dig("1.10.web.service.consul"), "127.0.0.11");
+    assert.equal(await agent.dig("_web._rest.service.dc1.consul", "SRV"), "0 1 1 127-0-0-15.addr.consul.");
+    assert.equal(await agent.dig("declared.web.service.duck"), "127.0.0.13");
+    for (const verb of ["get", "show"])
+      assert.match(await succeed(cli, "nodes", verb, "web", "127.0.0.14:1"), /Tag: +a=b, c$/m);
+    assert.match(await succeed(cli, "config", "show"), /1\.10/);
+    const asGuest = await (await fetch(`http://${coordinator.http}/api/v1/nodes`)).text();
+    assert.deepEqual([/"tags": ?\[\]/.test(asGuest), asGuest.includes("traefik")], [true, false]);
 
-  const snapshot = async () => ({
-    nodes: (await coordinator.control.listNodes({})).nodes.map(({ state, since, rotationSince }) => [
-      state,
-      since,
-      rotationSince,
-    ]),
-    rendered: await succeed(cli, "balancers", "config", "edge"),
-  });
-  const before = await snapshot();
-  writeFileSync(coordinator.file, coordinatorYaml(yamlWith("v2")));
-  coordinator.program.signal("SIGHUP");
-  await agent.untilTags(tagsWith("v2"));
-  assert.deepEqual(await snapshot(), before);
+    const snapshot = async () => ({
+      nodes: (await coordinator.control.listNodes({})).nodes.map(({ state, since, rotationSince }) => [
+        state,
+        since,
+        rotationSince,
+      ]),
+      rendered: await succeed(cli, "balancers", "config", "edge"),
+    });
+    const before = await snapshot();
+    writeFileSync(coordinator.file, coordinatorYaml(yamlWith("v2")));
+    coordinator.program.signal("SIGHUP");
+    await agent.untilTags(tagsWith("v2"));
+    assert.deepEqual(await snapshot(), before);
 
-  await coordinator.program.kill();
-  first.signal("SIGTERM");
-  await first.ended;
-  const saved = readFileSync(join(agent.stateDir, "services.json"), "utf8");
-  assert.match(saved, /"attributes":\{"rack":"07"\}/);
-  assert.doesNotMatch(saved, /hunter2/);
-  agent.start();
-  await agent.untilTags(tagsWith("v2"));
-  assert.equal(await agent.dig("v2.web.service.consul"), "127.0.0.11");
-});
+    await coordinator.program.kill();
+    first.signal("SIGTERM");
+    await first.ended;
+    const saved = readFileSync(join(agent.stateDir, "services.json"), "utf8");
+    assert.match(saved, /"attributes":\{"rack":"07"\}/);
+    assert.doesNotMatch(saved, /hunter2/);
+    agent.start();
+    await agent.untilTags(tagsWith("v2"));
+    assert.equal(await agent.dig("v2.web.service.consul"), "127.0.0.11");
+  },
+);
 
 longTest("servers of a pool and of duck-agent run have the tags of their command and of --tag", async (t) => {
   const web = "web: {type: tcp, min_active_nodes: 2, pool: {start: web}, health_checks: [{type: tcp}]}";

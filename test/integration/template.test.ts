@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 import { atEnd } from "../support/at-end.js";
+import { longTest } from "../support/effort.js";
 import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 
@@ -59,7 +60,7 @@ clusters:
   );
 });
 
-test("a command that times out is reported with the key that sets its limit", async (t) => {
+longTest("a command that times out is reported with the key that sets its limit", async (t) => {
   const balancer = (name: string, keys: string): string =>
     `      - {type: template, name: ${name}, template: text, path: FOLDER/${name}, ${keys}}`;
   const tier = await startTestTier({

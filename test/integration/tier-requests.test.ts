@@ -1,6 +1,5 @@
 /** Requests through duckctl's client while leaders are killed, and the responses of a deposed leader. */
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 
@@ -54,7 +53,7 @@ longTest(
   },
 );
 
-test("a paused leader that was replaced returns no stale data when it resumes", async (t) => {
+longTest("a paused leader that was replaced returns no stale data when it resumes", async (t) => {
   const tier = await startCoordinatorTier(t, { yaml: "clusters: {web: {type: tcp}}" });
   await tier.settled();
   const leader = await tier.leader();

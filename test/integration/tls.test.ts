@@ -138,7 +138,7 @@ test("coordinator, agent and duckctl work together over mutual TLS, each in its 
   }
 });
 
-test("an agent can only use the ID in its certificate", async (t) => {
+longTest("an agent can only use the ID in its certificate", async (t) => {
   const { grpc } = await startCoordinator(t, await tier.issue("member", "c1"));
 
   // The agent refuses to start with another agent's certificate.
@@ -247,34 +247,37 @@ longTest("a coordinator does not start with unusable certificates", async (t) =>
   }
 });
 
-test("on a non-loopback address gRPC and HTTP require a client certificate, except for the liveness probe", async (t) => {
-  const host = localAddresses().find((address) => !address.includes(":"));
-  if (host === undefined) {
-    t.skip("this host has no address beyond loopback");
-    return;
-  }
-  const [grpcPort, httpPort] = [await freePort(), await freePort()];
-  const { grpc, http, duckctl } = await startCoordinator(
-    t,
-    await tier.issue("member", "c1", { hosts: [host, "localhost", "127.0.0.1"] }),
-    `listen: "${host}:${grpcPort}", http: "0.0.0.0:${httpPort}"`,
-  );
-  assert.equal(grpc, `${host}:${grpcPort}`);
+longTest(
+  "on a non-loopback address gRPC and HTTP require a client certificate, except for the liveness probe",
+  async (t) => {
+    const host = localAddresses().find((address) => !address.includes(":"));
+    if (host === undefined) {
+      t.skip("this host has no address beyond loopback");
+      return;
+    }
+    const [grpcPort, httpPort] = [await freePort(), await freePort()];
+    const { grpc, http, duckctl } = await startCoordinator(
+      t,
+      await tier.issue("member", "c1", { hosts: [host, "localhost", "127.0.0.1"] }),
+      `listen: "${host}:${grpcPort}", http: "0.0.0.0:${httpPort}"`,
+    );
+    assert.equal(grpc, `${host}:${grpcPort}`);
 
-  await startAgent(t, grpc, await tier.issue("agent", "a1")).event(isConnected);
-  assert.equal((await duckctl(admin, "status")).code, 0);
+    await startAgent(t, grpc, await tier.issue("agent", "a1")).event(isConnected);
+    assert.equal((await duckctl(admin, "status")).code, 0);
 
-  const port = Number(http.split(":").at(-1));
-  const live = await get({ host, port, path: "/livez", ca: tier.ca });
-  assert.deepEqual(live, { code: 200, body: "ok\n" });
-  const anonymous = await get({ host, port, path: "/metrics", ca: tier.ca });
-  assert.equal(anonymous.code, 401);
-  assert.match(anonymous.body, /none was presented.*\n.*duckctl tls issue client/);
-  const { cert, key } = { cert: readFileSync(admin.cert), key: readFileSync(admin.key) };
-  const metrics = await get({ host, port, path: "/metrics", ca: tier.ca, cert, key });
-  assert.equal(metrics.code, 200);
-  assert.match(metrics.body, /clusterduck_cert_not_after_timestamp_seconds\{certificate="own"\} \d+/);
-});
+    const port = Number(http.split(":").at(-1));
+    const live = await get({ host, port, path: "/livez", ca: tier.ca });
+    assert.deepEqual(live, { code: 200, body: "ok\n" });
+    const anonymous = await get({ host, port, path: "/metrics", ca: tier.ca });
+    assert.equal(anonymous.code, 401);
+    assert.match(anonymous.body, /none was presented.*\n.*duckctl tls issue client/);
+    const { cert, key } = { cert: readFileSync(admin.cert), key: readFileSync(admin.key) };
+    const metrics = await get({ host, port, path: "/metrics", ca: tier.ca, cert, key });
+    assert.equal(metrics.code, 200);
+    assert.match(metrics.body, /clusterduck_cert_not_after_timestamp_seconds\{certificate="own"\} \d+/);
+  },
+);
 
 longTest(
   "a coordinator on the wildcard address advertises a reachable address that its certificate covers",
@@ -439,24 +442,27 @@ function get(options: {
   });
 }
 
-test("a connection is closed when its certificate expires, and its TLS session cannot be resumed", async (t) => {
-  const { grpc, program } = await startCoordinator(t, await tier.issue("member", "c1"));
-  const files = await tier.issue("client", "temp", {
-    wallMs: Date.now() + 6_000 - DAY_MS,
-    lifetimeMs: DAY_MS,
-  });
+longTest(
+  "a connection is closed when its certificate expires, and its TLS session cannot be resumed",
+  async (t) => {
+    const { grpc, program } = await startCoordinator(t, await tier.issue("member", "c1"));
+    const files = await tier.issue("client", "temp", {
+      wallMs: Date.now() + 6_000 - DAY_MS,
+      lifetimeMs: DAY_MS,
+    });
 
-  const first = openConnection(t, grpc, files);
-  const [session] = (await once(first, "session")) as [Buffer];
-  await once(first, "close");
+    const first = openConnection(t, grpc, files);
+    const [session] = (await once(first, "session")) as [Buffer];
+    await once(first, "close");
 
-  const ended = await program.event(({ event }) => event === "tls.ended");
-  assert.deepEqual([ended["certificate"], ended["why"]], ['client "temp"', "expired"]);
-  assert.ok(Date.now() >= Date.parse(new X509Certificate(readFileSync(files.cert)).validTo));
-  const second = openConnection(t, grpc, files, session);
-  await once(second, "secureConnect");
-  assert.equal(second.isSessionReused(), false);
-});
+    const ended = await program.event(({ event }) => event === "tls.ended");
+    assert.deepEqual([ended["certificate"], ended["why"]], ['client "temp"', "expired"]);
+    assert.ok(Date.now() >= Date.parse(new X509Certificate(readFileSync(files.cert)).validTo));
+    const second = openConnection(t, grpc, files, session);
+    await once(second, "secureConnect");
+    assert.equal(second.isSessionReused(), false);
+  },
+);
 
 longTest("a connection is closed when its certificate's CA is removed from the trusted ones", async (t) => {
   const files = await foreign.issue("member", "c1", { ca: `${foreign.ca}${tier.ca}` });

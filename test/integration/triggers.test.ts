@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 
+import { longTest } from "../support/effort.js";
 import { startTestTier } from "../support/test-tier.js";
 import type { TestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
@@ -51,7 +52,7 @@ async function runsWhen(tier: TestTier, isDone: (runs: readonly Run[]) => boolea
 
 const hasEnded = (run: Run | undefined): boolean => run?.outcome === "succeeded" || run?.outcome === "failed";
 
-test("a command gets the status headline in $HEADLINE", async (t) => {
+longTest("a command gets the status headline in $HEADLINE", async (t) => {
   const tier = await tierWith(
     t,
     `{name: tell, on: [active], do: [{type: shell, commands: ['echo "$HEADLINE"']}]}`,
@@ -110,7 +111,7 @@ test("a run gets the legacy variables, its own env, and the whole event on stand
   assert.deepEqual(event["activeAddrs"], ["10.0.0.1:80", "10.0.0.2:80"]);
 });
 
-test("inherit_env passes on the coordinator's environment", async (t) => {
+longTest("inherit_env passes on the coordinator's environment", async (t) => {
   const tier = await tierWith(
     t,
     `{name: t, on: [active], do: [{type: shell, inherit_env: true, commands: ['echo "it is $WORD"']}]}`,
@@ -142,23 +143,26 @@ test("a command that exceeds its timeout is killed with all its children, and th
   await until(async () => /^gone$|\) Z /.test(await state()), "its child has ended", 20_000);
 });
 
-test("a failed run is retried up to `retries` times, and its last attempt determines the outcome", async (t) => {
-  const tier = await tierWith(
-    t,
-    `{name: t, on: [active], do: [{type: shell, cwd: FOLDER, retries: 2, commands:
+longTest(
+  "a failed run is retried up to `retries` times, and its last attempt determines the outcome",
+  async (t) => {
+    const tier = await tierWith(
+      t,
+      `{name: t, on: [active], do: [{type: shell, cwd: FOLDER, retries: 2, commands:
         ['echo x >> attempts; test "$(wc -l < attempts)" -ge 2']}]}`,
-  );
+    );
 
-  await tier.duckctl("nodes", "add", "web", "10.0.0.1:80");
-  const runs = await runsWhen(tier, ([newest]) => hasEnded(newest));
+    await tier.duckctl("nodes", "add", "web", "10.0.0.1:80");
+    const runs = await runsWhen(tier, ([newest]) => hasEnded(newest));
 
-  assert.deepEqual(
-    runs.map(({ outcome, attempts, exitCode }) => ({ outcome, attempts, exitCode })),
-    [{ outcome: "succeeded", attempts: 2, exitCode: 0 }],
-  );
-});
+    assert.deepEqual(
+      runs.map(({ outcome, attempts, exitCode }) => ({ outcome, attempts, exitCode })),
+      [{ outcome: "succeeded", attempts: 2, exitCode: 0 }],
+    );
+  },
+);
 
-test("a throttled trigger merges the events in between into one run with the latest state", async (t) => {
+longTest("a throttled trigger merges the events in between into one run with the latest state", async (t) => {
   const tier = await tierWith(
     t,
     `{name: t, on: [nodes], throttle: 1500ms, do: [{type: shell, cwd: FOLDER, commands: ['echo $nodes_count >> counts']}]}`,
@@ -176,7 +180,7 @@ test("a throttled trigger merges the events in between into one run with the lat
   assert.ok((second ?? 0) - (first ?? 0) >= 1_500);
 });
 
-test("the runs of one trigger execute sequentially, in the order of their events", async (t) => {
+longTest("the runs of one trigger execute sequentially, in the order of their events", async (t) => {
   const tier = await tierWith(
     t,
     `{name: t, on: [nodes], do: [{type: shell, cwd: FOLDER, commands:
@@ -193,31 +197,34 @@ test("the runs of one trigger execute sequentially, in the order of their events
   assert.equal(readFileSync(join(tier.folder, "order"), "utf8"), "1\n2\n3\n4\n5\n");
 });
 
-test("a command runs as its configured user, and an unknown user fails the run with an explanation", async (t) => {
-  if (process.getuid?.() !== 0) {
-    t.skip("only root may change users");
-    return;
-  }
-  const tier = await tierWith(
-    t,
-    `{name: t, on: [nodes], do: [{type: shell, user: nobody, commands: ['id -un']}]}`,
-  );
-  const other = await tierWith(
-    t,
-    `{name: t, on: [nodes], do: [{type: shell, user: no-such, commands: ['id']}]}`,
-  );
+longTest(
+  "a command runs as its configured user, and an unknown user fails the run with an explanation",
+  async (t) => {
+    if (process.getuid?.() !== 0) {
+      t.skip("only root may change users");
+      return;
+    }
+    const tier = await tierWith(
+      t,
+      `{name: t, on: [nodes], do: [{type: shell, user: nobody, commands: ['id -un']}]}`,
+    );
+    const other = await tierWith(
+      t,
+      `{name: t, on: [nodes], do: [{type: shell, user: no-such, commands: ['id']}]}`,
+    );
 
-  await tier.duckctl("nodes", "add", "web", "10.0.0.1:80");
-  await other.duckctl("nodes", "add", "web", "10.0.0.1:80");
-  const [run] = await runsWhen(tier, ([newest]) => hasEnded(newest));
-  const [failed] = await runsWhen(other, ([newest]) => hasEnded(newest));
+    await tier.duckctl("nodes", "add", "web", "10.0.0.1:80");
+    await other.duckctl("nodes", "add", "web", "10.0.0.1:80");
+    const [run] = await runsWhen(tier, ([newest]) => hasEnded(newest));
+    const [failed] = await runsWhen(other, ([newest]) => hasEnded(newest));
 
-  assert.equal(run?.outputTail, "nobody\n");
-  assert.equal(failed?.outcome, "failed");
-  assert.match(failed?.error ?? "", /Cannot run as user "no-such": no such account/);
-});
+    assert.equal(run?.outputTail, "nobody\n");
+    assert.equal(failed?.outcome, "failed");
+    assert.match(failed?.error ?? "", /Cannot run as user "no-such": no such account/);
+  },
+);
 
-test("a command whose directory does not exist fails with the directory's name", async (t) => {
+longTest("a command whose directory does not exist fails with the directory's name", async (t) => {
   const tier = await tierWith(
     t,
     `{name: t, on: [nodes], do: [{type: shell, cwd: FOLDER/none, commands: ['true']}]}`,
@@ -229,19 +236,22 @@ test("a command whose directory does not exist fails with the directory's name",
   assert.match(run?.error ?? "", /Cannot run in cwd ".*\/none": no such directory/);
 });
 
-test("a run is stopped and recorded when its coordinator stops, and is not repeated after a restart", async (t) => {
-  const tier = await tierWith(
-    t,
-    `{name: t, on: [nodes], do: [{type: shell, cwd: FOLDER, commands: ['echo x >> begun; sleep 60']}]}`,
-  );
-  await tier.duckctl("nodes", "add", "web", "10.0.0.1:80");
-  await runsWhen(tier, ([newest]) => newest?.outcome === "started");
-  await until(() => existsSync(join(tier.folder, "begun")), "the command begins");
+longTest(
+  "a run is stopped and recorded when its coordinator stops, and is not repeated after a restart",
+  async (t) => {
+    const tier = await tierWith(
+      t,
+      `{name: t, on: [nodes], do: [{type: shell, cwd: FOLDER, commands: ['echo x >> begun; sleep 60']}]}`,
+    );
+    await tier.duckctl("nodes", "add", "web", "10.0.0.1:80");
+    await runsWhen(tier, ([newest]) => newest?.outcome === "started");
+    await until(() => existsSync(join(tier.folder, "begun")), "the command begins");
 
-  await tier.restart();
-  const [run] = await runsWhen(tier, ([newest]) => hasEnded(newest));
+    await tier.restart();
+    const [run] = await runsWhen(tier, ([newest]) => hasEnded(newest));
 
-  assert.equal(run?.outcome, "failed");
-  assert.match(run?.error ?? "", /clusterduck is shutting down/);
-  assert.equal(readFileSync(join(tier.folder, "begun"), "utf8"), "x\n");
-});
+    assert.equal(run?.outcome, "failed");
+    assert.match(run?.error ?? "", /clusterduck is shutting down/);
+    assert.equal(readFileSync(join(tier.folder, "begun"), "utf8"), "x\n");
+  },
+);

@@ -7,6 +7,7 @@ import { createLogger } from "../../common/logging/logger.js";
 import { atEnd } from "../support/at-end.js";
 import { coordinatorYaml, startCoordinatorProgram } from "../support/coordinator-program.js";
 import { runDuckctl, succeed } from "../support/duckctl.js";
+import { longTest } from "../support/effort.js";
 import { until } from "../support/until.js";
 import { startWebServer } from "../support/web-server.js";
 
@@ -98,7 +99,7 @@ test("a node's outage survives a restart of the coordinator, whose own downtime 
   }
 });
 
-test("a coordinator without the method gets an upgrade hint", async (t) => {
+longTest("a coordinator without the method gets an upgrade hint", async (t) => {
   const logger = createLogger({ program: "test", write: () => undefined });
   const server = await createGrpcServer({
     listen: { host: "127.0.0.1", port: 0 },

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { longTest } from "../support/effort.js";
 import { respondWith, startReceiver } from "../support/receiver.js";
 import { startTestTier } from "../support/test-tier.js";
 
@@ -54,7 +55,7 @@ clusters:
   for (const text of shown) assert.doesNotMatch(text, /T0K3N|whsec_/);
 });
 
-test("a trigger can be tried as a dry run, as a test, and as a real run", async (t) => {
+longTest("a trigger can be tried as a dry run, as a test, and as a real run", async (t) => {
   const { url, received } = await startReceiver(t, [respondWith(204)]);
   const tier = await startTestTier({
     yaml: `

@@ -5,12 +5,13 @@ import { once } from "node:events";
 import { test } from "node:test";
 import { promisify } from "node:util";
 
+import { longTest } from "./effort.js";
 import { canListen, freeDnsPort, freePortRange, freePorts } from "./free-port.js";
 import { testProgram } from "./test-program.js";
 
 const PORT_COUNT = 700;
 
-test("no two processes get the same port while both run, and no port is handed out twice", async () => {
+longTest("no two processes get the same port while both run, and no port is handed out twice", async () => {
   const children = [1, 2, 3].map(() => {
     const running = anotherProcess();
     const { stdout } = running.child;
@@ -26,7 +27,7 @@ test("no two processes get the same port while both run, and no port is handed o
   await Promise.all(children.map(({ running }) => running));
 });
 
-test("a process releases its ports when it exits", async () => {
+longTest("a process releases its ports when it exits", async () => {
   const running = anotherProcess();
   running.child.stdin?.end();
   const { stdout } = await running;

@@ -2,11 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RaftCore } from "../raft/core.js";
 import type { RequestId } from "../raft/message.js";
+import { longTest } from "../../../test/support/effort.js";
 import { ProposalQueue } from "./proposals.js";
 
 const MANY = 200_000;
 
-test("any number of proposals that a new leader overwrote are retried in order", async () => {
+longTest("any number of proposals that a new leader overwrote are retried in order", async () => {
   const proposals = new ProposalQueue("c1/1", { maxPendingBytes: Infinity, timeoutMs: 1_000 });
   const core = fakeLeader(1);
   const results = Array.from({ length: MANY }, () => proposals.add(new Uint8Array(0), 0));

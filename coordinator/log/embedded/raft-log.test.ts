@@ -5,6 +5,7 @@ import type { Clock } from "../../../common/async/clock.js";
 import { createLogger, silentLogger } from "../../../common/logging/logger.js";
 import type { Logger } from "../../../common/logging/logger.js";
 import { seededRandom } from "../../../common/async/random.js";
+import { longTest } from "../../../test/support/effort.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { SimulatedProcess } from "../../../test/simulation/failover/process.js";
 import { MemoryNetwork } from "../../../test/support/memory-network.js";
@@ -311,7 +312,7 @@ test("a leader with a full disk transfers leadership, and catches up once there 
   assert.equal(old.status().trouble, undefined);
 });
 
-test("a leader with a stalled disk steps down, and the others continue", async (context) => {
+longTest("a leader with a stalled disk steps down, and the others continue", async (context) => {
   const tier = await openTier(context, 3);
   const old = await tier.leader();
   const disk = tier.disk(tier.idOf(old));

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import type { RaftCore } from "../raft/core.js";
 import type { RequestId } from "../raft/message.js";
+import { longTest } from "../../../test/support/effort.js";
 import { ReadBarriers } from "./read-barriers.js";
 
 const MANY = 100_000;
 
-test("all pending reads share one request, which is sent again if it fails", async () => {
+longTest("all pending reads share one request, which is sent again if it fails", async () => {
   const { reads, questions: requests, core } = setUp();
   const results = Array.from({ length: MANY }, () => reads.add(0));
 
@@ -20,22 +20,25 @@ test("all pending reads share one request, which is sent again if it fails", asy
   assert.deepEqual(new Set(await Promise.all(results)), new Set([7]));
 });
 
-test("a read over the limit is rejected immediately, and reads are accepted again once the others complete", async () => {
-  const { reads, questions: requests, core } = setUp();
-  const waiting = Array.from({ length: MANY }, () => reads.add(0));
+longTest(
+  "a read over the limit is rejected immediately, and reads are accepted again once the others complete",
+  async () => {
+    const { reads, questions: requests, core } = setUp();
+    const waiting = Array.from({ length: MANY }, () => reads.add(0));
 
-  await assert.rejects(reads.add(0), { code: "OVERLOADED", message: /100000 reads are already waiting/ });
-  reads.submit(core);
-  reads.onOutcome({ request: requests[0]!, kind: "confirmed", index: 7 });
-  await Promise.all(waiting);
-  const next = reads.add(0);
-  reads.submit(core);
-  reads.onOutcome({ request: requests[1]!, kind: "confirmed", index: 8 });
+    await assert.rejects(reads.add(0), { code: "OVERLOADED", message: /100000 reads are already waiting/ });
+    reads.submit(core);
+    reads.onOutcome({ request: requests[0]!, kind: "confirmed", index: 7 });
+    await Promise.all(waiting);
+    const next = reads.add(0);
+    reads.submit(core);
+    reads.onOutcome({ request: requests[1]!, kind: "confirmed", index: 8 });
 
-  assert.equal(await next, 8);
-});
+    assert.equal(await next, 8);
+  },
+);
 
-test("queued and in-flight reads time out, and then do not count against the limit", async () => {
+longTest("queued and in-flight reads time out, and then do not count against the limit", async () => {
   const { reads, core } = setUp();
   const inFlight = reads.add(0);
   reads.submit(core);

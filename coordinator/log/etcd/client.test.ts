@@ -1,7 +1,6 @@
 /** Failures of a real etcd's members. Quiet connections are tested in test/long/etcd-store.test.ts. */
 import assert from "node:assert/strict";
 import { cpSync, rmSync } from "node:fs";
-import { test } from "node:test";
 import { temporaryFolder } from "../../../test/support/coordinator-program.js";
 import { longTest } from "../../../test/support/effort.js";
 import { openClient, openLog, startEtcd } from "../../../test/support/etcd-fixture.js";
@@ -26,7 +25,7 @@ async function openWatch(client: EtcdClient) {
   return watch;
 }
 
-test("a keep-alive that times out ends the watches on a frozen member", async (t) => {
+longTest("a keep-alive that times out ends the watches on a frozen member", async (t) => {
   const { etcd, config } = await startEtcd(t);
   const client = openClient(t, config);
   const { id } = await client.grantLease(600);
@@ -56,7 +55,7 @@ longTest("a member without a quorum cancels the watch", async (t) => {
   await assert.rejects(watch.next(), /etcdserver: no leader/);
 });
 
-test("a watch from a compacted revision fails without disturbing the others", async (t) => {
+longTest("a watch from a compacted revision fails without disturbing the others", async (t) => {
   const client = openClient(t, (await startEtcd(t)).config);
   const current = await openWatch(client);
   await client.compact((await client.range(keys.tier)).revision);
@@ -68,19 +67,22 @@ test("a watch from a compacted revision fails without disturbing the others", as
   assert.equal((await current.next()).done, false);
 });
 
-test("a change that an overloaded etcd rejects is reported as not committed, with the cause", async (t) => {
-  const { config } = await startEtcd(t);
-  const log = await openLog(t, config, "c1", { timeoutMs: 300, leaseTtlMs: 60_000 });
-  t.mock.method(EtcdClient.prototype, "transact", async () => {
-    throw classifyEtcdError(new Error("etcdserver: too many requests"), config);
-  });
+longTest(
+  "a change that an overloaded etcd rejects is reported as not committed, with the cause",
+  async (t) => {
+    const { config } = await startEtcd(t);
+    const log = await openLog(t, config, "c1", { timeoutMs: 300, leaseTtlMs: 60_000 });
+    t.mock.method(EtcdClient.prototype, "transact", async () => {
+      throw classifyEtcdError(new Error("etcdserver: too many requests"), config);
+    });
 
-  await assert.rejects(log.propose(Buffer.from("a")), {
-    code: "NOT_LEADER",
-    message: "Cannot commit the change: etcd rejects changes: etcdserver: too many requests",
-    hint: /etcd is overloaded/,
-  });
-});
+    await assert.rejects(log.propose(Buffer.from("a")), {
+      code: "NOT_LEADER",
+      message: "Cannot commit the change: etcd rejects changes: etcdserver: too many requests",
+      hint: /etcd is overloaded/,
+    });
+  },
+);
 
 longTest(
   "a coordinator stops when etcd is restored from a backup, even if no log entry is lost",

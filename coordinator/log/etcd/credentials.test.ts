@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, test } from "node:test";
+import { describe } from "node:test";
 import type { TestContext } from "node:test";
 import { atEnd } from "../../../test/support/at-end.js";
 import { createAuthority } from "../../../test/support/certificates.js";
@@ -35,46 +35,53 @@ async function firstEvents(client: EtcdClient): Promise<number> {
 
 describe("etcd authentication", { concurrency: true }, () => {
   for (const kind of ["simple", "jwt"]) {
-    test(`calls, watches and keep-alives continue through every change, with ${kind} tokens`, async (t) => {
-      const { admin, addUser, grant, revoke, restart } = await startEtcd(t, {
-        flags: kind === "jwt" ? jwtFlags(t) : [],
-      });
-      const config = await addUser();
-      // Separate clients, so that each kind of request is the first to meet the change.
-      const [writer, watcher, holder] = [openClient(t, config), openClient(t, config), openClient(t, config)];
-      const lease = await holder.grantLease(600);
-      const write = () => writer.transact({ success: [put(keys.presence("c1"), "", lease.id)] });
-      const changes: Record<string, () => Promise<unknown>> = {
-        "not enabled yet": async () => undefined,
-        enabled: () => admin("auth/enable"),
-        "user added": () => admin("auth/user/add", { name: "other", password: "other" }),
-        "role added": () => admin("auth/role/add", { name: "other" }),
-        "password changed": async () => {
-          await admin("auth/user/changepw", { name: "duck", password: "second" });
-          writeFileSync(config.user.passwordFile, "second\n");
-        },
-        "permission revoked and granted": async () => {
-          await revoke();
-          await assert.rejects(write(), {
-            code: "PERMISSION_DENIED",
-            hint: /user "duck".* \/clusterduck\/$/,
-          });
-          await grant();
-        },
-        disabled: () => admin("auth/disable"),
-        "enabled again": () => admin("auth/enable"),
-        restarted: () => restart(),
-      };
+    longTest(
+      `calls, watches and keep-alives continue through every change, with ${kind} tokens`,
+      async (t) => {
+        const { admin, addUser, grant, revoke, restart } = await startEtcd(t, {
+          flags: kind === "jwt" ? jwtFlags(t) : [],
+        });
+        const config = await addUser();
+        // Separate clients, so that each kind of request is the first to meet the change.
+        const [writer, watcher, holder] = [
+          openClient(t, config),
+          openClient(t, config),
+          openClient(t, config),
+        ];
+        const lease = await holder.grantLease(600);
+        const write = () => writer.transact({ success: [put(keys.presence("c1"), "", lease.id)] });
+        const changes: Record<string, () => Promise<unknown>> = {
+          "not enabled yet": async () => undefined,
+          enabled: () => admin("auth/enable"),
+          "user added": () => admin("auth/user/add", { name: "other", password: "other" }),
+          "role added": () => admin("auth/role/add", { name: "other" }),
+          "password changed": async () => {
+            await admin("auth/user/changepw", { name: "duck", password: "second" });
+            writeFileSync(config.user.passwordFile, "second\n");
+          },
+          "permission revoked and granted": async () => {
+            await revoke();
+            await assert.rejects(write(), {
+              code: "PERMISSION_DENIED",
+              hint: /user "duck".* \/clusterduck\/$/,
+            });
+            await grant();
+          },
+          disabled: () => admin("auth/disable"),
+          "enabled again": () => admin("auth/enable"),
+          restarted: () => restart(),
+        };
 
-      for (const [name, change] of Object.entries(changes)) {
-        await change();
+        for (const [name, change] of Object.entries(changes)) {
+          await change();
 
-        assert.ok((await write()).succeeded, name);
-        assert.ok((await holder.keepAlive(lease.id, 10_000)) > 0, name);
-        // The log restarts a watch that etcd has canceled.
-        assert.ok((await firstEvents(watcher).catch(() => firstEvents(watcher))) > 0, name);
-      }
-    });
+          assert.ok((await write()).succeeded, name);
+          assert.ok((await holder.keepAlive(lease.id, 10_000)) > 0, name);
+          // The log restarts a watch that etcd has canceled.
+          assert.ok((await firstEvents(watcher).catch(() => firstEvents(watcher))) > 0, name);
+        }
+      },
+    );
   }
 
   longTest("an expired token is replaced without a failed call", async (t) => {

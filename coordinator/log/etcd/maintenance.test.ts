@@ -1,11 +1,11 @@
 /** Compaction and the quota of a real etcd. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { systemClock } from "../../../common/async/clock.js";
 import { silentLogger } from "../../../common/logging/logger.js";
 import { atEnd } from "../../../test/support/at-end.js";
+import { longTest } from "../../../test/support/effort.js";
 import { openClient, openLog, startEtcd } from "../../../test/support/etcd-fixture.js";
 import { until } from "../../../test/support/until.js";
 import type { EtcdClient } from "./client.js";
@@ -41,7 +41,7 @@ async function write(client: EtcdClient, value: Uint8Array | string = ""): Promi
   return (await client.transact({ success: [put(keys.leader, value)] })).header?.revision ?? 0n;
 }
 
-test("the leader compacts etcd's history", async (t) => {
+longTest("the leader compacts etcd's history", async (t) => {
   const client = openClient(t, (await startEtcd(t)).config);
   const old = await write(client);
   await write(client);
@@ -52,7 +52,7 @@ test("the leader compacts etcd's history", async (t) => {
   assert.equal(warnings(), "");
 });
 
-test("a denied compaction is a warning until etcd is compacted by other means", async (t) => {
+longTest("a denied compaction is a warning until etcd is compacted by other means", async (t) => {
   const { admin, addUser } = await startEtcd(t);
   const config = await addUser();
   await admin("auth/enable");
@@ -75,27 +75,30 @@ test("a denied compaction is a warning until etcd is compacted by other means", 
   await until(() => warnings() === "", warnings);
 });
 
-test("an ordinary user is warned before the quota is reached, and of the alarm; compact: false keeps the history", async (t) => {
-  const { admin, addUser } = await startEtcd(t, {
-    flags: ["--quota-backend-bytes", "4000000", "--backend-batch-limit", "1"],
-  });
-  const client = openClient(t, await addUser());
-  await admin("auth/enable");
-  const first = await write(client);
-  const warnings = maintain(t, client, false);
+longTest(
+  "an ordinary user is warned before the quota is reached, and of the alarm; compact: false keeps the history",
+  async (t) => {
+    const { admin, addUser } = await startEtcd(t, {
+      flags: ["--quota-backend-bytes", "4000000", "--backend-batch-limit", "1"],
+    });
+    const client = openClient(t, await addUser());
+    await admin("auth/enable");
+    const first = await write(client);
+    const warnings = maintain(t, client, false);
 
-  while ((await client.status()).dbSize < 3_250_000n) await write(client, randomBytes(20_000));
+    while ((await client.status()).dbSize < 3_250_000n) await write(client, randomBytes(20_000));
 
-  await until(
-    () => /uses 3\.\d MB of its quota of 4\.0 MB.*--quota-backend-bytes/.test(warnings()),
-    warnings,
-  );
-  await assert.rejects(write(client, randomBytes(1_000_000)), { code: "DISK_FULL" });
-  await until(() => /NOSPACE.*alarm disarm/.test(warnings()), warnings);
-  assert.equal(await client.isCompacted(keys.leader, first), false);
-});
+    await until(
+      () => /uses 3\.\d MB of its quota of 4\.0 MB.*--quota-backend-bytes/.test(warnings()),
+      warnings,
+    );
+    await assert.rejects(write(client, randomBytes(1_000_000)), { code: "DISK_FULL" });
+    await until(() => /NOSPACE.*alarm disarm/.test(warnings()), warnings);
+    assert.equal(await client.isCompacted(keys.leader, first), false);
+  },
+);
 
-test("the log's status has the warnings", async (t) => {
+longTest("the log's status has the warnings", async (t) => {
   const { config } = await startEtcd(t, {
     flags: ["--quota-backend-bytes", "1000000", "--backend-batch-limit", "1"],
   });

@@ -1,9 +1,9 @@
 /** Transactions against a real etcd's --max-txn-ops and --max-request-bytes. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { test } from "node:test";
 import type { EtcdConfig } from "../../../common/config/model.js";
 import { ClusterduckError } from "../../../common/errors.js";
+import { longTest } from "../../../test/support/effort.js";
 import { openClient, openLog, readEntries, startEtcd } from "../../../test/support/etcd-fixture.js";
 import { concatPieces } from "../../../test/support/snapshots.js";
 import { EtcdClient } from "./client.js";
@@ -37,7 +37,7 @@ async function recordOf(client: EtcdClient): Promise<TierRecord> {
   return record;
 }
 
-test("batches, large entries and snapshots adapt to low request limits", async (t) => {
+longTest("batches, large entries and snapshots adapt to low request limits", async (t) => {
   const { config } = await startEtcd(t, { flags: LOWEST_LIMITS });
   const log = await openLog(t, config, "c1", { timeoutMs: 60_000 });
   // The last size also exceeds the limit of etcd's gRPC server, which has its own error.
@@ -56,7 +56,7 @@ test("batches, large entries and snapshots adapt to low request limits", async (
   assert.deepEqual(await concatPieces((await other.loadSnapshot())?.data), STATE);
 });
 
-test("a limit that no transaction fits into is reported with the flag to raise", async (t) => {
+longTest("a limit that no transaction fits into is reported with the flag to raise", async (t) => {
   const { config } = await startEtcd(t, { flags: ["--max-txn-ops", "3"] });
   const log = await openLog(t, config, "c1", { timeoutMs: 2_000 });
 
@@ -66,7 +66,7 @@ test("a limit that no transaction fits into is reported with the flag to raise",
   });
 });
 
-test("a restore writes and replaces more IDs than fit into a transaction", async (t) => {
+longTest("a restore writes and replaces more IDs than fit into a transaction", async (t) => {
   const { config } = await startEtcd(t, { flags: LOWEST_LIMITS });
   const client = openClient(t, config);
 
@@ -89,7 +89,7 @@ test("a restore writes and replaces more IDs than fit into a transaction", async
   assert.equal((await client.range(keys.allParts("snapshots"))).kvs.length, second.snapshot?.parts);
 });
 
-test("the first coordinator finishes a restore that was interrupted", async (t) => {
+longTest("the first coordinator finishes a restore that was interrupted", async (t) => {
   const { config } = await startEtcd(t);
   const client = openClient(t, config);
   const transact = client.transact.bind(client);
@@ -113,7 +113,7 @@ test("the first coordinator finishes a restore that was interrupted", async (t) 
   assert.deepEqual(await concatPieces((await log.loadSnapshot())?.data), STATE);
 });
 
-test("a restore changes nothing if a coordinator starts while the operator confirms", async (t) => {
+longTest("a restore changes nothing if a coordinator starts while the operator confirms", async (t) => {
   const { config } = await startEtcd(t);
   await (await openLog(t, config, "c1")).close();
   const client = openClient(t, config);

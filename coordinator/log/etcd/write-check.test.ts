@@ -5,6 +5,7 @@ import type { TestContext } from "node:test";
 import { systemClock } from "../../../common/async/clock.js";
 import type { EtcdConfig } from "../../../common/config/model.js";
 import { ClusterduckError } from "../../../common/errors.js";
+import { longTest } from "../../../test/support/effort.js";
 import { openClient, openLog, startEtcd } from "../../../test/support/etcd-fixture.js";
 import { until } from "../../../test/support/until.js";
 import type { ReplicatedLog } from "../replicated-log.js";
@@ -43,7 +44,7 @@ describe("etcd refuses changes", { concurrency: true }, () => {
     await untilRecovered(log);
   });
 
-  test("the NOSPACE alarm is reported", async (t) => {
+  longTest("the NOSPACE alarm is reported", async (t) => {
     const { etcd, config } = await startEtcd(t);
     const log = await openIdleLog(t, config);
 
@@ -55,19 +56,22 @@ describe("etcd refuses changes", { concurrency: true }, () => {
   });
 });
 
-test("writes that time out while the lease stays alive are reported, and the check changes nothing", async (t) => {
-  const { config } = await startEtcd(t);
-  const log = await openIdleLog(t, config);
-  const client = openClient(t, config);
-  const { tier } = new EtcdKeys(config.prefix);
-  const before = await client.range(tier);
+longTest(
+  "writes that time out while the lease stays alive are reported, and the check changes nothing",
+  async (t) => {
+    const { config } = await startEtcd(t);
+    const log = await openIdleLog(t, config);
+    const client = openClient(t, config);
+    const { tier } = new EtcdKeys(config.prefix);
+    const before = await client.range(tier);
 
-  const stalled = t.mock.method(EtcdClient.prototype, "transact", async () => {
-    throw new ClusterduckError("UNREACHABLE", "No response in time");
-  });
+    const stalled = t.mock.method(EtcdClient.prototype, "transact", async () => {
+      throw new ClusterduckError("UNREACHABLE", "No response in time");
+    });
 
-  await untilReported(log, /No response in time/);
-  stalled.mock.restore();
-  await untilRecovered(log);
-  assert.equal((await client.range(tier)).revision, before.revision);
-});
+    await untilReported(log, /No response in time/);
+    stalled.mock.restore();
+    await untilRecovered(log);
+    assert.equal((await client.range(tier)).revision, before.revision);
+  },
+);

@@ -4,6 +4,7 @@ import { systemClock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { silentLogger } from "../../../common/logging/logger.js";
 import { seededRandom } from "../../../common/async/random.js";
+import { longTest } from "../../../test/support/effort.js";
 import { SimulatedDisk } from "../../../test/support/simulated-disk.js";
 import { concatPieces } from "../../../test/support/snapshots.js";
 import { until } from "../../../test/support/until.js";
@@ -88,7 +89,7 @@ test("recovery discards a torn write, and appends continue after the last comple
   }
 });
 
-test("a flipped bit in synced data is reported as corruption, with file and offset", async () => {
+longTest("a flipped bit in synced data is reported as corruption, with file and offset", async () => {
   const reference = newDisk();
   const storage = await openOn(reference);
   for (let index = 1; index <= 3; index++) await storage.append({ entries: [entry(index, 1, 600)] });

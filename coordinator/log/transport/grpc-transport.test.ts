@@ -9,6 +9,7 @@ import type { GrpcServer } from "../../../common/grpc/server.js";
 import { createLogger, silentLogger } from "../../../common/logging/logger.js";
 import { systemRandom } from "../../../common/async/random.js";
 import { RaftMessageSchema, RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
+import { longTest } from "../../../test/support/effort.js";
 import { freePort } from "../../../test/support/free-port.js";
 import { contentOf, concatPieces } from "../../../test/support/snapshots.js";
 import { until } from "../../../test/support/until.js";
@@ -78,23 +79,26 @@ test("a member of another tier is rejected with the reason", async (context) => 
   assert.deepEqual(two.messages, []);
 });
 
-test("members of different incarnations reject each other, and both report the reason and a hint", async (context) => {
-  const one = await startMember(context, "c1");
-  const two = await startMember(context, "c2", { incarnation: "5eed" });
+longTest(
+  "members of different incarnations reject each other, and both report the reason and a hint",
+  async (context) => {
+    const one = await startMember(context, "c1");
+    const two = await startMember(context, "c2", { incarnation: "5eed" });
 
-  one.follow([two]);
+    one.follow([two]);
 
-  await until(() => one.transport.links()[0]?.isRefused === true, "it is refused");
-  const expected =
-    /Rejected coordinator "c1": it belongs to the original coordinator tier t, but "c2" belongs to a restored copy \(incarnation 5eed\) of coordinator tier t\. recover-quorum or snapshot restore .* duckctl coordinators add NEW_ID/;
-  assert.match(one.transport.links()[0]?.problem ?? "", expected);
-  const [seen] = two.transport.links();
-  assert.deepEqual([seen?.id, seen?.isRefused, seen?.isConnected], ["c1", true, false]);
-  assert.match(seen?.problem ?? "", expected);
-  const snapshot = await one.transport.sendSnapshot(snapshotTo("c2"), contentOf(new Uint8Array(1)));
-  assert.equal(snapshot, false);
-  assert.deepEqual([two.messages, two.snapshots], [[], []]);
-});
+    await until(() => one.transport.links()[0]?.isRefused === true, "it is refused");
+    const expected =
+      /Rejected coordinator "c1": it belongs to the original coordinator tier t, but "c2" belongs to a restored copy \(incarnation 5eed\) of coordinator tier t\. recover-quorum or snapshot restore .* duckctl coordinators add NEW_ID/;
+    assert.match(one.transport.links()[0]?.problem ?? "", expected);
+    const [seen] = two.transport.links();
+    assert.deepEqual([seen?.id, seen?.isRefused, seen?.isConnected], ["c1", true, false]);
+    assert.match(seen?.problem ?? "", expected);
+    const snapshot = await one.transport.sendSnapshot(snapshotTo("c2"), contentOf(new Uint8Array(1)));
+    assert.equal(snapshot, false);
+    assert.deepEqual([two.messages, two.snapshots], [[], []]);
+  },
+);
 
 test("an empty incarnation equals the tier's ID, and an empty tier ID is not compared", async (context) => {
   const one = await startMember(context, "c1");
@@ -133,59 +137,65 @@ test("both ends report a closed stream once, and a failed connection attempt is 
   assert.deepEqual(one.disconnected, []);
 });
 
-test("a removed member is rejected immediately with the reason, but still receives messages", async (context) => {
-  const one = await startMember(context, "c1");
-  const two = await startMember(context, "c2");
-  const removed = new Set<string>();
-  two.transport.restrictTo({
-    isMember: () => true,
-    isRemoved: (id) => removed.has(id),
-    proofFor: () => new Uint8Array(),
-  });
-  one.follow([two]);
-  two.follow([one]);
-  one.transport.send([heartbeatReply("c1", "c2", 1)]);
-  await until(() => two.messages.length === 1, "it was heard");
+longTest(
+  "a removed member is rejected immediately with the reason, but still receives messages",
+  async (context) => {
+    const one = await startMember(context, "c1");
+    const two = await startMember(context, "c2");
+    const removed = new Set<string>();
+    two.transport.restrictTo({
+      isMember: () => true,
+      isRemoved: (id) => removed.has(id),
+      proofFor: () => new Uint8Array(),
+    });
+    one.follow([two]);
+    two.follow([one]);
+    one.transport.send([heartbeatReply("c1", "c2", 1)]);
+    await until(() => two.messages.length === 1, "it was heard");
 
-  removed.add("c1");
-  one.transport.send([heartbeatReply("c1", "c2", 2)]);
-  await until(() => one.transport.links()[0]?.problem != null, "it is told why");
+    removed.add("c1");
+    one.transport.send([heartbeatReply("c1", "c2", 2)]);
+    await until(() => one.transport.links()[0]?.problem != null, "it is told why");
 
-  assert.match(one.transport.links()[0]?.problem ?? "", /"c1" was removed from this tier\. Stop it/);
-  assert.equal(await one.transport.sendSnapshot(snapshotTo("c2"), contentOf(new Uint8Array(10))), false);
-  two.transport.send([heartbeatReply("c2", "c1", 3)]);
-  await until(() => one.messages.length === 1, "it is told that it was removed");
-  assert.deepEqual([two.messages.length, two.snapshots.length], [1, 0]);
-});
+    assert.match(one.transport.links()[0]?.problem ?? "", /"c1" was removed from this tier\. Stop it/);
+    assert.equal(await one.transport.sendSnapshot(snapshotTo("c2"), contentOf(new Uint8Array(10))), false);
+    two.transport.send([heartbeatReply("c2", "c1", 3)]);
+    await until(() => one.messages.length === 1, "it is told that it was removed");
+    assert.deepEqual([two.messages.length, two.snapshots.length], [1, 0]);
+  },
+);
 
-test("messages and snapshots from an unknown peer are rejected until it presents a membership proof", async (context) => {
-  const one = await startMember(context, "c1");
-  const two = await startMember(context, "c2");
-  const key = new Set<string>();
-  const roll = {
-    isMember: () => false,
-    isRemoved: () => false,
-    proofFor: (id: string) => Buffer.from(key.has(id) ? `proof of ${id}` : ""),
-  };
-  two.transport.restrictTo({ ...roll, proofFor: (id) => Buffer.from(`proof of ${id}`) });
-  one.transport.restrictTo(roll);
-  one.follow([two]);
-  one.transport.send([heartbeatReply("c1", "c2", 1)]);
-  await until(() => one.transport.links()[0]?.problem != null, "it is told why");
+longTest(
+  "messages and snapshots from an unknown peer are rejected until it presents a membership proof",
+  async (context) => {
+    const one = await startMember(context, "c1");
+    const two = await startMember(context, "c2");
+    const key = new Set<string>();
+    const roll = {
+      isMember: () => false,
+      isRemoved: () => false,
+      proofFor: (id: string) => Buffer.from(key.has(id) ? `proof of ${id}` : ""),
+    };
+    two.transport.restrictTo({ ...roll, proofFor: (id) => Buffer.from(`proof of ${id}`) });
+    one.transport.restrictTo(roll);
+    one.follow([two]);
+    one.transport.send([heartbeatReply("c1", "c2", 1)]);
+    await until(() => one.transport.links()[0]?.problem != null, "it is told why");
 
-  assert.match(
-    one.transport.links()[0]?.problem ?? "",
-    /"c1" is not a member of this coordinator tier\. Add it/,
-  );
-  assert.equal(await one.transport.sendSnapshot(snapshotTo("c2"), contentOf(new Uint8Array(10))), false);
-  assert.deepEqual([two.messages.length, two.snapshots.length], [0, 0]);
+    assert.match(
+      one.transport.links()[0]?.problem ?? "",
+      /"c1" is not a member of this coordinator tier\. Add it/,
+    );
+    assert.equal(await one.transport.sendSnapshot(snapshotTo("c2"), contentOf(new Uint8Array(10))), false);
+    assert.deepEqual([two.messages.length, two.snapshots.length], [0, 0]);
 
-  key.add("c1");
-  await until(() => one.transport.links()[0]?.isConnected === true, "it has proved that it is one");
-  one.transport.send([heartbeatReply("c1", "c2", 2)]);
-  await until(() => two.messages.length === 1, "it is heard");
-  assert.equal(await one.transport.sendSnapshot(snapshotTo("c2"), contentOf(new Uint8Array(10))), true);
-});
+    key.add("c1");
+    await until(() => one.transport.links()[0]?.isConnected === true, "it has proved that it is one");
+    one.transport.send([heartbeatReply("c1", "c2", 2)]);
+    await until(() => two.messages.length === 1, "it is heard");
+    assert.equal(await one.transport.sendSnapshot(snapshotTo("c2"), contentOf(new Uint8Array(10))), true);
+  },
+);
 
 test("an address that belongs to another member is reported", async (context) => {
   const one = await startMember(context, "c1");
@@ -222,7 +232,7 @@ test("messages beyond the send queue's limit are dropped, and the peer is report
   await until(() => one.unreachable.includes("c2"), "the core is told");
 });
 
-test("entries up to the maximum size arrive intact", async (context) => {
+longTest("entries up to the maximum size arrive intact", async (context) => {
   const one = await startMember(context, "c1");
   const two = await startMember(context, "c2");
   one.follow([two]);

@@ -5,6 +5,7 @@ import { systemClock } from "../../../common/async/clock.js";
 import { createGrpcServer } from "../../../common/grpc/server.js";
 import { silentLogger } from "../../../common/logging/logger.js";
 import { systemRandom } from "../../../common/async/random.js";
+import { longTest } from "../../../test/support/effort.js";
 import { contentOf } from "../../../test/support/snapshots.js";
 import { createTlsTier } from "../../../test/support/tls.js";
 import type { TestTlsTier } from "../../../test/support/tls.js";
@@ -45,7 +46,7 @@ test("no messages are exchanged with a server that presents another member's cer
   assert.deepEqual([one.messages, impostor.messages], [[], []]);
 });
 
-test("an invalid address makes that peer unreachable without affecting the others", async (t) => {
+longTest("an invalid address makes that peer unreachable without affecting the others", async (t) => {
   const one = await startMember(t, { id: "c1", certificate: "c1" });
   const two = await startMember(t, { id: "c2", certificate: "c2" });
 
@@ -61,7 +62,7 @@ test("an invalid address makes that peer unreachable without affecting the other
   assert.equal(isInstalled, false);
 });
 
-test("a snapshot is not sent to a server that presents another member's certificate", async (t) => {
+longTest("a snapshot is not sent to a server that presents another member's certificate", async (t) => {
   const one = await startMember(t, { id: "c1", certificate: "c1" });
   const impostor = await startMember(t, { id: "c2", certificate: "c3" });
   one.transport.setPeers([{ id: "c2", address: impostor.address }]);

@@ -6,6 +6,7 @@ import { bindService } from "../../../common/grpc/service.js";
 import { silentLogger } from "../../../common/logging/logger.js";
 import { systemRandom } from "../../../common/async/random.js";
 import { RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
+import { longTest } from "../../../test/support/effort.js";
 import { until } from "../../../test/support/until.js";
 import type { RaftMessage } from "../raft/message.js";
 import { MAX_ENTRY_BYTES } from "../replicated-log.js";
@@ -75,7 +76,7 @@ test("an entry of the maximum size goes in the next frame despite many queued re
   assert.ok(queue.take().length > 0);
 });
 
-test("a slow peer receives heartbeats while megabytes of entries are queued for it", async (context) => {
+longTest("a slow peer receives heartbeats while megabytes of entries are queued for it", async (context) => {
   const seen: string[] = [];
   const server = await createGrpcServer({
     listen: { host: "127.0.0.1", port: 0 },

@@ -5,6 +5,7 @@ import { create } from "@bufbuild/protobuf";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { CallContext, ServiceClient } from "../../../common/grpc/service.js";
 import { nextTurn } from "../../../common/async/next-turn.js";
+import { longTest } from "../../../test/support/effort.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import {
   InstallSnapshotRequestSchema,
@@ -120,7 +121,7 @@ test("a snapshot with valid chunks but a wrong overall checksum is not installed
   assert.deepEqual(installed, []);
 });
 
-test("the receiver applies back pressure, and its disk error reaches the sender", async () => {
+longTest("the receiver applies back pressure, and its disk error reaches the sender", async () => {
   const { receiver } = receiverOf("c2", async (data) => {
     await (data as AsyncIterable<Uint8Array>)[Symbol.asyncIterator]().next();
     await nextTurn();

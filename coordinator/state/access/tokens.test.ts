@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { longTest } from "../../../test/support/effort.js";
 import { restoreMachine, snapshotOf } from "../../../test/support/snapshots.js";
 import { encodeCommand } from "../codec.js";
 import type { Command } from "../commands.js";
@@ -62,7 +63,7 @@ test("rejected requests do not evict changes from the audit log", () => {
   assert.ok(machine.view.refusals.length <= 2_000);
 });
 
-test("ten thousand requests from one caller do not evict other callers' audit records", () => {
+longTest("ten thousand requests from one caller do not evict other callers' audit records", () => {
   const { machine, apply } = tier();
   const [other, phone] = ['api:client "alice" at 10.0.0.1:9', 'api:token "phone" at 10.0.0.7'];
   apply({ type: "addAccessToken", token: TOKEN }, other);
@@ -129,7 +130,7 @@ test("revoking is idempotent for a token, works for any session ID, and fails fo
   assert.ok(!apply({ type: "revokeAccess", id: "t2" }, "x").isAccepted);
 });
 
-test("expired tokens are evicted to make space for new ones, but valid tokens are not", () => {
+longTest("expired tokens are evicted to make space for new ones, but valid tokens are not", () => {
   const { machine, apply } = tier();
   const make = (id: string, expiresAtMs: number) => [
     apply({ type: "addAccessToken", token: { ...TOKEN, id, expiresAtMs } }, "x").isAccepted,

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { DAY_MS } from "../../../common/text/duration.js";
+import { longTest } from "../../../test/support/effort.js";
 import { fc, runs } from "../../../test/support/properties.js";
 import { reportOf, SCRIPT_START_MS, ScriptedState } from "../../../test/support/scripted-state.js";
 import { restoreMachine, snapshotOf } from "../../../test/support/snapshots.js";
@@ -321,7 +322,7 @@ test("history older than 90 days is dropped, and an outage that began earlier ke
   );
 });
 
-test("a flapping node has a bounded history with exact totals, and its recent past stays exact", () => {
+longTest("a flapping node has a bounded history with exact totals, and its recent past stays exact", () => {
   const script = new ScriptedState(`{${WEB}}`);
   // The node is down for the first minute of every 10. The coordinators are stopped for 5 healthy minutes a day.
   for (let atMs = 0; atMs < day(30); atMs += 10 * MINUTE) {
@@ -346,38 +347,41 @@ test("a flapping node has a bounded history with exact totals, and its recent pa
   }
 });
 
-test("when the shared space is used up, long histories shrink, alike on a coordinator that loaded a snapshot", () => {
-  const addrs = Array.from({ length: 60 }, (_, at) => `n${at}:1`);
-  const keys = addrs.map((addr) => `web/${addr}`);
-  const log: LogEntry[] = [];
-  const script = new ScriptedState(
-    `{${WEB.replace("a:1, b:1", addrs.join())}}`,
-    undefined,
-    (entry) => void log.push(entry),
-  );
-  let long = NO_HISTORY;
-  for (let at = 0; at < 3_440; at++)
-    long = withStatus(long, at % 2 === 0 ? "down" : "healthy", SCRIPT_START_MS + at * MINUTE);
-  Object.assign(script.state, { nodeAvailability: new Map(keys.map((key) => [key, long])) });
-  const flap = (from: number, until: number): void => {
-    for (let at = from; at < until; at++)
-      script.at(at * MINUTE).decide(keys, at % 2 === 0 ? "down" : "healthy");
-  };
+longTest(
+  "when the shared space is used up, long histories shrink, alike on a coordinator that loaded a snapshot",
+  () => {
+    const addrs = Array.from({ length: 60 }, (_, at) => `n${at}:1`);
+    const keys = addrs.map((addr) => `web/${addr}`);
+    const log: LogEntry[] = [];
+    const script = new ScriptedState(
+      `{${WEB.replace("a:1, b:1", addrs.join())}}`,
+      undefined,
+      (entry) => void log.push(entry),
+    );
+    let long = NO_HISTORY;
+    for (let at = 0; at < 3_440; at++)
+      long = withStatus(long, at % 2 === 0 ? "down" : "healthy", SCRIPT_START_MS + at * MINUTE);
+    Object.assign(script.state, { nodeAvailability: new Map(keys.map((key) => [key, long])) });
+    const flap = (from: number, until: number): void => {
+      for (let at = from; at < until; at++)
+        script.at(at * MINUTE).decide(keys, at % 2 === 0 ? "down" : "healthy");
+    };
 
-  flap(3_440, 3_450);
-  const restored = restoreMachine(snapshotOf(script.machine));
-  flap(3_450, 3_600);
-  for (const entry of log.slice(restored.view.index)) restored.apply(entry);
+    flap(3_440, 3_450);
+    const restored = restoreMachine(snapshotOf(script.machine));
+    flap(3_450, 3_600);
+    for (const entry of log.slice(restored.view.index)) restored.apply(entry);
 
-  const size = [...script.state.nodeAvailability.values()].reduce(
-    (sum, record) => sum + historySize(record),
-    0,
-  );
-  assert.ok(size <= SHARED_AVAILABILITY_SIZE + keys.length * OWN_AVAILABILITY_SIZE, `${size} numbers`);
-  assert.deepEqual(restored.view.nodeAvailability, script.state.nodeAvailability);
-  for (const key of keys)
-    assert.equal(reportOf(script.state, key, [0, 3_600 * MINUTE]).time.down, 1_800 * MINUTE);
-});
+    const size = [...script.state.nodeAvailability.values()].reduce(
+      (sum, record) => sum + historySize(record),
+      0,
+    );
+    assert.ok(size <= SHARED_AVAILABILITY_SIZE + keys.length * OWN_AVAILABILITY_SIZE, `${size} numbers`);
+    assert.deepEqual(restored.view.nodeAvailability, script.state.nodeAvailability);
+    for (const key of keys)
+      assert.equal(reportOf(script.state, key, [0, 3_600 * MINUTE]).time.down, 1_800 * MINUTE);
+  },
+);
 
 test("too many gaps are merged, so that none of them becomes healthy time", () => {
   const script = new ScriptedState(`{${WEB}}`).decide(A, "healthy");

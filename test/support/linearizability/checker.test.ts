@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../common/async/random.js";
+import { longTest } from "../effort.js";
 import { checkLinearizability } from "./checker.js";
 import { formatHistory, parseHistory } from "./history.js";
 import type { HistoryAction, HistoryOperation } from "./history.js";
@@ -121,7 +122,7 @@ test("keys are checked separately, and the result names the failing key and oper
   assert.deepEqual(result.stuckAt, bad[1]);
 });
 
-test("generated sequential histories are linearizable, and a corrupted read in them is detected", () => {
+longTest("generated sequential histories are linearizable, and a corrupted read in them is detected", () => {
   let detected = 0;
   for (let seed = 1; seed <= 200; seed++) {
     const generated = makeHistory(seed);
