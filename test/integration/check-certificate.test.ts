@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { createServer as createHttpServer } from "node:http";
 import { connect } from "node:net";
-import { after, test } from "node:test";
+import { after, before, test } from "node:test";
 import type { TestContext } from "node:test";
 import { createServer as createTlsServer } from "node:tls";
 import { Server, ServerCredentials } from "@grpc/grpc-js";
@@ -26,16 +26,23 @@ import type { Observation } from "../../common/model/observation.js";
 import { DAY_MS } from "../../common/text/duration.js";
 import { atEnd } from "../support/at-end.js";
 import { createAuthority } from "../support/certificates.js";
+import type { TestAuthority, TestCertificate } from "../support/certificates.js";
 import { makeCheck, runOnce } from "../support/check-context.js";
 import { listenForTest } from "../support/listening.js";
 import { startRedis } from "../support/redis-server.js";
 import { until } from "../support/until.js";
 
-const authority = createAuthority();
-after(() => authority.remove());
-const expiring = authority.issue(["IP:127.0.0.1"], { days: 5 });
-const renewed = authority.issue(["IP:127.0.0.1"], { days: 90 });
-const verified = { ca_file: authority.caFile };
+let authority: TestAuthority | undefined;
+let expiring: TestCertificate;
+let renewed: TestCertificate;
+const verified = { ca_file: "" };
+before(() => {
+  authority = createAuthority();
+  expiring = authority.issue(["IP:127.0.0.1"], { days: 5 });
+  renewed = authority.issue(["IP:127.0.0.1"], { days: 90 });
+  verified.ca_file = authority.caFile;
+});
+after(() => authority?.remove());
 
 type Case = readonly [
   type: CheckType,
@@ -80,13 +87,13 @@ for (const [type, create, startBackend, options] of CASES) {
         return isWanted((Date.parse(seen.facts?.[EXPIRY_FACT] ?? "") - Date.now()) / DAY_MS) && seen;
       }, "the check reports the certificate");
 
-    const before = await runUntil((daysLeft) => daysLeft <= 5);
+    const beforeRenewal = await runUntil((daysLeft) => daysLeft <= 5);
     front.setSecureContext(renewed);
     skippedMs = 60_000;
     const afterRenewal = await runUntil((daysLeft) => daysLeft > 80);
 
-    assert.ok(before.outcome === "passed" && afterRenewal.outcome === "passed");
-    assert.match(before.warnings?.join() ?? "", /^certificate expires in [45] days, at /);
+    assert.ok(beforeRenewal.outcome === "passed" && afterRenewal.outcome === "passed");
+    assert.match(beforeRenewal.warnings?.join() ?? "", /^certificate expires in [45] days, at /);
     assert.equal(afterRenewal.warnings, undefined);
   });
 }

@@ -17,7 +17,9 @@ import { startEnvoy } from "../support/envoy.js";
 import { envoyConfig } from "../support/envoy-golden.js";
 import { freePort } from "../support/free-port.js";
 import { clusterSlice, haproxyConfig, nodeSlice, viewOf } from "../support/haproxy-views.js";
+import { needProgram } from "../support/needs.js";
 import { nginxConfig } from "../support/nginx-golden.js";
+import { temporaryPaths } from "../support/nginx.js";
 import { startRendered, renderedText, writeNginxFile } from "../support/rendered-proxy.js";
 import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
@@ -138,7 +140,7 @@ test("the zones of nginx include files do not collide with the user's, or betwee
     path,
     `include /etc/nginx/modules-enabled/*.conf; pid ${folder}/pid;
 events {}
-http { access_log off; limit_conn_zone $host zone=web:1m;\n${included("http")}}
+http { access_log off; ${temporaryPaths(folder)} limit_conn_zone $host zone=web:1m;\n${included("http")}}
 stream {\n${included("tcp")}}`,
   );
 
@@ -187,6 +189,7 @@ test("nginx accepts two frontends on the IPv6 wildcard", async (t) => {
 });
 
 async function assertNginxAccepts(t: TestContext, path: string): Promise<void> {
+  needProgram("nginx");
   const target = { program: "nginx", path, extraFiles: [], reload: { kind: "none" } } as const;
   assert.deepEqual(await validateStagedFile(target, path, t.signal), { kind: "valid", warnings: [] });
 }

@@ -21,6 +21,7 @@ import { freePort, freePorts } from "../support/free-port.js";
 import { startHaproxy } from "../support/haproxy.js";
 import { startHaproxyFixture } from "../support/haproxy-fixture.js";
 import { nodeSlice } from "../support/haproxy-views.js";
+import { needProgram } from "../support/needs.js";
 import { runProgram } from "../support/program.js";
 import { until } from "../support/until.js";
 
@@ -29,6 +30,7 @@ const signal = new AbortController().signal;
 longTest(
   "without any coordinator, a dead server leaves HAProxy's rotation within seconds and returns when it recovers",
   async (t) => {
+    needProgram("haproxy");
     const dir = await temporaryFolder(t, "duck-ac-");
     const [one = 0, other = 0, front = 0, grpc = 0, agentCheck = 0] = await freePorts(5);
     const path = join(dir, "haproxy.cfg");

@@ -24,6 +24,7 @@ import {
   workerOf,
 } from "../support/haproxy-fixture.js";
 import { haproxyConfig, nodeSlice, proxyTarget } from "../support/haproxy-views.js";
+import { needProgram } from "../support/needs.js";
 import { startWebServer, type WebServer } from "../support/web-server.js";
 
 const signal = new AbortController().signal;
@@ -294,6 +295,7 @@ test("the file keeps its permissions", async (t) => {
 });
 
 test("a marker block in the user's own file is applied through the stats socket and a reload command", async (t) => {
+  needProgram("haproxy");
   const dir = await temporaryFolder(t, "duck-ha-");
   const [first, second] = [await startWebServer(), await startWebServer()];
   atEnd(t, () => Promise.all([first.stop(), second.stop()]));
@@ -373,6 +375,7 @@ test("a marker block in the user's own file is applied through the stats socket 
 });
 
 test("a file rendered for many hosts gets this host's stats socket, so that states change without a reload", async (t) => {
+  needProgram("haproxy");
   const dir = await temporaryFolder(t, "duck-ha-");
   const web = await startWebServer();
   atEnd(t, () => web.stop());
@@ -437,6 +440,7 @@ test("with reload: none, the error asks for a manual reload until HAProxy has lo
 });
 
 test("an include file is loaded with the user's own file, and reloaded with SIGUSR2 through the pid file", async (t) => {
+  needProgram("haproxy");
   const dir = await temporaryFolder(t, "duck-ha-");
   const web = await startWebServer();
   atEnd(t, () => web.stop());

@@ -14,6 +14,7 @@ import { freePort } from "../support/free-port.js";
 import { isOlderThanTwo, startHaproxy, type HaproxyServer } from "../support/haproxy.js";
 import { distinctResponses, bundleOf, workerOf } from "../support/haproxy-fixture.js";
 import { haproxyConfig, nodeSlice, proxyTarget } from "../support/haproxy-views.js";
+import { needProgram } from "../support/needs.js";
 import { until } from "../support/until.js";
 import { startWebServer, type WebServer } from "../support/web-server.js";
 
@@ -141,6 +142,7 @@ async function withStatsSocket(
   t: TestContext,
   reloadOf: (host: Host) => ReloadConfig,
 ): Promise<WithStatsSocket> {
+  needProgram("haproxy");
   const dir = await temporaryFolder(t, "duck-ha-");
   const webs = [await startWebServer(), await startWebServer()];
   atEnd(t, () => Promise.all(webs.map((web) => web.stop())));

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { chmod, readFile, rm, writeFile } from "node:fs/promises";
 import { createServer } from "node:net";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
 
 import type { Applier, Bundle } from "../../appliers/applier.js";
@@ -19,7 +19,7 @@ import { distinctResponses, bundleOf } from "../support/haproxy-fixture.js";
 import { nodeSlice, proxyTarget } from "../support/haproxy-views.js";
 import { needProgram } from "../support/needs.js";
 import { SmallDisk } from "../support/small-disk.js";
-import { startNginx } from "../support/nginx.js";
+import { startNginx, temporaryPaths } from "../support/nginx.js";
 import type { NginxServer } from "../support/nginx.js";
 import { nginxConfig } from "../support/nginx-golden.js";
 import { until } from "../support/until.js";
@@ -220,6 +220,7 @@ test("an applier that was killed between writing and reloading performs the relo
 });
 
 test("when nginx is killed, the new file is written and takes effect at its next start", async (t) => {
+  needProgram("nginx");
   const { apply, nginx, path, pidFile, answering, webs } = await serving(t);
   await nginx.crash();
 
@@ -291,6 +292,7 @@ test("a hung validator does not block a later change", async (t) => {
 });
 
 test("an nginx that is killed during a reload restarts with a working file", async (t) => {
+  needProgram("nginx");
   const { apply, nginx, path, pidFile, answering, webs } = await serving(t);
   const before = await readFile(path, "utf8");
 
@@ -315,6 +317,7 @@ test("the lines between the markers in the user's own file are managed, unless t
     "error_log stderr;",
     "events {}",
     "http {",
+    temporaryPaths(dirname(path)),
     "  access_log off; # of a person",
     "  upstream web {",
     "    #<servers>",
@@ -349,7 +352,7 @@ test("bytes outside the markers and the file's ACL survive an update and a rollb
   const { path, pidFile, port, make, webs, start } = await createFixture(t);
   const [first = "", second = ""] = webs.map((web) => web.addr);
   // Latin-1, UTF-8, a truncated UTF-8 sequence and a byte order mark, with Windows line endings.
-  const head = `# \xe4 \xc3\xa4 \xe2\x82 \xef\xbb\xbf\r\npid ${pidFile};\r\nerror_log stderr;\r\nevents {}\r\nhttp {\r\naccess_log off;\r\nupstream web {\r\n#<servers>\r\n`;
+  const head = `# \xe4 \xc3\xa4 \xe2\x82 \xef\xbb\xbf\r\npid ${pidFile};\r\nerror_log stderr;\r\nevents {}\r\nhttp {\r\n${temporaryPaths(dirname(path))}\r\naccess_log off;\r\nupstream web {\r\n#<servers>\r\n`;
   const tail = `#</servers>\r\n}\r\nserver { listen 127.0.0.1:${port}; location = /men\xfc { return 204; } }\r\n} # \xff\n`;
   await writeFile(path, `${head}server ${first};\r\n${tail}`, "latin1");
   execFileSync("setfacl", ["-m", "u:4711:rw", path]);
@@ -373,7 +376,7 @@ test("an include file is validated in place, and is reported if nginx does not i
   const [first = "", second = ""] = webs.map((web) => web.addr);
   const main = join(folder, "main.conf");
   const path = join(folder, "upstreams.conf");
-  const rest = `pid ${pidFile};\nerror_log stderr;\nevents {}\nhttp {\n  access_log off;\n`;
+  const rest = `pid ${pidFile};\nerror_log stderr;\nevents {}\nhttp {\n  ${temporaryPaths(folder)}\n  access_log off;\n`;
   const listening = `  server { listen 127.0.0.1:${port}; location / { proxy_pass http://web; } }\n`;
   await writeFile(main, `${rest}  upstream web { server ${first}; }\n${listening}}\n`);
   await start(main);
@@ -453,6 +456,7 @@ type Fixture = {
 
 /** @param home The folder that clusterduck writes to. Defaults to the test's temporary folder. */
 async function createFixture(t: TestContext, home?: string): Promise<Fixture> {
+  needProgram("nginx");
   const folder = await temporaryFolder(t, "duck-nginx-");
   const webs = await Promise.all([startWebServer(), startWebServer()]);
   atEnd(t, () => Promise.all(webs.map((web) => web.stop())));

@@ -10,6 +10,7 @@ import { atEnd } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
 import { freePort, freePorts } from "../support/free-port.js";
+import { needProgram } from "../support/needs.js";
 import { startRedis } from "../support/redis-server.js";
 import type { RedisServer, RedisServerOptions } from "../support/redis-server.js";
 import { SERVED_PROXIES } from "../support/served-proxies.js";
@@ -144,6 +145,7 @@ async function serve(
 ): Promise<{ readonly tier: TestTier; readonly port: number }> {
   const other = await redis(t);
   const [port = 0, otherPort = 0] = await freePorts(2);
+  needProgram(kind);
   const { balancer, file, start } = SERVED_PROXIES[kind];
   const frontends = `cache: {bind: "127.0.0.1:${port}", role: primary}, other: {bind: "127.0.0.1:${otherPort}", role: primary}`;
   const target = file === "" ? "" : `${file}, ${SLOW_TIMERS}, `;

@@ -11,6 +11,7 @@ import { Redis } from "ioredis";
 import { atEnd } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
 import { freePort } from "../support/free-port.js";
+import { needProgram } from "../support/needs.js";
 import { startRedis } from "../support/redis-server.js";
 import type { RedisServer } from "../support/redis-server.js";
 import { SERVED_PROXIES } from "../support/served-proxies.js";
@@ -18,6 +19,7 @@ import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 
 test("repeated switchovers under continuous writes lose no acknowledged write", async (t) => {
+  needProgram("haproxy");
   const servers = await startReplicated(t);
   const port = await freePort();
   const tier = await startTestTier({

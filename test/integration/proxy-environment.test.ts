@@ -23,7 +23,8 @@ import { freePort } from "../support/free-port.js";
 import { isOlderThanTwo, startHaproxy } from "../support/haproxy.js";
 import { bundleOf, fetchText, startHaproxyFixture, workerOf } from "../support/haproxy-fixture.js";
 import { haproxyConfig, nodeSlice, proxyTarget } from "../support/haproxy-views.js";
-import { startNginx } from "../support/nginx.js";
+import { needProgram } from "../support/needs.js";
+import { startNginx, temporaryPaths } from "../support/nginx.js";
 import { nginxConfig } from "../support/nginx-golden.js";
 import { until } from "../support/until.js";
 import { startWebServer } from "../support/web-server.js";
@@ -65,6 +66,7 @@ test(
   "HAProxy follows a host name to its new address, and keeps the last address when resolution fails",
   { skip: needsRoot },
   async (t) => {
+    needProgram("haproxy");
     const folder = await temporaryFolder(t, "duck-pl-");
     const { resolveTo, before: withNames } = await privateHostsFile(folder, "127.0.0.11");
     const before = await serveText(t, "before", { host: "127.0.0.11", port: await freePort() });
@@ -121,6 +123,8 @@ test(
   "haproxy/haproxy 508, NginxProxyManager/nginx-proxy-manager 1021: proxies use the address that works, not an unreachable IPv6 address or a container's old one",
   { skip: needsRoot },
   async (t) => {
+    needProgram("haproxy");
+    needProgram("nginx");
     const folder = await temporaryFolder(t, "duck-pl-");
     const unreachable = "2001:db8::1";
     const { resolveTo, before: withNames } = await privateHostsFile(folder, unreachable, "127.0.0.11");
@@ -186,6 +190,7 @@ test(
   "an HAProxy in a chroot reaches Unix sockets inside and outside it, also after they are recreated",
   { skip: needsRoot },
   async (t) => {
+    needProgram("haproxy");
     const folder = await temporaryFolder(t, "duck-pl-");
     const jail = join(folder, "jail");
     await mkdir(jail);
@@ -285,6 +290,7 @@ test("a missing chroot directory, which HAProxy's own check ignores, is detected
 });
 
 test("nginx's files are validated with the prefix that it was started with", async (t) => {
+  needProgram("nginx");
   const folder = await temporaryFolder(t, "duck-pl-");
   const web = await startWebServer();
   atEnd(t, () => web.stop());
@@ -297,7 +303,7 @@ test("nginx's files are validated with the prefix that it was started with", asy
   const server = `server { listen 127.0.0.1:${port}; location / { proxy_pass http://web; } }`;
   await writeFile(
     main,
-    `pid logs/nginx.pid;\nevents {}\nhttp {\n  access_log logs/access.log;\n  include servers.conf;\n  ${server}\n}\n`,
+    `pid logs/nginx.pid;\nevents {}\nhttp {\n  ${temporaryPaths(".")}\n  access_log logs/access.log;\n  include servers.conf;\n  ${server}\n}\n`,
   );
   await writeFile(path, "upstream web { server 127.0.0.1:1; }\n");
   const nginx = await startNginx({ file: "conf/nginx.conf", pidFile, prefix: folder });

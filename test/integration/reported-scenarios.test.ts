@@ -26,6 +26,7 @@ import { freePort } from "../support/free-port.js";
 import { startHaproxy } from "../support/haproxy.js";
 import { distinctResponses, bundleOf, fetchText } from "../support/haproxy-fixture.js";
 import { haproxyConfig, nodeSlice, proxyTarget } from "../support/haproxy-views.js";
+import { needProgram } from "../support/needs.js";
 import { startNginx } from "../support/nginx.js";
 import { startRedis } from "../support/redis-server.js";
 import { startTestTier } from "../support/test-tier.js";
@@ -58,6 +59,7 @@ test(
   "nginx-proxy/docker-gen 629: a proxy sees changes of a file that is bind-mounted into its container",
   { skip: process.getuid?.() === 0 ? false : "to mount a file needs root" },
   async (t) => {
+    needProgram("haproxy");
     const folder = await temporaryFolder(t, "duck-re-");
     const [path, mounted] = [join(folder, "haproxy.cfg"), join(folder, "container.cfg")];
     const masterSocket = join(folder, "m.sock");
@@ -90,6 +92,7 @@ test(
 longTest(
   "haproxytech/dataplaneapi 318, 374: a file in HAProxy's configuration folder can use named defaults from another file",
   async (t) => {
+    needProgram("haproxy");
     const folder = await temporaryFolder(t, "duck-re-");
     const [parts, masterSocket] = [join(folder, "conf.d"), join(folder, "m.sock")];
     const path = join(parts, "01-web.cfg");
@@ -123,6 +126,7 @@ longTest(
 longTest(
   "kubernetes/ingress-nginx 1537: a service without servers does not block nginx updates for other services",
   async (t) => {
+    needProgram("nginx");
     const webs = [await startWebServer(), await startWebServer()];
     atEnd(t, () => Promise.all(webs.map((web) => web.stop())));
     const [port, other] = [await freePort(), await freePort()];

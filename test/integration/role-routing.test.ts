@@ -14,6 +14,7 @@ import { coordinatorYaml, startCoordinatorProgram } from "../support/coordinator
 import { runDuckctl, succeed } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
 import { freePorts } from "../support/free-port.js";
+import { needProgram } from "../support/needs.js";
 import { runProgram } from "../support/program.js";
 import { startRoleNode } from "../support/role-node.js";
 import type { RoleNode } from "../support/role-node.js";
@@ -104,6 +105,7 @@ for (const kind of ["haproxy", "nginx", "envoy"] as const) {
   longTest(`${kind}: clients leave a demoted primary without waiting for fall`, async (t) => {
     const [a, b] = [await startRoleNode(t, "primary"), await startRoleNode(t, "replica")];
     const [writes = 0, reads = 0] = await freePorts(2);
+    needProgram(kind);
     const { balancer, file, start } = SERVED_PROXIES[kind];
     const frontends = `db: {bind: "127.0.0.1:${writes}", role: primary}, reads: {bind: "127.0.0.1:${reads}", cluster: db, role: replica}`;
     const tier = await startTestTier({

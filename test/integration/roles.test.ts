@@ -6,6 +6,7 @@ import { atEnd } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
 import { quickIf } from "../support/effort.js";
 import { freePorts } from "../support/free-port.js";
+import { needProgram } from "../support/needs.js";
 import { startRedis } from "../support/redis-server.js";
 import { SERVED_PROXIES } from "../support/served-proxies.js";
 import { startTestTier } from "../support/test-tier.js";
@@ -20,6 +21,7 @@ for (const kind of ["haproxy", "nginx", "envoy"] as const) {
       const second = await startRedis({ config: { replicaof: `127.0.0.1 ${first.port}` } });
       atEnd(t, () => second.stop());
       const [writes = 0, reads = 0] = await freePorts(2);
+      needProgram(kind);
       const { balancer, file, start } = SERVED_PROXIES[kind];
       const tier = await startTestTier({
         yaml: `

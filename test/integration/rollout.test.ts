@@ -10,6 +10,7 @@ import { atEnd } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
 import { startEnvoy } from "../support/envoy.js";
 import { freePort } from "../support/free-port.js";
+import { needProgram } from "../support/needs.js";
 import { SERVED_PROXIES } from "../support/served-proxies.js";
 import { startSteadyLoad } from "../support/steady-load.js";
 import { startTestTier } from "../support/test-tier.js";
@@ -19,6 +20,7 @@ import { startWebServer } from "../support/web-server.js";
 import type { WebServer } from "../support/web-server.js";
 
 test("settings that fail most requests are rolled back, node changes still apply, and an operator can override the rollback", async (t) => {
+  needProgram("haproxy");
   const port = await freePort();
   const [first, second] = await startWebServers(t);
   const yaml = (options: string): string =>

@@ -20,6 +20,7 @@ import { runDuckctl } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
 import { freeDnsPort, freePorts } from "../support/free-port.js";
 import { startHaproxy } from "../support/haproxy.js";
+import { needProgram } from "../support/needs.js";
 import { postgresBin, psql, startPatroni } from "../support/patroni.js";
 import type { PatroniCluster, PatroniRoles } from "../support/patroni.js";
 import { until } from "../support/until.js";
@@ -114,6 +115,7 @@ type Block = (typeof PAGE)[number] | undefined;
 
 /** Runs the example with the addresses and paths of this test, and with a check timeout that outlasts any stall. */
 async function startClusterduck(t: TestContext, patroni: PatroniCluster) {
+  needProgram("haproxy");
   const folder = temporaryFolder(t);
   const [file, masterSocket] = [join(folder, "haproxy.cfg"), join(folder, "master.sock")];
   const [writePort = 0, readPort = 0] = await freePorts(2);

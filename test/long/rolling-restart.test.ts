@@ -12,6 +12,7 @@ import { succeed } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
 import { freePorts } from "../support/free-port.js";
 import { startHaproxy } from "../support/haproxy.js";
+import { needProgram } from "../support/needs.js";
 import { runProgram } from "../support/program.js";
 import { startRedis } from "../support/redis-server.js";
 import { startSteadyLoad } from "../support/steady-load.js";
@@ -132,6 +133,7 @@ async function startInstallation(
   t: TestContext,
   ports: { webPort: number; redisPort: number; webPorts: readonly number[]; redisPorts: readonly number[] },
 ) {
+  needProgram("haproxy");
   const tier = await startCoordinatorTier(t, {
     yaml: `
 clusters:

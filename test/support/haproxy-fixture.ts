@@ -16,6 +16,7 @@ import { atEnd, temporaryFolder } from "./at-end.js";
 import { freePort } from "./free-port.js";
 import { startHaproxy, type HaproxyServer } from "./haproxy.js";
 import { clusterSlice, haproxyConfig, nodeSlice, proxyTarget, viewOf } from "./haproxy-views.js";
+import { needProgram } from "./needs.js";
 import { startWebServer, type WebServer } from "./web-server.js";
 
 /** Builds a bundle for these nodes. `port` is the port of HAProxy's frontend. */
@@ -45,6 +46,7 @@ export async function startHaproxyFixture(
   t: TestContext,
   options: { readonly webs: number; readonly home?: string },
 ): Promise<HaproxyFixture> {
+  needProgram("haproxy");
   const dir = await temporaryFolder(t, "duck-ha-");
   const webs = await Promise.all(Array.from({ length: options.webs }, startWebServer));
   atEnd(t, () => Promise.all(webs.map((web) => web.stop())));

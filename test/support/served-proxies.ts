@@ -7,6 +7,7 @@ import { startNginx } from "./nginx.js";
 import type { TestTier } from "./test-tier.js";
 
 type ServedProxy = {
+  readonly program: "haproxy" | "nginx" | "envoy";
   /** The YAML keys that set the type and mode of the load balancer `edge`. `PORT` is a placeholder for a free port. */
   readonly balancer: string;
   /**
@@ -25,6 +26,7 @@ type ServedProxy = {
 /** A real proxy of each kind, for running the same test against all of them. */
 export const SERVED_PROXIES = {
   haproxy: {
+    program: "haproxy",
     balancer: "type: haproxy, mode: file",
     file: "path: FOLDER/haproxy.cfg, reload: {master: FOLDER/m.sock}",
     keepsConnections: true,
@@ -32,6 +34,7 @@ export const SERVED_PROXIES = {
       startHaproxy({ files: [join(folder, "haproxy.cfg")], masterSocket: join(folder, "m.sock") }),
   },
   envoy: {
+    program: "envoy",
     balancer: "type: envoy",
     file: "",
     keepsConnections: true,
@@ -42,12 +45,14 @@ export const SERVED_PROXIES = {
     },
   },
   "envoy with files": {
+    program: "envoy",
     balancer: "type: envoy, mode: file, admin: 127.0.0.1:PORT",
     file: "path: FOLDER/envoy.yaml",
     keepsConnections: true,
     start: ({ folder }) => startEnvoy({ file: join(folder, "envoy.yaml") }),
   },
   nginx: {
+    program: "nginx",
     balancer: "type: nginx, mode: file",
     file: "path: FOLDER/nginx.conf, reload: {pid_file: FOLDER/nginx.pid}",
     keepsConnections: false,
