@@ -17,7 +17,7 @@ import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { freePort } from "../support/free-port.js";
 import { distinctResponses, bundleOf } from "../support/haproxy-fixture.js";
 import { nodeSlice, proxyTarget } from "../support/haproxy-views.js";
-import { needProgram } from "../support/needs.js";
+import { needOwnResolver, needProgram } from "../support/needs.js";
 import { SmallDisk } from "../support/small-disk.js";
 import { startNginx, temporaryPaths } from "../support/nginx.js";
 import type { NginxServer } from "../support/nginx.js";
@@ -424,6 +424,7 @@ test("an nginx that was started with another file is reported", async (t) => {
 });
 
 test("a server with an unresolvable name is omitted and reported, and the other servers keep working", async (t) => {
+  needOwnResolver();
   const { port, webs, make, answering } = await serving(t);
   const nodes = ["nowhere.invalid:80", webs[0]?.addr ?? ""].map((addr) => nodeSlice(addr));
   const bundle = bundleOf(configOn(port), nodes);

@@ -19,6 +19,12 @@ export function needCommand(name: string): string {
   return findCommand([name]) ?? skipTest(`${name} is not installed`);
 }
 
+/** For a test that expects a lookup to fail with "no such name". The host's resolver may respond otherwise, or never. */
+export function needOwnResolver(): void {
+  if (process.env["DUCK_TESTS_RESOLVER"] === undefined)
+    skipTest("needs the resolver in the namespace of npm test");
+}
+
 /** The runner counts a test that throws this error as skipped. */
 export function skipTest(reason: string): never {
   throw Object.assign(new Error(reason), { code: "ERR_TEST_NEEDS" });
