@@ -1,14 +1,22 @@
 /** Compiles all tests once. Compiling the tree in each test process would take longer than most tests do. */
 import { build } from "esbuild";
-import { readFileSync, readdirSync } from "node:fs";
+import { readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { pathToFileURL } from "node:url";
 
 import { COLLECT_URL, ROOT } from "./parts.mjs";
 
+/** These packages have many files, so they load much faster from a bundle. Others may depend on their location. */
+const BUNDLED = /^(@bufbuild\/protobuf|diff|fastify|nodemailer|prom-client|undici|yaml|zod)$/;
+const REQUIRE = `import { createRequire as __createRequire } from "node:module";
+const require = __createRequire(import.meta.url), __filename = "";`;
+
 /** @param {{ files: readonly string[], outdir: string }} options */
 export async function bundleTests({ files, outdir }) {
   const programs = readdirSync(join(ROOT, "test", "support")).filter((name) => name.endsWith("-program.ts"));
+  const { devDependencies } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
+  // Without this file, Node first tries to compile every module as CommonJS.
+  writeFileSync(join(outdir, "package.json"), '{ "type": "module" }');
   await build({
     absWorkingDir: ROOT,
     entryPoints: [
@@ -21,7 +29,8 @@ export async function bundleTests({ files, outdir }) {
     outbase: ROOT,
     bundle: true,
     splitting: true,
-    packages: "external",
+    external: Object.keys(devDependencies).filter((name) => !BUNDLED.test(name)),
+    banner: { js: REQUIRE },
     platform: "node",
     format: "esm",
     target: "node20.19",

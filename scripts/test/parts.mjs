@@ -123,7 +123,7 @@ export function testParts({ files, folder, hasLongTests, recorded }) {
     writeFileSync(entry, entryProgram(members, isSkipped));
     return {
       name: `${units[0]}${units.length > 1 ? ` and ${units.length - 1} more` : ""}`,
-      command: [process.execPath, "--enable-source-maps", `--test-reporter=${REPORTER_URL}`, entry],
+      command: [process.execPath, `--test-reporter=${REPORTER_URL}`, entry],
       lane,
       files: members,
       seconds,

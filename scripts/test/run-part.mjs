@@ -8,6 +8,7 @@ import { createInterface } from "node:readline";
 import { cpuMeter } from "./cpu.mjs";
 import { EVENTS_FD } from "./events.mjs";
 import { ROOT } from "./parts.mjs";
+import { withSourceLocations } from "./source-locations.mjs";
 
 /** @typedef {import("./events.mjs").Outcome} Outcome */
 /** @typedef {import("./events.mjs").PartEvent} PartEvent */
@@ -105,7 +106,8 @@ async function execute({ name, command, lane, files }, { folder, env, prefix, re
     events.push(event);
     timer.refresh();
     if (event.kind === "passed" || event.kind === "skipped") report(event);
-    if (event.kind === "failed") report({ ...event, detail: `${event.detail}\n${output()}` });
+    if (event.kind === "failed")
+      report({ ...event, detail: withSourceLocations(`${event.detail}\n${output()}`) });
     if (event.kind !== "finished" || event.name !== files.at(-1)) return;
     clearTimeout(timer);
     const isAborted = events.some((each) => "isAborted" in each);

@@ -5,13 +5,14 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 import { findIsolation } from "../../scripts/test/namespace/index.mjs";
+import { skipTest } from "../support/needs.js";
 import { sampleSuite } from "../support/sample-suite.js";
 
 const CI = { CI: "true" };
 
 function needIsolation(): void {
   const { problem } = findIsolation();
-  if (problem !== null) throw Object.assign(new Error(problem), { code: "ERR_TEST_NEEDS" });
+  if (problem !== null) skipTest(problem);
 }
 
 test("every kind of skip is listed with its reason, and fails in CI", async (t) => {
@@ -51,11 +52,12 @@ test("a failure is printed while its file still runs", { timeout: 120_000 }, asy
       test("second", async () => { while (!fs.existsSync("seen")) await new Promise((done) => setTimeout(done, 20)); });`,
   });
 
-  const { code, totals } = await run([], {}, (out) => {
-    if (out.includes("FAILED test/a.test.ts: first")) writeFileSync(join(folder, "seen"), "");
+  const { code, totals, out } = await run([], {}, (soFar) => {
+    if (soFar.includes("FAILED test/a.test.ts: first")) writeFileSync(join(folder, "seen"), "");
   });
 
   assert.deepEqual([code, totals], [1, "1 passed, 1 failed, 0 skipped"]);
+  assert.ok(out.includes(`${folder}/test/a.test.ts:5:`), out);
 });
 
 test("--repeat fails for one failed run, although the later runs pass", async (t) => {

@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import fc from "fast-check";
 import type { RunDetails } from "fast-check";
 
+import { withSourceLocations } from "../../scripts/test/source-locations.mjs";
 import { isAll } from "./effort.js";
 
 const DEFAULT_SEED = 1;
@@ -26,7 +27,7 @@ export function runs(count: number): { readonly numRuns: number } {
 function throwWithCommand(details: RunDetails<unknown>): void {
   if (!details.failed) return;
   // In `npm test`, many test files share a process, so take the file from the stack rather than from argv.
-  const frame = /(?:file:\/\/)?\/.*\.test\.ts(?=:\d)/.exec(new Error().stack ?? "")?.[0];
+  const frame = /(?:file:\/\/)?\/.*\.test\.ts(?=:\d)/.exec(withSourceLocations(new Error().stack ?? ""))?.[0];
   const testFile = frame?.startsWith("file:") ? fileURLToPath(frame) : frame;
   const file = relative(process.cwd(), testFile ?? process.argv[1] ?? "FILE");
   const allPrefix = isAll ? "DUCK_TESTS_ALL=1 " : "";
