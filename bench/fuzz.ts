@@ -6,7 +6,7 @@
  */
 import { parseArgs } from "node:util";
 import { startOnDamagedDisks } from "../test/fuzz/damaged-disk.js";
-import { LONGEST_TURN_MS, fuzz } from "../test/fuzz/fuzz.js";
+import { fuzz } from "../test/fuzz/fuzz.js";
 
 const { values } = parseArgs({
   options: {
@@ -38,7 +38,7 @@ try {
       seed,
       durationMs,
       only: values.only,
-      longestTurnMs: LONGEST_TURN_MS,
+      checksResources: true,
       onProgress,
     });
     counts.push(...[...result.conversations].map(([name, count]) => `${name} ${count}`));

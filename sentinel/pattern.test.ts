@@ -27,9 +27,6 @@ test("glob patterns match as in Redis", () => {
 });
 
 test("a pattern with many stars does not cause catastrophic backtracking", () => {
-  const beganMs = process.cpuUsage().user / 1_000;
-
-  for (let count = 0; count < 1_000; count++) assert.ok(!matchesGlob("*a".repeat(99), "a".repeat(98)));
-
-  assert.ok(process.cpuUsage().user / 1_000 - beganMs < 2_000);
+  // Backtracking would try about 2^98 combinations, and never finish.
+  assert.ok(!matchesGlob("*a".repeat(99), "a".repeat(98)));
 });

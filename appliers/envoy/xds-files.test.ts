@@ -20,12 +20,16 @@ test("a node change alters one file, and each file is written before it is refer
     ["/etc/envoy/envoy.yaml.d/endpoints-web.json"],
   );
   const written = new Set<string>();
+  let references = 0;
   for (const step of after) {
     for (const { text } of step)
-      for (const [, path = ""] of text.matchAll(/"path_config_source": \{"path": "([^"]+)"/g))
+      for (const [, path = ""] of text.matchAll(/"path_config_source": \{"path": "([^"]+)"/g)) {
         assert.ok(written.has(path), `${path} is named too early`);
+        references++;
+      }
     for (const { path } of step) written.add(path);
   }
+  assert.ok(references > 0);
   assert.equal(written.size, 6);
 });
 

@@ -38,7 +38,7 @@ test("only unix sockets that accept connections and have a path are listeners", 
 
 test(
   "a wildcard listener matches an address, even across IP versions",
-  { skip: endianness() !== "LE" },
+  { skip: endianness() !== "LE" && "needs a little-endian CPU" },
   () => {
     const match = listenerMatchOf(parseAddress("127.0.0.1:6379"), ["127.0.0.1"]);
     assert.ok(match !== null);

@@ -51,13 +51,19 @@ async function closedPort(): Promise<string> {
 
 test("concurrent calls each move on from a hung server to the next", async (t) => {
   const servers = [await startHung(t), await start(t, LISTS), await closedPort()];
-  const beganMs = performance.now();
 
-  const { code, out, err } = await runDuckctl(["-s", servers.join(","), "ls", "clusters"]);
+  // A call that waited for its timeout would never finish.
+  const { code, out, err } = await runDuckctl([
+    "-s",
+    servers.join(","),
+    "--timeout",
+    "24h",
+    "ls",
+    "clusters",
+  ]);
 
   assert.equal(code, 0, err);
   assert.match(out, /web/);
-  assert.ok(performance.now() - beganMs < 5_000);
 });
 
 longTest("the error lists each server with its own failure", async (t) => {

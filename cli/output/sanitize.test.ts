@@ -34,11 +34,10 @@ test("duckctl's error messages are sanitized, even if they quote user input", as
   assert.match(err, /^[\u0020-\u007e\n]*$/);
 });
 
-test("oneLine() stays fast on a long run of whitespace", () => {
+test("oneLine() does not backtrack on a long run of whitespace", () => {
   assert.equal(oneLine("x\r\n  y\n z"), "x y z");
-  const before = process.cpuUsage();
 
-  oneLine(`${" ".repeat(1_000_000)}x`);
-
-  assert.ok(process.cpuUsage(before).user < 1_000_000);
+  // Quadratic matching would take hours.
+  const spaces = " ".repeat(10_000_000);
+  assert.ok(oneLine(`${spaces}x`) === `${spaces}x`);
 });

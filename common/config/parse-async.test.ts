@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { longTest } from "../../test/support/effort.js";
+import { Lexer } from "yaml";
 import { parseConfigText } from "./load.js";
 import { parseConfigAsync } from "./parse-async.js";
 
@@ -42,14 +43,14 @@ test("an oversized text is rejected with the same error as in synchronous parsin
   });
 });
 
-test("a text full of mistakes costs the calling process little CPU time", async () => {
-  // CPU time, because the machine may be busy.
-  const before = process.cpuUsage();
+test("a text full of mistakes is not parsed in the calling process", async (t) => {
+  const lex = t.mock.method(Lexer.prototype, "lex");
 
   await assert.rejects(parseConfigAsync('"'.repeat(60_000), "/x.yaml", {}), { code: "CONFIG_INVALID" });
 
-  const { user, system } = process.cpuUsage(before);
-  assert.ok(user + system < 200_000, `${user + system} µs`);
+  assert.equal(lex.mock.callCount(), 0);
+  await parseConfigAsync(yamlOf(1), NAME, ENV);
+  assert.ok(lex.mock.callCount() > 0, "a short text is parsed in this process");
 });
 
 test("the event loop keeps running while a large configuration is parsed", async () => {

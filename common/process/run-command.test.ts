@@ -115,18 +115,15 @@ test("runCommand() stops the command when its signal aborts", async () => {
 });
 
 test("runCommand() does not wait for a daemon that the command left behind with its output open", async () => {
-  const startedAtMs = performance.now();
-
-  const outcome = await runCommand(shell("sleep 20 & echo $!"));
+  const outcome = await runCommand(shell("sleep 86400 & echo $!", { timeoutMs: 86_400_000 }));
 
   process.kill(Number(outcome.output.trim()), "SIGKILL");
   assert.equal(outcome.kind, "exited");
-  assert.ok(performance.now() - startedAtMs < 10_000);
 });
 
 test(
   "runCommand() returns the exit code if it is aborted after the exit, while it waits for output",
-  { skip: process.platform !== "linux" },
+  { skip: process.platform !== "linux" && "needs Linux" },
   async () => {
     const abort = new AbortController();
     let pid = 0;

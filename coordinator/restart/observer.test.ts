@@ -73,7 +73,8 @@ test("an agent accepts the node's variables, and concurrent commands have separa
     NODE_PORT: "1",
     NODE_ATTR_COMMENT: "x; y",
   });
-  assert.notEqual(first?.start.trigger, second?.start.trigger);
+  assert.ok(first !== undefined && second !== undefined);
+  assert.notEqual(first.start.trigger, second.start.trigger);
 });
 
 test("a drain is timed and counted from a late confirmation, and a later update does not extend it", () => {

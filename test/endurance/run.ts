@@ -55,7 +55,7 @@ const SIZE = 5;
 const CLIENTS = 8;
 const SNAPSHOT_ENTRIES = 400;
 /** Time after the last fault within which every coordinator must accept a write. Catching up may take twice this. */
-export const HEALS_WITHIN_MS = 20_000;
+const HEALS_WITHIN_MS = 20_000;
 const STARTS_WITHIN_MS = 60_000;
 
 /** @throws RunFailure */

@@ -36,6 +36,7 @@ function upTo(count: number): number[] {
 }
 
 test("an agent connects, receives its assignment, and reports observations with their facts", async (t) => {
+  const startedMs = performance.now();
   const state = new ManualState();
   state.add([LOCAL_ADDR, "192.0.2.1:80"]);
   const { address, fleet, heard } = await startCoordinator(t, { state });
@@ -52,7 +53,7 @@ test("an agent connects, receives its assignment, and reports observations with 
   assert.deepEqual(heard.numbers(LOCAL_ADDR), [1, 2]);
   for (const { observation, takenAtMs } of heard.reports) {
     assert.deepEqual(observation, { outcome: "passed", latencyMs: 1, facts: { role: "primary" } });
-    assert.ok(Math.abs(performance.now() - takenAtMs) < 5_000);
+    assert.ok(startedMs <= takenAtMs && takenAtMs <= performance.now());
   }
   assert.equal(fleet.localAgentOf({ cluster: "web", addr: LOCAL_ADDR }), "a1");
   assert.equal(fleet.localAgentOf({ cluster: "web", addr: "192.0.2.1:80" }), null);

@@ -208,7 +208,8 @@ test("two installations with the same incident ID have different labels", () => 
     ({ machine, atMs }) => dueAlerts(machine.view, atMs)[0]?.alert.labels,
   );
 
-  assert.equal(one?.["incident"], other?.["incident"]);
+  assert.ok(one?.["incident"]);
+  assert.equal(one["incident"], other?.["incident"]);
   assert.notDeepEqual(one, other);
 });
 

@@ -108,7 +108,7 @@ for (const form of ["DELTA_GRPC", "GRPC"]) {
 balancers: {edge: {type: envoy, algorithm: ${algorithm}, clusters: [${names.join(", ")}], frontends: {${frontends.join(", ")}}}}
 `;
       };
-      const { tier } = await startWithEnvoy(t, yamlOf(["web", "shop"]), (text) =>
+      const { tier, envoy } = await startWithEnvoy(t, yamlOf(["web", "shop"]), (text) =>
         text.replace("DELTA_GRPC", form),
       );
       const file = join(tier.folder, "next.yaml");
@@ -125,12 +125,11 @@ balancers: {edge: {type: envoy, algorithm: ${algorithm}, clusters: [${names.join
         "the removed cluster's port stops serving",
       );
       await apply(["web", "shop"]);
-      // Envoy would wait 15 seconds for a cluster whose endpoints do not arrive.
-      const beganMs = performance.now();
       await until(async () => (await get(ports.shop).catch(() => 0)) === 200, "answers again");
       await apply(["web", "shop"], "leastconn");
       assert.equal(await get(ports.web), 200);
-      assert.ok(performance.now() - beganMs < 10_000, `it took ${performance.now() - beganMs} ms`);
+      // Envoy logs this after waiting 15 seconds for a cluster whose endpoints do not arrive.
+      assert.doesNotMatch(envoy.output(), /initial fetch timed out/);
     },
   );
 }

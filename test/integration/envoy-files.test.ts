@@ -82,7 +82,8 @@ balancers:
     const [row] = JSON.parse(await duckctl("balancers", "list", "edge", "-o", "json")) as {
       proxies: { wanted: string; observed: string }[];
     }[];
-    assert.equal(row?.proxies[0]?.observed, row?.proxies[0]?.wanted);
+    assert.ok(row?.proxies[0]?.wanted);
+    assert.equal(row.proxies[0].observed, row.proxies[0].wanted);
 
     await unlink(join(folder, "endpoints-web.json"));
     await until(async () => (await versions()).has("endpoints-web.json"), "the file that was removed");

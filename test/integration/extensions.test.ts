@@ -57,7 +57,10 @@ agent: {id: a1, state_dir: agent, extensions: {memcached: ${EXAMPLES}/memcached.
       return isDeepStrictEqual([...text.matchAll(/"dial": "(.*)"/g)].map(([, addr]) => addr).sort(), wanted);
     };
 
-    await until(async () => (await states()).every((state) => state === "HEALTHY"), "all are healthy");
+    await until(
+      async () => (await states()).filter((state) => state === "HEALTHY").length === addrs.length,
+      "all are healthy",
+    );
     await until(() => hasWritten([...addrs].sort()), "Caddy's file has all");
     connections[0] = 90;
     await until(async () => (await states())[0] === "DEGRADED", "the full one is degraded");

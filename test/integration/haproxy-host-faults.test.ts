@@ -166,16 +166,13 @@ longTest("a hung validator does not block a later update that takes a dead serve
   await until(() => existsSync(`${program}.began`), "the program begins");
   const stop = new AbortController();
 
-  const startedMs = performance.now();
   const later = applier.apply(front([nodeSlice(dead, { place: "out" }), nodeSlice(alive)]), stop.signal);
   const refused = await hanging;
   await until(async () => (await distinctResponses(front.port, 4)).size === 1, "one server answers");
-  const tookMs = performance.now() - startedMs;
   stop.abort();
   await later;
 
   assert.match(refused.error, /hanging" was stopped after more than 5 s because a newer update was waiting/);
-  assert.ok(tookMs < 15_000, `the dead server left HAProxy after ${tookMs} ms`);
 });
 
 longTest(

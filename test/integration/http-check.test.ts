@@ -16,7 +16,7 @@ import type { JsonObject } from "../../common/config/model.js";
 import type { Address } from "../../common/model/address.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { createAuthority } from "../support/certificates.js";
-import { withoutLatency, makeCheck as checkMade, runOnce } from "../support/check-context.js";
+import { runAndAbort, withoutLatency, makeCheck as checkMade, runOnce } from "../support/check-context.js";
 import { longTest } from "../support/effort.js";
 import { startFakeServer } from "../support/fake-server.js";
 import { freePort } from "../support/free-port.js";
@@ -72,9 +72,10 @@ test("a 2xx response passes, all runs share one connection, and Host is the node
   const check = makeCheck(context, address);
 
   for (let run = 0; run < 5; run++) {
+    const startedMs = performance.now();
     const observation = await runOnce(check);
     assert.deepEqual(withoutLatency(observation), { outcome: "passed", facts: { status: "200" } });
-    assert.ok(observation.latencyMs > 0 && observation.latencyMs < 2_000);
+    assert.ok(observation.latencyMs > 0 && observation.latencyMs <= performance.now() - startedMs);
   }
 
   assert.equal(connections(), 1);
@@ -276,13 +277,10 @@ for (const [what, start, detail] of [
     });
     const check = makeCheck(context, address);
 
-    const startMs = performance.now();
-    const observation = await runOnce(check, 1_000);
-    const tookMs = performance.now() - startMs;
+    const observation = await runAndAbort(check, 1_000);
 
     assert.equal(observation.outcome === "failed" && observation.reason, "timedOut");
     assert.match(observation.outcome === "failed" ? observation.detail : "", new RegExp(detail));
-    assert.ok(tookMs >= 990 && tookMs < 5_000, `took ${tookMs} ms`);
     await until(() => sockets.size === 0, "the connection is closed");
   });
 }
@@ -290,10 +288,8 @@ for (const [what, start, detail] of [
 test("an unanswered TLS handshake times out when the signal aborts", async (context) => {
   const { address, sockets } = await serveRaw(context, () => undefined);
 
-  const startMs = performance.now();
-  const observation = await runOnce(makeCheck(context, address, { tls: true }), 100);
+  const observation = await runAndAbort(makeCheck(context, address, { tls: true }), 100);
 
-  assert.ok(performance.now() - startMs < 5_000);
   assert.deepEqual(withoutLatency(observation), {
     outcome: "failed",
     reason: "timedOut",

@@ -41,7 +41,7 @@ longTest(
     );
     const runs = await until(async () => {
       const all = JSON.parse(await succeed(tier, "triggers", "runs", "-o", "json")) as Run[];
-      return all.every(({ outcome }) => outcome === "succeeded") && all;
+      return all.length === 2 && all.every(({ outcome }) => outcome === "succeeded") && all;
     }, "both are recorded");
 
     for (const cluster of ["starttls", "implicit"])
@@ -85,7 +85,7 @@ test("each recipient gets a mail once, a deferred recipient delays no other, and
   await until(() => existsSync(commandRan), "the action after a partly refused mail runs");
   const runs = await until(async () => {
     const all = JSON.parse(await succeed(tier, "triggers", "runs", "web", "-o", "json")) as Run[];
-    return all.every(({ outcome }) => outcome === "failed") && all;
+    return all.length === 2 && all.every(({ outcome }) => outcome === "failed") && all;
   }, "both runs have ended");
 
   assert.deepEqual([mailsTo("ops"), mailsTo("oncall"), mailsTo("dba")], [2, 2, 1]);

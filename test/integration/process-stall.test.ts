@@ -233,7 +233,12 @@ test("a stall does not expire a Redis status request, and a reply from before th
 test("a failover probe repeats its cycle after a stall instead of failing", async () => {
   const clock = new VirtualClock();
   const { driver, reply } = redisDriver(clock);
-  const probe = new Probe(driver, clock, () => assert.fail("the server was taken for silent"));
+  const probe = new Probe(
+    driver,
+    clock,
+    () => assert.fail("the server was taken for silent"),
+    () => null,
+  );
 
   const isStale = probe.refresh(false);
   clock.stall(800);

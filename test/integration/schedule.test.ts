@@ -170,32 +170,28 @@ async function watcherFor(addr: string): Promise<ProcessWatcher> {
   return watcher;
 }
 
-const hasProc = process.platform === "linux";
+const skip = process.platform !== "linux" && "needs /proc";
 
-test(
-  "kill -9 is reported as a process exit shortly after the connection closes",
-  { skip: !hasProc },
-  async () => {
-    const port = await freePort();
-    const { child } = await start(ECHO, port);
-    const addr = `127.0.0.1:${port}`;
-    const watcher = await watcherFor(addr);
-    const { seen, counts, advanceUntil } = watchInVirtualTime(addr, { processWatcher: watcher });
-    await advanceUntil(() => seen.length >= 1, 5_000);
+test("kill -9 is reported as a process exit shortly after the connection closes", { skip }, async () => {
+  const port = await freePort();
+  const { child } = await start(ECHO, port);
+  const addr = `127.0.0.1:${port}`;
+  const watcher = await watcherFor(addr);
+  const { seen, counts, advanceUntil } = watchInVirtualTime(addr, { processWatcher: watcher });
+  await advanceUntil(() => seen.length >= 1, 5_000);
 
-    child.kill("SIGKILL");
-    await Promise.all([once(child, "exit"), until(() => counts.lost > 0, "the connection closes")]);
-    await advanceUntil(() => seen.some(({ report }) => report.hasProcessExited), 240);
+  child.kill("SIGKILL");
+  await Promise.all([once(child, "exit"), until(() => counts.lost > 0, "the connection closes")]);
+  await advanceUntil(() => seen.some(({ report }) => report.hasProcessExited), 240);
 
-    const exitReport = seen.find(({ report }) => report.hasProcessExited);
-    assert.ok(exitReport?.report.observation.outcome === "failed");
-    assert.match(exitReport.report.observation.detail, /process \d+ exited, and nothing is listening/);
-  },
-);
+  const exitReport = seen.find(({ report }) => report.hasProcessExited);
+  assert.ok(exitReport?.report.observation.outcome === "failed");
+  assert.match(exitReport.report.observation.detail, /process \d+ exited, and nothing is listening/);
+});
 
 test(
   "a restart by a supervisor withdraws the exit evidence, and the new process is then watched",
-  { skip: !hasProc },
+  { skip },
   async () => {
     const port = await freePort();
     const { child } = await start(ECHO, port);
@@ -217,7 +213,7 @@ test(
   },
 );
 
-test("one worker's death is not an exit while other workers serve the port", { skip: !hasProc }, async () => {
+test("one worker's death is not an exit while other workers serve the port", { skip }, async () => {
   const port = await freePort();
   const { child, words } = await start(CLUSTER, port);
   const addr = `127.0.0.1:${port}`;
@@ -234,7 +230,7 @@ test("one worker's death is not an exit while other workers serve the port", { s
 
 test(
   "a live process that closes its port is not evidence of an exit, nor is a port that never had a listener",
-  { skip: !hasProc },
+  { skip },
   async () => {
     const port = await freePort();
     const server = createServer().listen(port, "127.0.0.1");
@@ -254,7 +250,7 @@ test(
   },
 );
 
-test("process exits are also detected behind Unix sockets", { skip: !hasProc }, async () => {
+test("process exits are also detected behind Unix sockets", { skip }, async () => {
   const path = `/tmp/clusterduck-schedule-${process.pid}.sock`;
   const { child } = await start(ECHO, path);
   const watcher = await watcherFor(`unix:${path}`);

@@ -96,7 +96,8 @@ for (const level of FIXTURE_LEVELS.filter((each) => each >= 14)) {
     const record = primaryRecord(state, "cache");
     assert.equal(state.featureLevel.level, level);
     assert.equal(currentPrimary(state, "cache")?.node.addr, PRIMARY);
-    assert.equal(fencing[`cache/${PRIMARY}`]?.runId, record?.end.run);
+    assert.ok(record?.end.run);
+    assert.equal(fencing[`cache/${PRIMARY}`]?.runId, record.end.run);
     assert.deepEqual(nodes[0]?.guard, { others: [PRIMARY] });
     if (level === 14) return;
     assert.equal(record?.replication?.replicas[FORMER_PRIMARY]?.exclusion, null);

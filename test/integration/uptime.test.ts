@@ -45,7 +45,7 @@ test("a node's outage survives a restart of the coordinator, whose own downtime 
   const rowOf = ({ nodes: rows }: Report, { addr }: { addr: string }): Row =>
     rows.find((row) => row.addr === addr) ?? assert.fail(addr);
   await until(
-    async () => (await report()).nodes.every(({ time }) => time.healthyMs > 0),
+    async () => (await report()).nodes.filter(({ time }) => time.healthyMs > 0).length === 2,
     "both nodes are healthy",
   );
 

@@ -15,7 +15,7 @@ import type { JsonObject } from "../../common/config/model.js";
 import type { Address } from "../../common/model/address.js";
 import { atEnd } from "../support/at-end.js";
 import { createAuthority } from "../support/certificates.js";
-import { withoutLatency, makeCheck as checkMade, runOnce } from "../support/check-context.js";
+import { abortRun, withoutLatency, makeCheck as checkMade, runOnce } from "../support/check-context.js";
 import { freePort } from "../support/free-port.js";
 import { listenForTest, type ListeningServer } from "../support/listening.js";
 import { until } from "../support/until.js";
@@ -194,11 +194,8 @@ test("a wait for a message times out when the signal aborts, names what was expe
   const timeout = new AbortController();
   const running = check.run(timeout.signal);
   await until(() => ticks >= 10, "some messages have gone by");
-  const startMs = performance.now();
-  timeout.abort();
-  const observation = await running;
+  const observation = await abortRun(timeout, running);
 
-  assert.ok(performance.now() - startMs < 5_000);
   assert.equal(observation.outcome === "failed" && observation.reason, "timedOut");
   assert.match(
     observation.outcome === "failed" ? observation.detail : "",

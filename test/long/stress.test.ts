@@ -7,8 +7,6 @@ import type { Socket } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
-import { systemClock } from "../../common/async/clock.js";
-import { raceDeadline } from "../../common/async/deadline.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { atEnd } from "../support/at-end.js";
 import { coordinatorYaml, startCoordinatorProgram, temporaryFolder } from "../support/coordinator-program.js";
@@ -98,7 +96,7 @@ test("a thousand simultaneous runs respect the concurrency limit, none is lost, 
   t.diagnostic(`at most ${most} together`);
 });
 
-test("four hundred clients that send one byte at a time do not delay other clients", async (t) => {
+test("four hundred clients that send one byte at a time do not block other clients", async (t) => {
   const { grpc, http, addrs } = await startCoordinatorProgram(
     t,
     coordinatorYaml("clusters: {web: {type: http}}"),
@@ -124,10 +122,13 @@ test("four hundred clients that send one byte at a time do not delay other clien
   for (let round = 0; round < 20; round++) {
     for (const socket of sockets) if (socket.writable) socket.write("a");
     const startedMs = performance.now();
-    const answers = Promise.all([fetch(`http://${http}/livez`), addrs()]);
-    const [livez] =
-      (await raceDeadline(systemClock, 2_000, answers, null)) ?? assert.fail("no answer within 2 s");
+    const [livez] = await Promise.all([fetch(`http://${http}/livez`), addrs()]);
     assert.equal(await livez.text(), "ok\n");
+    if (round === 0)
+      assert.ok(
+        sockets.every(({ writable }) => writable),
+        "the slow clients were disconnected first",
+      );
     slowestMs = Math.max(slowestMs, performance.now() - startedMs);
     await delay(100);
   }

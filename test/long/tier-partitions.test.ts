@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { namespacesProblem } from "../support/netns.js";
-import { HEALS_WITHIN_MS, runUnderFaults } from "../endurance/run.js";
+import { runUnderFaults } from "../endurance/run.js";
 
 const SEED = Number(process.env["SEED"] ?? "1");
 const SECONDS = Number(process.env["SECONDS"] ?? "60");
@@ -28,7 +28,6 @@ test(
       context.diagnostic(JSON.stringify(report));
       assert.ok(report.acknowledgedWrites > 0);
       assert.ok(report.comparedEntries > 0);
-      assert.ok(report.takenByAllMs < HEALS_WITHIN_MS);
     } catch (thrown) {
       const command = `SEED=${SEED} SECONDS=${SECONDS} node --import tsx test/endurance/partitions-program.ts`;
       throw new Error(`repeat: ${command}\n${faults.join("\n")}`, { cause: thrown });

@@ -1,4 +1,6 @@
 /** Helpers for tests of a single health check. */
+import assert from "node:assert/strict";
+import { nextTurn } from "../../common/async/next-turn.js";
 import type { TestContext } from "node:test";
 
 import { systemClock } from "../../common/async/clock.js";
@@ -54,6 +56,28 @@ export function checkContext(settings: {
 /** Runs a check once and aborts it at the timeout, as the scheduler does. */
 export function runOnce(check: HealthCheck, timeoutMs = DEFAULT_TIMEOUT_MS): Promise<Observation> {
   return withDeadline(systemClock, timeoutMs, (signal) => check.run(signal));
+}
+
+/** Aborts a run after `afterMs`. Fails unless the run then settles immediately. */
+export async function runAndAbort(check: HealthCheck, afterMs: number): Promise<Observation> {
+  const controller = new AbortController();
+  const running = check.run(controller.signal);
+  const early = await Promise.race([running, systemClock.sleep(afterMs)]);
+  assert.equal(early, undefined, "the run ended before it was aborted");
+  return abortRun(controller, running);
+}
+
+/** Aborts a run. Fails unless it settles within a few event loop turns, however long they take. */
+export async function abortRun(
+  controller: AbortController,
+  running: Promise<Observation>,
+): Promise<Observation> {
+  controller.abort();
+  for (let turn = 0; turn < 10; turn++) {
+    const observation = await Promise.race([running, nextTurn()]);
+    if (observation !== undefined) return observation;
+  }
+  assert.fail("the run continued after it was aborted");
 }
 
 /** Formats an observation as its outcome and reason: `passed`, `failed/refused`. */

@@ -132,8 +132,10 @@ async function waitForWrites(writer: RedisWriter, count: number): Promise<void> 
 /** Waits until all programs are connected, exactly the given nodes are down, and HAProxy has the current configuration. */
 async function waitUntilConverged(deployment: Deployment, down: readonly string[]): Promise<void> {
   const { web, redis } = deployment;
-  const all = async (state: string, kind: string) =>
-    (await queryDuckctl<{ state: string }[]>(deployment, kind, "list")).every((each) => each.state === state);
+  const all = async (state: string, kind: string) => {
+    const rows = await queryDuckctl<{ state: string }[]>(deployment, kind, "list");
+    return rows.length > 0 && rows.every((each) => each.state === state);
+  };
   await eventually("all coordinators answer", () => all("answers", "coordinators"));
   await eventually("all agents are connected", () => all("connected", "agents"));
   await eventually(

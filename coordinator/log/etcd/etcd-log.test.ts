@@ -93,7 +93,9 @@ longTest(
   "leadership moves on a transfer and when the leader closes, and the term increases each time",
   async (t) => {
     const { open } = newTier(t);
-    const [first, second] = [await open("c1"), await open("c2")];
+    // Leadership must move without waiting for a lease to expire.
+    const longLease = { leaseTtlMs: 3_600_000 };
+    const [first, second] = [await open("c1", longLease), await open("c2", longLease)];
     const terms = [first.leadership().term];
 
     await first.transferLeadership(null);
@@ -104,7 +106,7 @@ longTest(
     const position = await first.propose(Buffer.from("under the second"));
     assert.equal(position.term, second.leadership().term);
     await second.close();
-    await until(() => first.leadership().isLeader, "the first leads again", 5_000);
+    await until(() => first.leadership().isLeader, "the first leads again");
     terms.push(first.leadership().term);
 
     assert.deepEqual(

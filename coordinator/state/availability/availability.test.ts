@@ -341,6 +341,7 @@ longTest("a flapping node has a bounded history with exact totals, and its recen
   for (const state of [script.state, { ...script.state, nodeAvailability: new Map([[A, smallest]]) }]) {
     const { time, outages, mttrMs, buckets } = reportOf(state, A, MONTH, 30);
     assert.deepEqual([time.down, time.noData, outages, mttrMs], [day(3), 150 * MINUTE, 4_320, MINUTE]);
+    assert.equal(buckets.length, 30);
     assert.ok(buckets.every(({ down }) => Math.abs(down - day(0.1)) < 2 * MINUTE));
     assert.ok(buckets.every(({ noData }) => Math.abs(noData - 5 * MINUTE) <= 1));
     assert.equal(reportOf(state, A, [day(30, -1) + 30 * SECOND, day(30)]).time.down, 5.5 * MINUTE);

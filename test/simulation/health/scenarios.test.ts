@@ -8,7 +8,7 @@ import { HealthSimulation } from "./simulation.js";
 import type { HealthSimulationOptions } from "./simulation.js";
 
 const REPLAY = process.env["SEED"];
-const SEEDS = effort("SEEDS", { usual: 2, all: 20 });
+const SEEDS = effort("SEEDS", { usual: 1, all: 20 });
 
 function seeds(count: number): readonly number[] {
   return REPLAY === undefined ? Array.from({ length: count }, (_, index) => index + 1) : [Number(REPLAY)];

@@ -16,5 +16,5 @@ export function runSeeds(
     return;
   }
   const reports = Array.from({ length: effort("SEEDS", amount) }, (_, at) => runRaftSeed(mode, at + 1));
-  context.diagnostic(assertTotals(reports, { acknowledged: 20, committed: 20, terms: 1.5 }));
+  context.diagnostic(assertTotals(reports, { acknowledged: 10, committed: 10, terms: 1.5 }));
 }

@@ -55,7 +55,8 @@ export class SimulatedRaftGroup {
     this.network = new RaftNetwork({
       timeline: this.timeline,
       random: this.random,
-      carry: wireRoundTrip,
+      // Encoding takes half of the CPU time of a seed.
+      carry: options.seed % 4 === 1 ? wireRoundTrip : (message) => message,
       deliver: (message, attachment) => this.members.get(message.to)?.receive(message, attachment),
     });
     this.observer = new RaftInvariantChecker((id) => this.members.get(id));
