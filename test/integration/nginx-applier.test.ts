@@ -38,7 +38,7 @@ test("a change reloads nginx and is verified by its new workers, and the same bu
   assert.equal(removed.observedGeneration, removed.wantedGeneration);
   assert.deepEqual(await answering(), new Set([String(webs[1]?.port)]));
   const now = await nginx.workers();
-  assert.ok(now.every((worker) => !workers.includes(worker)));
+  assert.ok(now.length > 0 && now.every((worker) => !workers.includes(worker)));
   const again = await apply({ out: [0] }, make());
   assert.deepEqual([again.error, again.method], ["", "unchanged"]);
   assert.deepEqual(await nginx.workers(), now);
