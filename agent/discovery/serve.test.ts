@@ -12,6 +12,7 @@ import type { Clock } from "../../common/async/clock.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { seededRandom } from "../../common/async/random.js";
 import { atEnd } from "../../test/support/at-end.js";
+import { longTest } from "../../test/support/effort.js";
 import { freeDnsPort, freePort } from "../../test/support/free-port.js";
 import { until } from "../../test/support/until.js";
 import { KnownServices } from "./known-services.js";
@@ -46,7 +47,7 @@ test("a datagram from port 0 is ignored", async (t) => {
   assert.equal(rcodeOf(await ask(queryFor(WEB))), 0);
 });
 
-test("a thousand queries on one connection do not block the event loop", async (t) => {
+longTest("a thousand queries on one connection do not block the event loop", async (t) => {
   const { dns, services } = await serve(t);
   const answered = t.mock.method(services, "nodesOf").mock;
   const socket = connect(dns, HOST).on("error", () => undefined);

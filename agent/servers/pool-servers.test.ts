@@ -12,6 +12,7 @@ import { signalGroups } from "../../common/process/process-group.js";
 import { identifyProcess } from "../../common/process/processes.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { atEnd, temporaryFolder } from "../../test/support/at-end.js";
+import { longTest } from "../../test/support/effort.js";
 import { freePort } from "../../test/support/free-port.js";
 import { logOf, SAVING_SERVER } from "../../test/support/saving-server.js";
 import { until } from "../../test/support/until.js";
@@ -94,7 +95,7 @@ test("a new pool server that keeps exiting is reported with its exit code", asyn
   assert.match(error, /exited 5 times without listening on .*; last cause: exit code 3/);
 });
 
-test("the next agent finishes a slow stop without signalling the server again", async (t) => {
+longTest("the next agent finishes a slow stop without signalling the server again", async (t) => {
   const cwd = await temporaryFolder(t);
   writeFileSync(join(cwd, "server.cjs"), SAVING_SERVER);
   const command = ["sh", "-c", `${process.execPath} server.cjs; sleep 60`];

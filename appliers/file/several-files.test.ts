@@ -7,6 +7,7 @@ import type { TestContext } from "node:test";
 
 import { joinTexts, splitTexts } from "../../common/model/file-texts.js";
 import { atEnd, temporaryFolder } from "../../test/support/at-end.js";
+import { longTest } from "../../test/support/effort.js";
 import { SmallDisk } from "../../test/support/small-disk.js";
 import { severalFiles } from "./several-files.js";
 
@@ -102,7 +103,7 @@ test("a full disk at any step leaves the old files in place", async (t) => {
   assert.equal(await files.read([]), wanted);
 });
 
-test("after a crash at any step, all files belong to the same generation", async (t) => {
+longTest("after a crash at any step, all files belong to the same generation", async (t) => {
   const { folder, files, texts } = await open(t);
   const [old, wanted] = [joinTexts({ a: "old", b: "old" }), joinTexts({ a: "new", b: "new", c: "new" })];
   const seen = { old: 0, mixed: 0, new: 0 };

@@ -52,7 +52,7 @@ test("a state change reaches HAProxy without a reload, and is also written to th
   });
 });
 
-test("mustReload forces a reload even if nothing has changed", async (t) => {
+longTest("mustReload forces a reload even if nothing has changed", async (t) => {
   const { applier, front, webs, haproxy } = await startHaproxyFixture(t, { webs: 1 });
   const worker = await workerOf(haproxy);
 
@@ -80,7 +80,7 @@ test("a structural change reloads HAProxy and is verified by its generation mark
   assert.equal((await distinctResponses(front.port, 9)).size, 3);
 });
 
-test("the same bundle again changes nothing, also after the applier's restart", async (t) => {
+longTest("the same bundle again changes nothing, also after the applier's restart", async (t) => {
   const { front, webs, haproxy, make } = await startHaproxyFixture(t, { webs: 1 });
   const worker = await workerOf(haproxy);
 
@@ -132,7 +132,7 @@ longTest("no request fails during 20 reloads under load", async (t) => {
   assert.deepEqual(result.failures, []);
 });
 
-test("a port in use is detected before the reload, and the old file stays", async (t) => {
+longTest("a port in use is detected before the reload, and the old file stays", async (t) => {
   const { applier, front, webs, path, haproxy } = await startHaproxyFixture(t, { webs: 1 });
   const before = await readFile(path, "utf8");
   const worker = await workerOf(haproxy);
@@ -158,48 +158,57 @@ test("a port in use is detected before the reload, and the old file stays", asyn
   assert.equal(await workerOf(haproxy), worker);
 });
 
-test("a port moves from one address to the wildcard and back, although HAProxy itself holds it", async (t) => {
-  const { applier, front, webs } = await startHaproxyFixture(t, { webs: 1 });
-  const nodes = webs.map((web) => nodeSlice(web.addr));
+longTest(
+  "a port moves from one address to the wildcard and back, although HAProxy itself holds it",
+  async (t) => {
+    const { applier, front, webs } = await startHaproxyFixture(t, { webs: 1 });
+    const nodes = webs.map((web) => nodeSlice(web.addr));
 
-  for (const bind of [`*:${front.port}`, `127.0.0.1:${front.port}`]) {
+    for (const bind of [`*:${front.port}`, `127.0.0.1:${front.port}`]) {
+      const outcome = await applier.apply(
+        front(nodes, { frontends: { web: { bind: [bind], options: [] } } }),
+        signal,
+      );
+
+      assert.deepEqual([outcome.error, outcome.method], ["", "reload"]);
+      assert.equal((await distinctResponses(front.port, 1)).size, 1);
+    }
+  },
+);
+
+longTest(
+  "a file that HAProxy rejects never replaces the old one, but states and servers are still updated",
+  async (t) => {
+    const { applier, front, webs, path } = await startHaproxyFixture(t, { webs: 2 });
+    const [first, second] = webs as [WebServer, WebServer];
+    const before = await readFile(path, "utf8");
+
     const outcome = await applier.apply(
-      front(nodes, { frontends: { web: { bind: [bind], options: [] } } }),
+      front([nodeSlice(first.addr, { place: "out" }), nodeSlice(second.addr)], {
+        backendOptions: ["nonsense word"],
+      }),
       signal,
     );
 
-    assert.deepEqual([outcome.error, outcome.method], ["", "reload"]);
-    assert.equal((await distinctResponses(front.port, 1)).size, 1);
-  }
-});
+    assert.match(outcome.error, /HAProxy rejected the configuration: .*nonsense/);
+    assert.equal(outcome.method, "refused");
+    assert.equal(
+      withoutMarker(await readFile(path, "utf8")),
+      withoutMarker(withServerDisabled(before, first)),
+    );
+    assert.deepEqual(await distinctResponses(front.port, 6), new Set([String(second.port)]));
 
-test("a file that HAProxy rejects never replaces the old one, but states and servers are still updated", async (t) => {
-  const { applier, front, webs, path } = await startHaproxyFixture(t, { webs: 2 });
-  const [first, second] = webs as [WebServer, WebServer];
-  const before = await readFile(path, "utf8");
+    const third = await startWebServer();
+    atEnd(t, () => third.stop());
+    const added = await applier.apply(
+      front([nodeSlice(third.addr)], { backendOptions: ["nonsense word"] }),
+      signal,
+    );
 
-  const outcome = await applier.apply(
-    front([nodeSlice(first.addr, { place: "out" }), nodeSlice(second.addr)], {
-      backendOptions: ["nonsense word"],
-    }),
-    signal,
-  );
-
-  assert.match(outcome.error, /HAProxy rejected the configuration: .*nonsense/);
-  assert.equal(outcome.method, "refused");
-  assert.equal(withoutMarker(await readFile(path, "utf8")), withoutMarker(withServerDisabled(before, first)));
-  assert.deepEqual(await distinctResponses(front.port, 6), new Set([String(second.port)]));
-
-  const third = await startWebServer();
-  atEnd(t, () => third.stop());
-  const added = await applier.apply(
-    front([nodeSlice(third.addr)], { backendOptions: ["nonsense word"] }),
-    signal,
-  );
-
-  assert.match(added.error, /nonsense.*; until this is fixed, .* only its servers are updated/);
-  assert.deepEqual(await distinctResponses(front.port, 6), new Set([String(third.port)]));
-});
+    assert.match(added.error, /nonsense.*; until this is fixed, .* only its servers are updated/);
+    assert.deepEqual(await distinctResponses(front.port, 6), new Set([String(third.port)]));
+  },
+);
 
 test("a failed reload restores the last good file, and node states still apply", async (t) => {
   const { front, webs, path, haproxy, make } = await startHaproxyFixture(t, { webs: 2 });
@@ -222,7 +231,7 @@ test("a failed reload restores the last good file, and node states still apply",
   assert.notEqual(await workerOf(haproxy), "none", "the master waits for a good file");
 });
 
-test("when HAProxy is killed, the new file is written and takes effect at its next start", async (t) => {
+longTest("when HAProxy is killed, the new file is written and takes effect at its next start", async (t) => {
   const { applier, front, webs, path, haproxy, masterSocket } = await startHaproxyFixture(t, { webs: 2 });
   const [first, second] = webs as [WebServer, WebServer];
   await haproxy.crash();
@@ -242,7 +251,7 @@ test("when HAProxy is killed, the new file is written and takes effect at its ne
   assert.deepEqual(await distinctResponses(front.port, 6), new Set([String(second.port)]));
 });
 
-test("a killed HAProxy is detected through its pid file alone", async (t) => {
+longTest("a killed HAProxy is detected through its pid file alone", async (t) => {
   const { front, webs, path, haproxy, masterSocket, make } = await startHaproxyFixture(t, { webs: 2 });
   const pidFile = `${path}.pid`;
   await writeFile(pidFile, `${haproxy.pid}\n`);
@@ -267,7 +276,7 @@ test("a killed HAProxy is detected through its pid file alone", async (t) => {
   assert.match(killed[1]?.error ?? "", /Cannot signal HAProxy master process/);
 });
 
-test("a manual command to HAProxy is detected as drift and reconciled", async (t) => {
+longTest("a manual command to HAProxy is detected as drift and reconciled", async (t) => {
   const { applier, front, webs, haproxy } = await startHaproxyFixture(t, { webs: 2 });
   const [first] = webs as [WebServer, WebServer];
   await queryHaproxy(haproxy.masterSocket, `@1 set server web/${first.addr} state maint`);
@@ -281,7 +290,7 @@ test("a manual command to HAProxy is detected as drift and reconciled", async (t
   assert.equal((await distinctResponses(front.port, 6)).size, 2);
 });
 
-test("the file keeps its permissions", async (t) => {
+longTest("the file keeps its permissions", async (t) => {
   const { applier, front, webs, path } = await startHaproxyFixture(t, { webs: 1 });
   await chmod(path, 0o604);
 
@@ -294,209 +303,222 @@ test("the file keeps its permissions", async (t) => {
   assert.equal((await stat(path)).mode & 0o777, 0o604);
 });
 
-test("a marker block in the user's own file is applied through the stats socket and a reload command", async (t) => {
-  needProgram("haproxy");
-  const dir = await temporaryFolder(t, "duck-ha-");
-  const [first, second] = [await startWebServer(), await startWebServer()];
-  atEnd(t, () => Promise.all([first.stop(), second.stop()]));
-  const port = await freePort();
-  const path = join(dir, "user.cfg");
-  const masterSocket = join(dir, "m.sock");
-  const statsSocket = join(dir, "s.sock");
-  const original = [
-    "global",
-    `  stats socket ${statsSocket} level admin`,
-    "defaults",
-    "  mode http",
-    "  timeout connect 1s\r",
-    "  timeout client 10s",
-    "  timeout server 10s",
-    "listen mine # of a person",
-    `  bind 127.0.0.1:${port}`,
-    "    #<servers>",
-    `    server old 127.0.0.1:${first.port}`,
-    "    #</servers>",
-    "  # the end",
-    "",
-  ].join("\n");
-  await writeFile(path, original);
-  const haproxy = await startHaproxy({ files: [path], masterSocket, pidFile: join(dir, "pid") });
-  atEnd(t, () => haproxy.stop());
-  const applier = createHaproxyApplier({
-    balancer: "front",
-    mode: "marker",
-    target: proxyTarget({
-      path,
-      statsSocket,
-      reload: { kind: "command", command: `kill -USR2 ${haproxy.pid}`, timeoutMs: 5_000 },
-    }),
-    stateDir: join(dir, "state"),
-    clock: systemClock,
-  });
-  const bundle = (nodes: readonly NodeSlice[]): Bundle => bundleOf(haproxyConfig({ mode: "marker" }), nodes);
-
-  const taken = await applier.apply(bundle([nodeSlice(first.addr), nodeSlice(second.addr)]), signal);
-  assert.equal(taken.error, "");
-  assert.equal(taken.method, "reload");
-  assert.equal(taken.observedGeneration, taken.wantedGeneration);
-  assert.equal((await distinctResponses(port, 6)).size, 2);
-
-  const removed = await applier.apply(
-    bundle([nodeSlice(first.addr, { place: "out" }), nodeSlice(second.addr)]),
-    signal,
-  );
-  assert.equal(removed.method, "runtime");
-  assert.equal(removed.observedGeneration, removed.wantedGeneration);
-  assert.deepEqual(await distinctResponses(port, 6), new Set([String(second.port)]));
-  const text = await readFile(path, "utf8");
-  const [before, after] = original.split(/ {4}#<servers>\n[^]* {4}#<\/servers>\n/);
-  assert.ok(
-    text.startsWith(`${before}    #<servers>\n    # clusterduck generation ${removed.wantedGeneration}`),
-  );
-  assert.ok(text.endsWith(`    #</servers>\n${after}`));
-
-  // The user breaks the file outside the block. The file is not replaced, and states still change.
-  const broken = text.replace("# the end", "nonsense");
-  await writeFile(path, broken);
-  const kept = await applier.apply(
-    bundle([nodeSlice(first.addr), nodeSlice(second.addr, { place: "out" })]),
-    signal,
-  );
-  assert.match(kept.error, /HAProxy rejected the configuration: .*nonsense/);
-  assert.equal(await readFile(path, "utf8"), broken);
-  assert.deepEqual(await distinctResponses(port, 6), new Set([String(first.port)]));
-
-  // The user edits inside the block.
-  const edited = text.replace(" disabled", "");
-  await writeFile(path, edited);
-  const refused = await applier.apply(bundle([nodeSlice(second.addr)]), signal);
-  assert.match(refused.error, /edited by hand/);
-  assert.equal(await readFile(path, "utf8"), edited);
-});
-
-test("a file rendered for many hosts gets this host's stats socket, so that states change without a reload", async (t) => {
-  needProgram("haproxy");
-  const dir = await temporaryFolder(t, "duck-ha-");
-  const web = await startWebServer();
-  atEnd(t, () => web.stop());
-  const port = await freePort();
-  const path = join(dir, "haproxy.cfg");
-  const pidFile = join(dir, "pid");
-  const target = proxyTarget({
-    path,
-    statsSocket: join(dir, "s.sock"),
-    reload: { kind: "pidFile", path: pidFile },
-  });
-  const applier = createHaproxyApplier({
-    balancer: "front",
-    mode: "file",
-    target,
-    stateDir: join(dir, "state"),
-    clock: systemClock,
-  });
-  const config = haproxyConfig({
-    deliver: "agents",
-    frontends: { web: { bind: [`127.0.0.1:${port}`], options: [] } },
-  });
-  await applier.apply(bundleOf(config, [nodeSlice(web.addr)]), signal);
-  const haproxy = await startHaproxy({ files: [path], masterSocket: join(dir, "m.sock"), pidFile });
-  atEnd(t, () => haproxy.stop());
-  const worker = await workerOf(haproxy);
-
-  const outcome = await applier.apply(bundleOf(config, [nodeSlice(web.addr, { place: "out" })]), signal);
-
-  assert.deepEqual([outcome.error, outcome.method], ["", "runtime"]);
-  assert.equal(outcome.observedGeneration, outcome.wantedGeneration);
-  assert.equal(await workerOf(haproxy), worker);
-  assert.deepEqual(await applier.observe(), {
-    appliedGeneration: outcome.wantedGeneration,
-    observedGeneration: outcome.wantedGeneration,
-    error: "",
-  });
-});
-
-test("with reload: none, the error asks for a manual reload until HAProxy has loaded the file", async (t) => {
-  const { front, webs, haproxy, make } = await startHaproxyFixture(t, { webs: 1 });
-  const applier = make({
-    reload: { kind: "none" },
-    statsSocket: haproxy.masterSocket.replace("m.sock", "s.sock"),
-  });
-  const bundle = front(
-    webs.map((web) => nodeSlice(web.addr)),
-    { backendOptions: ["http-reuse safe"] },
-  );
-
-  const unloaded = await applier.apply(bundle, signal);
-  await queryHaproxy(haproxy.masterSocket, "reload");
-  const deadlineMs = performance.now() + 5_000;
-  let after = await applier.apply(bundle, signal);
-  while (after.error !== "" && performance.now() < deadlineMs) after = await applier.apply(bundle, signal);
-
-  assert.match(
-    unloaded.error,
-    /HAProxy has not loaded it .*; reload HAProxy manually, because "reload" is set to none/,
-  );
-  assert.deepEqual([after.error, after.observedGeneration], ["", after.wantedGeneration]);
-});
-
-test("an include file is loaded with the user's own file, and reloaded with SIGUSR2 through the pid file", async (t) => {
-  needProgram("haproxy");
-  const dir = await temporaryFolder(t, "duck-ha-");
-  const web = await startWebServer();
-  atEnd(t, () => web.stop());
-  const port = await freePort();
-  const main = join(dir, "main.cfg");
-  const path = join(dir, "backends.cfg");
-  const statsSocket = join(dir, "s.sock");
-  await writeFile(
-    main,
-    [
+longTest(
+  "a marker block in the user's own file is applied through the stats socket and a reload command",
+  async (t) => {
+    needProgram("haproxy");
+    const dir = await temporaryFolder(t, "duck-ha-");
+    const [first, second] = [await startWebServer(), await startWebServer()];
+    atEnd(t, () => Promise.all([first.stop(), second.stop()]));
+    const port = await freePort();
+    const path = join(dir, "user.cfg");
+    const masterSocket = join(dir, "m.sock");
+    const statsSocket = join(dir, "s.sock");
+    const original = [
       "global",
       `  stats socket ${statsSocket} level admin`,
       "defaults",
       "  mode http",
-      "  timeout connect 1s",
+      "  timeout connect 1s\r",
       "  timeout client 10s",
       "  timeout server 10s",
-      "frontend user",
+      "listen mine # of a person",
       `  bind 127.0.0.1:${port}`,
-      "  use_backend web",
+      "    #<servers>",
+      `    server old 127.0.0.1:${first.port}`,
+      "    #</servers>",
+      "  # the end",
       "",
-    ].join("\n"),
-  );
-  const pidFile = join(dir, "pid");
-  const config = haproxyConfig({ mode: "include" });
-  const options = {
-    balancer: "front",
-    mode: "include" as const,
-    stateDir: join(dir, "state"),
-    clock: systemClock,
-  };
-  const target = proxyTarget({
-    path,
-    extraFiles: [main],
-    statsSocket,
-    reload: { kind: "pidFile", path: pidFile },
-  });
+    ].join("\n");
+    await writeFile(path, original);
+    const haproxy = await startHaproxy({ files: [path], masterSocket, pidFile: join(dir, "pid") });
+    atEnd(t, () => haproxy.stop());
+    const applier = createHaproxyApplier({
+      balancer: "front",
+      mode: "marker",
+      target: proxyTarget({
+        path,
+        statsSocket,
+        reload: { kind: "command", command: `kill -USR2 ${haproxy.pid}`, timeoutMs: 5_000 },
+      }),
+      stateDir: join(dir, "state"),
+      clock: systemClock,
+    });
+    const bundle = (nodes: readonly NodeSlice[]): Bundle =>
+      bundleOf(haproxyConfig({ mode: "marker" }), nodes);
 
-  const early = await createHaproxyApplier({ ...options, target }).apply(
-    bundleOf(config, [nodeSlice(web.addr, { place: "out" })]),
-    signal,
-  );
-  const haproxy = await startHaproxy({ files: [main, path], masterSocket: join(dir, "m.sock"), pidFile });
-  atEnd(t, () => haproxy.stop());
-  const backup = nodeSlice(web.addr, { attributes: { weight: 5, backup: true } });
-  const outcome = await createHaproxyApplier({ ...options, target }).apply(
-    bundleOf(config, [backup]),
-    signal,
-  );
+    const taken = await applier.apply(bundle([nodeSlice(first.addr), nodeSlice(second.addr)]), signal);
+    assert.equal(taken.error, "");
+    assert.equal(taken.method, "reload");
+    assert.equal(taken.observedGeneration, taken.wantedGeneration);
+    assert.equal((await distinctResponses(port, 6)).size, 2);
 
-  assert.match(early.error, /check that HAProxy is running/);
-  assert.equal(outcome.error, "");
-  assert.equal(outcome.method, "reload");
-  assert.equal(outcome.observedGeneration, outcome.wantedGeneration);
-  assert.deepEqual(await distinctResponses(port, 2), new Set([String(web.port)]));
-});
+    const removed = await applier.apply(
+      bundle([nodeSlice(first.addr, { place: "out" }), nodeSlice(second.addr)]),
+      signal,
+    );
+    assert.equal(removed.method, "runtime");
+    assert.equal(removed.observedGeneration, removed.wantedGeneration);
+    assert.deepEqual(await distinctResponses(port, 6), new Set([String(second.port)]));
+    const text = await readFile(path, "utf8");
+    const [before, after] = original.split(/ {4}#<servers>\n[^]* {4}#<\/servers>\n/);
+    assert.ok(
+      text.startsWith(`${before}    #<servers>\n    # clusterduck generation ${removed.wantedGeneration}`),
+    );
+    assert.ok(text.endsWith(`    #</servers>\n${after}`));
+
+    // The user breaks the file outside the block. The file is not replaced, and states still change.
+    const broken = text.replace("# the end", "nonsense");
+    await writeFile(path, broken);
+    const kept = await applier.apply(
+      bundle([nodeSlice(first.addr), nodeSlice(second.addr, { place: "out" })]),
+      signal,
+    );
+    assert.match(kept.error, /HAProxy rejected the configuration: .*nonsense/);
+    assert.equal(await readFile(path, "utf8"), broken);
+    assert.deepEqual(await distinctResponses(port, 6), new Set([String(first.port)]));
+
+    // The user edits inside the block.
+    const edited = text.replace(" disabled", "");
+    await writeFile(path, edited);
+    const refused = await applier.apply(bundle([nodeSlice(second.addr)]), signal);
+    assert.match(refused.error, /edited by hand/);
+    assert.equal(await readFile(path, "utf8"), edited);
+  },
+);
+
+longTest(
+  "a file rendered for many hosts gets this host's stats socket, so that states change without a reload",
+  async (t) => {
+    needProgram("haproxy");
+    const dir = await temporaryFolder(t, "duck-ha-");
+    const web = await startWebServer();
+    atEnd(t, () => web.stop());
+    const port = await freePort();
+    const path = join(dir, "haproxy.cfg");
+    const pidFile = join(dir, "pid");
+    const target = proxyTarget({
+      path,
+      statsSocket: join(dir, "s.sock"),
+      reload: { kind: "pidFile", path: pidFile },
+    });
+    const applier = createHaproxyApplier({
+      balancer: "front",
+      mode: "file",
+      target,
+      stateDir: join(dir, "state"),
+      clock: systemClock,
+    });
+    const config = haproxyConfig({
+      deliver: "agents",
+      frontends: { web: { bind: [`127.0.0.1:${port}`], options: [] } },
+    });
+    await applier.apply(bundleOf(config, [nodeSlice(web.addr)]), signal);
+    const haproxy = await startHaproxy({ files: [path], masterSocket: join(dir, "m.sock"), pidFile });
+    atEnd(t, () => haproxy.stop());
+    const worker = await workerOf(haproxy);
+
+    const outcome = await applier.apply(bundleOf(config, [nodeSlice(web.addr, { place: "out" })]), signal);
+
+    assert.deepEqual([outcome.error, outcome.method], ["", "runtime"]);
+    assert.equal(outcome.observedGeneration, outcome.wantedGeneration);
+    assert.equal(await workerOf(haproxy), worker);
+    assert.deepEqual(await applier.observe(), {
+      appliedGeneration: outcome.wantedGeneration,
+      observedGeneration: outcome.wantedGeneration,
+      error: "",
+    });
+  },
+);
+
+longTest(
+  "with reload: none, the error asks for a manual reload until HAProxy has loaded the file",
+  async (t) => {
+    const { front, webs, haproxy, make } = await startHaproxyFixture(t, { webs: 1 });
+    const applier = make({
+      reload: { kind: "none" },
+      statsSocket: haproxy.masterSocket.replace("m.sock", "s.sock"),
+    });
+    const bundle = front(
+      webs.map((web) => nodeSlice(web.addr)),
+      { backendOptions: ["http-reuse safe"] },
+    );
+
+    const unloaded = await applier.apply(bundle, signal);
+    await queryHaproxy(haproxy.masterSocket, "reload");
+    const deadlineMs = performance.now() + 5_000;
+    let after = await applier.apply(bundle, signal);
+    while (after.error !== "" && performance.now() < deadlineMs) after = await applier.apply(bundle, signal);
+
+    assert.match(
+      unloaded.error,
+      /HAProxy has not loaded it .*; reload HAProxy manually, because "reload" is set to none/,
+    );
+    assert.deepEqual([after.error, after.observedGeneration], ["", after.wantedGeneration]);
+  },
+);
+
+longTest(
+  "an include file is loaded with the user's own file, and reloaded with SIGUSR2 through the pid file",
+  async (t) => {
+    needProgram("haproxy");
+    const dir = await temporaryFolder(t, "duck-ha-");
+    const web = await startWebServer();
+    atEnd(t, () => web.stop());
+    const port = await freePort();
+    const main = join(dir, "main.cfg");
+    const path = join(dir, "backends.cfg");
+    const statsSocket = join(dir, "s.sock");
+    await writeFile(
+      main,
+      [
+        "global",
+        `  stats socket ${statsSocket} level admin`,
+        "defaults",
+        "  mode http",
+        "  timeout connect 1s",
+        "  timeout client 10s",
+        "  timeout server 10s",
+        "frontend user",
+        `  bind 127.0.0.1:${port}`,
+        "  use_backend web",
+        "",
+      ].join("\n"),
+    );
+    const pidFile = join(dir, "pid");
+    const config = haproxyConfig({ mode: "include" });
+    const options = {
+      balancer: "front",
+      mode: "include" as const,
+      stateDir: join(dir, "state"),
+      clock: systemClock,
+    };
+    const target = proxyTarget({
+      path,
+      extraFiles: [main],
+      statsSocket,
+      reload: { kind: "pidFile", path: pidFile },
+    });
+
+    const early = await createHaproxyApplier({ ...options, target }).apply(
+      bundleOf(config, [nodeSlice(web.addr, { place: "out" })]),
+      signal,
+    );
+    const haproxy = await startHaproxy({ files: [main, path], masterSocket: join(dir, "m.sock"), pidFile });
+    atEnd(t, () => haproxy.stop());
+    const backup = nodeSlice(web.addr, { attributes: { weight: 5, backup: true } });
+    const outcome = await createHaproxyApplier({ ...options, target }).apply(
+      bundleOf(config, [backup]),
+      signal,
+    );
+
+    assert.match(early.error, /check that HAProxy is running/);
+    assert.equal(outcome.error, "");
+    assert.equal(outcome.method, "reload");
+    assert.equal(outcome.observedGeneration, outcome.wantedGeneration);
+    assert.deepEqual(await distinctResponses(port, 2), new Set([String(web.port)]));
+  },
+);
 
 function withServerDisabled(text: string, { addr }: WebServer): string {
   return text.replace(`server ${addr} ${addr}`, (line) => `${line} disabled`);

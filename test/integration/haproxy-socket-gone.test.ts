@@ -3,13 +3,14 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { readFile, rm, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { test, type TestContext } from "node:test";
+import type { TestContext } from "node:test";
 
 import type { Applier, ApplyOutcome } from "../../appliers/applier.js";
 import { createHaproxyApplier } from "../../appliers/haproxy/applier.js";
 import { systemClock } from "../../common/async/clock.js";
 import type { ProxyTargetConfig, ReloadConfig } from "../../common/config/model.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
+import { longTest } from "../support/effort.js";
 import { freePort } from "../support/free-port.js";
 import { isOlderThanTwo, startHaproxy, type HaproxyServer } from "../support/haproxy.js";
 import { distinctResponses, bundleOf, workerOf } from "../support/haproxy-fixture.js";
@@ -20,7 +21,7 @@ import { startWebServer, type WebServer } from "../support/web-server.js";
 
 const signal = new AbortController().signal;
 
-test("the master socket is used when the stats socket has been deleted", async (t) => {
+longTest("the master socket is used when the stats socket has been deleted", async (t) => {
   if (isOlderThanTwo(5)) return t.skip("HAProxy 2.4 recreates its stats socket on a reload");
   const { apply, applier, haproxy, answering, socket, webs } = await withStatsSocket(
     t,
@@ -52,44 +53,47 @@ for (const [name, reload] of [
   ],
   ["SIGUSR2 by pid file", ({ pidFile }: Host) => ({ kind: "pidFile", path: pidFile })],
 ] as const satisfies readonly (readonly [string, (host: Host) => ReloadConfig])[]) {
-  test(`${name} reloads without the stats socket, and HAProxy's processes verify the reload`, async (t) => {
-    if (isOlderThanTwo(5)) return t.skip("HAProxy 2.4 recreates its stats socket on a reload");
-    const { apply, applier, haproxy, answering, path, socket, webs } = await withStatsSocket(t, reload);
-    await unlink(socket);
+  longTest(
+    `${name} reloads without the stats socket, and HAProxy's processes verify the reload`,
+    async (t) => {
+      if (isOlderThanTwo(5)) return t.skip("HAProxy 2.4 recreates its stats socket on a reload");
+      const { apply, applier, haproxy, answering, path, socket, webs } = await withStatsSocket(t, reload);
+      await unlink(socket);
 
-    const removed = await apply({ down: [0] });
+      const removed = await apply({ down: [0] });
 
-    assert.deepEqual([removed.error, removed.method], ["", "reload"]);
-    assert.match(
-      removed.warnings.join(),
-      /s\.sock".*HAProxy is running.* restart HAProxy \(a reload does not/,
-    );
-    assert.equal(removed.appliedGeneration, removed.wantedGeneration);
-    assert.deepEqual(await answering(), new Set([String(webs[1]?.port)]));
-    const worker = await workerOf(haproxy);
-    const again = await apply({ down: [0] });
-    assert.deepEqual([again.error, again.method], ["", "unchanged"]);
-    assert.equal(await workerOf(haproxy), worker);
-    assert.equal((await applier.observe()).error, "");
+      assert.deepEqual([removed.error, removed.method], ["", "reload"]);
+      assert.match(
+        removed.warnings.join(),
+        /s\.sock".*HAProxy is running.* restart HAProxy \(a reload does not/,
+      );
+      assert.equal(removed.appliedGeneration, removed.wantedGeneration);
+      assert.deepEqual(await answering(), new Set([String(webs[1]?.port)]));
+      const worker = await workerOf(haproxy);
+      const again = await apply({ down: [0] });
+      assert.deepEqual([again.error, again.method], ["", "unchanged"]);
+      assert.equal(await workerOf(haproxy), worker);
+      assert.equal((await applier.observe()).error, "");
 
-    // A file that passes validation but fails the reload is rolled back without a socket too, and its servers are
-    // still updated.
-    const refused = await apply({ options: ["nonsense word"] }, { program: "/bin/true" });
-    assert.equal(refused.method, "restored");
-    assert.doesNotMatch(await readFile(path, "utf8"), /nonsense/);
-    assert.equal((await answering()).size, webs.length);
+      // A file that passes validation but fails the reload is rolled back without a socket too, and its servers are
+      // still updated.
+      const refused = await apply({ options: ["nonsense word"] }, { program: "/bin/true" });
+      assert.equal(refused.method, "restored");
+      assert.doesNotMatch(await readFile(path, "utf8"), /nonsense/);
+      assert.equal((await answering()).size, webs.length);
 
-    // Restart HAProxy, as the warning advises.
-    await haproxy.crash();
-    const restarted = await startHaproxy({ files: [path], masterSocket: haproxy.masterSocket });
-    atEnd(t, () => restarted.stop());
-    const recovered = await apply({ down: [1] });
-    assert.deepEqual([recovered.error, recovered.method, recovered.warnings], ["", "runtime", []]);
-    assert.deepEqual(await answering(), new Set([String(webs[0]?.port)]));
-  });
+      // Restart HAProxy, as the warning advises.
+      await haproxy.crash();
+      const restarted = await startHaproxy({ files: [path], masterSocket: haproxy.masterSocket });
+      atEnd(t, () => restarted.stop());
+      const recovered = await apply({ down: [1] });
+      assert.deepEqual([recovered.error, recovered.method, recovered.warnings], ["", "runtime", []]);
+      assert.deepEqual(await answering(), new Set([String(webs[0]?.port)]));
+    },
+  );
 }
 
-test("a reload that cannot be verified is reported with a hint, and is not repeated", async (t) => {
+longTest("a reload that cannot be verified is reported with a hint, and is not repeated", async (t) => {
   if (isOlderThanTwo(5)) return t.skip("HAProxy 2.4 recreates its stats socket on a reload");
   const { haproxy, path, make, bundle, socket } = await withStatsSocket(t, ({ pid }) => ({
     kind: "command",

@@ -14,6 +14,7 @@ import { systemClock } from "../../common/async/clock.js";
 import type { BalancerConfig, ProxyTargetConfig } from "../../common/config/model.js";
 import type { NodeSlice } from "../../coordinator/render/balancer-view.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
+import { longTest } from "../support/effort.js";
 import { freePort } from "../support/free-port.js";
 import { distinctResponses, bundleOf } from "../support/haproxy-fixture.js";
 import { nodeSlice, proxyTarget } from "../support/haproxy-views.js";
@@ -49,7 +50,7 @@ test("a change reloads nginx and is verified by its new workers, and the same bu
   });
 });
 
-test("a paused nginx is reported as unresponsive until it resumes", async (t) => {
+longTest("a paused nginx is reported as unresponsive until it resumes", async (t) => {
   const { make, nginx } = await serving(t);
   const applier = make();
   assert.equal((await applier.health()).silentSinceMs, null);
@@ -109,7 +110,7 @@ test("the file for a new nginx is written while the program it replaces still ho
   assert.equal((await answering()).size, webs.length);
 });
 
-test("a server leaves the rotation even if nginx rejects the rest of the configuration", async (t) => {
+longTest("a server leaves the rotation even if nginx rejects the rest of the configuration", async (t) => {
   const { apply, make, path, answering, webs, nginx } = await serving(t);
   const changes = { backendOptions: ["nonsense word;"] };
 
@@ -135,21 +136,24 @@ test("a server leaves the rotation even if nginx rejects the rest of the configu
   assert.doesNotMatch(await readFile(path, "utf8"), /nonsense/);
 });
 
-test("servers are updated in the first file too, which nginx read at its start and never reloaded", async (t) => {
-  const { make, port, webs, start, answering } = await createFixture(t);
-  const nodes = (out: number) =>
-    webs.map((web, at) => nodeSlice(web.addr, { place: at === out ? "out" : "in" }));
-  await make().apply(bundleOf(configOn(port), nodes(1)), signal);
-  await start();
+longTest(
+  "servers are updated in the first file too, which nginx read at its start and never reloaded",
+  async (t) => {
+    const { make, port, webs, start, answering } = await createFixture(t);
+    const nodes = (out: number) =>
+      webs.map((web, at) => nodeSlice(web.addr, { place: at === out ? "out" : "in" }));
+    await make().apply(bundleOf(configOn(port), nodes(1)), signal);
+    await start();
 
-  const invalid = configOn(port, { backendOptions: ["nonsense word;"] });
-  const refused = await make().apply(bundleOf(invalid, nodes(0)), signal);
+    const invalid = configOn(port, { backendOptions: ["nonsense word;"] });
+    const refused = await make().apply(bundleOf(invalid, nodes(0)), signal);
 
-  assert.match(refused.error, /only its servers are updated/);
-  assert.deepEqual(await answering(), new Set([String(webs[1]?.port)]));
-});
+    assert.match(refused.error, /only its servers are updated/);
+    assert.deepEqual(await answering(), new Set([String(webs[1]?.port)]));
+  },
+);
 
-test("an nginx without proxy_half_close gets its TCP frontends without that directive", async (t) => {
+longTest("an nginx without proxy_half_close gets its TCP frontends without that directive", async (t) => {
   const { make, path, port, webs, start, answering } = await createFixture(t);
   // Rejects the directive as nginx 1.21.3 does.
   const program = `${path}.old`;
@@ -190,7 +194,7 @@ test("a validation that takes longer than validate_timeout is rejected, and the 
   assert.match(outcome.error, /timed out after 100ms \(the limit is set by validate_timeout\)/);
 });
 
-test("a failed reload restores the last good file", async (t) => {
+longTest("a failed reload restores the last good file", async (t) => {
   const { apply, make, path, answering, webs } = await serving(t);
   const before = await readFile(path, "utf8");
   // /bin/true as the validator accepts the file, so the failure happens in the reload.
@@ -204,22 +208,25 @@ test("a failed reload restores the last good file", async (t) => {
   assert.equal((await answering()).size, webs.length);
 });
 
-test("an applier that was killed between writing and reloading performs the reload after its restart", async (t) => {
-  const { apply, make, path, answering, webs } = await serving(t);
-  const before = await readFile(path, "utf8");
+longTest(
+  "an applier that was killed between writing and reloading performs the reload after its restart",
+  async (t) => {
+    const { apply, make, path, answering, webs } = await serving(t);
+    const before = await readFile(path, "utf8");
 
-  const written = await apply({ out: [0] }, make({ reload: { kind: "none" } }));
-  const stillBoth = await answering();
-  const reloaded = await apply({ out: [0] }, make());
+    const written = await apply({ out: [0] }, make({ reload: { kind: "none" } }));
+    const stillBoth = await answering();
+    const reloaded = await apply({ out: [0] }, make());
 
-  assert.match(written.error, /was written, but nginx has not loaded it/);
-  assert.notEqual(await readFile(path, "utf8"), before);
-  assert.equal(stillBoth.size, webs.length);
-  assert.deepEqual([reloaded.error, reloaded.method], ["", "reload"]);
-  assert.deepEqual(await answering(), new Set([String(webs[1]?.port)]));
-});
+    assert.match(written.error, /was written, but nginx has not loaded it/);
+    assert.notEqual(await readFile(path, "utf8"), before);
+    assert.equal(stillBoth.size, webs.length);
+    assert.deepEqual([reloaded.error, reloaded.method], ["", "reload"]);
+    assert.deepEqual(await answering(), new Set([String(webs[1]?.port)]));
+  },
+);
 
-test("when nginx is killed, the new file is written and takes effect at its next start", async (t) => {
+longTest("when nginx is killed, the new file is written and takes effect at its next start", async (t) => {
   needProgram("nginx");
   const { apply, nginx, path, pidFile, answering, webs } = await serving(t);
   await nginx.crash();
@@ -235,41 +242,44 @@ test("when nginx is killed, the new file is written and takes effect at its next
   assert.deepEqual(await answering(), new Set([String(webs[1]?.port)]));
 });
 
-test("a full disk at any step of a change leaves nginx serving, and the error names the cause", async (t) => {
-  needProgram("nginx");
-  if (process.getuid?.() !== 0) {
-    t.skip("to mount a file system needs root");
-    return;
-  }
-  const disk = new SmallDisk(await temporaryFolder(t), 1);
-  disk.mount();
-  atEnd(t, () => disk.unmount());
-  const { apply, path, answering, webs, make } = await serving(t, disk.path);
-  const [both, second] = [webs.map(({ port }) => String(port)), [String(webs[1]?.port)]];
-  const errors: string[] = [];
+longTest(
+  "a full disk at any step of a change leaves nginx serving, and the error names the cause",
+  async (t) => {
+    needProgram("nginx");
+    if (process.getuid?.() !== 0) {
+      t.skip("to mount a file system needs root");
+      return;
+    }
+    const disk = new SmallDisk(await temporaryFolder(t), 1);
+    disk.mount();
+    atEnd(t, () => disk.unmount());
+    const { apply, path, answering, webs, make } = await serving(t, disk.path);
+    const [both, second] = [webs.map(({ port }) => String(port)), [String(webs[1]?.port)]];
+    const errors: string[] = [];
 
-  // Each round frees one more page, until the whole change fits.
-  for (let pages = 0; errors.at(-1) !== ""; pages++) {
-    const before = await apply({});
-    assert.equal(before.error, "");
-    await writeFile(join(disk.path, "room"), "x".repeat(4_096 * pages));
-    disk.fill();
-    await rm(join(disk.path, "room"));
-    const outcome = await apply({ out: [0] });
+    // Each round frees one more page, until the whole change fits.
+    for (let pages = 0; errors.at(-1) !== ""; pages++) {
+      const before = await apply({});
+      assert.equal(before.error, "");
+      await writeFile(join(disk.path, "room"), "x".repeat(4_096 * pages));
+      disk.fill();
+      await rm(join(disk.path, "room"));
+      const outcome = await apply({ out: [0] });
 
-    errors.push(outcome.error);
-    const isNew = outcome.appliedGeneration === outcome.wantedGeneration;
-    assert.deepEqual([...(await answering())].sort(), (isNew ? second : both).sort(), outcome.error);
-    execFileSync("nginx", ["-t", "-q", "-c", path]);
-    assert.equal((await make().observe()).appliedGeneration, outcome.appliedGeneration);
-    disk.free();
-  }
+      errors.push(outcome.error);
+      const isNew = outcome.appliedGeneration === outcome.wantedGeneration;
+      assert.deepEqual([...(await answering())].sort(), (isNew ? second : both).sort(), outcome.error);
+      execFileSync("nginx", ["-t", "-q", "-c", path]);
+      assert.equal((await make().observe()).appliedGeneration, outcome.appliedGeneration);
+      disk.free();
+    }
 
-  assert.ok(errors.length > 2, errors.join("\n"));
-  for (const error of errors.slice(0, -1)) assert.match(error, /ENOSPC.*free up disk space/);
-});
+    assert.ok(errors.length > 2, errors.join("\n"));
+    for (const error of errors.slice(0, -1)) assert.match(error, /ENOSPC.*free up disk space/);
+  },
+);
 
-test("a hung validator does not block a later change", async (t) => {
+longTest("a hung validator does not block a later change", async (t) => {
   const { apply, make, folder, answering, webs } = await serving(t);
   const program = join(folder, "hanging-once");
   await writeFile(
@@ -291,7 +301,7 @@ test("a hung validator does not block a later change", async (t) => {
   assert.deepEqual(await answering(), new Set([String(webs[1]?.port)]));
 });
 
-test("an nginx that is killed during a reload restarts with a working file", async (t) => {
+longTest("an nginx that is killed during a reload restarts with a working file", async (t) => {
   needProgram("nginx");
   const { apply, nginx, path, pidFile, answering, webs } = await serving(t);
   const before = await readFile(path, "utf8");
@@ -347,31 +357,34 @@ test("the lines between the markers in the user's own file are managed, unless t
   assert.equal((await answering()).size, 2);
 });
 
-test("bytes outside the markers and the file's ACL survive an update and a rollback, in any encoding", async (t) => {
-  needProgram("acl");
-  const { path, pidFile, port, make, webs, start } = await createFixture(t);
-  const [first = "", second = ""] = webs.map((web) => web.addr);
-  // Latin-1, UTF-8, a truncated UTF-8 sequence and a byte order mark, with Windows line endings.
-  const head = `# \xe4 \xc3\xa4 \xe2\x82 \xef\xbb\xbf\r\npid ${pidFile};\r\nerror_log stderr;\r\nevents {}\r\nhttp {\r\n${temporaryPaths(dirname(path))}\r\naccess_log off;\r\nupstream web {\r\n#<servers>\r\n`;
-  const tail = `#</servers>\r\n}\r\nserver { listen 127.0.0.1:${port}; location = /men\xfc { return 204; } }\r\n} # \xff\n`;
-  await writeFile(path, `${head}server ${first};\r\n${tail}`, "latin1");
-  execFileSync("setfacl", ["-m", "u:4711:rw", path]);
-  await start();
-  const bundle = (addr: string): Bundle => bundleOf(nginxConfig({ mode: "marker" }), [nodeSlice(addr)]);
+longTest(
+  "bytes outside the markers and the file's ACL survive an update and a rollback, in any encoding",
+  async (t) => {
+    needProgram("acl");
+    const { path, pidFile, port, make, webs, start } = await createFixture(t);
+    const [first = "", second = ""] = webs.map((web) => web.addr);
+    // Latin-1, UTF-8, a truncated UTF-8 sequence and a byte order mark, with Windows line endings.
+    const head = `# \xe4 \xc3\xa4 \xe2\x82 \xef\xbb\xbf\r\npid ${pidFile};\r\nerror_log stderr;\r\nevents {}\r\nhttp {\r\n${temporaryPaths(dirname(path))}\r\naccess_log off;\r\nupstream web {\r\n#<servers>\r\n`;
+    const tail = `#</servers>\r\n}\r\nserver { listen 127.0.0.1:${port}; location = /men\xfc { return 204; } }\r\n} # \xff\n`;
+    await writeFile(path, `${head}server ${first};\r\n${tail}`, "latin1");
+    execFileSync("setfacl", ["-m", "u:4711:rw", path]);
+    await start();
+    const bundle = (addr: string): Bundle => bundleOf(nginxConfig({ mode: "marker" }), [nodeSlice(addr)]);
 
-  const updated = await make({}, "marker").apply(bundle(second), signal);
-  const written = await readFile(path, "latin1");
-  const failing = { kind: "command", command: "false", timeoutMs: 10_000 } as const;
-  const rolledBack = await make({ reload: failing }, "marker").apply(bundle(first), signal);
+    const updated = await make({}, "marker").apply(bundle(second), signal);
+    const written = await readFile(path, "latin1");
+    const failing = { kind: "command", command: "false", timeoutMs: 10_000 } as const;
+    const rolledBack = await make({ reload: failing }, "marker").apply(bundle(first), signal);
 
-  assert.deepEqual([updated.error, rolledBack.method], ["", "restored"]);
-  assert.ok(written.startsWith(head) && written.endsWith(tail) && written.includes(second), written);
-  assert.equal(await readFile(path, "latin1"), written);
-  assert.match(execFileSync("getfacl", ["-cnp", path]).toString(), /^user:4711:rw-$/m);
-  assert.equal((await fetch(`http://127.0.0.1:${port}/men%FC`)).status, 204);
-});
+    assert.deepEqual([updated.error, rolledBack.method], ["", "restored"]);
+    assert.ok(written.startsWith(head) && written.endsWith(tail) && written.includes(second), written);
+    assert.equal(await readFile(path, "latin1"), written);
+    assert.match(execFileSync("getfacl", ["-cnp", path]).toString(), /^user:4711:rw-$/m);
+    assert.equal((await fetch(`http://127.0.0.1:${port}/men%FC`)).status, 204);
+  },
+);
 
-test("an include file is validated in place, and is reported if nginx does not include it", async (t) => {
+longTest("an include file is validated in place, and is reported if nginx does not include it", async (t) => {
   const { folder, pidFile, port, make, webs, answering, start } = await createFixture(t);
   const [first = "", second = ""] = webs.map((web) => web.addr);
   const main = join(folder, "main.conf");
@@ -423,24 +436,27 @@ test("an nginx that was started with another file is reported", async (t) => {
   assert.equal(outcome.observedGeneration, "");
 });
 
-test("a server with an unresolvable name is omitted and reported, and the other servers keep working", async (t) => {
-  needOwnResolver();
-  const { port, webs, make, answering } = await serving(t);
-  const nodes = ["nowhere.invalid:80", webs[0]?.addr ?? ""].map((addr) => nodeSlice(addr));
-  const bundle = bundleOf(configOn(port), nodes);
+longTest(
+  "a server with an unresolvable name is omitted and reported, and the other servers keep working",
+  async (t) => {
+    needOwnResolver();
+    const { port, webs, make, answering } = await serving(t);
+    const nodes = ["nowhere.invalid:80", webs[0]?.addr ?? ""].map((addr) => nodeSlice(addr));
+    const bundle = bundleOf(configOn(port), nodes);
 
-  const outcome = await make().apply(bundle, signal);
-  const again = await make().apply(bundle, signal);
+    const outcome = await make().apply(bundle, signal);
+    const again = await make().apply(bundle, signal);
 
-  assert.deepEqual([outcome.method, outcome.observedGeneration], ["reload", bundle.generation]);
-  assert.match(
-    outcome.error,
-    /nginx is running without nowhere\.invalid:80: host name not found on this host/,
-  );
-  assert.equal(again.method, "unchanged");
-  assert.equal((await make().observe()).error, outcome.error);
-  assert.deepEqual(await answering(), new Set([String(webs[0]?.port)]));
-});
+    assert.deepEqual([outcome.method, outcome.observedGeneration], ["reload", bundle.generation]);
+    assert.match(
+      outcome.error,
+      /nginx is running without nowhere\.invalid:80: host name not found on this host/,
+    );
+    assert.equal(again.method, "unchanged");
+    assert.equal((await make().observe()).error, outcome.error);
+    assert.deepEqual(await answering(), new Set([String(webs[0]?.port)]));
+  },
+);
 
 type Fixture = {
   readonly folder: string;

@@ -10,6 +10,7 @@ import { Redis } from "ioredis";
 
 import { atEnd } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
+import { longTest } from "../support/effort.js";
 import { freePort } from "../support/free-port.js";
 import { needProgram } from "../support/needs.js";
 import { startRedis } from "../support/redis-server.js";
@@ -68,37 +69,40 @@ balancers:
   assert.equal(out.match(/ done /g)?.length, 3, out);
 });
 
-test("an operator replaces a dead primary, which rejoins as a replica; a replica that lacks writes is refused", async (t) => {
-  const [old, ahead, behind] = await startReplicated(t);
-  const tier = await startTestTier({ yaml: clusterYaml([old, ahead, behind]) });
-  atEnd(t, () => tier.stop());
-  await succeed(tier, "wait", "nodes", "cache", "--timeout", "1m");
-  const [one, two] = [client(t, ahead), client(t, behind)];
-  // It stays a replica, but receives no more writes.
-  await two.replicaof("127.0.0.1", 1);
-  await client(t, old).set("late", "1");
-  await until(async () => (await one.get("late")) === "1", "one replica has the newest write");
-  await old.kill("SIGKILL");
-  await tier.eventually(["nodes", "list"], ({ out }) => new RegExp(`${old.addr} +down`).test(out));
+longTest(
+  "an operator replaces a dead primary, which rejoins as a replica; a replica that lacks writes is refused",
+  async (t) => {
+    const [old, ahead, behind] = await startReplicated(t);
+    const tier = await startTestTier({ yaml: clusterYaml([old, ahead, behind]) });
+    atEnd(t, () => tier.stop());
+    await succeed(tier, "wait", "nodes", "cache", "--timeout", "1m");
+    const [one, two] = [client(t, ahead), client(t, behind)];
+    // It stays a replica, but receives no more writes.
+    await two.replicaof("127.0.0.1", 1);
+    await client(t, old).set("late", "1");
+    await until(async () => (await one.get("late")) === "1", "one replica has the newest write");
+    await old.kill("SIGKILL");
+    await tier.eventually(["nodes", "list"], ({ out }) => new RegExp(`${old.addr} +down`).test(out));
 
-  assert.match((await tier.duckctl("status")).out, /try: duckctl nodes promote cache 127/);
-  const refused = await tier.duckctl("nodes", "promote", "cache", behind.addr);
-  assert.match(refused.err, new RegExp(`${ahead.addr} has \\d+ bytes of writes that ${behind.addr} lacks`));
-  await succeed(tier, "nodes", "promote", "cache", ahead.addr);
+    assert.match((await tier.duckctl("status")).out, /try: duckctl nodes promote cache 127/);
+    const refused = await tier.duckctl("nodes", "promote", "cache", behind.addr);
+    assert.match(refused.err, new RegExp(`${ahead.addr} has \\d+ bytes of writes that ${behind.addr} lacks`));
+    await succeed(tier, "nodes", "promote", "cache", ahead.addr);
 
-  assert.equal(await one.set("after", "1"), "OK");
-  await until(async () => (await two.get("after")) === "1", "the other replica follows the new primary");
-  const back = await startRedis({ port: old.port });
-  atEnd(t, () => back.stop());
-  const returned = client(t, back);
-  await until(async () => (await returned.get("after")) === "1", "the old primary follows, too");
-  await assert.rejects(returned.set("stray", "1"), /READONLY/);
-  const isSeen = new RegExp(`${ahead.addr} +healthy +in +primary`);
-  await tier.eventually(
-    ["nodes", "list"],
-    ({ out }) => isSeen.test(out) && out.match(/ replica /g)?.length === 2,
-  );
-});
+    assert.equal(await one.set("after", "1"), "OK");
+    await until(async () => (await two.get("after")) === "1", "the other replica follows the new primary");
+    const back = await startRedis({ port: old.port });
+    atEnd(t, () => back.stop());
+    const returned = client(t, back);
+    await until(async () => (await returned.get("after")) === "1", "the old primary follows, too");
+    await assert.rejects(returned.set("stray", "1"), /READONLY/);
+    const isSeen = new RegExp(`${ahead.addr} +healthy +in +primary`);
+    await tier.eventually(
+      ["nodes", "list"],
+      ({ out }) => isSeen.test(out) && out.match(/ replica /g)?.length === 2,
+    );
+  },
+);
 
 test("with failover: auto, a dead primary is replaced by the most up-to-date replica without an operator", async (t) => {
   const servers = await startReplicated(t);

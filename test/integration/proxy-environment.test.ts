@@ -9,7 +9,6 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { test } from "node:test";
 import type { TestContext } from "node:test";
 
 import { createHaproxyApplier } from "../../appliers/haproxy/applier.js";
@@ -62,7 +61,7 @@ async function privateHostsFile(folder: string, ...ips: readonly string[]) {
   return { resolveTo, before: ["unshare", "-m", "sh", "-c", own] };
 }
 
-test(
+longTest(
   "HAProxy follows a host name to its new address, and keeps the last address when resolution fails",
   { skip: needsRoot },
   async (t) => {
@@ -119,7 +118,7 @@ test(
   },
 );
 
-test(
+longTest(
   "haproxy/haproxy 508, NginxProxyManager/nginx-proxy-manager 1021: proxies use the address that works, not an unreachable IPv6 address or a container's old one",
   { skip: needsRoot },
   async (t) => {
@@ -186,7 +185,7 @@ longTest("a server that does not respond to HAProxy is reported until it respond
   assert.deepEqual((await applier.health()).unanswered, []);
 });
 
-test(
+longTest(
   "an HAProxy in a chroot reaches Unix sockets inside and outside it, also after they are recreated",
   { skip: needsRoot },
   async (t) => {
@@ -279,17 +278,20 @@ backend web
   },
 );
 
-test("a missing chroot directory, which HAProxy's own check ignores, is detected before the reload", async (t) => {
-  const { applier, front, webs } = await startHaproxyFixture(t, { webs: 1 });
-  const nodes = webs.map((web) => nodeSlice(web.addr));
+longTest(
+  "a missing chroot directory, which HAProxy's own check ignores, is detected before the reload",
+  async (t) => {
+    const { applier, front, webs } = await startHaproxyFixture(t, { webs: 1 });
+    const nodes = webs.map((web) => nodeSlice(web.addr));
 
-  const outcome = await applier.apply(front(nodes, { globalOptions: ["chroot /nowhere"] }), signal);
+    const outcome = await applier.apply(front(nodes, { globalOptions: ["chroot /nowhere"] }), signal);
 
-  assert.match(outcome.error, /chroot "\/nowhere" is not a directory/);
-  assert.equal(await fetchText(front.port), String(webs[0]?.port));
-});
+    assert.match(outcome.error, /chroot "\/nowhere" is not a directory/);
+    assert.equal(await fetchText(front.port), String(webs[0]?.port));
+  },
+);
 
-test("nginx's files are validated with the prefix that it was started with", async (t) => {
+longTest("nginx's files are validated with the prefix that it was started with", async (t) => {
   needProgram("nginx");
   const folder = await temporaryFolder(t, "duck-pl-");
   const web = await startWebServer();

@@ -11,7 +11,6 @@ import { createServer } from "node:http";
 import { connect } from "node:net";
 import type { AddressInfo, Socket } from "node:net";
 import { join } from "node:path";
-import { test } from "node:test";
 import { Redis } from "ioredis";
 
 import { createHaproxyApplier } from "../../appliers/haproxy/applier.js";
@@ -36,26 +35,29 @@ import { longTest } from "../support/effort.js";
 
 const { signal } = new AbortController();
 
-test("Xabaril/AspNetCore.Diagnostics.HealthChecks 732: a node of a Redis Cluster that is down is degraded although it answers PING", async (t) => {
-  // The default cluster bus port, 10,000 above the client port, is not reserved.
-  const config = { "cluster-enabled": "yes", "cluster-port": String(await freePort()) };
-  const server = await startRedis({ config });
-  atEnd(t, () => server.stop());
-  const admin = new Redis(server.port, "127.0.0.1");
-  atEnd(t, () => admin.disconnect());
-  assert.match(String(await admin.get("x").catch(String)), /CLUSTERDOWN/);
-  assert.equal(await admin.ping(), "PONG");
-  const checks = "health_checks: [{type: info, every: 200ms, timeout: 5s}]";
-  const tier = await startTestTier({
-    yaml: `clusters: {cache: {type: redis, nodes: ["${server.addr}"], ${checks}}}`,
-  });
-  atEnd(t, () => tier.stop());
+longTest(
+  "Xabaril/AspNetCore.Diagnostics.HealthChecks 732: a node of a Redis Cluster that is down is degraded although it answers PING",
+  async (t) => {
+    // The default cluster bus port, 10,000 above the client port, is not reserved.
+    const config = { "cluster-enabled": "yes", "cluster-port": String(await freePort()) };
+    const server = await startRedis({ config });
+    atEnd(t, () => server.stop());
+    const admin = new Redis(server.port, "127.0.0.1");
+    atEnd(t, () => admin.disconnect());
+    assert.match(String(await admin.get("x").catch(String)), /CLUSTERDOWN/);
+    assert.equal(await admin.ping(), "PONG");
+    const checks = "health_checks: [{type: info, every: 200ms, timeout: 5s}]";
+    const tier = await startTestTier({
+      yaml: `clusters: {cache: {type: redis, nodes: ["${server.addr}"], ${checks}}}`,
+    });
+    atEnd(t, () => tier.stop());
 
-  const { out } = await tier.eventually(["status"], (result) => /CLUSTERDOWN/.test(result.out));
-  assert.match(out, /degraded/);
-});
+    const { out } = await tier.eventually(["status"], (result) => /CLUSTERDOWN/.test(result.out));
+    assert.match(out, /degraded/);
+  },
+);
 
-test(
+longTest(
   "nginx-proxy/docker-gen 629: a proxy sees changes of a file that is bind-mounted into its container",
   { skip: process.getuid?.() === 0 ? false : "to mount a file needs root" },
   async (t) => {
@@ -164,7 +166,7 @@ for (const { hidden, isPossible } of [
   { hidden: ["SLAVEOF", "CONFIG", "REPLICAOF"], isPossible: false },
 ]) {
   const what = isPossible ? "a replica takes over" : "promotion fails with the reason, and writes continue";
-  test(`redis/redis 2067: when ${hidden.join(" and ")} are renamed, ${what}`, async (t) => {
+  longTest(`redis/redis 2067: when ${hidden.join(" and ")} are renamed, ${what}`, async (t) => {
     const names = { "rename-command": hidden.map((name) => `${name} hidden-${name}`) };
     const primary = await startRedis({ config: names });
     const replica = await startRedis({
@@ -190,22 +192,25 @@ for (const { hidden, isPossible } of [
   });
 }
 
-test("telekom/gateway-jumper 131: a hardened Redis that denies INFO and ROLE still passes as primary", async (t) => {
-  const server = await startRedis({ config: { user: "default on nopass ~* &* +@all -@dangerous" } });
-  atEnd(t, () => server.stop());
-  const address = parseAddress(server.addr);
-  const check = makeCheck(t, createHealthCheck, {
-    type: "info",
-    options: { require_role: "primary" },
-    address,
-  });
+longTest(
+  "telekom/gateway-jumper 131: a hardened Redis that denies INFO and ROLE still passes as primary",
+  async (t) => {
+    const server = await startRedis({ config: { user: "default on nopass ~* &* +@all -@dangerous" } });
+    atEnd(t, () => server.stop());
+    const address = parseAddress(server.addr);
+    const check = makeCheck(t, createHealthCheck, {
+      type: "info",
+      options: { require_role: "primary" },
+      address,
+    });
 
-  const seen = await runOnce(check);
+    const seen = await runOnce(check);
 
-  assert.deepEqual([summary(seen), seen.facts?.role], ["passed", "primary"]);
-});
+    assert.deepEqual([summary(seen), seen.facts?.role], ["passed", "primary"]);
+  },
+);
 
-test("hashicorp/nomad 1216: a broker's health can be checked over HTTP on another port", async (t) => {
+longTest("hashicorp/nomad 1216: a broker's health can be checked over HTTP on another port", async (t) => {
   const broker = await startFakeServer((socket) => socket.end("mqtt"));
   const health = await startWebServer();
   atEnd(t, () => Promise.all([broker.stop(), health.stop()]));
@@ -220,43 +225,49 @@ test("hashicorp/nomad 1216: a broker's health can be checked over HTTP on anothe
   assert.equal(broker.accepted(), 0, "the broker itself is left alone");
 });
 
-test("home-assistant/core 149494: a device that serves one client at a time is free for other clients between checks", async (t) => {
-  const waiting: Socket[] = [];
-  const serveNext = (): void => {
-    waiting[0]?.once("data", () => waiting[0]?.write("reading"));
-    waiting[0]?.once("close", () => (waiting.shift(), serveNext()));
-  };
-  const device = await startFakeServer((socket) => waiting.push(socket) === 1 && serveNext());
-  atEnd(t, () => device.stop());
-  const options = { send: { hex: "0001" }, expect: "reading" };
-  const address = parseAddress(device.addr);
-  const check = makeCheck(t, createHealthCheck, { type: "tcp", options, address });
+longTest(
+  "home-assistant/core 149494: a device that serves one client at a time is free for other clients between checks",
+  async (t) => {
+    const waiting: Socket[] = [];
+    const serveNext = (): void => {
+      waiting[0]?.once("data", () => waiting[0]?.write("reading"));
+      waiting[0]?.once("close", () => (waiting.shift(), serveNext()));
+    };
+    const device = await startFakeServer((socket) => waiting.push(socket) === 1 && serveNext());
+    atEnd(t, () => device.stop());
+    const options = { send: { hex: "0001" }, expect: "reading" };
+    const address = parseAddress(device.addr);
+    const check = makeCheck(t, createHealthCheck, { type: "tcp", options, address });
 
-  for (let run = 0; run < 3; run++) {
-    assert.equal(summary(await runOnce(check)), "passed");
-    const client = connect(device.port, "127.0.0.1", () => client.write("read"));
-    const answer = await once(client, "data", { signal: AbortSignal.timeout(10_000) });
-    assert.equal(answer.join(), "reading");
-    client.destroy();
-  }
-});
+    for (let run = 0; run < 3; run++) {
+      assert.equal(summary(await runOnce(check)), "passed");
+      const client = connect(device.port, "127.0.0.1", () => client.write("read"));
+      const answer = await once(client, "data", { signal: AbortSignal.timeout(10_000) });
+      assert.equal(answer.join(), "reading");
+      client.destroy();
+    }
+  },
+);
 
-test("yaoweibin/nginx_upstream_check_module 171: the check lets a service finish its response before closing", async (t) => {
-  const ends: string[] = [];
-  const server = createServer((_request, response) => {
-    response.on("close", () => ends.push(response.writableFinished ? "finished" : "cut off"));
-    response.flushHeaders();
-    // A client that only needed the headers would close the connection here.
-    setTimeout(() => response.end("x".repeat(500_000)), 50);
-  }).listen(0, "127.0.0.1");
-  await once(server, "listening");
-  atEnd(t, () => server.close());
-  const { port } = server.address() as AddressInfo;
-  const address = parseAddress(`127.0.0.1:${port}`);
-  const check = makeCheck(t, createHealthCheck, { type: "http", options: { fresh_every: 1 }, address });
+longTest(
+  "yaoweibin/nginx_upstream_check_module 171: the check lets a service finish its response before closing",
+  async (t) => {
+    const ends: string[] = [];
+    const server = createServer((_request, response) => {
+      response.on("close", () => ends.push(response.writableFinished ? "finished" : "cut off"));
+      response.flushHeaders();
+      // A client that only needed the headers would close the connection here.
+      setTimeout(() => response.end("x".repeat(500_000)), 50);
+    }).listen(0, "127.0.0.1");
+    await once(server, "listening");
+    atEnd(t, () => server.close());
+    const { port } = server.address() as AddressInfo;
+    const address = parseAddress(`127.0.0.1:${port}`);
+    const check = makeCheck(t, createHealthCheck, { type: "http", options: { fresh_every: 1 }, address });
 
-  for (let run = 0; run < 3; run++) assert.equal(summary(await runOnce(check)), "passed");
+    for (let run = 0; run < 3; run++) assert.equal(summary(await runOnce(check)), "passed");
 
-  await until(() => ends.length === 3, "three answers are over");
-  assert.deepEqual(new Set(ends), new Set(["finished"]));
-});
+    await until(() => ends.length === 3, "three answers are over");
+    assert.deepEqual(new Set(ends), new Set(["finished"]));
+  },
+);

@@ -8,6 +8,7 @@ import type { TestContext } from "node:test";
 
 import { atEnd } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
+import { longTest } from "../support/effort.js";
 import { startEnvoy } from "../support/envoy.js";
 import { freePort } from "../support/free-port.js";
 import { needProgram } from "../support/needs.js";
@@ -19,52 +20,55 @@ import { until } from "../support/until.js";
 import { startWebServer } from "../support/web-server.js";
 import type { WebServer } from "../support/web-server.js";
 
-test("settings that fail most requests are rolled back, node changes still apply, and an operator can override the rollback", async (t) => {
-  needProgram("haproxy");
-  const port = await freePort();
-  const [first, second] = await startWebServers(t);
-  const yaml = (options: string): string =>
-    webYaml([first, second], {
-      type: "haproxy",
-      mode: "file",
-      path: "FOLDER/haproxy.cfg",
-      reload: "{master: FOLDER/m.sock}",
-      frontends: `{web: {bind: "127.0.0.1:${port}", options: [${options}]}}`,
-    });
-  const tier = await startTestTier({ yaml: yaml("") });
-  atEnd(t, () => tier.stop());
-  await succeed(tier, "wait", "nodes", "web", "--timeout", "1m");
-  await tier.eventually(["balancers", "list"], ({ out }) => / failed /.test(out));
-  const haproxy = await SERVED_PROXIES.haproxy.start(tier);
-  atEnd(t, () => haproxy.stop());
-  await succeed(tier, "wait", "balancers", "--timeout", "1m");
-  const load = startSteadyLoad(port);
-  atEnd(t, () => load.stop());
-  await until(() => load.fresh.requests > 100, "some requests");
+longTest(
+  "settings that fail most requests are rolled back, node changes still apply, and an operator can override the rollback",
+  async (t) => {
+    needProgram("haproxy");
+    const port = await freePort();
+    const [first, second] = await startWebServers(t);
+    const yaml = (options: string): string =>
+      webYaml([first, second], {
+        type: "haproxy",
+        mode: "file",
+        path: "FOLDER/haproxy.cfg",
+        reload: "{master: FOLDER/m.sock}",
+        frontends: `{web: {bind: "127.0.0.1:${port}", options: [${options}]}}`,
+      });
+    const tier = await startTestTier({ yaml: yaml("") });
+    atEnd(t, () => tier.stop());
+    await succeed(tier, "wait", "nodes", "web", "--timeout", "1m");
+    await tier.eventually(["balancers", "list"], ({ out }) => / failed /.test(out));
+    const haproxy = await SERVED_PROXIES.haproxy.start(tier);
+    atEnd(t, () => haproxy.stop());
+    await succeed(tier, "wait", "balancers", "--timeout", "1m");
+    const load = startSteadyLoad(port);
+    atEnd(t, () => load.stop());
+    await until(() => load.fresh.requests > 100, "some requests");
 
-  await apply(tier, yaml('"http-request deny deny_status 503"'));
-  const { out } = await tier.eventually(["balancers", "list"], (seen) =>
-    /Rolled back to the previous settings/.test(seen.out),
-  );
-  assert.match(out, /edge +haproxy +local +failed .*requests failed after the change/);
-  assert.ok(load.fresh.failures.length > 0);
-  await untilServing(load);
-  assert.match(
-    (await tier.duckctl("events", "--type", "rollout")).out,
-    /"edge": rolling back proxy "local@c1" to the settings from before revision \d+: \d+ of \d+ requests failed/,
-  );
+    await apply(tier, yaml('"http-request deny deny_status 503"'));
+    const { out } = await tier.eventually(["balancers", "list"], (seen) =>
+      /Rolled back to the previous settings/.test(seen.out),
+    );
+    assert.match(out, /edge +haproxy +local +failed .*requests failed after the change/);
+    assert.ok(load.fresh.failures.length > 0);
+    await untilServing(load);
+    assert.match(
+      (await tier.duckctl("events", "--type", "rollout")).out,
+      /"edge": rolling back proxy "local@c1" to the settings from before revision \d+: \d+ of \d+ requests failed/,
+    );
 
-  await succeed(tier, "nodes", "drain", "web", first.addr, "--yes");
-  await until(async () => getsNoTraffic(first, second), `no more requests at ${first.addr}`);
+    await succeed(tier, "nodes", "drain", "web", first.addr, "--yes");
+    await until(async () => getsNoTraffic(first, second), `no more requests at ${first.addr}`);
 
-  await succeed(tier, "balancers", "rollback", "edge", "--undo");
-  await until(() => load.fresh.failures.at(-1)?.includes("503") === true, "the wanted 503");
-  await succeed(tier, "wait", "balancers", "--timeout", "1m");
-  await succeed(tier, "balancers", "rollback", "edge");
-  await succeed(tier, "wait", "balancers", "--timeout", "1m");
-  await untilServing(load);
-  assert.match((await tier.duckctl("status")).out, /An operator rolled back the settings of revision \d+/);
-});
+    await succeed(tier, "balancers", "rollback", "edge", "--undo");
+    await until(() => load.fresh.failures.at(-1)?.includes("503") === true, "the wanted 503");
+    await succeed(tier, "wait", "balancers", "--timeout", "1m");
+    await succeed(tier, "balancers", "rollback", "edge");
+    await succeed(tier, "wait", "balancers", "--timeout", "1m");
+    await untilServing(load);
+    assert.match((await tier.duckctl("status")).out, /An operator rolled back the settings of revision \d+/);
+  },
+);
 
 test("settings that the canary rejects reach no other proxy, and settings that it accepts reach all", async (t) => {
   const [port, next] = [await freePort(), await freePort()];
@@ -111,7 +115,7 @@ test("settings that the canary rejects reach no other proxy, and settings that i
   assert.equal(await statusOf(port), 200);
 });
 
-test("settings are rolled back when the user's health command fails after them", async (t) => {
+longTest("settings are rolled back when the user's health command fails after them", async (t) => {
   const yaml = (greeting: string): string => `
 clusters:
   web: {type: http, nodes: ["127.0.0.1:1"], pass_without_checks: true}

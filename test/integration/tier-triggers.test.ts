@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, test } from "node:test";
+import { describe } from "node:test";
 import { eventually, USES_ETCD_STORE } from "../support/coordinator-tier.js";
 import { longTest } from "../support/effort.js";
 import type { CoordinatorTier } from "../support/coordinator-tier.js";
@@ -101,7 +101,7 @@ describe("a running trigger command", () => {
     },
   );
 
-  test("a leader that gets SIGTERM records its run and transfers the leadership", async () => {
+  longTest("a leader that gets SIGTERM records its run and transfers the leadership", async () => {
     const { tier, cluster, begun, finish } = await startRun(await runningTier(), "stopped");
 
     const old = await tier.leader();

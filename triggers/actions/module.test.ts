@@ -6,6 +6,7 @@ import type { TestContext } from "node:test";
 import { systemClock } from "../../common/async/clock.js";
 import type { ModuleAction } from "../../common/config/model.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
+import { longTest } from "../../test/support/effort.js";
 import { runModuleAction } from "./module.js";
 
 /** Long enough for Node.js to start on a busy machine. */
@@ -58,7 +59,7 @@ test("a module gets the event, its parsed options, and the action's environment"
   });
 });
 
-test("any fault in a module fails only its own run, with a readable error", async (t) => {
+longTest("any fault in a module fails only its own run, with a readable error", async (t) => {
   const faults: readonly (readonly [text: string, error: RegExp])[] = [
     [action('throw new Error("no such room")'), /tell\.mjs" failed: no such room$/],
     [action('await Promise.reject("a word")'), /failed: a word$/],
@@ -88,7 +89,7 @@ test("any fault in a module fails only its own run, with a readable error", asyn
   }
 });
 
-test("a module that hangs or floods its output is stopped", async (t) => {
+longTest("a module that hangs or floods its output is stopped", async (t) => {
   const bodies = ["for (;;);", 'for (;;) console.log("x".repeat(1000));', "await new Promise(() => 0)"];
   const outcomes = await Promise.all(bodies.map((body) => run(t, action(body), { timeoutMs: 2_000 })));
 
