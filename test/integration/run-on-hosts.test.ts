@@ -31,11 +31,12 @@ const ON_AGENTS = `clusters:
 `;
 
 longTest(
-  "each agent with matching labels runs the command, and one that reconnects runs it only for the latest state",
+  "each agent with matching labels runs the command, one that reconnects runs it only for the latest state, and triggers run runs it once on each",
   async (t) => {
     const tier = await startCoordinatorTier(t, { yaml: ON_AGENTS, size: 1 });
     await tier.settled();
     const [one, two, other] = [agentOf(t, tier, "a1"), agentOf(t, tier, "a2"), agentOf(t, tier, "db", "db")];
+    const withoutAgents = await tier.duckctl("triggers", "run", "web", "t");
     for (const agent of [one, two, other]) await agent.start();
     await add(tier, 1);
     await eventually("both have run", async () => one.told().length === 1 && two.told().length === 1);
@@ -64,37 +65,24 @@ longTest(
     );
     assert.deepEqual(other.told(), []);
     assert.equal(runs.length, 7, "five on one, two on the other");
-  },
-);
-
-longTest(
-  "triggers run runs a trigger once on each of its hosts, and the runs list their hosts",
-  async (t) => {
-    const tier = await startCoordinatorTier(t, { yaml: ON_AGENTS, size: 1 });
-    await tier.settled();
-    const [one, two, other] = [agentOf(t, tier, "a1"), agentOf(t, tier, "a2"), agentOf(t, tier, "db", "db")];
-    const withoutAgents = await tier.duckctl("triggers", "run", "web", "t");
-    for (const agent of [one, two, other]) await agent.start();
-    await add(tier, 1);
-    await eventually("both have run", async () => one.told().length === 1 && two.told().length === 1);
 
     const plan = await tier.duckctl("triggers", "run", "web", "t", "--dry-run");
     const before = [one, two].map((agent) => agent.told().length);
     const manualRun = await tier.duckctl("triggers", "run", "web", "t");
-    const runs = await eventually("all is recorded", async () => {
+    const allRuns = await eventually("all is recorded", async () => {
       const found = await runsOf(tier);
-      return found.length === 4 && found.every(({ outcome }) => outcome === "succeeded") && found;
+      return found.length === 9 && found.every(({ outcome }) => outcome === "succeeded") && found;
     });
 
-    assert.deepEqual([withoutAgents.code, plan.code, manualRun.code, before], [6, 0, 0, [1, 1]]);
+    assert.deepEqual([withoutAgents.code, plan.code, manualRun.code, before], [6, 0, 0, [5, 2]]);
     assert.match(withoutAgents.err, /no agent has the labels in its run_on/);
     assert.match(plan.out, /command: note/);
     assert.deepEqual(
       [one, two, other].map((agent) => agent.told().length),
-      [2, 2, 0],
+      [6, 3, 0],
     );
     assert.deepEqual(
-      runs
+      allRuns
         .slice(0, 2)
         .map(({ host }) => host)
         .toSorted(),

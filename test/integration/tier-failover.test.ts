@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { test } from "node:test";
+import { describe, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 
 import type { CloudEvent } from "../../common/events/cloud-event.js";
@@ -14,6 +14,7 @@ import { freePort } from "../support/free-port.js";
 import { startHaproxy } from "../support/haproxy.js";
 import { runProgram } from "../support/program.js";
 import { startRedis } from "../support/redis-server.js";
+import { sharedTier } from "../support/shared-tier.js";
 
 type Listed = { readonly cluster: string; readonly addr: string; readonly state: string };
 
@@ -99,69 +100,71 @@ balancers:
   assert.equal(servers.length, 1, config);
 });
 
-longTest("a paused leader is replaced, and steps down when it resumes", async (t) => {
-  const tier = await startCoordinatorTier(t, { yaml: "clusters: {web: {type: tcp}}" });
-  await tier.settled();
-  const leader = await tier.leader();
-  const others = tier.members.map(({ id }) => id).filter((id) => id !== leader.id);
+describe("leader faults", () => {
+  const runningTier = sharedTier({ yaml: "clusters: {web: {type: tcp}, paused: {type: tcp}}" });
 
-  leader.program().signal("SIGSTOP");
-  const stoppedAtMs = performance.now();
-  const written = await eventually("a write through another", async () => {
-    const { code, err } = await tier.ask(others[0] ?? "", "nodes", "add", "web", "10.0.0.1:80");
-    return code === 0 || /already/.test(err);
-  });
-  t.diagnostic(`SIGSTOP to an accepted write: ${Math.round(performance.now() - stoppedAtMs)} ms`);
-  assert.equal(written, true);
-  const successor = await tier.leader(others);
-  leader.program().signal("SIGCONT");
-
-  await eventually("the old one follows", async () => {
-    const { out } = await tier.ask(leader.id, "coordinators", "list", "-o", "json");
-    const rows = JSON.parse(out || "[]") as { id: string; role: string; state: string }[];
-    return rows.find(({ id }) => id === leader.id)?.role === "follower" && rows.length === 3;
-  });
-  const nodes = await tier.ask(leader.id, "nodes", "list", "web", "-o", "name");
-  assert.equal(nodes.out, "web/10.0.0.1:80\n");
-  assert.notEqual(successor.id, leader.id);
-});
-
-longTest("a rolling restart, and then a kill -9 of each leader, loses no acknowledged write", async (t) => {
-  const tier = await startCoordinatorTier(t, { yaml: "clusters: {web: {type: tcp}}" });
-  await tier.settled();
-  const writer = startWriter(tier);
-  atEnd(t, () => writer.stop());
-  await eventually("the first writes", async () => writer.acknowledged.size >= 5);
-
-  for (const member of tier.members) {
-    const before = writer.acknowledged.size;
-    member.program().signal("SIGTERM");
-    assert.equal(await member.program().ended, 0);
-    await member.start();
-    await eventually("writes go on", async () => writer.acknowledged.size >= before + 3);
-    await eventually("all three answer", () => allAnswer(tier, 3));
-  }
-  const handedOver = tier.members.flatMap((each) => each.program().events).length;
-  assert.ok(handedOver > 0);
-  for (let round = 0; round < 3; round++) {
+  longTest("a paused leader is replaced, and steps down when it resumes", async (t) => {
+    const tier = await runningTier();
     const leader = await tier.leader();
-    await leader.program().kill();
-    const before = writer.acknowledged.size;
-    await eventually("writes go on without it", async () => writer.acknowledged.size >= before + 3);
-    await leader.start();
-    await eventually("all three answer", () => allAnswer(tier, 3));
-  }
-  await writer.stop();
+    const others = tier.members.map(({ id }) => id).filter((id) => id !== leader.id);
 
-  t.diagnostic(
-    `${writer.acknowledged.size} writes acknowledged, ${writer.failed()} not, longest gap ${writer.longestGapMs()} ms`,
-  );
-  for (const { id } of tier.members) {
-    const { out } = await tier.ask(id, "nodes", "list", "web", "-o", "name");
-    const there = new Set(out.split("\n"));
-    const lost = [...writer.acknowledged].filter((addr) => !there.has(`web/${addr}`));
-    assert.deepEqual(lost, [], `${id} lacks what was acknowledged`);
-  }
+    leader.program().signal("SIGSTOP");
+    const stoppedAtMs = performance.now();
+    const written = await eventually("a write through another", async () => {
+      const { code, err } = await tier.ask(others[0] ?? "", "nodes", "add", "paused", "10.0.0.1:80");
+      return code === 0 || /already/.test(err);
+    });
+    t.diagnostic(`SIGSTOP to an accepted write: ${Math.round(performance.now() - stoppedAtMs)} ms`);
+    assert.equal(written, true);
+    const successor = await tier.leader(others);
+    leader.program().signal("SIGCONT");
+
+    await eventually("the old one follows", async () => {
+      const { out } = await tier.ask(leader.id, "coordinators", "list", "-o", "json");
+      const rows = JSON.parse(out || "[]") as { id: string; role: string; state: string }[];
+      return rows.find(({ id }) => id === leader.id)?.role === "follower" && rows.length === 3;
+    });
+    const nodes = await tier.ask(leader.id, "nodes", "list", "paused", "-o", "name");
+    assert.equal(nodes.out, "paused/10.0.0.1:80\n");
+    assert.notEqual(successor.id, leader.id);
+  });
+
+  longTest("a rolling restart, and then a kill -9 of each leader, loses no acknowledged write", async (t) => {
+    const tier = await runningTier();
+    const writer = startWriter(tier);
+    atEnd(t, () => writer.stop());
+    await eventually("the first writes", async () => writer.acknowledged.size >= 5);
+
+    for (const member of tier.members) {
+      const before = writer.acknowledged.size;
+      member.program().signal("SIGTERM");
+      assert.equal(await member.program().ended, 0);
+      await member.start();
+      await eventually("writes go on", async () => writer.acknowledged.size >= before + 3);
+      await eventually("all three answer", () => allAnswer(tier, 3));
+    }
+    const handedOver = tier.members.flatMap((each) => each.program().events).length;
+    assert.ok(handedOver > 0);
+    for (let round = 0; round < 3; round++) {
+      const leader = await tier.leader();
+      await leader.program().kill();
+      const before = writer.acknowledged.size;
+      await eventually("writes go on without it", async () => writer.acknowledged.size >= before + 3);
+      await leader.start();
+      await eventually("all three answer", () => allAnswer(tier, 3));
+    }
+    await writer.stop();
+
+    t.diagnostic(
+      `${writer.acknowledged.size} writes acknowledged, ${writer.failed()} not, longest gap ${writer.longestGapMs()} ms`,
+    );
+    for (const { id } of tier.members) {
+      const { out } = await tier.ask(id, "nodes", "list", "web", "-o", "name");
+      const there = new Set(out.split("\n"));
+      const lost = [...writer.acknowledged].filter((addr) => !there.has(`web/${addr}`));
+      assert.deepEqual(lost, [], `${id} lacks what was acknowledged`);
+    }
+  });
 });
 
 function startWriter(tier: CoordinatorTier) {
@@ -179,7 +182,7 @@ function startWriter(tier: CoordinatorTier) {
         longestMs = Math.max(longestMs, performance.now() - lastMs);
         lastMs = performance.now();
       } else failed++;
-      await delay(20);
+      await delay(100);
     }
   })();
   return {

@@ -12,7 +12,7 @@ import { TierPassphrase } from "../../coordinator/members/tier-passphrase.js";
 import { succeed } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
 import { atEnd } from "../support/at-end.js";
-import { eventually, startCoordinatorTier } from "../support/coordinator-tier.js";
+import { eventually, STABLE_LEADER, startCoordinatorTier } from "../support/coordinator-tier.js";
 import type { CoordinatorTier, TierProcess } from "../support/coordinator-tier.js";
 import { runProgram } from "../support/program.js";
 import { createTlsTier } from "../support/tls.js";
@@ -91,7 +91,7 @@ test("a fourth coordinator joins with a token, catches up and votes; a removed I
 longTest("a coordinator that was down follows a leader that joined in its absence", async (t) => {
   const tls = await createTlsTier();
   atEnd(t, () => tls.remove());
-  const tier = await startCoordinatorTier(t, { yaml: YAML, tls, raft: () => "election_timeout: 5s" });
+  const tier = await startCoordinatorTier(t, { yaml: YAML, tls, raft: () => STABLE_LEADER });
   await tier.settled();
   await tier.of("c3").program().kill();
   await tier.leader(["c1", "c2"]);

@@ -11,6 +11,7 @@ import { ClusterduckError } from "../../common/errors.js";
 import { atEnd } from "../support/at-end.js";
 import { coordinatorYaml, startCoordinatorProgram, temporaryFolder } from "../support/coordinator-program.js";
 import { runDuckctl } from "../support/test-tier.js";
+import { until } from "../support/until.js";
 
 test("concurrent configuration and node changes lose no update, and a stale revision is a conflict", async (t) => {
   const { control, addrs } = await startCoordinatorProgram(
@@ -74,15 +75,12 @@ test("a thousand simultaneous runs respect the concurrency limit, none is lost, 
       for (let at = 1; at <= RUNS; at++) await add(name, at);
     }),
   );
-  const isOver = async (): Promise<boolean> => {
-    const answers = await Promise.all(names.map((cluster) => control.listRuns({ cluster, limit: 1 })));
-    return answers.every(({ runs }) => runs[0]?.outcome === "succeeded");
-  };
-  const deadlineMs = performance.now() + 120_000;
-  while (!(await isOver())) {
-    assert.ok(performance.now() < deadlineMs, "the runs never end");
-    await delay(200);
-  }
+  for (const cluster of names)
+    await until(
+      async () => (await control.listRuns({ cluster, limit: 1 })).runs[0]?.outcome === "succeeded",
+      `the last run of ${cluster} succeeds`,
+      120_000,
+    );
 
   const inOrder = Array.from({ length: RUNS }, (_, at) => String(at + 1));
   for (const name of names) assert.deepEqual(linesOf(join(folder, name)), inOrder, name);

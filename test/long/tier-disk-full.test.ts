@@ -11,7 +11,7 @@ import type { TestContext } from "node:test";
 
 import { SmallDisk } from "../support/small-disk.js";
 import { atEnd } from "../support/at-end.js";
-import { eventually, startCoordinatorTier } from "../support/coordinator-tier.js";
+import { eventually, STABLE_LEADER, startCoordinatorTier } from "../support/coordinator-tier.js";
 import type { CoordinatorTier } from "../support/coordinator-tier.js";
 
 type Row = { readonly id: string; readonly state: string; readonly role: string; readonly problem: string };
@@ -32,7 +32,7 @@ const FULL =
 
 test("every coordinator reports a member's full disk until space is freed", async (t) => {
   // Avoid elections, because each new leader logs the problem again.
-  const disks = await tierOnSmallDisks(t, "election_timeout: 5s");
+  const disks = await tierOnSmallDisks(t, STABLE_LEADER);
   if (disks === null) return;
   const { tier, fill, free } = disks;
   const leader = await tier.leader();

@@ -1,21 +1,24 @@
 /** An event subscriber resumes at another coordinator when its own is killed. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
 
 import type { CloudEvent } from "../../common/events/cloud-event.js";
-import { eventually, startCoordinatorTier } from "../support/coordinator-tier.js";
+import { eventually } from "../support/coordinator-tier.js";
 import type { CoordinatorTier } from "../support/coordinator-tier.js";
 import { runDuckctl } from "../support/duckctl.js";
 import { effort } from "../support/effort.js";
 import { readChanges } from "../support/event-source.js";
 import type { StreamedChange } from "../support/event-source.js";
+import { sharedTier } from "../support/shared-tier.js";
 
 const KILLS = effort("ROUNDS", { usual: 1, all: 3 });
 const IMMUTABLE_FIELDS = ["index", "at", "events"];
 
+const runningTier = sharedTier({ yaml: "clusters: {web: {type: tcp}}" });
+
 test("when a subscriber's coordinator is killed, another one sends the remaining events exactly once", async (t) => {
-  const tier = await startCoordinatorTier(t, { yaml: "clusters: {web: {type: tcp}}" });
-  await tier.settled();
+  const tier = await runningTier();
   const end = new AbortController();
   t.after(() => end.abort());
   const reader = startReader(tier, end.signal);
@@ -54,8 +57,7 @@ test("when a subscriber's coordinator is killed, another one sends the remaining
 });
 
 test("duckctl events --follow prints every event once and in order across killed leaders, also when resumed with --since", async (t) => {
-  const tier = await startCoordinatorTier(t, { yaml: "clusters: {web: {type: tcp}}" });
-  await tier.settled();
+  const tier = await runningTier();
   const end = new AbortController();
   t.after(() => end.abort());
   const steady = startFollower(tier, end.signal);
@@ -141,6 +143,7 @@ function startWriter(tier: CoordinatorTier, signal: AbortSignal) {
     for (let at = 0; !AbortSignal.any([signal, stopping.signal]).aborted; at++) {
       const what = at % 2 === 0 ? ["add", "web", "10.0.0.1:80"] : ["remove", "web", "10.0.0.1:80", "--yes"];
       await tier.duckctl("nodes", ...what);
+      await delay(100);
     }
   })();
   return {

@@ -11,7 +11,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
 import { atEnd } from "../support/at-end.js";
-import { eventually, startCoordinatorTier } from "../support/coordinator-tier.js";
+import { eventually, STABLE_LEADER, startCoordinatorTier } from "../support/coordinator-tier.js";
 import type { CoordinatorTier, TierProcess } from "../support/coordinator-tier.js";
 import { runProgram } from "../support/program.js";
 import type { LoggedEvent } from "../support/program.js";
@@ -26,8 +26,7 @@ type Row = {
 type Status = { readonly leaderId: string; readonly term: string };
 
 const YAML = "clusters: {web: {type: tcp}}";
-/** For tests that need a stable leader. The long timeout keeps a busy machine from causing an election. */
-const STEADY = { yaml: YAML, raft: () => "election_timeout: 5s" };
+const STEADY = { yaml: YAML, raft: () => STABLE_LEADER };
 const INCARNATION = /incarnation [0-9a-f]{16}\) of coordinator tier/;
 
 test("restoring a snapshot on one member of a running tier does not affect the others, and both sides report the mismatch", async (t) => {
@@ -139,15 +138,32 @@ test("members that return after recover-quorum ran without them are kept out of 
   assert.equal((await tier.ask(old.id, "nodes", "list", "-o", "name")).out.trim(), "");
 });
 
-test("a member that restarts from an older copy of its data directory is reported, with the remedy", async (t) => {
+test("a member refuses to start without its tier.json, and is reported if it starts from an older copy of its data directory, each with the remedy", async (t) => {
   const tier = await startCoordinatorTier(t, STEADY);
   await tier.settled();
   const leader = await tier.leader();
   const member = await stopMember(tier.members.find(({ id }) => id !== leader.id));
+  const path = join(member.folder, "data", "tier.json");
+  const backup = await readFile(path, "utf8");
+  await rm(path);
+
+  const refused = member.launch();
+  assert.equal(await refused.ended, 1, refused.text());
+  assert.match(refused.text(), /tier\.json" is missing/);
+  assert.match(refused.text(), /from a backup.*coordinators remove c\d.*recover-quorum/s);
+  const joining = command(t, member, "join", leader.raft, "--token", "none");
+  assert.notEqual(await joining.ended, 0);
+  assert.match(joining.text(), /tier\.json" is missing/);
+  await assert.rejects(readFile(path), { code: "ENOENT" });
+
+  await writeFile(path, backup);
   const data = join(member.folder, "data");
   const copy = join(tier.folder, "copy");
   await cp(data, copy, { recursive: true });
   await member.start();
+  await eventually("it follows again", async () =>
+    (await rowsOf(tier, leader.id)).some(({ id, state }) => id === member.id && state === "answers"),
+  );
   const { out } = await tier.ask(leader.id, "nodes", "add", "web", "10.0.0.1:80");
   assert.match(out, /added/);
   await eventually("it has acknowledged it", async () => {
@@ -216,31 +232,6 @@ test("tier.json records that a log exists before it is opened, so that a wiped d
   assert.equal(hasLog, true);
   const started = await only.program().event(({ event }) => event === "coordinator.started");
   assert.deepEqual([started["cluster_id"], clusterId !== ""], [clusterId, true]);
-});
-
-test("a member without its tier.json refuses to start and names the remedy, and restoring the file works", async (t) => {
-  const tier = await startCoordinatorTier(t, { yaml: YAML });
-  await tier.settled();
-  const leader = await tier.leader();
-  const member = await stopMember(tier.members.find(({ id }) => id !== leader.id));
-  const path = join(member.folder, "data", "tier.json");
-  const backup = await readFile(path, "utf8");
-  await rm(path);
-
-  const refused = member.launch();
-  assert.equal(await refused.ended, 1, refused.text());
-  assert.match(refused.text(), /tier\.json" is missing/);
-  assert.match(refused.text(), /from a backup.*coordinators remove c\d.*recover-quorum/s);
-  const joining = command(t, member, "join", leader.raft, "--token", "none");
-  assert.notEqual(await joining.ended, 0);
-  assert.match(joining.text(), /tier\.json" is missing/);
-  await assert.rejects(readFile(path), { code: "ENOENT" });
-
-  await writeFile(path, backup);
-  await member.start();
-  await eventually("it follows again", async () =>
-    (await rowsOf(tier, leader.id)).some(({ id, state }) => id === member.id && state === "answers"),
-  );
 });
 
 async function stopMember(member: TierProcess | undefined): Promise<TierProcess> {

@@ -3,14 +3,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { atEnd } from "../support/at-end.js";
-import { eventually, startCoordinatorTier } from "../support/coordinator-tier.js";
+import { eventually } from "../support/coordinator-tier.js";
+import { sharedTier } from "../support/shared-tier.js";
 
-const YAML = `clusters: {web: {type: tcp, nodes: ["127.0.0.1:1"]}}`;
+const runningTier = sharedTier({ yaml: `clusters: {web: {type: tcp, nodes: ["127.0.0.1:1"]}}` });
 
 for (const signal of ["SIGKILL", "SIGSTOP"] as const) {
   test(`after ${signal} of two of three coordinators, the third names them, serves stale reads and refuses changes`, async (t) => {
-    const tier = await startCoordinatorTier(t, { yaml: YAML });
-    await tier.settled();
+    const tier = await runningTier();
     const leader = await eventually("the leader is on record", async () => {
       const found = await tier.leader();
       return (

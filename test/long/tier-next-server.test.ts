@@ -3,15 +3,22 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { atEnd } from "../support/at-end.js";
-import { eventually, USES_ETCD_STORE, startCoordinatorTier } from "../support/coordinator-tier.js";
+import {
+  eventually,
+  STABLE_LEADER,
+  USES_ETCD_STORE,
+  startCoordinatorTier,
+} from "../support/coordinator-tier.js";
 import { runDuckctl } from "../support/duckctl.js";
 import type { CliResult } from "../support/duckctl.js";
+import { sharedTier } from "../support/shared-tier.js";
 
 const YAML = "clusters: {web: {type: tcp}}";
+const tierToIsolate = sharedTier({ yaml: YAML });
 
 test("duckctl skips a removed coordinator for changes and reads, and reports a lost response as an unknown outcome", async (t) => {
   // The leader must stay in office for as long as duckctl waits.
-  const raft = () => (USES_ETCD_STORE ? "" : "election_timeout: 5s");
+  const raft = () => (USES_ETCD_STORE ? "" : STABLE_LEADER);
   const tier = await startCoordinatorTier(t, { yaml: YAML, raft });
   await tier.settled();
   const [first, second] = [tier.of("c1"), tier.of("c2")];
@@ -46,10 +53,9 @@ test("duckctl skips a removed coordinator for changes and reads, and reports a l
 for (const role of ["leader", "follower"]) {
   test(`duckctl skips an isolated ${role} as long as the next server has a leader`, async (t) => {
     if (USES_ETCD_STORE) return t.skip("with etcd one coordinator suffices to lead");
-    const tier = await startCoordinatorTier(t, { yaml: YAML });
+    const tier = await startCoordinatorTier(t, { yaml: YAML, size: 1 });
     await tier.settled();
-    const alone = await startCoordinatorTier(t, { yaml: YAML });
-    await alone.settled();
+    const alone = await tierToIsolate();
     const leader = await alone.leader();
     const isSurvivor = ({ id }: { readonly id: string }): boolean =>
       (id === leader.id) === (role === "leader");
@@ -57,7 +63,7 @@ for (const role of ["leader", "follower"]) {
     const lost = alone.members.filter((member) => member !== survivor);
     // To the survivor, this looks the same as a partition.
     await Promise.all(lost.map((member) => member.program().kill()));
-    const servers = [survivor.grpc, tier.of("c2").grpc];
+    const servers = [survivor.grpc, tier.of("c1").grpc];
 
     const added = await runDuckctl(["-s", servers.join(","), "nodes", "add", "web", "10.0.0.1:80"]);
     const staleRead = await runDuckctl([

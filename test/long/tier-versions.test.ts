@@ -8,7 +8,12 @@ import { createGrpcClient } from "../../common/grpc/client.js";
 import { VERSION } from "../../common/version.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { atEnd } from "../support/at-end.js";
-import { eventually, USES_ETCD_STORE, startCoordinatorTier } from "../support/coordinator-tier.js";
+import {
+  eventually,
+  STABLE_LEADER,
+  USES_ETCD_STORE,
+  startCoordinatorTier,
+} from "../support/coordinator-tier.js";
 import type { CoordinatorTier, TierProcess } from "../support/coordinator-tier.js";
 import { olderPrograms } from "../support/older-programs.js";
 import { runProgram } from "../support/program.js";
@@ -27,7 +32,7 @@ test("two versions work together, the feature level rises after the last upgrade
     yaml: "clusters: {web: {type: tcp}}",
     programs: (id) => (isOld.has(id) ? older : undefined),
     // At level 0, a change that is interrupted by an election is not retried.
-    raft: () => "election_timeout: 5s",
+    raft: () => STABLE_LEADER,
   });
   await tier.settled(0);
   await eventually(

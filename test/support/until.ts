@@ -26,5 +26,5 @@ export async function until<Value>(
  * cost of a poll: a call of duckctl costs the test and the coordinators about 25 ms.
  */
 function pauseMs(waitedMs: number, pollMs: number): number {
-  return Math.min(500, Math.max(5, waitedMs / 10, Math.min(250, 3 * pollMs)));
+  return Math.min(500, Math.max(5, waitedMs / 10, Math.min(400, 5 * pollMs)));
 }
