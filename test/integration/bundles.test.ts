@@ -21,6 +21,7 @@ import { createAuthority } from "../support/certificates.js";
 import { startCoordinatorProgram, temporaryFolder } from "../support/coordinator-program.js";
 import { freePorts } from "../support/free-port.js";
 import { listenForTest } from "../support/listening.js";
+import { needProgram } from "../support/needs.js";
 import { runProgram } from "../support/program.js";
 import { startRedis } from "../support/redis-server.js";
 import { until } from "../support/until.js";
@@ -111,6 +112,8 @@ for (const form of ["one process", "a coordinator and an agent"] as const) {
   quickIf(form !== "one process")(
     `every check passes, every trigger runs and every proxy's file is written by the built programs, as ${form}`,
     async (t) => {
+      needProgram("haproxy");
+      needProgram("nginx");
       const folder = temporaryFolder(t);
       const hasAgent = form !== "one process";
       const clusters: string[] = [];

@@ -21,6 +21,7 @@ import { freePort } from "../support/free-port.js";
 import { startHaproxy, type HaproxyServer } from "../support/haproxy.js";
 import { NO_ENVOYS } from "../support/delivery-fixtures.js";
 import { haproxyConfig, proxyTarget } from "../support/haproxy-views.js";
+import { needProgram } from "../support/needs.js";
 import { until } from "../support/until.js";
 import { startWebServer } from "../support/web-server.js";
 
@@ -123,6 +124,7 @@ async function deliver(
   port: number;
   path: string;
 }> {
+  needProgram("haproxy");
   const dir = await temporaryFolder(t, "duck-hd-");
   const port = await freePort();
   const path = join(dir, "haproxy.cfg");

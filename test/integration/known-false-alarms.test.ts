@@ -21,8 +21,8 @@ import { coordinatorYaml, startCoordinatorProgram } from "../support/coordinator
 import { longTest } from "../support/effort.js";
 import { startFakeServer } from "../support/fake-server.js";
 import { freePort } from "../support/free-port.js";
+import { needProgram } from "../support/needs.js";
 import { startRedis } from "../support/redis-server.js";
-import { needOwnResolver } from "../support/needs.js";
 import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 
@@ -220,6 +220,8 @@ longTest("the built coordinator reports all of these servers as healthy", async 
 longTest(
   "NginxProxyManager/nginx-proxy-manager 5853: an unresolvable host name does not keep other servers out of the proxy",
   async (t) => {
+    needProgram("nginx");
+    needProgram("haproxy");
     needOwnResolver();
     const nodes = '["127.0.0.1:81", "gone.invalid:81"]';
     const tier = await startTestTier({

@@ -6,6 +6,7 @@ import { atEnd } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
 import { effort, isAll, quickIf } from "../support/effort.js";
 import { freePort } from "../support/free-port.js";
+import { needProgram } from "../support/needs.js";
 import { SERVED_PROXIES } from "../support/served-proxies.js";
 import { startSteadyLoad } from "../support/steady-load.js";
 import { startTestTier } from "../support/test-tier.js";
@@ -20,6 +21,7 @@ for (const [kind, proxy] of Object.entries(SERVED_PROXIES)) {
   quickIf(kind === "haproxy")(
     `${kind}: a drain, a weight, ${CHANGES} node changes and a restart lose no request, and a killed server only those in flight`,
     async (t) => {
+      needProgram(proxy.program);
       const servers = await Promise.all([startWebServer(), startWebServer(), startWebServer()]);
       const [first, second, third] = servers;
       const started = [...servers];

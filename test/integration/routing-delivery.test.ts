@@ -11,13 +11,15 @@ import { send } from "../support/conformance/client.js";
 import { succeed } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
 import { freePort } from "../support/free-port.js";
+import { needProgram } from "../support/needs.js";
 import { SERVED_PROXIES } from "../support/served-proxies.js";
 import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 import { startWebServer } from "../support/web-server.js";
 
-for (const [kind, { balancer, file, start }] of Object.entries(SERVED_PROXIES)) {
+for (const [kind, { program, balancer, file, start }] of Object.entries(SERVED_PROXIES)) {
   longTest(`${kind}: routes and certificates are delivered, and a routed node can be drained`, async (t) => {
+    needProgram(program);
     const [shop, first, second] = [await startWebServer(), await startWebServer(), await startWebServer()];
     for (const server of [shop, first, second]) atEnd(t, () => server.stop());
     const authority = createAuthority();

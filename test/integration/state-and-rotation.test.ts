@@ -9,6 +9,7 @@ import { atEnd } from "../support/at-end.js";
 import { coordinatorYaml, startCoordinatorProgram } from "../support/coordinator-program.js";
 import { runDuckctl } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
+import { needProgram } from "../support/needs.js";
 import { startRedis } from "../support/redis-server.js";
 import { until } from "../support/until.js";
 
@@ -109,6 +110,7 @@ longTest(
 longTest(
   "status --check reports two primaries, a cluster with no nodes in rotation, and a configuration that cannot be rendered",
   async (t) => {
+    needProgram("haproxy");
     const servers = [await startRedis(), await startRedis()];
     for (const server of servers) atEnd(t, () => server.stop());
     const addr = await webServer(t, { status: 200 });

@@ -11,6 +11,7 @@ import { atEnd } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
 import { startFakeServer } from "../support/fake-server.js";
 import { startInstallation } from "../support/installation.js";
+import { needProgram } from "../support/needs.js";
 import { runProgram } from "../support/program.js";
 import { until } from "../support/until.js";
 
@@ -75,6 +76,7 @@ test("an exec check leaves no child in the background", async (t) => {
 });
 
 test("a planted pid file or symlink cannot make a program affect other processes or files", async (t) => {
+  needProgram("haproxy");
   const balancer =
     '{type: haproxy, name: edge, mode: file, bind: "127.0.0.1:1", path: FOLDER/edge.cfg, reload: {command: "true"}}';
   const { tier, coordinator } = await startInstallation(

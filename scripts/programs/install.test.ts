@@ -1,0 +1,58 @@
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+
+import { temporaryFolder } from "../../test/support/at-end.js";
+
+const INSTALL_CONSUL = `
+import { installAdvice } from "./scripts/programs/index.mjs";
+import { installPrograms } from "./scripts/programs/install.mjs";
+await installPrograms(["consul"]);
+console.log(installAdvice(true));`;
+const WRITES_CONSUL = `while [ "$1" != --prefix ]; do shift; done
+command -p mkdir -p "$2/bin"; : > "$2/bin/consul"`;
+const LACKS_CONSUL = /^Missing programs:.* consul,/;
+
+/** A copy of the installer with an empty cache. Its PATH has only a `micromamba` that runs this script. */
+async function createInstaller(t: TestContext, script: string) {
+  const cwd = join(await temporaryFolder(t), "my clone");
+  const PATH = join(cwd, "path");
+  cpSync(new URL(".", import.meta.url), join(cwd, "scripts/programs"), { recursive: true });
+  mkdirSync(PATH);
+  writeFileSync(join(cwd, "calls"), "");
+  writeFileSync(join(PATH, "micromamba"), `#!/bin/sh\necho >> calls\n${script}\n`, { mode: 0o755 });
+  return (env: NodeJS.ProcessEnv = {}) => {
+    const args = ["--input-type=module", "--eval", INSTALL_CONSUL];
+    const { status, stdout, stderr } = spawnSync(process.execPath, args, {
+      cwd,
+      env: { PATH, ...env },
+      encoding: "utf8",
+    });
+    assert.equal(status, 0, stderr);
+    return { advice: stdout, log: stderr, calls: readFileSync(join(cwd, "calls")).length };
+  };
+}
+
+test("a missing program is installed once, and not at all with DUCK_TESTS_INSTALL=0", async (t) => {
+  const install = await createInstaller(t, WRITES_CONSUL);
+
+  const [off, first, second] = [install({ DUCK_TESTS_INSTALL: "0" }), install(), install()];
+
+  assert.deepEqual([off.calls, first.calls, second.calls], [0, 1, 1]);
+  assert.match(off.advice, LACKS_CONSUL);
+  assert.doesNotMatch(first.advice, LACKS_CONSUL);
+});
+
+test("a failed installation is reported, is not used, and is retried on request", async (t) => {
+  const install = await createInstaller(t, `${WRITES_CONSUL}; echo no network >&2; exit 1`);
+
+  const [first, second, requested] = [install(), install(), install({ DUCK_TESTS_INSTALL: "1" })];
+
+  assert.deepEqual([first.calls, second.calls, requested.calls], [1, 1, 2]);
+  assert.match(first.log, /Cannot install consul: micromamba failed\n +no network/);
+  assert.match(second.advice, LACKS_CONSUL);
+  assert.match(second.advice, /DUCK_TESTS_INSTALL=1 npm test -- --all +# for .* consul,/);
+});
