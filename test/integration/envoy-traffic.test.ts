@@ -6,7 +6,6 @@ import { createServer as createHttpServer } from "node:http";
 import { connect, createServer } from "node:net";
 import type { AddressInfo, Server as NetServer, Socket } from "node:net";
 import { join } from "node:path";
-import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { Client, credentials } from "@grpc/grpc-js";
 import { WebSocket, WebSocketServer } from "ws";

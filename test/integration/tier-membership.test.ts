@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { test } from "node:test";
 
 import { systemClock } from "../../common/async/clock.js";
 import { silentLogger } from "../../common/logging/logger.js";
@@ -39,54 +38,57 @@ longTest("three coordinators that share one bootstrap address form one tier", as
   assert.equal((await tier.duckctl("nodes", "add", "web", "10.0.0.1:80")).code, 0);
 });
 
-test("a fourth coordinator joins with a token, catches up and votes; a removed ID and a wiped disk cannot rejoin", async (t) => {
-  const tier = await startCoordinatorTier(t, { yaml: YAML });
-  await tier.settled();
-  for (let at = 1; at <= 5; at++) await tier.duckctl("nodes", "add", "web", `10.0.0.${at}:80`);
-  const added = await tier.duckctl("coordinators", "add", "c4", "--valid", "10m");
-  assert.equal(added.code, 0, added.err);
-  const token = /DUCK_JOIN_TOKEN=(\S+) duck-coordinator join /.exec(added.out)?.[1] ?? "";
-  const fourth = await tier.prepare("c4");
+longTest(
+  "a fourth coordinator joins with a token, catches up and votes; a removed ID and a wiped disk cannot rejoin",
+  async (t) => {
+    const tier = await startCoordinatorTier(t, { yaml: YAML });
+    await tier.settled();
+    for (let at = 1; at <= 5; at++) await tier.duckctl("nodes", "add", "web", `10.0.0.${at}:80`);
+    const added = await tier.duckctl("coordinators", "add", "c4", "--valid", "10m");
+    assert.equal(added.code, 0, added.err);
+    const token = /DUCK_JOIN_TOKEN=(\S+) duck-coordinator join /.exec(added.out)?.[1] ?? "";
+    const fourth = await tier.prepare("c4");
 
-  const invalidJoin = command(t, fourth, "join", tier.of("c2").raft, "--token", `${token}x`);
-  assert.notEqual(await invalidJoin.ended, 0);
-  assert.match(invalidJoin.text(), /not issued by these coordinators/);
-  const joined = command(t, fourth, "join", tier.of("c2").raft, "--token", token);
-  assert.equal(await joined.ended, 0, joined.text());
-  const spent = await tier.duckctl("tokens", "list");
-  assert.match(spent.out, /^TOKEN +FOR +STATE +EXPIRES\n[0-9a-f]{12} +coordinator c4 +used +20/);
-  await fourth.start();
+    const invalidJoin = command(t, fourth, "join", tier.of("c2").raft, "--token", `${token}x`);
+    assert.notEqual(await invalidJoin.ended, 0);
+    assert.match(invalidJoin.text(), /not issued by these coordinators/);
+    const joined = command(t, fourth, "join", tier.of("c2").raft, "--token", token);
+    assert.equal(await joined.ended, 0, joined.text());
+    const spent = await tier.duckctl("tokens", "list");
+    assert.match(spent.out, /^TOKEN +FOR +STATE +EXPIRES\n[0-9a-f]{12} +coordinator c4 +used +20/);
+    await fourth.start();
 
-  await eventually("c4 votes", () => isVoter(tier, "c4"));
-  const seen = await eventually("c4 has caught up", async () => {
-    const { out } = await tier.ask("c4", "nodes", "list", "web", "-o", "name", "--stale");
-    return out.split("\n").length === 6 && out;
-  });
-  assert.match(seen, /10\.0\.0\.5:80/);
-  await eventually("the status reports four voters", async () =>
-    /4 voting coordinators tolerate no more failures than 3/.test((await tier.duckctl("status")).out),
-  );
+    await eventually("c4 votes", () => isVoter(tier, "c4"));
+    const seen = await eventually("c4 has caught up", async () => {
+      const { out } = await tier.ask("c4", "nodes", "list", "web", "-o", "name", "--stale");
+      return out.split("\n").length === 6 && out;
+    });
+    assert.match(seen, /10\.0\.0\.5:80/);
+    await eventually("the status reports four voters", async () =>
+      /4 voting coordinators tolerate no more failures than 3/.test((await tier.duckctl("status")).out),
+    );
 
-  // If c1 is the leader and its successor is late, it refuses and asks for a retry. No other failure is accepted.
-  const removed = await eventually("c1 hands over", async () => {
-    const result = await tier.duckctl("coordinators", "remove", "c1", "--yes");
-    return !result.err.includes("did not take over in time") && result;
-  });
-  assert.equal(removed.code, 0, removed.err);
-  await eventually("three are left", async () => (await rowsOf(tier)).length === 3);
-  const again = await tier.duckctl("coordinators", "add", "c1");
-  assert.equal(again.code, 6);
-  assert.match(again.err, /was removed, and IDs cannot be reused/);
+    // If c1 is the leader and its successor is late, it refuses and asks for a retry. No other failure is accepted.
+    const removed = await eventually("c1 hands over", async () => {
+      const result = await tier.duckctl("coordinators", "remove", "c1", "--yes");
+      return !result.err.includes("did not take over in time") && result;
+    });
+    assert.equal(removed.code, 0, removed.err);
+    await eventually("three are left", async () => (await rowsOf(tier)).length === 3);
+    const again = await tier.duckctl("coordinators", "add", "c1");
+    assert.equal(again.code, 6);
+    assert.match(again.err, /was removed, and IDs cannot be reused/);
 
-  const third = tier.of("c3");
-  await third.program().kill();
-  await rm(join(third.folder, "data"), { recursive: true, maxRetries: 20 });
-  // Its configuration still lists c2, so it contacts the existing tier instead of starting a new one.
-  const wiped = third.launch();
-  assert.notEqual(await wiped.ended, 0);
-  assert.match(wiped.text(), /has lost its data directory.*cannot rejoin under the same ID/);
-  assert.match(wiped.text(), /duckctl coordinators remove c3/);
-});
+    const third = tier.of("c3");
+    await third.program().kill();
+    await rm(join(third.folder, "data"), { recursive: true, maxRetries: 20 });
+    // Its configuration still lists c2, so it contacts the existing tier instead of starting a new one.
+    const wiped = third.launch();
+    assert.notEqual(await wiped.ended, 0);
+    assert.match(wiped.text(), /has lost its data directory.*cannot rejoin under the same ID/);
+    assert.match(wiped.text(), /duckctl coordinators remove c3/);
+  },
+);
 
 longTest("a coordinator that was down follows a leader that joined in its absence", async (t) => {
   const tls = await createTlsTier();

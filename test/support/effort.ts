@@ -14,7 +14,7 @@ export function longTest(...definition: Definition): void {
 }
 
 /** For the rows of a table, of which only some run without --all: `quickIf(proxy === "haproxy")(name, body)`. */
-export function quickIf(isQuick: boolean): typeof longTest {
+export function quickIf(isQuick: boolean): (...definition: Definition) => unknown {
   return isQuick ? test : longTest;
 }
 
