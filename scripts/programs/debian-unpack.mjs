@@ -5,6 +5,7 @@ import { join, relative } from "node:path";
 import { addLauncher } from "./cache-bin.mjs";
 import { APT_OPTIONS, acceptedPackages } from "./debian-system.mjs";
 import { CACHE, findCommand, postgresFolders } from "./find.mjs";
+import { nginxLauncher } from "./nginx-launcher.mjs";
 import { run } from "./run.mjs";
 import { PROGRAMS, commandsOf, debianPackagesOf } from "./table.mjs";
 
@@ -17,10 +18,6 @@ const FONT_CONFIG = `<fontconfig>
   <dir prefix="relative">usr/share/fonts</dir>
   <cachedir prefix="xdg">fontconfig</cachedir>
 </fontconfig>`;
-/** An installed nginx loads this module through /etc. nginx uses only its last -g, so that one repeats the caller's. */
-const LOAD_STREAM_MODULE = `given= previous=
-for argument; do [ "$previous" = -g ] && given=$argument; previous=$argument; done
-set -- "$@" -g "load_module \\"$cache/debian/usr/lib/nginx/modules/ngx_stream_module.so\\"; $given"`;
 
 /** @param {readonly import("./table.mjs").ProgramName[]} names @param {AbortSignal} signal */
 export async function unpackIntoCache(names, signal) {
@@ -71,7 +68,8 @@ function launcherOf(path) {
     `export LD_LIBRARY_PATH="${libraries.map(inCache).join(":")}"`,
     `export PYTHONPATH="${inCache(TREE)}/usr/lib/python3/dist-packages"`,
     `export FONTCONFIG_FILE="${inCache(TREE)}/fonts.conf"`,
-    ...(path.endsWith("/nginx") ? [LOAD_STREAM_MODULE] : []),
-    `exec "${inCache(path)}" "$@"`,
+    ...(path.endsWith("/nginx")
+      ? nginxLauncher({ binary: relative(CACHE, path), modules: "debian/usr/lib/nginx/modules" })
+      : [`exec "${inCache(path)}" "$@"`]),
   ];
 }

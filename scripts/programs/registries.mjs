@@ -4,6 +4,7 @@ import { join } from "node:path";
 
 import { addLauncher, addLink } from "./cache-bin.mjs";
 import { CACHE, findProgram } from "./find.mjs";
+import { nginxLauncher } from "./nginx-launcher.mjs";
 import { run } from "./run.mjs";
 import { PROGRAMS, commandsOf } from "./table.mjs";
 
@@ -16,6 +17,11 @@ export async function installFromCondaForge(name, signal) {
   const prefix = emptyFolder(conda.folder);
   const options = ["--yes", "--quiet", "--prefix", prefix, "--channel", "conda-forge"];
   await run("micromamba", ["create", ...options, conda.spec], { signal });
+  if (name === "nginx")
+    return addLauncher(
+      name,
+      nginxLauncher({ binary: "nginx/sbin/nginx", modules: "nginx/lib/nginx/modules" }),
+    );
   for (const command of commandsOf(name)) addLink(command, join(prefix, "bin", conda.command ?? command));
 }
 

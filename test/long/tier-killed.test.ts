@@ -10,6 +10,7 @@ import { eventually, startCoordinatorTier } from "../support/coordinator-tier.js
 import type { CoordinatorTier } from "../support/coordinator-tier.js";
 import { succeed } from "../support/duckctl.js";
 import { freePort } from "../support/free-port.js";
+import { needProgram } from "../support/needs.js";
 import { runProgram } from "../support/program.js";
 import { SERVED_PROXIES } from "../support/served-proxies.js";
 import { startSteadyLoad } from "../support/steady-load.js";
@@ -28,6 +29,9 @@ const ROUTES = [
 type Route = Awaited<ReturnType<typeof prepareRoute>>;
 
 test("no request fails behind HAProxy, nginx or Envoy when the leader is killed, nor when all coordinators are", async (t) => {
+  needProgram("haproxy");
+  needProgram("nginx");
+  needProgram("envoy");
   const routes = await Promise.all(ROUTES.map((route) => prepareRoute(t, route)));
   const tier = await startInstallation(t, routes);
   const duckctl = (...args: readonly string[]): Promise<string> => succeed(tier, ...args, "--timeout", "1m");
