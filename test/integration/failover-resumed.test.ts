@@ -1,6 +1,5 @@
 /** The leader dies during a failover. The next leader determines how far it got, then completes or aborts it. */
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { Redis } from "ioredis";
 
