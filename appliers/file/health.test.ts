@@ -68,6 +68,34 @@ test("a hanging or unreachable proxy is reported within two seconds, as silent s
   assert.equal((await check()).silentSinceMs, endMs);
 });
 
+test("the last count of draining connections stays while queries fail, until the proxy has stopped", async () => {
+  const clock = new VirtualClock();
+  const leaving = { connections: { web1: 1 }, askedMs: clock.monotonicMs() };
+  const proxy = {
+    endpoints: () => [],
+    traffic: async () => ({ worker: "1", connections: 1, traffic: { requests: 0, errors: 0 } }),
+    drainingConnections: async () => leaving,
+  };
+  const check = createProxyHealthCheck(proxy as unknown as ProxyDriver, {
+    target: proxyTarget({ path: "/nowhere/haproxy.cfg" }),
+    clock,
+  });
+  await check();
+
+  proxy.drainingConnections = () => Promise.reject(new Error("the master is reloading"));
+  assert.deepEqual((await check()).leaving, leaving);
+
+  proxy.traffic = () => new Promise(() => undefined);
+  const slow = check();
+  await clock.advance(1_000);
+  assert.deepEqual((await slow).leaving, leaving);
+
+  proxy.traffic = () => Promise.reject(new Error("connection refused"));
+  assert.deepEqual((await check()).leaving, leaving);
+  await clock.advance(1_000);
+  assert.equal((await check()).leaving, undefined);
+});
+
 test("a slow event loop in this process does not make the proxy count as silent", async () => {
   const clock = new VirtualClock();
   const busy = { ...systemClock, sleep: (ms: number) => clock.sleep(Math.max(ms, 200)) };

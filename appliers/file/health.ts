@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import type { Clock } from "../../common/async/clock.js";
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import { raceDeadline } from "../../common/async/deadline.js";
-import type { ProxyHealth, ProxyTraffic } from "../../common/model/delivery.js";
+import type { LeavingServers, ProxyHealth, ProxyTraffic } from "../../common/model/delivery.js";
 import type { ApplierOptions } from "../applier.js";
 import { readPortUsage } from "./connections.js";
 import type { ProxyDriver, RunningTraffic } from "./driver.js";
@@ -36,6 +36,8 @@ export function createProxyHealthCheck(
   let previous: ProxyTraffic | null = null;
   let respondedAtMs: number | null = null;
   let silentSinceMs: number | null = null;
+  /** The last count stays while queries fail: without one, a host drain would not wait for the open connections. */
+  let leaving: LeavingServers | null = null;
   const openedPorts = new Set<number>();
 
   async function queryTraffic(): Promise<RunningTraffic | null> {
@@ -45,8 +47,10 @@ export function createProxyHealthCheck(
     const running = await raceDeadline(clock, RESPONSE_TIMEOUT_MS, traffic, "timedOut");
     if (running === "unreachable") {
       // Tolerate a proxy that has not started yet, and a short restart.
-      if (respondedAtMs !== null && clock.monotonicMs() - respondedAtMs >= RESTART_GRACE_MS)
+      if (respondedAtMs !== null && clock.monotonicMs() - respondedAtMs >= RESTART_GRACE_MS) {
         silentSinceMs ??= respondedAtMs;
+        leaving = null;
+      }
       return null;
     }
     if (running === "timedOut") {
@@ -92,7 +96,7 @@ export function createProxyHealthCheck(
     latest = running ?? latest;
     // Skip further queries if the proxy did not respond.
     const unanswered = running === null ? [] : await (proxy.unreachableServers?.().catch(() => []) ?? []);
-    const leaving = running === null ? null : await (proxy.drainingConnections?.().catch(() => null) ?? null);
+    if (running !== null) leaving = (await proxy.drainingConnections?.().catch(() => null)) ?? leaving;
     const problems = [
       lost.length === 0
         ? ""
