@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import type { TestContext } from "node:test";
 
 import { atEnd } from "../support/at-end.js";
-import { succeed } from "../support/duckctl.js";
+import { runDuckctl, succeed } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
 import { freePort } from "../support/free-port.js";
 import { startRedis } from "../support/redis-server.js";
@@ -14,13 +14,7 @@ import { SERVED_PROXIES } from "../support/served-proxies.js";
 import { startTestAgent } from "../support/test-agent.js";
 import { startTestTier } from "../support/test-tier.js";
 import type { TestTier } from "../support/test-tier.js";
-
-type Agent = {
-  readonly id: string;
-  readonly drain: null | {
-    readonly nodes: readonly { readonly addr: string; readonly connections: number | null }[];
-  };
-};
+import { until } from "../support/until.js";
 
 longTest(
   "a host is drained after its primary has switched over and its connections have closed, and undrain restores its nodes",
@@ -82,12 +76,16 @@ balancers:
     assert.match(plan, /^idle\/127\.0\.0\.1:1: unchanged, already has an override \(disabled\)$/m);
     assert.match(await succeed(tier, "nodes", "list", "echo"), new RegExp(`${here} +healthy +in `));
 
-    const drained = tier.duckctl(...drain, "--reason", "new disk");
-    const isConnected = tier.eventually(["agents", "list", "-o", "json"], ({ out }) => {
-      const agent = (JSON.parse(out) as readonly Agent[]).find(({ id }) => id === "a1");
-      return agent?.drain?.nodes.some(({ addr, connections }) => addr === here && connections === 1) === true;
+    let progress = "";
+    const drained = runDuckctl(["-s", tier.coordinator.grpcAddress, ...drain, "--reason", "new disk"], {
+      err: (text) => void (progress += text),
     });
-    await Promise.race([isConnected, drained.then(({ err }) => assert.fail(`It ended too early: ${err}`))]);
+    // The command polls, so the connection must stay open until the command itself has seen it.
+    const isReported = until(
+      () => progress.includes(`\necho/${here}: draining, 1 connection open\n`),
+      () => `the open connection is reported: ${progress}`,
+    );
+    await Promise.race([isReported, drained.then(() => assert.fail(`It ended too early: ${progress}`))]);
     const early = await tier.duckctl(...drain, "--within", "1ms");
     assert.match(
       early.err,
@@ -96,10 +94,9 @@ balancers:
     client.write("still here");
     await once(client, "data");
     client.destroy();
-    const { code, out, err } = await drained;
-    assert.equal(code, 0, err);
+    const { code, out } = await drained;
+    assert.equal(code, 0, progress);
     assert.equal(out, "the host of agent a1 is drained\n");
-    assert.match(err, new RegExp(`^echo/${here}: draining, 1 connection open$`, "m"));
     assert.match(await succeed(tier, "agents", "list"), /a1 +connected, drained/);
     assert.match(
       await succeed(tier, "failovers", "list"),

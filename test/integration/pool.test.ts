@@ -11,6 +11,7 @@ import { atEnd } from "../support/at-end.js";
 import { coordinatorYaml, startCoordinatorProgram, temporaryFolder } from "../support/coordinator-program.js";
 import { runDuckctl } from "../support/duckctl.js";
 import { freePort, freePortRange } from "../support/free-port.js";
+import { READY_FOR_FAILOVER } from "../support/lease-terms.js";
 import { needProgram } from "../support/needs.js";
 import { runProgram } from "../support/program.js";
 import { until } from "../support/until.js";
@@ -26,6 +27,12 @@ test("a pool fills up across a coordinator restart, has one primary, and keeps i
   const yaml = coordinatorYaml(
     `clusters: {cache: {type: redis, failover: auto, ${CHECK}, ${pool}}}`,
     `listen: "${grpc}", http: off`,
+  );
+  // Registered first, so that it runs after the agents have exited. They would restart their servers.
+  atEnd(t, () =>
+    servers()
+      .filter(isRunning)
+      .forEach(({ pid }) => process.kill(pid, "SIGKILL")),
   );
   const notes = [first, second].map((port, at) => {
     const home = join(folder, `a${at + 2}`);
@@ -43,12 +50,7 @@ test("a pool fills up across a coordinator restart, has one primary, and keeps i
   const servers = () =>
     notes
       .flatMap((each) => each.all())
-      .flatMap(({ addr, server }) => (server === null ? [] : { addr, ...server }));
-  atEnd(t, () =>
-    servers()
-      .filter(isRunning)
-      .forEach(({ pid }) => process.kill(pid, "SIGKILL")),
-  );
+      .flatMap(({ addr, phase, server }) => (server === null ? [] : { addr, phase, ...server }));
 
   const founder = await startCoordinatorProgram(t, yaml, folder);
   await until(() => servers().length > 0, "the first one is started");
@@ -61,7 +63,14 @@ test("a pool fills up across a coordinator restart, has one primary, and keeps i
     return isComplete && primaries.length === 1 ? (primaries[0] ?? null) : null;
   };
   const former = await until(primary, "it has one primary and two replicas");
-  assert.equal(servers().filter(isRunning).length, 3);
+  // A server whose agent reconnects late is replaced, and may still be stopping.
+  assert.equal(servers().filter((server) => server.phase !== "leaving" && isRunning(server)).length, 3);
+  const duckctl = async (...args: readonly string[]) =>
+    (await runDuckctl(args, { env: { DUCK_SERVER: grpc } })).out;
+  await until(
+    async () => READY_FOR_FAILOVER.test(await duckctl("failovers", "check", "cache")),
+    "a replica can be promoted",
+  );
 
   const client = (addr: string): Redis => {
     const redis = new Redis(`redis://${addr}`);
@@ -78,8 +87,6 @@ test("a pool fills up across a coordinator restart, has one primary, and keeps i
   }, "another server is the primary, and the former one is a replica");
   assert.equal(await client(next).get("a"), "1");
 
-  const duckctl = async (...args: readonly string[]) =>
-    (await runDuckctl(args, { env: { DUCK_SERVER: grpc } })).out;
   await control.applyConfig({ yaml: yaml.replace("min_active_nodes: 3", "min_active_nodes: 5") });
   await until(
     async () =>

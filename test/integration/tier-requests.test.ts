@@ -36,6 +36,7 @@ longTest(
         async () => writer.done() >= before + 20 || writer.hasFailed(),
       );
       await leader.start();
+      await untilConnected(tier);
     }
     await writer.stop();
 
@@ -132,6 +133,16 @@ longTest("a coordinator that was paused reports the age of its first responses",
     isDeepStrictEqual(await readNodes(), { age: 0, isNew: true }),
   );
 });
+
+/** A coordinator listens before its peers have reconnected. Killing another one in that time would lose the quorum. */
+async function untilConnected(tier: CoordinatorTier): Promise<void> {
+  for (const { id } of tier.members)
+    await eventually(`${id} reaches the other coordinators`, async () => {
+      const { code, out } = await tier.ask(id, "coordinators", "list", "-o", "json", "--stale");
+      const rows = code === 0 ? (JSON.parse(out) as readonly { role: string; state: string }[]) : [];
+      return rows.some(({ role }) => role === "leader") && rows.every(({ state }) => state !== "missing");
+    });
+}
 
 type Lane = { readonly addr: string; readonly changes: ("added" | "removed")[] };
 

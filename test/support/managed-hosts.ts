@@ -1,10 +1,11 @@
 /** Runs clusterduck on `RedisHosts`: an agent on every host, and the cluster `cache` under `failover: auto`. */
-import { readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import type { FencingMemory } from "../../agent/fencing/memory.js";
 import { atEnd } from "./at-end.js";
 import { runDuckctl } from "./duckctl.js";
+import { READY_FOR_FAILOVER, fencingMemories } from "./lease-terms.js";
 import { runProgram } from "./program.js";
 import { SENTINEL_PORT } from "./redis-hosts.js";
 import type { CleanupContext, RedisHost, RedisHosts } from "./redis-hosts.js";
@@ -79,7 +80,7 @@ export async function manageHosts(
       () => watchedBy(primary) === wanted,
       () => `the agent on ${primary.name} watches ${wanted}, not ${watchedBy(primary)}`,
     );
-    await sees(["failovers", "check", "cache"], /^(?![^]*has not saved)[^]*Would promote: \d/);
+    await sees(["failovers", "check", "cache"], READY_FOR_FAILOVER);
   };
   const moveLeaderTo = ({ name }: RedisHost) =>
     until(async () => {
@@ -112,10 +113,5 @@ function watchedBy(host: RedisHost): string {
 }
 
 function memoryOf({ folder }: RedisHost): FencingMemory | undefined {
-  try {
-    const text = readFileSync(join(folder, "agent", "assignment.json"), "utf8");
-    return Object.values((JSON.parse(text) as { fencing: Record<string, FencingMemory> }).fencing)[0];
-  } catch {
-    return undefined;
-  }
+  return fencingMemories(join(folder, "agent"))[0];
 }

@@ -9,6 +9,7 @@ import { atEnd } from "./at-end.js";
 import { DATA_PARENT } from "./data-parent.js";
 import { runDuckctl } from "./duckctl.js";
 import { freePort } from "./free-port.js";
+import { READY_FOR_FAILOVER, untilWatched } from "./lease-terms.js";
 import { runProgram } from "./program.js";
 import { startRedis } from "./redis-server.js";
 import { until } from "./until.js";
@@ -66,7 +67,8 @@ agent: {id: a1, state_dir: agent, coordinators: ["${listen}"], dns: false, http:
   };
   await agent.event(({ event }) => event === "guard.granted");
   await sees(["nodes", "list"], new RegExp(`${replica.addr} +healthy .* replica`));
-  await sees(["failovers", "check", "cache"], new RegExp(`Would promote: ${replica.addr}`));
+  await untilWatched(join(folder, "agent"), [replica.addr]);
+  await sees(["failovers", "check", "cache"], READY_FOR_FAILOVER);
 
   return {
     folder,
