@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { Browser, Locator, Page } from "playwright-core";
 
-import { openPage, startBrowser } from "../support/browser.js";
+import { cardOf, openPage, startBrowser, withFixedData } from "../support/browser.js";
 import { DEMO_PORTS, makeClone, startDemo } from "../support/demo.js";
 import { runDuckctl, succeed } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
@@ -30,7 +30,7 @@ longTest(
     ];
     const killed = find(/primary (127\.0\.0\.1:\d+)/);
     await box(page, killed).getByText("primary", { exact: true }).waitFor();
-    await page.getByText("The best replica to promote is").waitFor();
+    await cardOf(page, "Failover readiness").getByText("The best replica to promote is").waitFor();
 
     // Both pages follow the failover without a reload.
     process.kill(Number(find(/kill -9 (\d+) +# a replica is promoted/)), "SIGKILL");
@@ -39,14 +39,14 @@ longTest(
     const promoted = await primaryLink(page).innerText();
     assert.notEqual(promoted, killed);
     await showChange(page, "Failover", killed, promoted);
-    // The cards above the steps still change, which moves a step away from the pointer.
-    await until(async () => {
-      await page
-        .getByRole("list", { name: "Steps", exact: true })
-        .getByText(`${promoted} is the primary`)
-        .hover();
-      return page.getByRole("tooltip").getByText("Ended at").isVisible();
-    }, "a step shows its tooltip");
+    const step = cardOf(page, "Failover history")
+      .getByRole("list", { name: "Steps", exact: true })
+      .getByText(`${promoted} is the primary`);
+    await step.waitFor();
+    await withFixedData(page, async () => {
+      await step.hover();
+      await page.getByRole("tooltip").getByText("Ended at").waitFor();
+    });
     const replica = await page.locator(".topology .linked a").innerText();
     await button(overview, "Acknowledge").first().waitFor();
     await button(row(page, replica), "Promote").waitFor();
@@ -150,7 +150,7 @@ async function changePeriod(page: Page): Promise<void> {
 async function drainAndEnable(page: Page): Promise<void> {
   const dialog = page.getByRole("dialog");
   const nodes = page.getByRole("table", { name: "Nodes" });
-  await page.getByText("All 2 nodes are healthy.").waitFor();
+  await page.locator(".summary").getByText("All 2 nodes are healthy.").waitFor();
   await button(nodes, "Drain").first().click();
   await dialog.getByText("This leaves 1 of 2 nodes of web in rotation.").waitFor();
   await dialog.getByLabel("Reason").fill(HTML);
@@ -165,13 +165,13 @@ async function drainAndEnable(page: Page): Promise<void> {
   assert.equal(await dialog.locator("input:invalid").count(), 1);
   await dialog.getByLabel("Type the cluster name").fill("web");
   await button(dialog, "Drain").click();
-  await page.getByText("All nodes are set aside.").waitFor();
+  await page.locator(".summary").getByText("All nodes are set aside.").waitFor();
 
   await page.getByLabel("Filter nodes").fill("onerror");
   await nodes.getByRole("row").nth(2).waitFor({ state: "detached" });
   await button(nodes, "Enable").click();
   await button(dialog, "Enable").click();
-  await page.getByText("No matching nodes.").waitFor();
+  await cardOf(page, "Nodes").getByText("No matching nodes.").waitFor();
 }
 
 async function signIn(browser: Browser, address: string, token: string) {
@@ -188,7 +188,9 @@ function button(scope: Page | Locator, name: string): Locator {
 }
 
 function row(page: Page, addr: string): Locator {
-  return page.getByRole("row").filter({ has: page.getByRole("link", { name: addr, exact: true }) });
+  return cardOf(page, "Nodes")
+    .getByRole("row")
+    .filter({ has: page.getByRole("link", { name: addr, exact: true }) });
 }
 
 /** A node of the replication diagram. */

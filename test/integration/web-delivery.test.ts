@@ -4,7 +4,7 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { atEnd } from "../support/at-end.js";
-import { openPage, startBrowser } from "../support/browser.js";
+import { cardOf, openPage, startBrowser } from "../support/browser.js";
 import { succeed } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
 import { startTestTier } from "../support/test-tier.js";
@@ -80,10 +80,12 @@ longTest("users compare, roll back and revert configurations, and no role sees a
 
   // A guest sees the proxies, but no file.
   await page.getByText("Proxies in sync: 1 of 1.").waitFor();
-  await page.getByText("To see the rendered file and its changes, you need the viewer role").waitFor();
+  await cardOf(page, "Rendered file")
+    .getByText("To see the rendered file and its changes, you need the viewer role")
+    .waitFor();
   await open("Configuration");
   await signIn("viewer");
-  await page.getByText("The history has no earlier revision.").waitFor();
+  await cardOf(page, "Changes").getByText("The history has no earlier revision.").waitFor();
   await open("Load balancers");
   await file.getByText(`# ${HTML}`).waitFor();
   await page.getByText("has not changed since this coordinator started").waitFor();
@@ -100,10 +102,12 @@ longTest("users compare, roll back and revert configurations, and no role sees a
   rmSync(join(tier.folder, "broken"));
 
   await open("Configuration");
-  await page.getByRole("cell", { name: HTML }).waitFor();
+  await cardOf(page, "History").getByRole("cell", { name: HTML }).waitFor();
   await settingsDiff.getByText(/basic_auth\.password/).waitFor();
   await settingsDiff.getByText("(changed, not shown)").first().waitFor();
-  await page.getByText(/password: masked-secret-/).waitFor();
+  await cardOf(page, /^Text of revision/)
+    .getByText(/password: masked-secret-/)
+    .waitFor();
   await assertNoSecret();
   assert.equal(await page.getByRole("button", { name: /^Revert/ }).count(), 0);
 
@@ -117,7 +121,7 @@ longTest("users compare, roll back and revert configurations, and no role sees a
   await page.getByLabel("Revision to compare with").selectOption({ index: 1 });
   await page.reload();
   await settingsDiff.getByText("clusters.spare").waitFor();
-  await page
+  await cardOf(page, `Text of revision ${first}`)
     .getByText(/url: masked-secret-/)
     .first()
     .waitFor();
@@ -158,7 +162,9 @@ longTest("users compare, roll back and revert configurations, and no role sees a
   await dialog.getByLabel("Reason").fill("too slow");
   await dialog.getByText(/^duckctl config revert \d+ --if-revision \d+ --reason 'too slow'$/).waitFor();
   await confirm("Revert");
-  await page.getByRole("cell", { name: `revert to revision ${first}: too slow` }).waitFor();
+  await cardOf(page, "History")
+    .getByRole("cell", { name: `revert to revision ${first}: too slow` })
+    .waitFor();
   assert.equal((await succeed(tier, "clusters", "list", "-o", "name")).trim(), "web");
   // The browser logs the response to the refused revert.
   assert.deepEqual(

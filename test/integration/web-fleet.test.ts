@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { Browser, Locator } from "playwright-core";
 
 import { atEnd } from "../support/at-end.js";
-import { openPage, startBrowser } from "../support/browser.js";
+import { cardOf, openPage, startBrowser } from "../support/browser.js";
 import type { BrowserPage } from "../support/browser.js";
 import { eventually, startCoordinatorTier } from "../support/coordinator-tier.js";
 import type { CoordinatorTier } from "../support/coordinator-tier.js";
@@ -13,6 +13,7 @@ import { startRedis } from "../support/redis-server.js";
 import { startTestAgent } from "../support/test-agent.js";
 import { startTestTier } from "../support/test-tier.js";
 import { startWebServer } from "../support/web-server.js";
+import type { WebServer } from "../support/web-server.js";
 
 const HTML = "<img src=x>";
 
@@ -75,7 +76,13 @@ clusters:
   );
   await page.close();
 
-  await useCoordinators(browser, await startCoordinatorTier(t, { yaml: "clusters: {web: {type: tcp}}" }));
+  const three = await startCoordinatorTier(t, {
+    yaml: `clusters: {web: {type: http, nodes: ["${server.addr}"], health_checks: [{type: http, url: /health, timeout: 30s}]}}`,
+  });
+  await useCoordinators(browser, three);
+  await t.test("without a quorum, every page shows the age of its data and that there is no leader", () =>
+    loseQuorum(browser, three, server),
+  );
 });
 
 async function useTriggers(page: BrowserPage): Promise<void> {
@@ -97,7 +104,7 @@ async function useTriggers(page: BrowserPage): Promise<void> {
   await press(rowOf(page, "Triggers", "broken"), "Run");
   await press(dialog, "Run");
   await details.getByText("no space left").waitFor();
-  await page.getByText("3 triggers, 1 failed in the last run.").waitFor();
+  await page.locator(".summary").getByText("3 triggers, 1 failed in the last run.").waitFor();
   await rowOf(page, "Runs", "jobs/broken").getByRole("cell", { name: "3", exact: true }).waitFor();
 
   await page.getByRole("combobox", { name: "Outcome" }).selectOption("Succeeded");
@@ -113,7 +120,7 @@ async function useAgents(page: BrowserPage, addr: string, stopAgent: () => Promi
   const agent = rowOf(page, "Agents", "role=web");
   await open(page, "Agents");
   await page.getByLabel("Filter agents").fill("no-such-agent");
-  await page.getByText("No matching agents.").waitFor();
+  await cardOf(page, "All agents").getByText("No matching agents.").waitFor();
   await page.getByLabel("Filter agents").fill("a1");
 
   await press(agent, "Drain");
@@ -150,11 +157,11 @@ async function useCoordinators(browser: Browser, tier: CoordinatorTier): Promise
   await open(page, "Coordinators");
   await page.getByText("quorum is 2, tolerates 1 failure").waitFor();
   // Only the leader knows how far behind each coordinator is.
-  const upToDate = page.getByRole("cell", { name: "0", exact: true });
+  const upToDate = cardOf(page, "Members").getByRole("cell", { name: "0", exact: true });
   await upToDate.nth(2).waitFor();
 
   const dialog = page.getByRole("dialog");
-  await page.getByRole("button", { name: "Make leader" }).first().click();
+  await cardOf(page, "Members").getByRole("button", { name: "Make leader" }).first().click();
   const to = (await dialog.getByRole("heading").innerText()).slice(-2);
   await dialog.getByText(`duckctl coordinators transfer-leader ${to}`).waitFor();
   // On a busy machine, a transfer can time out or another coordinator can win the election.
@@ -176,6 +183,32 @@ async function useCoordinators(browser: Browser, tier: CoordinatorTier): Promise
     page.complaints.filter((line) => !/of 409 .*\/coordinators/.test(line)),
     [],
   );
+  await page.close();
+}
+
+async function loseQuorum(browser: Browser, tier: CoordinatorTier, server: WebServer): Promise<void> {
+  const address = `http://${tier.of("c1").http}`;
+  const page = await openPage(browser, address);
+  const summary = page.locator(".summary");
+  await summary.getByText(/^The only node is healthy\./).waitFor();
+
+  await Promise.all(["c2", "c3"].map((id) => tier.of(id).program().kill()));
+  await server.stop();
+
+  const noLeader = /^No leader since .* c2 and c3 are unreachable\./;
+  await summary.getByText(noLeader).waitFor();
+  await page.getByText("No leader", { exact: true }).waitFor();
+  await page.goto(`${address}/web`);
+  await summary.getByText(/^As of \d\d:\d\d:\d\d: The only node is healthy/).waitFor();
+  await page.getByRole("alert").getByText(noLeader).waitFor();
+  await page.goto(`${address}/web/${server.addr}`);
+  await summary.getByText(/^As of \d\d:\d\d:\d\d: .* is healthy/).waitFor();
+  await page.getByRole("alert").getByText(noLeader).waitFor();
+  await page.goto(`${address}/coordinators`);
+  await summary.getByText(noLeader).waitFor();
+  await page.getByRole("main").getByText("is unreachable, last seen").first().waitFor();
+  await page.getByText("Start the unreachable coordinators").waitFor();
+  assert.deepEqual(page.complaints, []);
 }
 
 /** Opens the link that `duckctl dashboard` has printed. */

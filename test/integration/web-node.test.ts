@@ -43,14 +43,14 @@ clusters:
   const assertNoMarkup = async () => assert.equal(await page.locator("img, em").count(), 0);
 
   await t.test("a cluster named events keeps its URLs, and unknown URLs are reported", async () => {
-    await page.getByRole("link", { name: addr }).first().waitFor();
+    await rows("Nodes").getByRole("link", { name: addr, exact: true }).waitFor();
     await page.goto(`${origin}/nosuch`);
     await title("Page not found");
     await page.goto(`${origin}/events/127.0.0.1:1`);
     await title("Node not found");
     await page.goto(`${origin}/events/${addr}`);
     await title(addr);
-    await page.getByText(`${addr} is healthy (since`).first().waitFor();
+    await page.locator(".summary").getByText(`${addr} is healthy (since`).waitFor();
     await card("Attributes").getByText("Sign in to see attributes").waitFor();
   });
 
@@ -120,7 +120,7 @@ clusters:
       .getByText(/^[\d.]+ (ms|s|min)/)
       .waitFor();
     await page.getByRole("combobox", { name: "Cluster" }).selectOption("other");
-    await page.getByText("No matching incidents.").waitFor();
+    await card("All incidents").getByText("No matching incidents.").waitFor();
   });
 
   await t.test("the events can be filtered, expanded, paused and paged", async () => {
@@ -161,7 +161,7 @@ clusters:
     assert.match(await entry.innerText(), /Accepted.*user.*drain/s);
     await assertNoMarkup();
     await page.getByRole("combobox", { name: "Result" }).selectOption("Refused");
-    await page.getByText("No matching entries.").waitFor();
+    await card("Changes and refused requests").getByText("No matching entries.").waitFor();
   });
 
   assert.deepEqual(page.complaints, []);
