@@ -2,15 +2,7 @@
 import { effort } from "../../../support/effort.js";
 import { assertTotals } from "../../totals.js";
 import { runFailoverSeed } from "../run.js";
-import { quickScenario, scenario } from "../scenario.js";
-
-scenario(
-  "a replica that was attached to one primary is backed up before the next primary overwrites it",
-  async () => {
-    // The primary restarts with old data, and the operator promotes the primary before it, which lacks the replica's writes.
-    assertTotals([await runFailoverSeed(814)], { backups: 1, interventions: 1 });
-  },
-);
+import { quickScenario } from "../scenario.js";
 
 quickScenario(
   "under random faults, one primary accepts writes and no acknowledged write is destroyed",

@@ -530,6 +530,36 @@ scenario(
   },
 );
 
+scenario(
+  "a replica that was attached to one primary is backed up before the next primary overwrites it",
+  async () => {
+    const { world, servers } = await start();
+    const [old, next, replica] = servers;
+    world.promote(next.addr);
+    await world.run(2_000);
+    old.crash();
+    await world.run(1_000);
+    next.write(-1);
+    await world.run(100);
+    assertHasWrite(-1, [replica]);
+
+    // The replica now holds the only copy of that write, and the operator promotes a server that lacks it.
+    replica.process.freeze();
+    next.crash();
+    next.start({ isWiped: true, loadMs: 0 });
+    next.crash();
+    old.start({ loadMs: 0 });
+    world.promote(old.addr, { force: true });
+    await runUntil(world, 100, () => world.committedPrimary === old && old.takesWrites);
+    assert.equal(world.backups, 0);
+    replica.process.wake();
+    await runUntilHealthy(world, "after the forced promotion");
+
+    assert.ok(!replica.entries.some(({ write }) => write === -1));
+    assert.equal(world.backups, 1);
+  },
+);
+
 const CHANGE_CAUSES: Readonly<Record<string, (world: FailoverWorld, servers: ThreeServers) => void>> = {
   "primary crash": (_world, [old]) => old.crash(),
   "primary hang": (_world, [old]) => old.process.freeze(),
