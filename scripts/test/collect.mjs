@@ -23,7 +23,6 @@ export const before = deferred(real.before);
 export const after = deferred(real.after);
 export const beforeEach = deferred(real.beforeEach);
 export const afterEach = deferred(real.afterEach);
-export default test;
 
 /** @param {readonly { name: string, load: () => Promise<unknown>, skip: string | null }[]} files */
 export async function runFiles(files) {
@@ -34,7 +33,12 @@ export async function runFiles(files) {
       await file.load();
       if (pending.length === 0) throw new Error("The file has no tests.");
     } catch (thrown) {
-      pending = [() => real.test("the file loads", () => Promise.reject(thrown))];
+      pending = [
+        () =>
+          real.test("the file loads", () => {
+            throw thrown;
+          }),
+      ];
     }
     loaded.push({ file, registrations: pending });
   }

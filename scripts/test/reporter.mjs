@@ -14,7 +14,7 @@ let file = "";
 const cancelled = [];
 
 /** @param {AsyncIterable<TestEvent>} events */
-// oxlint-disable-next-line require-yield -- a reporter is a generator, but this one has no text output
+// oxlint-disable-next-line require-yield, import/no-default-export -- node:test expects a generator as the default export
 export default async function* report(events) {
   for await (const event of events) {
     if (event.type === "test:start" && event.data.nesting === 0) file = event.data.name;
