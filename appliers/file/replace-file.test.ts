@@ -37,8 +37,11 @@ test("a replaced file keeps its ACL and extended attributes, and gets nothing fr
     t.skip("the temporary directory does not support extended attributes");
     return;
   }
-  execFileSync("setfacl", ["-m", "u::r,u:4711:rw,g::-,g:4712:r", shared]);
-  execFileSync("setfacl", ["-d", "-m", "u:4713:rw", dir]);
+  const [uid, gid] = [process.getuid?.(), process.getgid?.()];
+  // An ordinary user's namespace maps only that user's IDs.
+  const [user, group, defaultUser] = uid === 0 ? [4711, 4712, 4713] : [uid, gid, uid];
+  execFileSync("setfacl", ["-m", `u::r,u:${user}:rw,g::-,g:${group}:r`, shared]);
+  execFileSync("setfacl", ["-d", "-m", `u:${defaultUser}:rw`, dir]);
   const before = [shared, plain].map(aclOf);
 
   for (const path of [shared, plain]) {

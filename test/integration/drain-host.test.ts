@@ -9,6 +9,7 @@ import { atEnd } from "../support/at-end.js";
 import { runDuckctl, succeed } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
 import { freePort } from "../support/free-port.js";
+import { needProgram } from "../support/needs.js";
 import { startRedis } from "../support/redis-server.js";
 import { SERVED_PROXIES } from "../support/served-proxies.js";
 import { startTestAgent } from "../support/test-agent.js";
@@ -19,6 +20,7 @@ import { until } from "../support/until.js";
 longTest(
   "a host is drained after its primary has switched over and its connections have closed, and undrain restores its nodes",
   async (t) => {
+    needProgram("haproxy");
     const [here, there] = [await startEcho(t), await startEcho(t)];
     const primary = await startRedis();
     atEnd(t, () => primary.stop());

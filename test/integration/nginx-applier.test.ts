@@ -18,7 +18,7 @@ import { longTest } from "../support/effort.js";
 import { freePort } from "../support/free-port.js";
 import { distinctResponses, bundleOf } from "../support/haproxy-fixture.js";
 import { nodeSlice, proxyTarget } from "../support/haproxy-views.js";
-import { needOwnResolver, needProgram } from "../support/needs.js";
+import { needProgram } from "../support/needs.js";
 import { SmallDisk } from "../support/small-disk.js";
 import { startNginx, temporaryPaths } from "../support/nginx.js";
 import type { NginxServer } from "../support/nginx.js";
@@ -367,7 +367,9 @@ longTest(
     const head = `# \xe4 \xc3\xa4 \xe2\x82 \xef\xbb\xbf\r\npid ${pidFile};\r\nerror_log stderr;\r\nevents {}\r\nhttp {\r\n${temporaryPaths(dirname(path))}\r\naccess_log off;\r\nupstream web {\r\n#<servers>\r\n`;
     const tail = `#</servers>\r\n}\r\nserver { listen 127.0.0.1:${port}; location = /men\xfc { return 204; } }\r\n} # \xff\n`;
     await writeFile(path, `${head}server ${first};\r\n${tail}`, "latin1");
-    execFileSync("setfacl", ["-m", "u:4711:rw", path]);
+    // An ordinary user's namespace maps only that user's IDs.
+    const user = process.getuid?.() || 4711;
+    execFileSync("setfacl", ["-m", `u:${user}:rw`, path]);
     await start();
     const bundle = (addr: string): Bundle => bundleOf(nginxConfig({ mode: "marker" }), [nodeSlice(addr)]);
 
@@ -379,7 +381,7 @@ longTest(
     assert.deepEqual([updated.error, rolledBack.method], ["", "restored"]);
     assert.ok(written.startsWith(head) && written.endsWith(tail) && written.includes(second), written);
     assert.equal(await readFile(path, "latin1"), written);
-    assert.match(execFileSync("getfacl", ["-cnp", path]).toString(), /^user:4711:rw-$/m);
+    assert.match(execFileSync("getfacl", ["-cnp", path]).toString(), new RegExp(`^user:${user}:rw-$`, "m"));
     assert.equal((await fetch(`http://127.0.0.1:${port}/men%FC`)).status, 204);
   },
 );

@@ -12,6 +12,7 @@ import { eventually, startCoordinatorTier } from "../support/coordinator-tier.js
 import type { CoordinatorTier } from "../support/coordinator-tier.js";
 import { freePort } from "../support/free-port.js";
 import { startHaproxy } from "../support/haproxy.js";
+import { needProgram } from "../support/needs.js";
 import { runProgram } from "../support/program.js";
 import { startRedis } from "../support/redis-server.js";
 import { sharedTier } from "../support/shared-tier.js";
@@ -19,6 +20,7 @@ import { sharedTier } from "../support/shared-tier.js";
 type Listed = { readonly cluster: string; readonly addr: string; readonly state: string };
 
 test("when the leader and a Redis die together, there is one decision, trigger run and delivery, and no repeat when the leader returns", async (t) => {
+  needProgram("haproxy");
   const [first, second] = await Promise.all([startRedis(), startRedis()]);
   atEnd(t, () => Promise.all([first.stop(), second.stop()]));
   const front = await freePort();

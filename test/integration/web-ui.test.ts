@@ -21,6 +21,7 @@ import { freePort } from "../support/free-port.js";
 import { startHaproxy } from "../support/haproxy.js";
 import { eventually, startCoordinatorTier } from "../support/coordinator-tier.js";
 import type { TierProcess } from "../support/coordinator-tier.js";
+import { needProgram } from "../support/needs.js";
 import { createTlsTier } from "../support/tls.js";
 import { succeed } from "../support/duckctl.js";
 import { startTestTier } from "../support/test-tier.js";
@@ -234,6 +235,7 @@ async function assertAccessibleLayout(page: Page): Promise<void> {
 
 /** One coordinator and two web servers, of which `server` is the first. */
 async function startSmallTier(t: TestContext, balancer = "") {
+  needProgram("haproxy");
   const servers = await Promise.all([startWebServer(), startWebServer()]);
   atEnd(t, () => Promise.all(servers.map((server) => server.stop())));
   const tier = await startTestTier({
