@@ -222,7 +222,7 @@ longTest(
   async (t) => {
     needProgram("nginx");
     needProgram("haproxy");
-    needOwnResolver();
+    needNamespace();
     const nodes = '["127.0.0.1:81", "gone.invalid:81"]';
     const tier = await startTestTier({
       yaml: `

@@ -441,7 +441,7 @@ test("an nginx that was started with another file is reported", async (t) => {
 longTest(
   "a server with an unresolvable name is omitted and reported, and the other servers keep working",
   async (t) => {
-    needOwnResolver();
+    needNamespace();
     const { port, webs, make, answering } = await serving(t);
     const nodes = ["nowhere.invalid:80", webs[0]?.addr ?? ""].map((addr) => nodeSlice(addr));
     const bundle = bundleOf(configOn(port), nodes);

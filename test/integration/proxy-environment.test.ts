@@ -22,7 +22,7 @@ import { freePort } from "../support/free-port.js";
 import { isOlderThanTwo, startHaproxy } from "../support/haproxy.js";
 import { bundleOf, fetchText, startHaproxyFixture, workerOf } from "../support/haproxy-fixture.js";
 import { haproxyConfig, nodeSlice, proxyTarget } from "../support/haproxy-views.js";
-import { needProgram } from "../support/needs.js";
+import { needNamespace, needProgram } from "../support/needs.js";
 import { startNginx, temporaryPaths } from "../support/nginx.js";
 import { nginxConfig } from "../support/nginx-golden.js";
 import { until } from "../support/until.js";
@@ -125,7 +125,8 @@ longTest(
     needProgram("haproxy");
     needProgram("nginx");
     const folder = await temporaryFolder(t, "duck-pl-");
-    const unreachable = "2001:db8::1";
+    needNamespace();
+    const unreachable = "2001:2::1";
     const { resolveTo, before: withNames } = await privateHostsFile(folder, unreachable, "127.0.0.11");
     const first = await serveText(t, "first", { host: "127.0.0.11", port: await freePort() });
     const ports = { haproxy: await freePort(), nginx: await freePort() };

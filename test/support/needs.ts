@@ -19,10 +19,9 @@ export function needCommand(name: string): string {
   return findCommand([name]) ?? skipTest(`${name} is not installed`);
 }
 
-/** For a test that expects a lookup to fail with "no such name". The host's resolver may respond otherwise, or never. */
-export function needOwnResolver(): void {
-  if (process.env["DUCK_TESTS_RESOLVER"] === undefined)
-    skipTest("needs the resolver in the namespace of npm test");
+/** For a test that needs an unknown name or an unreachable address. Elsewhere its packets would leave the machine. */
+export function needNamespace(): void {
+  if (process.env["DUCK_TESTS_NAMESPACE"] === undefined) skipTest("needs the network namespace of npm test");
 }
 
 /** The runner counts a test that throws this error as skipped. */

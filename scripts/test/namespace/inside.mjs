@@ -24,7 +24,7 @@ try {
   await startResolver((name) => sendEvent({ kind: "escape", attempt: `look up ${name}`, atMs: Date.now() }));
 
   const [program = "", ...args] = [...DROP_CAPABILITIES, ...command];
-  const env = { ...process.env, DUCK_TESTS_RESOLVER: RESOLVER_ADDRESS };
+  const env = { ...process.env, DUCK_TESTS_NAMESPACE: mode };
   const child = spawn(program, args, { env, stdio: [0, 1, 2, EVENTS_FD] });
   process.on("SIGTERM", () => child.kill("SIGKILL"));
   await once(child, "exit");

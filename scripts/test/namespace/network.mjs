@@ -9,6 +9,8 @@ import { existsSync } from "node:fs";
 const ADDRESS = "198.19.0.1";
 /** The hosts of test/support/netns.ts. A connection to one may outlive its interface. */
 const TEST_HOSTS = "198.18.0.0/16";
+/** For tests that need an unreachable IPv6 address (RFC 5180). */
+const UNREACHABLE = "2001:2::/48";
 /** The time that is left of a set element's lifetime shows when it was added. */
 const LIFETIME_MS = 86_400_000;
 /** @type {Readonly<Record<string, number>>} */
@@ -35,7 +37,11 @@ export function startLoopback() {
 /** Rejects and records every packet to an address outside the namespace. */
 export function watchPackets() {
   execFileSync("nft", [RULES], { stdio: "pipe" });
-  const ipv6 = ["address add fe80::1/64 dev dead-end nodad", "route add ::/0 dev dead-end"];
+  const ipv6 = [
+    "address add fe80::1/64 dev dead-end nodad",
+    "route add ::/0 dev dead-end",
+    `route add unreachable ${UNREACHABLE}`,
+  ];
   const commands = [
     "link add dead-end type veth peer name dead-end-peer",
     "link set dead-end-peer up",
