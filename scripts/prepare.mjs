@@ -1,6 +1,6 @@
 /**
  * Installs and builds what an npm command needs in a fresh clone. Requires only Node and npm.
- * Usage: node scripts/prepare.mjs start|test|test-all|package|pack|install
+ * Usage: node scripts/prepare.mjs start|test|test-long|test-all|package|pack|install
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync, statSync } from "node:fs";
@@ -16,14 +16,15 @@ import { downloadForPackageTests } from "./package-test-downloads.mjs";
 const root = fileURLToPath(new URL("..", import.meta.url));
 const MINIMUM_NODE = /** @type {const} */ ([20, 19]);
 
-const PURPOSES = ["start", "test", "test-all", "package", "pack", "install"];
+const PURPOSES = ["start", "test", "test-long", "test-all", "package", "pack", "install"];
 const purpose = process.argv[2] ?? "";
 if (!PURPOSES.includes(purpose)) fail(`usage: node scripts/prepare.mjs ${PURPOSES.join("|")}`);
 
 requireNode();
-if (purpose === "test-all") {
+// Only test-all includes the large downloads of the packaging tests.
+if (purpose === "test-long" || purpose === "test-all") {
   await installPrograms(testPrograms(true));
-  if (process.env["DUCK_TESTS_INSTALL"] !== "0") downloadForPackageTests();
+  if (purpose === "test-all" && process.env["DUCK_TESTS_INSTALL"] !== "0") downloadForPackageTests();
   process.exit(0);
 }
 if (purpose === "install") removeLinkToTemporaryClone(root);

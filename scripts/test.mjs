@@ -25,7 +25,7 @@ const { files, unknown } = await chooseFiles(named);
 if (unknown.length > 0)
   exitWithUsage(`no test is called ${unknown.join(" or ")}; name a *.test.ts, or a folder`);
 const mode = hasLongTests ? "all" : "usual";
-const needsAllPrograms = options.isAll || (hasLongTests && files.some(isLongFile));
+const needsAllPrograms = hasLongTests && files.some(isLongFile);
 const recorded = readDurations()[mode];
 
 const { prefix, problem } = findIsolation();
@@ -45,11 +45,11 @@ for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => i
 const progress = new Progress();
 /** @type {import("./test/events.mjs").Cost[]} */
 const costs = [];
+const installed = needsAllPrograms ? installAllPrograms() : Promise.resolve();
 try {
   await Promise.all([
     runParts(named.length === 0 ? checkParts(recorded) : []),
     bundleTests({ files, outdir: folder }),
-    needsAllPrograms ? installAllPrograms() : null,
   ]);
   await runTests();
 } finally {
@@ -71,7 +71,8 @@ process.exitCode = progress.count("failed") > 0 || progress.count("passed") === 
 
 /** A test reports the program that it lacks, so a failed installation does not stop the run. */
 async function installAllPrograms() {
-  const child = spawn(process.execPath, [join(ROOT, "scripts/prepare.mjs"), "test-all"], {
+  const purpose = files.some((file) => file.startsWith("test/long/package")) ? "test-all" : "test-long";
+  const child = spawn(process.execPath, [join(ROOT, "scripts/prepare.mjs"), purpose], {
     stdio: "inherit",
   });
   await once(child, "exit");
@@ -104,6 +105,7 @@ async function runParts(parts, suffix = "") {
   };
   await schedule(parts, {
     signal,
+    installed,
     run: async (part) => {
       progress.running.add(part.name);
       costs.push(...(await runPart(part, { folder, env, prefix, report })));

@@ -18,7 +18,6 @@ export function readOptions() {
     exitWithUsage(`invalid --repeat "${repeat}": expected a whole number, 1 or more`);
   return {
     named,
-    isAll: all,
     hasLongTests: all || (named.length > 0 && !quick),
     rounds: Number(repeat),
     isBusy: busy,

@@ -1,5 +1,5 @@
 /** Divides the checks and test files into parts. Each part runs in its own process. */
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -43,9 +43,9 @@ const EXCLUSIVE = new Set(
 
 /** These measure or stall their process, or change it for good. */
 const OWN_PROCESS =
-  /\/(agent-stream|check-exec|check-redis|free-port|grpc-clients|private-apis|process-stall|schedule)\.test/;
+  /\/(agent-stream|check-exec|check-redis|free-port|grpc-clients|private-apis|process-stall|schedule|stored-data)\.test/;
 /** Loading the product costs more CPU time than most files use, so they share a process up to this duration. */
-const SHARED_SECONDS = 45;
+const SHARED_SECONDS = 60;
 /** Tests without a recorded duration get their own process, and start first. */
 const UNKNOWN_SECONDS = 3_600;
 
@@ -134,7 +134,8 @@ export function testParts({ files, folder, hasLongTests, recorded }) {
 /** @param {string} unit @returns {Part["lane"]} */
 function laneOf(unit) {
   if (EXCLUSIVE.has(unit)) return "exclusive";
-  if (unit.startsWith("test/integration/web-")) return "browser";
+  if (unit.startsWith("test/") && readFileSync(join(ROOT, unit), "utf8").includes("support/browser.js"))
+    return "browser";
   return unit.startsWith("test/simulation/") ? "background" : "shared";
 }
 

@@ -19,17 +19,19 @@ const SHARED_PER_CORE = 2;
  * @param {object} options
  * @param {(part: Part) => Promise<void>} options.run
  * @param {AbortSignal} options.signal No part starts after it aborts.
+ * @param {Promise<void>} [options.installed] Tests that start servers wait for it.
  * @param {number} [options.cores]
  */
-export async function schedule(parts, { run, signal, cores = availableParallelism() }) {
+export async function schedule(parts, { run, signal, installed, cores = availableParallelism() }) {
   const waiting = new Set(parts.toSorted((left, right) => right.seconds - left.seconds));
   /** @param {Part["lane"]} lane @param {number} concurrency */
   const drain = async (lane, concurrency) => {
     const work = async () => {
       for (const part of waiting) {
-        if (part.lane !== lane || signal.aborted) continue;
+        if (part.lane !== lane) continue;
         waiting.delete(part);
-        await run(part);
+        if (lane !== "check" && lane !== "background") await installed;
+        if (!signal.aborted) await run(part);
       }
     };
     await Promise.all(Array.from({ length: concurrency }, work));

@@ -1,7 +1,6 @@
 /** Opens the web UI in headless Chromium. */
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { chromium } from "playwright-core";
 import type { Browser, Locator, Page } from "playwright-core";
 import type { TestContext } from "node:test";
 
@@ -54,6 +53,8 @@ const UPDATE_GATE = `{
 export type BrowserPage = Page & { readonly complaints: readonly string[] };
 
 export async function startBrowser(t: Pick<TestContext, "after">): Promise<Browser> {
+  // Playwright takes over a second to load, which a file of skipped tests need not spend.
+  const { chromium } = await import("playwright-core");
   const browser = await chromium.launch({
     executablePath: needProgram("chromium"),
     args: [
