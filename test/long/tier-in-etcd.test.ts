@@ -24,11 +24,12 @@ for (const [file, pattern] of FILES) {
     const { code, words } = await new Promise<{ code: number; words: string }>((resolve) => {
       execFile(
         process.execPath,
-        ["--test-name-pattern", pattern, ...compiled(file)],
+        ["--test-reporter=tap", "--test-name-pattern", pattern, ...compiled(file)],
         { cwd: ROOT, env: { ...env, DUCK_TESTS_STORE: "etcd", DUCK_TESTS_ALL: "1" }, maxBuffer: 2 ** 26 },
         (error, out) => resolve({ code: error === null ? 0 : 1, words: out }),
       );
     });
     assert.equal(code, 0, words);
+    assert.match(words, /^# pass [1-9]/m);
   });
 }
