@@ -103,6 +103,12 @@ export const MUTANTS: readonly Mutant[] = [
     "if (status.keys === 0 ||",
     "if (true ||",
   ],
+  [
+    "any later primary may overwrite an attached replica",
+    `${FAILOVER}/replication-history.ts`,
+    " by ${evidence?.runId}/${evidence?.history[0]?.id}",
+    "",
+  ],
   ["every replica is eligible", `${FAILOVER}/candidates.ts`, "return recorded === null ||", "return true ||"],
   [
     "the replica with the least data is promoted",

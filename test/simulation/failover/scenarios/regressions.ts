@@ -542,6 +542,11 @@ scenario(
     next.write(-1);
     await world.run(100);
     assertHasWrite(-1, [replica]);
+    // The leader attaches the replica again, and its dataset does not change afterwards.
+    Object.assign(next, { write: () => undefined });
+    await world.run(100);
+    world.asStranger(replica, "REPLICAOF", ...FENCE_ADDR.split(":"));
+    await runUntil(world, 10, () => replica.primary === next.addr && replica.link === "connected");
 
     // The replica now holds the only copy of that write, and the operator promotes a server that lacks it.
     replica.process.freeze();
