@@ -1,14 +1,15 @@
 /** Downloads what the packaging tests install, because the tests themselves have no network. */
-import { execFileSync, spawnSync } from "node:child_process";
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { execFileSync } from "node:child_process";
+import { copyFileSync, existsSync, mkdirSync, readFileSync, renameSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+
+import { findCommand } from "./programs/find.mjs";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const CACHE = join(root, "node_modules", ".cache");
 const SUITE = "bookworm";
-const PACKAGES = ["systemd-sysv", "logrotate", "dbus", "systemd-resolved"];
+const PACKAGES = ["systemd-sysv", "logrotate", "dbus", "systemd-resolved", "passwd", "libstdc++6"];
 
 /** The root file system of a minimal Debian host. An archive keeps its devices and setuid programs out of the clone. */
 export const DEBIAN_IMAGE = join(CACHE, `debian-${SUITE}-${PACKAGES.join("-")}.tar`);
@@ -19,12 +20,7 @@ export function downloadForPackageTests() {
     try {
       download();
     } catch (error) {
-      const { message, stdout } = /** @type {Error & { stdout?: Buffer }} */ (error);
-      const lastLines = String(stdout ?? "")
-        .split("\n")
-        .slice(-4)
-        .join("\n");
-      process.stderr.write(`warning: A download for the packaging tests failed: ${message}\n${lastLines}`);
+      process.stderr.write(`warning: A download for the packaging tests failed: ${String(error)}\n`);
     }
   }
 }
@@ -65,22 +61,22 @@ function downloadTarballs() {
 
 function downloadDebian() {
   if (existsSync(DEBIAN_IMAGE) || process.getuid?.() !== 0) return;
-  if (spawnSync("debootstrap", ["--version"]).status !== 0) return;
+  if (findCommand(["mmdebstrap"]) === null) return;
   process.stderr.write(`Downloading Debian ${SUITE} for the packaging tests ...\n`);
-  const folder = mkdtempSync(join(tmpdir(), "duck-debian-"));
-  const tree = join(folder, "root");
-  try {
-    // The mount namespace removes debootstrap's /proc and /sys mounts even if it is killed.
-    const args = ["--variant=minbase", `--include=${PACKAGES.join()}`, SUITE, tree];
-    execFileSync("unshare", ["--mount", "debootstrap", ...args], { stdio: "pipe" });
-    const unused = ["var/cache/apt", "var/lib/apt/lists", "usr/share/locale", "usr/share/zoneinfo/right"];
-    const options = ["--numeric-owner", ...unused.map((path) => `--exclude=./${path}/*`)];
-    createAtomically(DEBIAN_IMAGE, (incoming) =>
-      execFileSync("tar", [...options, "-cf", incoming, "-C", tree, "."]),
-    );
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
-  }
+  const dpkg = ["force-unsafe-io", "path-exclude=/usr/share/locale/*"].map((each) => `--dpkgopt=${each}`);
+  const options = [
+    "--mode=root",
+    "--format=tar",
+    "--variant=essential",
+    `--include=${PACKAGES.join()}`,
+    ...dpkg,
+  ];
+  // mmdebstrap takes a third of debootstrap's CPU time. The namespace removes its mounts even if it is killed.
+  createAtomically(DEBIAN_IMAGE, (incoming) =>
+    execFileSync("unshare", ["--mount", "mmdebstrap", ...options, SUITE, incoming], {
+      stdio: ["ignore", "ignore", "pipe"],
+    }),
+  );
 }
 
 /** @param {string} file @param {(incoming: string) => unknown} write */

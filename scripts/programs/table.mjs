@@ -56,7 +56,7 @@ const TABLE = /** @satisfies {Record<string, Program>} */ ({
   },
   patroni: { commands: ["patroni", "patronictl"], debian: ["patroni", "python3-etcd"], isLong: true },
   podman: { conda: { spec: "podman=5", folder: "podman" }, isLong: true, needsRoot: true },
-  debootstrap: { debian: ["debootstrap"], hasFixedPaths: true, isLong: true, needsRoot: true },
+  mmdebstrap: { debian: ["mmdebstrap"], hasFixedPaths: true, isLong: true, needsRoot: true },
 });
 
 /** @typedef {keyof typeof TABLE} ProgramName */

@@ -21,8 +21,13 @@ test("a global install from a git URL builds the programs, which name the commit
   const npm = await offlineNpm(t);
   const [repository, prefix] = [await temporaryFolder(t), await temporaryFolder(t)];
   // The working tree, not HEAD: it may have uncommitted changes, or no history.
-  const ignored = ["node_modules", "dist", "package", ".git", ".clusterduck"].map((name) => join(ROOT, name));
-  cpSync(ROOT, repository, { recursive: true, filter: (path) => !ignored.includes(path) });
+  const ignored = ["node_modules", "dist", "package", ".git", ".clusterduck", "test", "bench"].map((name) =>
+    join(ROOT, name),
+  );
+  cpSync(ROOT, repository, {
+    recursive: true,
+    filter: (path) => !ignored.includes(path) && !path.endsWith(".test.ts"),
+  });
   resolveToTarballs(join(repository, "package-lock.json"));
   const commit = commitAll(repository);
 

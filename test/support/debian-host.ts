@@ -1,5 +1,5 @@
 /**
- * A Debian container with its own systemd, for testing the installed packages: a debootstrap root file system in
+ * A Debian container with its own systemd, for testing the installed packages: a minimal root file system in
  * separate namespaces. Requires Linux, root, the downloaded image and cgroup v2.
  */
 import { spawn, spawnSync } from "node:child_process";
@@ -26,7 +26,7 @@ export type DebianHost = {
 export function debianHostProblem(): string | null {
   if (process.getuid?.() !== 0) return "a host of its own needs root";
   if (!existsSync(DEBIAN_IMAGE))
-    return "the Debian image is not downloaded: install debootstrap and run npm test -- --all";
+    return "the Debian image is not downloaded: install mmdebstrap and run npm test -- --all";
   return cgroupRoot() === null ? "it needs control groups of version 2" : null;
 }
 
