@@ -41,6 +41,7 @@ export class StreamWorker {
   #phase: keyof typeof SILENCE_MAX_SECONDS = "starting";
   readonly #time = new RunningTime(systemClock, PING_INTERVAL_MS);
   #lastResponseMs = this.#time.nowMs();
+  #killCause: string | null = null;
 
   constructor(options: WorkerOptions) {
     this.#options = options;
@@ -57,7 +58,7 @@ export class StreamWorker {
     this.ended = exitOf(child).then(({ cause }) => {
       clearInterval(timer);
       unsubscribe();
-      this.#onExit(child.killed ? `it was killed after ${this.#silentSeconds} s without a response` : cause);
+      this.#onExit(this.#killCause ?? cause);
     });
   }
 
@@ -148,7 +149,11 @@ export class StreamWorker {
 
   #checkLiveness(): void {
     this.#time.tick();
-    if (this.#silentSeconds >= SILENCE_MAX_SECONDS[this.#phase]) return void this.#child.kill("SIGKILL");
+    const limitSeconds = SILENCE_MAX_SECONDS[this.#phase];
+    if (this.#silentSeconds >= limitSeconds) {
+      this.#killCause ??= `it was killed after ${limitSeconds} s without a response`;
+      return void this.#child.kill("SIGKILL");
+    }
     this.#batcher.add(["ping"]);
     for (const certificate of this.#trusted.values())
       if (!this.#options.vouchFor(certificate)) this.#validateCertificate(certificate);
