@@ -1,6 +1,5 @@
 /** One coordinator tier for several tests, because starting a coordinator takes about a second of CPU time. */
 import { after } from "node:test";
-import type { TestContext } from "node:test";
 
 import { identifyProcess } from "../../common/process/processes.js";
 import { eventually, startCoordinatorTier } from "./coordinator-tier.js";
@@ -17,7 +16,7 @@ export function sharedTier(options: CoordinatorTierOptions): () => Promise<Coord
   after(() => Promise.all(cleanups.map((cleanup) => cleanup())));
   let starting: Promise<CoordinatorTier> | undefined;
   return async () => {
-    const tier = await (starting ??= startCoordinatorTier(context as Pick<TestContext, "after">, options));
+    const tier = await (starting ??= startCoordinatorTier(context, options));
     for (const { program } of tier.members) program().signal("SIGCONT");
     const exited = tier.members.filter(({ program }) => identifyProcess(program().pid) === null);
     await Promise.all(exited.map((member) => member.start()));
