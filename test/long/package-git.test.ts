@@ -28,6 +28,7 @@ test("a global install from a git URL builds the programs, which name the commit
     recursive: true,
     filter: (path) => !ignored.includes(path) && !path.endsWith(".test.ts"),
   });
+  removeTestTools(join(repository, "package.json"));
   resolveToTarballs(join(repository, "package-lock.json"));
   const commit = commitAll(repository);
 
@@ -59,6 +60,25 @@ test("a git URL also installs with --install-links, over an earlier install, and
   npm(project, "install", url);
   assertInstalled(join(project, "node_modules/.bin"));
 });
+
+/** Unpacking the largest test tools would take longer than the build, which does not use them. */
+function removeTestTools(manifestFile: string): void {
+  const tools = [
+    "@grpc/grpc-js-xds",
+    "@bufbuild/protoc-gen-es",
+    "axe-core",
+    "knip",
+    "oxfmt",
+    "oxlint",
+    "playwright-core",
+    "postject",
+    "typescript",
+  ];
+  const manifest: unknown = JSON.parse(readFileSync(manifestFile, "utf8"), (key, value: unknown) =>
+    tools.includes(key) ? undefined : value,
+  );
+  writeFileSync(manifestFile, JSON.stringify(manifest));
+}
 
 /** Makes npm take the locked dependencies from the downloaded files. It still verifies their hashes. */
 function resolveToTarballs(lockFile: string): void {
