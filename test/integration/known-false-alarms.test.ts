@@ -21,7 +21,7 @@ import { coordinatorYaml, startCoordinatorProgram } from "../support/coordinator
 import { longTest } from "../support/effort.js";
 import { startFakeServer } from "../support/fake-server.js";
 import { freePort } from "../support/free-port.js";
-import { needOwnResolver, needProgram } from "../support/needs.js";
+import { needNamespace, needProgram } from "../support/needs.js";
 import { startRedis } from "../support/redis-server.js";
 import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";

@@ -18,7 +18,7 @@ import { longTest } from "../support/effort.js";
 import { freePort } from "../support/free-port.js";
 import { distinctResponses, bundleOf } from "../support/haproxy-fixture.js";
 import { nodeSlice, proxyTarget } from "../support/haproxy-views.js";
-import { needOwnResolver, needProgram } from "../support/needs.js";
+import { needNamespace, needProgram } from "../support/needs.js";
 import { SmallDisk } from "../support/small-disk.js";
 import { startNginx, temporaryPaths } from "../support/nginx.js";
 import type { NginxServer } from "../support/nginx.js";
