@@ -36,9 +36,7 @@ const CHECKS = {
 
 /** These load every core, so the servers of concurrent tests would time out. */
 const EXCLUSIVE = new Set(
-  ["fuzz", "no-false-failure", "redis-host-faults", "stress", "tier-partitions"].map(
-    (name) => `test/long/${name}.test.ts`,
-  ),
+  ["fuzz", "no-false-failure", "redis-host-faults", "stress"].map((name) => `test/long/${name}.test.ts`),
 );
 
 /** These measure or stall their process, or change it for good. */
