@@ -1,4 +1,5 @@
 import { isIP } from "node:net";
+import { checkServerIdentity } from "node:tls";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { Client, connectivityState, credentials, Metadata, type ChannelOptions } from "@grpc/grpc-js";
 import { systemClock, type Clock } from "../common/async/clock.js";
@@ -17,6 +18,9 @@ import { certificateExpiryMs, loadClientTls } from "../common/tls/client-options
 
 const METHOD = "/grpc.health.v1.Health/Check";
 const MAX_MESSAGE_BYTES = 64 * 1024;
+/** grpc-js always sends a server name, and Node.js 25 and newer refuse an IP address as that name. */
+const REFUSES_IP_AS_SNI = Number.parseInt(process.versions.node, 10) >= 25;
+const PLACEHOLDER_SNI = "clusterduck";
 
 type CallResult = {
   readonly response: HealthCheckResponse;
@@ -94,13 +98,17 @@ class GrpcCheck implements HealthCheck {
   async #open(): Promise<Client> {
     const { address, reach } = this.#context;
     const tls = await loadClientTls(this.#options.tls, address);
+    const name = tls?.servername ?? (reach.kind === "tcp" ? reach.host : "");
+    const needsPlaceholder = tls !== undefined && REFUSES_IP_AS_SNI && isIP(name) !== 0;
     const channelCredentials =
       tls === undefined
         ? credentials.createInsecure()
         : credentials.createSsl(toBuffer(tls.ca), toBuffer(tls.key), toBuffer(tls.cert), {
             rejectUnauthorized: tls.rejectUnauthorized !== false,
+            ...(needsPlaceholder && { checkServerIdentity: (_, cert) => checkServerIdentity(name, cert) }),
           });
-    const client = new Client(targetOf(reach), channelCredentials, this.#channelOptions(tls?.servername));
+    const servername = needsPlaceholder ? PLACEHOLDER_SNI : tls?.servername;
+    const client = new Client(targetOf(reach), channelCredentials, this.#channelOptions(servername));
     this.#clients.add(client);
     return client;
   }

@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { childExecArgv } from "../process/child.js";
 import { runCommand } from "../process/run-command.js";
@@ -39,7 +40,13 @@ export function runModule({ path, onMessage, ...request }: ModuleRequest): Promi
     env: { ...env, NODE_OPTIONS: `${env["NODE_OPTIONS"] ?? ""} --max-old-space-size=${HEAP_MIB}` },
     file: "/bin/sh",
     // V8 limits only its heap, so ulimit covers the rest.
-    args: ["-c", ULIMIT_SCRIPT, String(MEMORY_MIB * 1024), process.execPath, ...argv],
+    args: [
+      "-c",
+      ULIMIT_SCRIPT,
+      String(MEMORY_MIB * 1024 + (codeRangeKib ??= measureCodeRangeKib())),
+      process.execPath,
+      ...argv,
+    ],
     onMessage: (message, child) =>
       onMessage(message as FromModule, {
         // A send fails only if the process is about to exit.
@@ -51,6 +58,24 @@ export function runModule({ path, onMessage, ...request }: ModuleRequest): Promi
 
 /** Limits the data segment to $0 KiB, then runs the command. A lower hard limit stays in force. */
 const ULIMIT_SCRIPT = 'ulimit -d "$0" 2>/dev/null; exec "$@"';
+
+let codeRangeKib: number | undefined;
+
+/**
+ * The address space that this Node.js reserves for compiled code: 512 MiB in Node.js 24 on x64. It is mostly unused, but
+ * writable, so it counts toward the data limit. Zero without /proc.
+ */
+function measureCodeRangeKib(): number {
+  try {
+    const ranges = readFileSync("/proc/self/maps", "utf8").matchAll(/^([\da-f]+)-([\da-f]+) rwxp /gm);
+    return [...ranges].reduce(
+      (sum, [, start, end]) => sum + (Number(`0x${end}`) - Number(`0x${start}`)) / 1024,
+      0,
+    );
+  } catch {
+    return 0;
+  }
+}
 
 export type ModuleCallOutcome = {
   readonly answer: ModuleResult;

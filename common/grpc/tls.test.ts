@@ -445,7 +445,9 @@ test("a token authenticates without a valid certificate, and an untrusted certif
   // A token holder can present a certificate with any content.
   const forged = await foreign.issue("client", "root");
   const [cert, key] = await Promise.all([readFile(forged.cert), readFile(forged.key)]);
-  const client = new Client(server.address, credentials.createSsl(Buffer.from(tier.ca), key, cert));
+  const client = new Client(server.address, credentials.createSsl(Buffer.from(tier.ca), key, cert), {
+    "grpc.ssl_target_name_override": "localhost",
+  });
   t.after(() => client.close());
   const callWithHeader = (authorization: string | null) =>
     new Promise<number>((resolve) => {
