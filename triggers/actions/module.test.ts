@@ -67,7 +67,10 @@ longTest("any fault in a module fails only its own run, with a readable error", 
     [action('void Promise.reject(new Error("unseen")); await new Promise(() => 0)'), /failed: unseen$/],
     [action("process.exit(0)"), /failed: it exited with code 0 before it finished$/],
     [action("process.kill(process.pid, 'SIGSEGV'); await new Promise(() => 0)"), /was killed by SIGSEGV$/],
-    [action("const all = []; for (;;) all.push(Buffer.alloc(1e7, 1))"), /Array buffer allocation failed$/],
+    [
+      action("const all = []; for (;;) all.push(Buffer.alloc(1e7, 1))"),
+      /(Array buffer allocation failed|Failed to allocate memory)$/,
+    ],
     [
       action("const all = []; for (;;) all.push(Array(1e5).fill(0.5))"),
       /it exceeded the memory limit of 128 MiB$/,
