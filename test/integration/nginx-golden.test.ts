@@ -12,6 +12,8 @@ import { NGINX_GOLDEN_DIRECTORY, nginxGoldenViews } from "../support/nginx-golde
 import { temporaryPaths } from "../support/nginx.js";
 
 const MODULES = "include /etc/nginx/modules-enabled/*.conf;\n";
+/** From nginx 1.25.1 on. Its replacement, `http2 on`, is an error in older releases, which get the same file. */
+const HTTP2_WARNING = 'the "listen ... http2" directive is deprecated';
 
 for (const name of Object.keys(nginxGoldenViews)) {
   test(`nginx accepts ${name}.conf`, async (t) => {
@@ -34,7 +36,11 @@ for (const name of Object.keys(nginxGoldenViews)) {
       new AbortController().signal,
     );
 
-    assert.deepEqual(validation, { kind: "valid", warnings: [] });
+    assert.ok(validation.kind === "valid", JSON.stringify(validation));
+    assert.deepEqual(
+      validation.warnings.filter((warning) => !warning.startsWith(HTTP2_WARNING)),
+      [],
+    );
   });
 }
 
