@@ -1,7 +1,7 @@
 /** Runs the static checks and the tests. See docs/how-to/testing.md. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdir, mkdtemp, rm } from "node:fs/promises";
+import { mkdir, mkdtemp, realpath, rm } from "node:fs/promises";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -38,7 +38,7 @@ if (problem !== null && options.isCi) {
 
 const cache = join(ROOT, "node_modules", ".cache");
 await mkdir(cache, { recursive: true });
-const folder = await mkdtemp(join(cache, "tests-"));
+const folder = await mkdtemp(join(await realpath(cache), "tests-"));
 const data = await folderInMemory();
 const interruption = new AbortController();
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => interruption.abort());

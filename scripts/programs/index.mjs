@@ -4,21 +4,25 @@ import { PROGRAMS, debianPackagesOf, isRoot, testPrograms } from "./table.mjs";
 
 export { programEnvironment } from "./find.mjs";
 
+/** Programs whose package has the same name in Fedora and in Arch Linux. */
+const SAME_NAME = "acl attr chromium curl dnsmasq exim haproxy openssl unbound".split(" ");
+/** The other package names, by install command. @type {Record<string, Record<string, string>>} */
+const PACKAGE_NAMES = {
+  "dnf install": { dig: "bind-utils", ip: "iproute", nft: "nftables", pip: "python3-pip" },
+  "pacman -S": { dig: "bind", ip: "iproute2", nft: "nftables", pip: "python-pip" },
+};
+
 /** Lists the missing programs and how to install them. Null if none is missing. @param {boolean} isAll */
 export function installAdvice(isAll) {
   const missing = testPrograms(isAll).filter((name) => findProgram(name) === null);
   if (missing.length === 0) return null;
-  const packaged = missing.filter((name) => PROGRAMS[name].debian !== undefined);
-  const others = missing.filter((name) => !packaged.includes(name));
+  const { command, packagesOf } = systemInstaller();
+  const packages = missing.flatMap(packagesOf);
+  const unpackaged = missing.filter((name) => packagesOf(name).length === 0);
+  const others = unpackaged.filter((name) => PROGRAMS[name].conda ?? PROGRAMS[name].pypi);
+  const unknown = unpackaged.filter((name) => !others.includes(name));
   const lines = [`Missing programs: ${missing.join(", ")}. To install them:`];
-  if (packaged.length > 0) {
-    const apt = `apt-get install --no-install-recommends ${debianPackagesOf(packaged).join(" ")}`;
-    lines.push(
-      hasApt()
-        ? `${isRoot ? "" : "sudo "}${apt}  # Debian also starts their services`
-        : `Use your distribution's package manager for ${packaged.join(", ")}`,
-    );
-  }
+  if (packages.length > 0) lines.push(`${isRoot ? "" : "sudo "}${command} ${packages.join(" ")}`);
   if (others.length > 0) {
     const needsMicromamba =
       others.some((name) => PROGRAMS[name].conda) && findCommand(["micromamba"]) === null;
@@ -27,5 +31,23 @@ export function installAdvice(isAll) {
       `DUCK_TESTS_INSTALL=1 npm test${isAll ? " -- --all" : ""}  # for ${others.join(", ")}${condition}`,
     );
   }
+  if (unknown.length > 0) lines.push(`Use your distribution's package manager for ${unknown.join(", ")}`);
   return lines.join("\n  ");
+}
+
+/** @returns {{ command: string, packagesOf: (name: import("./table.mjs").ProgramName) => readonly string[] }} */
+function systemInstaller() {
+  // sudo has its own PATH, which often lacks the user's Node.
+  if (hasApt())
+    return {
+      command: '"$(command -v node)" scripts/apt-install.mjs',
+      packagesOf: (name) => debianPackagesOf([name]),
+    };
+  for (const [command, names] of Object.entries(PACKAGE_NAMES))
+    if (findCommand(command.split(" ", 1)) !== null)
+      return {
+        command,
+        packagesOf: (name) => (SAME_NAME.includes(name) ? [name] : [names[name] ?? []].flat()),
+      };
+  return { command: "", packagesOf: () => [] };
 }

@@ -16,14 +16,15 @@ const WRITES_CONSUL = `while [ "$1" != --prefix ]; do shift; done
 command -p mkdir -p "$2/bin"; : > "$2/bin/consul"`;
 const LACKS_CONSUL = /^Missing programs:.* consul,/;
 
-/** A copy of the installer with an empty cache. Its PATH has only a `micromamba` that runs this script. */
-async function createInstaller(t: TestContext, script: string) {
+/** A copy of the installer with an empty cache. Its PATH has only a `micromamba` that runs this script, and `commands`. */
+async function createInstaller(t: TestContext, script: string, commands: readonly string[] = []) {
   const cwd = join(await temporaryFolder(t), "my clone");
   const PATH = join(cwd, "path");
   cpSync(new URL(".", import.meta.url), join(cwd, "scripts/programs"), { recursive: true });
   mkdirSync(PATH);
   writeFileSync(join(cwd, "calls"), "");
   writeFileSync(join(PATH, "micromamba"), `#!/bin/sh\necho >> calls\n${script}\n`, { mode: 0o755 });
+  for (const command of commands) writeFileSync(join(PATH, command), "", { mode: 0o755 });
   return (env: NodeJS.ProcessEnv = {}) => {
     const args = ["--input-type=module", "--eval", INSTALL_CONSUL];
     const { status, stdout, stderr } = spawnSync(process.execPath, args, {
@@ -55,4 +56,10 @@ test("a failed installation is reported, is not used, and is retried on request"
   assert.match(first.log, /Cannot install consul: micromamba failed\n +no network/);
   assert.match(second.advice, LACKS_CONSUL);
   assert.match(second.advice, /DUCK_TESTS_INSTALL=1 npm test -- --all +# for .* consul,/);
+});
+
+test("on Debian, the advice is the installer that leaves services off", async (t) => {
+  const install = await createInstaller(t, "", ["apt-get", "dpkg-deb"]);
+
+  assert.match(install({ DUCK_TESTS_INSTALL: "0" }).advice, /apt-install\.mjs .*patroni/);
 });
