@@ -4,6 +4,7 @@ import { formatCause } from "../../common/display/cause-text.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { andList } from "../../common/text/name-list.js";
 import { counted } from "../../common/text/plural.js";
+import { allows } from "../state/features.js";
 import type { NodeRecord, RestartNode, RestartRecord } from "../state/model.js";
 import {
   isBeingRestarted,
@@ -165,7 +166,7 @@ function planRecovering(view: RestartView, entry: RestartNode): Next {
     node === undefined
       ? `is not declared by agent "${entry.agent}"`
       : (healthProblem(view, node) ?? (hasFreshPasses ? null : "has not passed enough health checks"));
-  if (problem === null) return { kind: "finish" };
+  if (problem === null) return { kind: "finish", ifHealthy: allows(state, "verifiedRestartFinish") };
   if (!isOverdue) return `it ${problem}`;
   return {
     kind: "fail",

@@ -127,6 +127,8 @@ export const SINCE = {
   fenceReports: 19,
   /** Routing tolerates a short silence of a Redis primary, and requires the process that a node's agent reports. */
   verifiedRouting: 19,
+  /** A rolling restart finishes a node only if it is still healthy when that step commits. */
+  verifiedRestartFinish: 19,
 } as const;
 
 export type Feature = keyof typeof SINCE;

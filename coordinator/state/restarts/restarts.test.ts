@@ -68,6 +68,25 @@ test("a step that a former leader repeats, or that has become unsafe, is rejecte
   assert.throws(() => script.apply(run), /outdated/);
 });
 
+test("a node that fails before its last step commits stays in the restart, and opens no incident", () => {
+  const script = new ScriptedRestart().start();
+  script.advance(RAN);
+  const { id, nodes } = script.restart;
+  const step = { kind: "finish", ifHealthy: true } as const;
+
+  script.decide("web/a:1", "down");
+
+  assert.throws(
+    () => script.apply({ type: "stepRestart", id, at: 0, ifIndex: nodes[0]?.index ?? 0, step }),
+    /outdated/,
+  );
+  assert.equal(script.state.incidents.size, 0);
+  assert.equal(
+    script.decide("web/a:1", "healthy").after({ hasFreshPasses: true }),
+    "running: done draining pending",
+  );
+});
+
 test("pause finishes the node in progress, and a cluster has one restart at a time", () => {
   const script = new ScriptedRestart();
   const { command } = script.prepare();

@@ -11,7 +11,8 @@ export type RestartStep =
   /** Commits the start of the command before the agent gets the order, so that it runs only once. */
   | { readonly kind: "run"; readonly note: string }
   | { readonly kind: "ran"; readonly error: string; readonly outputTail: string }
-  | { readonly kind: "finish" }
+  /** `ifHealthy` is set once all coordinators know it. */
+  | { readonly kind: "finish"; readonly ifHealthy?: boolean }
   /** Returns a draining node to rotation. It gets another turn. */
   | { readonly kind: "requeue" }
   | { readonly kind: "skip"; readonly note: string }
@@ -52,6 +53,8 @@ function isStillAllowed(
   step: RestartStep,
 ): boolean {
   if (step.kind === "stop") return restart.status === "running" || restart.status === "paused";
+  if (step.kind === "finish" && step.ifHealthy === true)
+    return restartedNode(state, restart, entry)?.state === "healthy";
   if (step.kind !== "drain" && step.kind !== "run") return true;
   const hasTurn =
     step.kind === "run"
