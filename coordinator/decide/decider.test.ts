@@ -333,3 +333,32 @@ test("without checks, a server is down from its exit until its agent reports it 
   report(false, 62_000);
   assert.equal(it.until(63_000)?.[0]?.to, "healthy");
 });
+
+/** The first decision within a minute in which the leader stalls for 1.5 s and then runs for `runMs`, repeatedly. */
+function decideWhileStalling(runMs: number, observation: Observation | null) {
+  const { decider, see } = fixture();
+  see(OWN, PASSED, LATER_MS, 3);
+  let count = 3;
+  for (let startMs = 0; startMs < 60_000; startMs += runMs + 1_500) {
+    for (let afterMs = startMs; afterMs <= startMs + runMs; afterMs += 100) {
+      const nowMs = LATER_MS + afterMs;
+      if (observation !== null && startMs > 0) see(OWN, observation, nowMs, count++);
+      const { decision } = decider.tick({ nowMs, leaderNowMs: nowMs });
+      if (decision !== null) return { to: decision[0]?.to, afterMs };
+    }
+  }
+  return null;
+}
+
+test("repeated stalls of the leader delay marking a node down, but only by a few grace periods", () => {
+  for (const runMs of [0, 500, 1_500]) {
+    const decision = decideWhileStalling(runMs, TIMED_OUT);
+
+    assert.equal(decision?.to, "down");
+    assert.ok(decision.afterMs > 6_000 && decision.afterMs < 15_000, `after ${decision.afterMs} ms`);
+  }
+});
+
+test("a node without reports becomes unknown although the leader stalls repeatedly", () => {
+  for (const runMs of [0, 1_500, 8_000]) assert.equal(decideWhileStalling(runMs, null)?.to, "unknown");
+});

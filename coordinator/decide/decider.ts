@@ -23,7 +23,7 @@ import type { EvaluatedNode } from "./node-evaluator.js";
 import { NodeTracker } from "./node-tracker.js";
 import type { TrackedNode } from "./node-tracker.js";
 import { PROBE_MS, ProbePlanner, scheduledNode } from "./probe-planner.js";
-import { tally } from "./tally.js";
+import { SILENCE_MS, tally } from "./tally.js";
 import type { Tally } from "./tally.js";
 import { committedOf, desiredChange, desiredState, isConclusivelyDown, transitionOf } from "./transitions.js";
 import { coordinatorObserverId } from "./context.js";
@@ -60,6 +60,10 @@ const DECISION_DELAY_MAX_MS = 250;
 /** A tick this late means that this process stalled, and must first read the input that arrived meanwhile. */
 const STALL_MS = 1_000;
 const STALL_GRACE_MS = 2_000;
+/** How many stalls in a row get a grace period. Without a limit, a starved leader would never mark a node down. */
+const STALL_GRACES_MAX = 3;
+/** Stalls count as in a row until this process has run without one for long enough to make a node unknown. */
+const STALL_GAP_MS = SILENCE_MS + STALL_GRACE_MS;
 
 export class Decider {
   readonly #context: DeciderContext;
@@ -75,6 +79,8 @@ export class Decider {
   #term = 0;
   #leaderSinceMs: number;
   #graceUntilMs = Number.NEGATIVE_INFINITY;
+  #stallEndedAtMs = Number.NEGATIVE_INFINITY;
+  #stallsInRow = 0;
 
   constructor(context: DeciderContext, nowMs: number) {
     this.#context = context;
@@ -220,6 +226,11 @@ export class Decider {
   #detectStall(nowMs: number): void {
     const { nextSweepMs } = this.#tracker;
     if (nextSweepMs === Number.NEGATIVE_INFINITY || nowMs - nextSweepMs < STALL_MS) return;
+    this.#stallsInRow = nextSweepMs - this.#stallEndedAtMs < STALL_GAP_MS ? this.#stallsInRow + 1 : 1;
+    this.#stallEndedAtMs = nowMs;
+    // Only the start of a stall counts as silence, so that one long stall cannot make a node unknown.
+    if (this.#stallsInRow > STALL_GRACES_MAX)
+      return this.#tracker.shortenSilence(nowMs - nextSweepMs - STALL_MS);
     this.#graceUntilMs = nowMs + STALL_GRACE_MS;
     this.#tracker.restartSilence(nowMs);
   }

@@ -118,6 +118,14 @@ export class NodeTracker {
     }
   }
 
+  /** Excludes the time of a stall from the silence of every node. */
+  shortenSilence(stalledMs: number): void {
+    for (const tracked of this.#nodes.values()) {
+      tracked.informedAtMs += stalledMs;
+      tracked.roleCheckedAtMs += stalledMs;
+    }
+  }
+
   /** A report is kept at least as long as it counts as fresh. */
   #retentionMs({ cluster }: NodeRecord): number {
     const checks = this.#context.state.config.value.clusters[cluster]?.checks ?? [];
