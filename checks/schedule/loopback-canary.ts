@@ -1,4 +1,5 @@
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
+import { afterPendingInput } from "../../common/async/deadline.js";
 
 /** Without an echo for this long, the byte counts as lost and the connection is replaced. */
 const LOST_MS = 2_000;
@@ -47,13 +48,19 @@ export function openLoopbackCanary(now: () => number): LoopbackCanary {
     client?.write(".");
   }
 
+  /** Reads pending input first: after a stall the echo is only unread, and a loss makes this observer abstain. */
+  function expire(lateSentAtMs: number): void {
+    afterPendingInput(() => {
+      if (sentAtMs !== lateSentAtMs) return;
+      client?.destroy();
+      client = null;
+      roundTripMs = Infinity;
+    });
+  }
+
   return {
     sample(nowMs) {
-      if (sentAtMs !== null && nowMs - sentAtMs > LOST_MS) {
-        client?.destroy();
-        client = null;
-        roundTripMs = Infinity;
-      }
+      if (sentAtMs !== null && nowMs - sentAtMs > LOST_MS) expire(sentAtMs);
       const waitedMs = client !== null && sentAtMs !== null ? nowMs - sentAtMs : 0;
       if (client === null) dial(nowMs);
       else if (sentAtMs === null) send(nowMs);
