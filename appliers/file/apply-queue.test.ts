@@ -84,6 +84,26 @@ test("a new primary preempts the running change, and stays marked when a later b
   assert.deepEqual(seen, ["g1 false false", "g3 true false"]);
 });
 
+test("after an update with a new primary fails, no timer delays the next update, but only that one", async () => {
+  const seen: string[] = [];
+  const queue = createApplyQueue({
+    clock: new VirtualClock(),
+    quietMs: 600_000,
+    quietMaxMs: 600_000,
+    execute: async (wanted) => {
+      seen.push(`${wanted.generation} ${wanted.hasNewPrimary === true}`);
+      return { ...outcomeOf(wanted), error: "HAProxy does not respond" };
+    },
+  });
+
+  await queue.submit({ ...bundle(1, true), hasNewPrimary: true }, signal);
+  void queue.submit(bundle(2), signal);
+  await systemClock.sleep(1);
+  await queue.submit(bundle(3, true), signal);
+
+  assert.deepEqual(seen, ["g1 true", "g2 true", "g3 false"]);
+});
+
 function harness(options: {
   readonly quietMs: number;
   readonly quietMaxMs: number;

@@ -38,6 +38,8 @@ export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQ
   let lastTask: Promise<unknown> = Promise.resolve();
   let debounceWakeup: AbortController | null = null;
   let preemption = new AbortController();
+  /** The last update failed to apply a new primary, so no timer may delay the update that replaces it. */
+  let isPrimaryPending = false;
 
   function exclusively<Result>(work: () => Promise<Result>): Promise<Result> {
     const result = lastTask.then(work);
@@ -53,9 +55,12 @@ export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQ
         waiting = null;
         if (next === null) return false;
         // The bundle with the new primary may have been replaced by a later one.
-        const bundle = preemption.signal.aborted ? { ...next.bundle, hasNewPrimary: true } : next.bundle;
+        const hasNewPrimary = preemption.signal.aborted;
+        const bundle =
+          hasNewPrimary || isPrimaryPending ? { ...next.bundle, hasNewPrimary: true } : next.bundle;
         preemption = new AbortController();
         const outcome = await execute(bundle, next.signal);
+        isPrimaryPending = hasNewPrimary && outcome.error !== "";
         for (const resolve of next.resolvers) resolve(outcome);
         return true;
       });
@@ -65,7 +70,7 @@ export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQ
   }
 
   async function debounce(): Promise<void> {
-    while (waiting !== null && !waiting.isUrgent && !waiting.signal.aborted) {
+    while (waiting !== null && !waiting.isUrgent && !isPrimaryPending && !waiting.signal.aborted) {
       const applyAtMs = Math.min(waiting.lastMs + quietMs, waiting.firstMs + quietMaxMs);
       const waitMs = applyAtMs - clock.monotonicMs();
       if (waitMs <= 0) return;
