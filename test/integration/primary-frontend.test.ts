@@ -97,30 +97,45 @@ longTest("envoy: clients of a lost host are disconnected also when Redis has a p
   await until(() => established.status === "end", "the connection to the lost host is closed");
 });
 
-longTest(
-  "a slow script gets its reply through HAProxy, and its server is degraded but never down",
-  async (t) => {
-    // With default settings Redis is silent for five seconds, then replies -BUSY.
-    const first = await redis(t);
-    const second = await replicaOf(t, first);
-    const cluster = `failover: auto, nodes: ["${first.addr}", "${second.addr}"], ${CHECK}`;
-    const { tier, port } = await serve(t, "haproxy", cluster);
-    const caller = await connectTo(t, port, first);
-    await waitForAgentCheck(tier, first);
-    const script = `local began = redis.call("TIME")[1]
+longTest("a slow script gets its reply through HAProxy, and its server is never down", async (t) => {
+  // With default settings Redis is silent for five seconds, then replies -BUSY.
+  const first = await redis(t);
+  const second = await replicaOf(t, first);
+  const cluster = `failover: auto, nodes: ["${first.addr}", "${second.addr}"], ${CHECK}`;
+  const { tier, port } = await serve(t, "haproxy", cluster);
+  const caller = await connectTo(t, port, first);
+  await waitForAgentCheck(tier, first);
+  const script = `local began = redis.call("TIME")[1]
     while redis.call("TIME")[1] - began < 7 do end
     return redis.call("INCR", "runs")`;
 
-    const reply = await caller.eval(script, 0);
+  const reply = await caller.eval(script, 0);
 
-    assert.equal(reply, 1);
-    await succeed(tier, "wait", "nodes", "cache", "--timeout", "1m");
-    const events = await succeed(tier, "events", "-o", "json");
-    assert.match(events, /info: busy \(timed out while the Redis process was running/);
-    assert.doesNotMatch(events, /(healthy|degraded) → down/);
-    await connectTo(t, port, first);
-  },
-);
+  assert.equal(reply, 1);
+  await succeed(tier, "wait", "nodes", "cache", "--timeout", "1m");
+  const events = await succeed(tier, "events", "-o", "json");
+  assert.doesNotMatch(events, /(healthy|degraded) → down/);
+  await connectTo(t, port, first);
+});
+
+// The script never ends, because an overloaded agent extends its timeouts and can miss a script of fixed length.
+longTest("a primary that runs a slow script is degraded as busy", async (t) => {
+  const first = await redis(t, { config: { "busy-reply-threshold": "600000" } });
+  const second = await replicaOf(t, first);
+  const cluster = `failover: auto, failover_policy: {busy_timeout: 2m}, nodes: ["${first.addr}", "${second.addr}"], ${CHECK}`;
+  const tier = await startTestTier({ withAgent: true, yaml: `clusters: {cache: {type: redis, ${cluster}}}` });
+  atEnd(t, () => tier.stop());
+  await succeed(tier, "wait", "nodes", "cache", "--timeout", "1m");
+  await waitForAgentCheck(tier, first);
+
+  void client(t, first.port)
+    .eval("while true do end", 0)
+    .catch(() => undefined);
+
+  const { out } = await tier.eventually(["events", "-o", "json"], (result) => /→ degraded/.test(result.out));
+  assert.match(out, /info: busy \(timed out while the Redis process was running/);
+  assert.doesNotMatch(out, /(healthy|degraded) → down/);
+});
 
 longTest("a server that stays busy beyond busy_timeout is down", async (t) => {
   const server = await redis(t, { config: { "busy-reply-threshold": "600000" } });
