@@ -59,7 +59,6 @@ longTest(
       const incidents = await json<readonly { state: string }[]>("incidents", "list", "cache");
       return incidents.every(({ state }) => state === "over") && incidents;
     });
-    const earlierLines = tier.agent.events.length;
     const load = startSteadyLoad(webPort, { pauseMs: 20, timeoutMs: 300_000 });
     atEnd(t, () => load.stop());
     const writer = startWriter(t, redisPort);
@@ -89,13 +88,7 @@ longTest(
     assert.equal(`127.0.0.1:${ranIn("cache")[2]}`, first?.to);
     assert.deepEqual(await writer.lostWrites(), []);
     assert.deepEqual(await json("incidents", "list", "web"), []);
-    const incidents = await json("incidents", "list", "cache");
-    // A lease lasts 1.2 s. A longer stall while a replica is down fences the primary, which is a real incident.
-    const isLeaseLost = tier.agent.events
-      .slice(earlierLines)
-      .some(({ event, why }) => event === "guard.fenced" && String(why).startsWith("the lease expired"));
-    if (isLeaseLost) t.diagnostic("The primary's lease expired, so cache may have an incident");
-    else assert.deepEqual(incidents, earlierIncidents);
+    assert.deepEqual(await json("incidents", "list", "cache"), earlierIncidents);
 
     const bad = tier.duckctl(...restartWeb, "--health-timeout", "3s");
     const broken = await commandNumber("web", 3);
@@ -191,7 +184,6 @@ balancers:
   await succeed(tier, "wait", "balancers", "--timeout", "1m");
   return {
     ...tier,
-    agent: program,
     duckctl: (...args: readonly string[]) => tier.duckctl(...args, "--timeout", "2m"),
   };
 }
