@@ -38,7 +38,7 @@ try {
       seed,
       durationMs,
       only: values.only,
-      checksResources: true,
+      checksSpeed: true,
       onProgress,
     });
     counts.push(...[...result.conversations].map(([name, count]) => `${name} ${count}`));

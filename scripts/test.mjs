@@ -47,11 +47,11 @@ const progress = new Progress();
 const costs = [];
 const installed = needsAllPrograms ? installAllPrograms() : Promise.resolve();
 try {
-  await Promise.all([
+  const [, isCompiled] = await Promise.all([
     runParts(named.length === 0 ? checkParts(recorded) : []),
-    bundleTests({ files, outdir: folder }),
+    compileTests(),
   ]);
-  await runTests();
+  if (isCompiled) await runTests();
 } finally {
   for (const path of [folder, data ?? []].flat())
     await rm(path, { recursive: true, force: true, maxRetries: 10 });
@@ -62,7 +62,11 @@ if (interruption.signal.aborted) {
 }
 const durations = durationsOf(costs, rounds);
 if (options.isRecording) recordDurations(mode, durations, { isComplete: named.length === 0 });
-const notes = [problem === null ? null : `warning: ${problem}`, installAdvice(needsAllPrograms)];
+const notes = [
+  problem === null ? null : `warning: ${problem}`,
+  installAdvice(needsAllPrograms),
+  progress.count("passed") + progress.count("failed") === 0 ? "error: no test ran" : null,
+];
 progress.finish(
   durationTable(durations),
   notes.filter((note) => note !== null),
@@ -76,6 +80,22 @@ async function installAllPrograms() {
     stdio: "inherit",
   });
   await once(child, "exit");
+}
+
+async function compileTests() {
+  try {
+    await bundleTests({ files, outdir: folder });
+    return true;
+  } catch (thrown) {
+    if (!interruption.signal.aborted)
+      progress.add({
+        kind: "failed",
+        file: "tests",
+        title: "the tests do not compile",
+        detail: String(thrown),
+      });
+    return false;
+  }
 }
 
 async function runTests() {

@@ -114,12 +114,16 @@ test("runCommand() stops the command when its signal aborts", async () => {
   assert.equal((await running).kind, "aborted");
 });
 
-test("runCommand() does not wait for a daemon that the command left behind with its output open", async () => {
-  const outcome = await runCommand(shell("sleep 86400 & echo $!", { timeoutMs: 86_400_000 }));
+test(
+  "runCommand() does not wait for a daemon that the command left behind with its output open",
+  { timeout: 120_000 },
+  async () => {
+    const outcome = await runCommand(shell("sleep 86400 & echo $!", { timeoutMs: 86_400_000 }));
 
-  process.kill(Number(outcome.output.trim()), "SIGKILL");
-  assert.equal(outcome.kind, "exited");
-});
+    process.kill(Number(outcome.output.trim()), "SIGKILL");
+    assert.equal(outcome.kind, "exited");
+  },
+);
 
 test(
   "runCommand() returns the exit code if it is aborted after the exit, while it waits for output",

@@ -3,6 +3,7 @@
  * loads is put into a suite of its own, which limits its hooks to its own tests.
  */
 import * as real from "node:test";
+import { inspect } from "node:util";
 
 import { sendEvent } from "./events.mjs";
 
@@ -23,6 +24,8 @@ export const before = deferred(real.before);
 export const after = deferred(real.after);
 export const beforeEach = deferred(real.beforeEach);
 export const afterEach = deferred(real.afterEach);
+// oxlint-disable-next-line import/no-default-export -- as in node:test
+export default test;
 
 /** @param {readonly { name: string, load: () => Promise<unknown>, skip: string | null }[]} files */
 export async function runFiles(files) {
@@ -43,6 +46,12 @@ export async function runFiles(files) {
     loaded.push({ file, registrations: pending });
   }
   pending = null;
+  // node:test reports these only when the process ends by itself.
+  for (const event of ["uncaughtExceptionMonitor", "unhandledRejection"])
+    process.on(
+      event,
+      (error) => error?.code === "ERR_TEST_NEEDS" || sendEvent({ kind: "uncaught", detail: inspect(error) }),
+    );
   for (const { file, registrations } of loaded) {
     void real.describe(file.name, () => {
       real.beforeEach(async ({ name }) => {
@@ -72,5 +81,10 @@ function withVariants(register, ifSkipped) {
   return Object.assign(deferred(register, ifSkipped), {
     skip: deferred(register.skip),
     todo: deferred(register.todo),
+    only: () => {
+      throw new Error(
+        "npm test does not support .only, which would hide other tests. Name the file instead.",
+      );
+    },
   });
 }

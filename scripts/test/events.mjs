@@ -16,6 +16,7 @@ import { writeSync } from "node:fs";
  * @typedef {Outcome
  *   | { kind: "started", file: string, name: string, atMs: number }
  *   | ({ kind: "finished" } & Cost)
+ *   | { kind: "uncaught", detail: string }
  *   | { kind: "escape", attempt: string, atMs: number }} PartEvent "finished" ends a test file.
  */
 

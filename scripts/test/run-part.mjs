@@ -53,6 +53,15 @@ export async function runPart(part, options) {
     report({ kind: "failed", file, title: `a test tried to ${attempt}`, detail });
   }
 
+  if (ending === KEPT_RUNNING)
+    for (const { detail } of events.filter((event) => event.kind === "uncaught"))
+      report({
+        kind: "failed",
+        file: name,
+        title: "an error was not caught",
+        detail: withSourceLocations(detail),
+      });
+
   const unfinished = part.files.filter((file) => !finished.some((each) => each.name === file));
   const isExplained =
     EXPECTED_ENDINGS.includes(ending ?? "") &&

@@ -41,8 +41,8 @@ export type FuzzOptions = {
   readonly durationMs: number;
   /** Names of the interfaces to fuzz. Empty means all. */
   readonly only: readonly string[];
-  /** Whether long event loop turns and growing memory are findings. Both depend on the machine's speed. */
-  readonly checksResources: boolean;
+  /** Whether long event loop turns are findings. They depend on the machine's speed. */
+  readonly checksSpeed: boolean;
   readonly onProgress: (line: string) => void;
 };
 
@@ -63,7 +63,7 @@ const SAMPLES = 12;
 const SAMPLE_INTERVAL_MAX_MS = 10_000;
 
 export async function fuzz(t: Pick<TestContext, "after">, options: FuzzOptions): Promise<FuzzReport> {
-  const { seed, durationMs, only, checksResources, onProgress } = options;
+  const { seed, durationMs, only, checksSpeed, onProgress } = options;
   const target = await startFuzzTarget(t, seed);
   const interfaces = (await Promise.all(INTERFACES.map((open) => open(target)))).filter(
     ({ name }) => only.length === 0 || only.includes(name),
@@ -100,7 +100,7 @@ export async function fuzz(t: Pick<TestContext, "after">, options: FuzzOptions):
         );
       } else {
         usage.get(name)?.push(sample);
-        if (checksResources && sample.longestTurnMs > LONGEST_TURN_MS)
+        if (checksSpeed && sample.longestTurnMs > LONGEST_TURN_MS)
           findings.push(
             [
               `${name}: a turn of ${Math.round(sample.longestTurnMs)} ms within ${since}`,
@@ -114,7 +114,7 @@ export async function fuzz(t: Pick<TestContext, "after">, options: FuzzOptions):
   }
   await Promise.all(workers);
   for (const { close } of interfaces) close();
-  if (checksResources) findings.push(...findLeaks(usage));
+  findings.push(...findLeaks(usage));
   findings.push(...(await checkFinalState(target)));
   const conversations = new Map([...next].map(([name, number]) => [name, number - seed]));
   return { findings, conversations, usage };

@@ -105,14 +105,18 @@ test("a timeout settles the run immediately and kills the whole process group, e
   await until(async () => !(await isAlive(pid)), "the process is killed");
 });
 
-test("a background process that keeps the command's output open does not delay the run, and is killed with it", async (t) => {
-  const dir = await temporary(t);
-  const observation = await runOnce(script(t, `sleep 86400 & echo $! > ${dir}/pid; exit 0`), 86_400_000);
-  const pid = await pidFrom(join(dir, "pid"));
+test(
+  "a background process that keeps the command's output open does not delay the run, and is killed with it",
+  { timeout: 120_000 },
+  async (t) => {
+    const dir = await temporary(t);
+    const observation = await runOnce(script(t, `sleep 86400 & echo $! > ${dir}/pid; exit 0`), 86_400_000);
+    const pid = await pidFrom(join(dir, "pid"));
 
-  await until(async () => !(await isAlive(pid)), "its end");
-  assert.equal(summary(observation), "passed");
-});
+    await until(async () => !(await isAlive(pid)), "its end");
+    assert.equal(summary(observation), "passed");
+  },
+);
 
 test(
   "a command that exited while the event loop was blocked does not time out, even if its output is still open",

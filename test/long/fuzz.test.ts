@@ -12,7 +12,7 @@ test("under fuzzed input, coordinators and agents stay alive and correct", async
     seed: SEED,
     durationMs,
     only: [],
-    checksResources: false,
+    checksSpeed: false,
     onProgress: (line) => t.diagnostic(line),
   });
 

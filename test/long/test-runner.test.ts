@@ -93,6 +93,8 @@ for (const [name, body] of Object.entries({
   "exits its process with 0": "process.exit(0)",
   "never ends": "new Promise(() => {})",
   "throws after it has ended": `void setTimeout(() => assert.fail("late"), 10)`,
+  "throws late and keeps its process running": `void setInterval(() => assert.fail("late"), 100)`,
+  "does not compile": "}",
   "crashes after it has ended": `void process.once("exit", () => process.kill(process.pid, "SIGKILL"))`,
 })) {
   test(`a test that ${name} fails the run, also beside a skipped test`, async (t) => {
@@ -158,6 +160,17 @@ test("without namespaces the tests run with a warning, but not in CI", async (t)
   assert.deepEqual([local.code, ci.code], [0, 1]);
   assert.match(local.out, /warning: cannot create a network namespace for the tests: not permitted/);
   assert.match(ci.out, /^error: cannot create a network namespace for the tests: not permitted/);
+});
+
+test("a mistyped number of seeds fails, instead of running none", async (t) => {
+  const { run } = await sampleSuite(t, {
+    a: `import { effort } from "./support/effort.js"; test("seeds", () => void effort("SEEDS", { usual: 1, all: 2 }));`,
+  });
+
+  const { code, out } = await run([], { SEEDS: "10k" });
+
+  assert.equal(code, 1);
+  assert.match(out, /Cannot use SEEDS=10k/);
 });
 
 test("invalid arguments are refused with the usage", async (t) => {

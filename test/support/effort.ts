@@ -26,5 +26,9 @@ export function effort(
   name: "SEEDS" | "ROUNDS" | "SECONDS",
   amount: { readonly usual: number; readonly all: number },
 ): number {
-  return Number(process.env[name] ?? (isAll ? amount.all : amount.usual));
+  const text = process.env[name] ?? "";
+  if (text === "") return isAll ? amount.all : amount.usual;
+  if (!/^[1-9]\d*$/.test(text))
+    throw new Error(`Cannot use ${name}=${text}: expected a whole number, 1 or more`);
+  return Number(text);
 }

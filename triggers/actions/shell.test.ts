@@ -34,25 +34,36 @@ test("the error for a missing working directory names the directory, not the she
   assert.match(error, /Cannot run in cwd "\/nowhere\/at\/all": no such directory/);
 });
 
-test("a command that floods its output and ignores SIGTERM is killed, and the tail of its output is kept", async () => {
-  const { isSuccess, error, outputTail } = await run({
-    commands: ['trap "" TERM; yes | head -c 50000000; exec sleep 86400'],
-    timeoutMs: 1_000,
-  });
+test(
+  "a command that floods its output and ignores SIGTERM is killed, and the tail of its output is kept",
+  { timeout: 120_000 },
+  async () => {
+    const { isSuccess, error, outputTail } = await run({
+      commands: ['trap "" TERM; yes | head -c 50000000; exec sleep 86400'],
+      timeoutMs: 1_000,
+    });
 
-  assert.equal(isSuccess, false);
-  assert.match(error, /was stopped: it exceeded the action's timeout of 1s/);
-  assert.ok(outputTail.length > 0 && outputTail.length <= OUTPUT_TAIL_BYTES);
-});
+    assert.equal(isSuccess, false);
+    assert.match(error, /was stopped: it exceeded the action's timeout of 1s/);
+    assert.ok(outputTail.length > 0 && outputTail.length <= OUTPUT_TAIL_BYTES);
+  },
+);
 
-test("an action does not wait for a background process that its command started", async () => {
-  const { isSuccess, outputTail } = await run({ commands: ["sleep 86400 & echo $!"], timeoutMs: 86_400_000 });
+test(
+  "an action does not wait for a background process that its command started",
+  { timeout: 120_000 },
+  async () => {
+    const { isSuccess, outputTail } = await run({
+      commands: ["sleep 86400 & echo $!"],
+      timeoutMs: 86_400_000,
+    });
 
-  assert.match(outputTail, /^[1-9]\d*\s*$/);
-  process.kill(Number(outputTail), "SIGKILL");
+    assert.match(outputTail, /^[1-9]\d*\s*$/);
+    process.kill(Number(outputTail), "SIGKILL");
 
-  assert.equal(isSuccess, true);
-});
+    assert.equal(isSuccess, true);
+  },
+);
 
 test("the timeout covers all commands together and uses the injected clock", async () => {
   let nowMs = 0;
