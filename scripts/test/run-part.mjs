@@ -113,7 +113,7 @@ async function execute({ name, command, lane, files }, { folder, env, prefix, re
     /** @type {PartEvent} */
     const event = JSON.parse(line);
     events.push(event);
-    timer.refresh();
+    if (event.kind !== "uncaught") timer.refresh();
     if (event.kind === "passed" || event.kind === "skipped") report(event);
     if (event.kind === "failed")
       report({ ...event, detail: withSourceLocations(`${event.detail}\n${output()}`) });
