@@ -1,7 +1,16 @@
 /** A real PostgreSQL cluster on loopback: three Patroni members and an etcd. */
 import { execFile, spawn, spawnSync } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
-import { chownSync, existsSync, closeSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chownSync,
+  existsSync,
+  closeSync,
+  openSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import type { TestContext } from "node:test";
 
@@ -21,9 +30,9 @@ const NOBODY = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : null;
 const LEADER_KEY = "/service/db/leader";
 const LIMIT_MS = 300_000;
 
-/** The folder with PostgreSQL's programs. */
+/** The folder with PostgreSQL's programs. A folder on the PATH may have links to only some of them. */
 export function postgresBin(): string {
-  return dirname(needProgram("postgresql"));
+  return dirname(realpathSync(needProgram("postgresql")));
 }
 
 export type PatroniMember = {
