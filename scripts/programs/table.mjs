@@ -26,7 +26,11 @@ const TABLE = /** @satisfies {Record<string, Program>} */ ({
   etcd: { debian: ["etcd-server"], conda: { spec: "etcd", folder: "etcd" } },
   chromium: { aliases: ["chromium-browser", "google-chrome"], debian: ["chromium"] },
   prometheus: { commands: ["prometheus", "promtool"], debian: ["prometheus"] },
-  alertmanager: { aliases: ["prometheus-alertmanager"], debian: ["prometheus-alertmanager"] },
+  alertmanager: {
+    aliases: ["prometheus-alertmanager"],
+    debian: ["prometheus-alertmanager"],
+    hasFixedPaths: true,
+  },
   exim: { aliases: ["exim4"], debian: ["exim4-daemon-light"], hasFixedPaths: true },
   dig: { debian: ["bind9-dnsutils"] },
   unbound: { debian: ["unbound"] },

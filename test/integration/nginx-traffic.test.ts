@@ -1,7 +1,7 @@
 /** How the real nginx, with a fully generated file, handles requests, sessions and nodes that refuse connections. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { writeFile } from "node:fs/promises";
+import { chmod, writeFile } from "node:fs/promises";
 import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { connect, createServer as createTcpServer } from "node:net";
@@ -14,7 +14,7 @@ import type { BalancerView } from "../../coordinator/render/balancer-view.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { freePort, freePorts } from "../support/free-port.js";
 import { clusterSlice, nodeSlice, viewOf } from "../support/haproxy-views.js";
-import { startNginx } from "../support/nginx.js";
+import { startNginx, temporaryPaths } from "../support/nginx.js";
 import { nginxConfig } from "../support/nginx-golden.js";
 
 test("requests of every method arrive complete and at most once, even when a node refuses connections, and WebSockets work", async (t) => {
@@ -125,11 +125,14 @@ test("a Redis session closes soon after a reload takes its node out, and the nex
 
 async function startServing(t: TestContext, first: BalancerView) {
   const folder = await temporaryFolder(t, "duck-nginx-");
+  // The workers of a root nginx run as another user, and buffer large bodies here.
+  await chmod(folder, 0o755);
   const [file, pidFile] = [join(folder, "nginx.conf"), join(folder, "pid")];
   const write = async (view: BalancerView): Promise<void> => {
     const rendering = renderNginx(view);
     assert.equal(rendering.kind, "rendered");
-    await writeFile(file, `pid ${pidFile};\n${rendering.files[0]?.text ?? ""}`);
+    const text = (rendering.files[0]?.text ?? "").replace(/^http \{/m, `$& ${temporaryPaths(folder)}`);
+    await writeFile(file, `pid ${pidFile};\n${text}`);
   };
   await write(first);
   const nginx = await startNginx({ file, pidFile });
