@@ -13,7 +13,8 @@ import { until } from "../test/support/until.js";
 import { findRedisProcess } from "./find-process.js";
 import { parseInfo } from "./info-text.js";
 
-const skip = spawnSync("unshare", ["--pid", "--net", "--fork", "true"]).status !== 0 && "it needs namespaces";
+const skip =
+  spawnSync("unshare", ["--pid", "--net", "--fork", "true"]).status !== 0 && "needs root, for namespaces";
 const NOBODY = 65_534;
 
 type Container = {
