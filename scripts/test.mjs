@@ -13,11 +13,11 @@ import { durationTable, durationsOf, readDurations, recordDurations } from "./te
 import { folderInMemory, testEnvironment } from "./test/environment.mjs";
 import { findIsolation } from "./test/namespace/index.mjs";
 import { exitWithUsage, readOptions } from "./test/options.mjs";
-import { ROOT, checkParts, chooseFiles, isLongFile, testParts } from "./test/parts.mjs";
+import { LONG_CHECKS, ROOT, checkParts, chooseFiles, isLongFile, testParts } from "./test/parts.mjs";
 import { Progress } from "./test/progress.mjs";
 import { runPart } from "./test/run-part.mjs";
 import { schedule } from "./test/schedule.mjs";
-import { judgeSkip } from "./test/skips.mjs";
+import { NEEDS_ALL, judgeSkip } from "./test/skips.mjs";
 
 const options = readOptions();
 const { named, hasLongTests, rounds } = options;
@@ -47,10 +47,7 @@ const progress = new Progress();
 const costs = [];
 const installed = needsAllPrograms ? installAllPrograms() : Promise.resolve();
 try {
-  const [, isCompiled] = await Promise.all([
-    runParts(named.length === 0 ? checkParts(recorded) : []),
-    compileTests(),
-  ]);
+  const [, isCompiled] = await Promise.all([named.length === 0 ? runChecks() : null, compileTests()]);
   if (isCompiled) await runTests();
 } finally {
   for (const path of [folder, data ?? []].flat())
@@ -80,6 +77,12 @@ async function installAllPrograms() {
     stdio: "inherit",
   });
   await once(child, "exit");
+}
+
+function runChecks() {
+  const skipped = hasLongTests ? [] : LONG_CHECKS;
+  for (const name of skipped) progress.add({ kind: "skipped", file: name, title: name, detail: NEEDS_ALL });
+  return runParts(checkParts(recorded).filter(({ name }) => !skipped.includes(name)));
 }
 
 async function compileTests() {

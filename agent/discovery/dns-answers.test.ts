@@ -15,6 +15,7 @@ import {
   query,
   rcodeOf,
 } from "../../test/support/dns.js";
+import { longTest } from "../../test/support/effort.js";
 import { DnsResponder } from "./dns-responder.js";
 import type { DnsClient } from "./dns-responder.js";
 
@@ -187,7 +188,7 @@ test("additional records that do not all fit are left out, and the response is n
   assert.deepEqual(await within(3_000), [false, 40, 41]);
 });
 
-test("untrusted clients get large UDP responses only up to a size and a rate", async () => {
+longTest("untrusted clients get large UDP responses only up to a size and a rate", async () => {
   const { send, clock } = agentWith(clusterOfSize("web", 600), ["203.0.113.0/24", "2001:db8::/32"]);
   const data = query(WEB, "A", edns(65_535));
   const bytesFor = async (address: string, isTcp = false) => (await send(data, { address, isTcp })).length;
@@ -269,7 +270,7 @@ test("the DO and CD bits are copied, and unknown EDNS flags and options are not"
   assert.deepEqual([additionals[0].flags, additionals[0].options], [DNSSEC_OK, []]);
 });
 
-test("each node comes first in proportion to its weight", async () => {
+longTest("each node comes first in proportion to its weight", async () => {
   const { send } = agentWith(
     servicesOfCluster("web", [
       { addr: "10.0.0.1:80", weight: 3 },

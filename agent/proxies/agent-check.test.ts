@@ -5,6 +5,7 @@ import type { Socket } from "node:net";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { atEnd } from "../../test/support/at-end.js";
+import { longTest } from "../../test/support/effort.js";
 import { serveAgentCheck } from "./agent-check.js";
 import type { LocalVerdict } from "./local-verdict.js";
 
@@ -50,7 +51,7 @@ test("one port serves many nodes, and responds with an empty line for an unknown
   assert.equal(await send("web/10.0.0.3:80\n"), "\n");
 });
 
-test("oversized requests and idle connections do not lock out HAProxy", async (t) => {
+longTest("oversized requests and idle connections do not lock out HAProxy", async (t) => {
   const port = await serve(t);
 
   const oversized = await open(t, port);

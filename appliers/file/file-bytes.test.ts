@@ -2,10 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { fc } from "../../test/support/properties.js";
+import { longTest } from "../../test/support/effort.js";
 import { decodeFile, encodeFile } from "./file-bytes.js";
 import { findBlocks } from "./marker-block.js";
 
-test("any bytes survive decoding and encoding", () => {
+longTest("any bytes survive decoding and encoding", () => {
   const piece = fc.oneof(fc.uint8Array(), fc.string({ unit: "binary" }));
   fc.assert(
     fc.property(fc.array(piece), (pieces) => {

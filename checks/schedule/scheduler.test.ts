@@ -7,6 +7,7 @@ import { seededRandom } from "../../common/async/random.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { fakeCheckConfig, fakeNode, FakeService } from "../../test/support/fake-service.js";
 import type { Schedule } from "../schedule.js";
+import { longTest } from "../../test/support/effort.js";
 import { createSchedule, type ScheduleOptions } from "./scheduler.js";
 import { fc, runs } from "../../test/support/properties.js";
 
@@ -77,7 +78,7 @@ async function advanceToNextRun({ clock, service }: Setup): Promise<number> {
   return service.startedMs[before] ?? NaN;
 }
 
-test("the schedule does not drift: 200 runs stay within the jitter of one fixed grid", async () => {
+longTest("the schedule does not drift: 200 runs stay within the jitter of one fixed grid", async () => {
   for (const everyMs of [40, 1_000, 7_000]) {
     const { clock, service, schedule } = setUp();
     schedule.assign([nodeWith({ everyMs })]);
@@ -242,26 +243,29 @@ test("a down node is checked at the normal rate, even if every run lasts a whole
   }
 });
 
-test("a failing check runs at interval_after_fail, which also bounds the time to detect its recovery", async () => {
-  const setup = await setUpPassing({ everyMs: 60_000, failingEveryMs: 1_000 });
-  const { clock, service, results, schedule } = setup;
-  service.mode = "refused";
-  await clock.advanceUntil(() => (results().at(-1)?.consecutive ?? 0) >= 3, 70_000);
-  service.startedMs.length = 0;
+longTest(
+  "a failing check runs at interval_after_fail, which also bounds the time to detect its recovery",
+  async () => {
+    const setup = await setUpPassing({ everyMs: 60_000, failingEveryMs: 1_000 });
+    const { clock, service, results, schedule } = setup;
+    service.mode = "refused";
+    await clock.advanceUntil(() => (results().at(-1)?.consecutive ?? 0) >= 3, 70_000);
+    service.startedMs.length = 0;
 
-  await clock.advance(20_000);
-  const whileDown = service.startedMs.length;
-  service.resume();
-  await clock.advance(2_500);
-  const back = results().at(-1);
-  service.startedMs.length = 0;
-  await clock.advance(180_000);
+    await clock.advance(20_000);
+    const whileDown = service.startedMs.length;
+    service.resume();
+    await clock.advance(2_500);
+    const back = results().at(-1);
+    service.startedMs.length = 0;
+    await clock.advance(180_000);
 
-  assert.ok(whileDown >= 18 && whileDown <= 21, `${whileDown} runs in 20 s while down`);
-  assert.deepEqual([back?.observation.outcome, back?.consecutive], ["passed", 2]);
-  assert.ok(service.startedMs.length <= 4, `${service.startedMs.length} runs in 3 minutes of health`);
-  schedule.close();
-});
+    assert.ok(whileDown >= 18 && whileDown <= 21, `${whileDown} runs in 20 s while down`);
+    assert.deepEqual([back?.observation.outcome, back?.consecutive], ["passed", 2]);
+    assert.ok(service.startedMs.length <= 4, `${service.startedMs.length} runs in 3 minutes of health`);
+    schedule.close();
+  },
+);
 
 test("rechecks stay below twice the base rate on average, whatever the service does", async () => {
   await fc.assert(

@@ -7,6 +7,7 @@ import type { TestContext } from "node:test";
 
 import { parseCertificates } from "../../common/tls/certificate.js";
 import { runDuckctl } from "../../test/support/duckctl.js";
+import { longTest } from "../../test/support/effort.js";
 
 const DAY_MS = 86_400_000;
 const NOW = Date.UTC(2026, 10, 22);
@@ -59,7 +60,7 @@ test("init creates a CA and one host's certificates, with keys that only the own
   assert.match(result.err, /coordinator: \{tls: \{ca: .*member-c1\.key\}\}/);
 });
 
-test("init and gen-tls default to this host's name and never replace a CA", async (t) => {
+longTest("init and gen-tls default to this host's name and never replace a CA", async (t) => {
   const { dir, run, read } = folder(t);
   await run("gen-tls");
   const before = readFileSync(join(dir, "ca.crt"), "utf8");
@@ -184,32 +185,35 @@ test("show prints names and expiry, and rejects a file that is not a certificate
   assert.equal((await show(NOW, join(dir, "none.crt"))).code, 3);
 });
 
-test("a lifetime that is too short or exceeds the CA's is rejected with a hint, and no file is written", async (t) => {
-  const { dir, run, at, read } = folder(t);
-  const short = await run("tls", "init", "--lifetime", "0s");
-  assert.equal(short.code, 2);
-  assert.match(short.err, /a lifetime of 0s: the minimum is 10m, .*\n.*--lifetime 10m or longer/);
-  assert.deepEqual(readdirSync(dir), []);
-  assert.equal((await run("tls", "init", "--cluster", "prod", "--lifetime", "3650d")).code, 0);
+longTest(
+  "a lifetime that is too short or exceeds the CA's is rejected with a hint, and no file is written",
+  async (t) => {
+    const { dir, run, at, read } = folder(t);
+    const short = await run("tls", "init", "--lifetime", "0s");
+    assert.equal(short.code, 2);
+    assert.match(short.err, /a lifetime of 0s: the minimum is 10m, .*\n.*--lifetime 10m or longer/);
+    assert.deepEqual(readdirSync(dir), []);
+    assert.equal((await run("tls", "init", "--cluster", "prod", "--lifetime", "3650d")).code, 0);
 
-  for (const lifetime of ["0s", "599s"]) {
-    const refused = await run("tls", "issue", "client", "alice", "--lifetime", lifetime);
-    assert.equal(refused.code, 2, lifetime);
-    assert.match(refused.err, /a lifetime of (0s|9m59s): the minimum is 10m/);
-  }
-  const late = NOW + 3_600 * DAY_MS;
-  const long = await at(late, "tls", "issue", "client", "alice", "--lifetime", "51d");
-  assert.equal(long.code, 2);
-  assert.match(long.err, /of 51d: the CA certificate expires in 50d\n.*tls renew --authority/);
-  const renewing = await at(late, "tls", "renew", "--authority", "--all", "--lifetime", "1m");
-  assert.equal(renewing.code, 2);
-  assert.equal(read("ca.crt").notAfterMs, NOW + 3_650 * DAY_MS);
-  assert.ok(!readdirSync(dir).includes("client-alice.crt"));
+    for (const lifetime of ["0s", "599s"]) {
+      const refused = await run("tls", "issue", "client", "alice", "--lifetime", lifetime);
+      assert.equal(refused.code, 2, lifetime);
+      assert.match(refused.err, /a lifetime of (0s|9m59s): the minimum is 10m/);
+    }
+    const late = NOW + 3_600 * DAY_MS;
+    const long = await at(late, "tls", "issue", "client", "alice", "--lifetime", "51d");
+    assert.equal(long.code, 2);
+    assert.match(long.err, /of 51d: the CA certificate expires in 50d\n.*tls renew --authority/);
+    const renewing = await at(late, "tls", "renew", "--authority", "--all", "--lifetime", "1m");
+    assert.equal(renewing.code, 2);
+    assert.equal(read("ca.crt").notAfterMs, NOW + 3_650 * DAY_MS);
+    assert.ok(!readdirSync(dir).includes("client-alice.crt"));
 
-  assert.equal((await run("tls", "issue", "client", "alice", "--lifetime", "10m")).code, 0);
-  assert.equal(read("client-alice.crt").notAfterMs, NOW + 600_000);
-  // Without --lifetime, the certificate expires with the CA.
-  const byDefault = await at(late, "tls", "issue", "client", "bob");
-  assert.equal(byDefault.code, 0, byDefault.err);
-  assert.equal(read("client-bob.crt").notAfterMs, NOW + 3_650 * DAY_MS);
-});
+    assert.equal((await run("tls", "issue", "client", "alice", "--lifetime", "10m")).code, 0);
+    assert.equal(read("client-alice.crt").notAfterMs, NOW + 600_000);
+    // Without --lifetime, the certificate expires with the CA.
+    const byDefault = await at(late, "tls", "issue", "client", "bob");
+    assert.equal(byDefault.code, 0, byDefault.err);
+    assert.equal(read("client-bob.crt").notAfterMs, NOW + 3_650 * DAY_MS);
+  },
+);

@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { longTest } from "../../test/support/effort.js";
 import { parseConfigText, readDaemonSections } from "./load.js";
 import { mergeConfigs } from "./merge.js";
 import type { FileConfig } from "./model.js";
@@ -73,7 +74,7 @@ test("unquoted text keeps its spelling wherever text is expected", () => {
     assert.deepEqual(parse(everywhere(text)), parse(everywhere(`"${text}"`)), text);
 });
 
-test("text keeps its spelling through aliases, variables and defaults", () => {
+longTest("text keeps its spelling through aliases, variables and defaults", () => {
   for (const text of [...SPELLINGS, "True"]) {
     const { replicated } = parse(everywhere(`"${text}"`));
 
@@ -277,7 +278,7 @@ test("editing a text keeps the spelling of the values that did not change", () =
   );
 });
 
-test("merging a file with other changes keeps spellings, with any number of aliases", () => {
+longTest("merging a file with other changes keeps spellings, with any number of aliases", () => {
   const copies = Array.from({ length: 200 }, (_, index) => `  c${index}: *d\n`).join("");
   const file = (own: string, other: string, shared = "tcp"): string =>
     `x-d: &d {type: ${shared}}\nclusters:\n${copies}  a: {type: tcp, nodes: [{addr: h:1, v: ${own}}]}\n  b: {type: tcp, nodes: [{addr: h:1, v: ${other}}]}\n`;

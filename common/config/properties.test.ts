@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stringify } from "yaml";
+import { longTest } from "../../test/support/effort.js";
 import { diffConfig } from "./diff.js";
 import { parseConfigText } from "./load.js";
 import type { ReplicatedConfig } from "./model.js";
@@ -87,7 +88,7 @@ const WORDS = [
   "\u2028",
 ];
 
-test("parsing arbitrary text throws only ConfigError", () => {
+longTest("parsing arbitrary text throws only ConfigError", () => {
   fc.assert(
     fc.property(fc.string({ unit: "binary", maxLength: 200 }), (text) => void outcomeOf(text)),
     runs(300),
@@ -99,7 +100,7 @@ test("parsing arbitrary text throws only ConfigError", () => {
   );
 });
 
-test("validating an arbitrary structure throws only ConfigError", () => {
+longTest("validating an arbitrary structure throws only ConfigError", () => {
   const key = fc.constantFrom(
     "clusters",
     "balancers",
@@ -220,7 +221,7 @@ const cluster = fc.record(
 );
 const file = fc.dictionary(word, cluster, { maxKeys: 4, noNullPrototype: true });
 
-test("a valid configuration round-trips in both block and flow style", () => {
+longTest("a valid configuration round-trips in both block and flow style", () => {
   fc.assert(
     fc.property(file, fc.boolean(), (clusters, isFlow) => {
       const text = stringify(
@@ -272,7 +273,7 @@ test("a configuration is plain JSON, so the replicated log stores it unchanged",
   );
 });
 
-test("the diff from A to B is the inverse of the diff from B to A", () => {
+longTest("the diff from A to B is the inverse of the diff from B to A", () => {
   fc.assert(
     fc.property(file, file, (left, right) => {
       const [before, after] = [left, right].map(

@@ -166,7 +166,7 @@ test("a stream that fails in the middle delivers what came before, then the erro
   assert.deepEqual(seen, [1n]);
 });
 
-test("a connection runs at most 100 concurrent calls and queues the others", async (t) => {
+longTest("a connection runs at most 100 concurrent calls and queues the others", async (t) => {
   const waiting: (() => void)[] = [];
   let most = 0;
   const { server, client } = await startControl(t, {

@@ -203,7 +203,7 @@ test("each kind of invalid client certificate is refused with a reason and a hin
   );
 });
 
-test("the client refuses each kind of invalid coordinator certificate", async (t) => {
+longTest("the client refuses each kind of invalid coordinator certificate", async (t) => {
   const files = await tier.issue("client", "admin");
   const cases: readonly (readonly [files: TlsConfig, role: TlsRole, message: RegExp, hint: RegExp])[] = [
     [

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { testProgram } from "../../test/support/test-program.js";
+import { longTest } from "../../test/support/effort.js";
 import { debugSelector } from "./debug-names.js";
 import { ClusterduckError } from "../errors.js";
 import { createLogger } from "./logger.js";
@@ -138,7 +139,7 @@ test("a text line stays on one line whatever its fields contain", () => {
   );
 });
 
-test("DUCK_LOG_FORMAT chooses between text and JSON, whatever standard error is", () => {
+longTest("DUCK_LOG_FORMAT chooses between text and JSON, whatever standard error is", () => {
   const log = (format: string): string =>
     spawnSync(process.execPath, [...testProgram("logger-program"), "1", "down"], {
       env: { ...process.env, DUCK_LOG_FORMAT: format },

@@ -9,6 +9,7 @@ import {
   aState,
   TIMED_OUT,
 } from "../../test/support/decision-fixtures.js";
+import { longTest } from "../../test/support/effort.js";
 import { Decider } from "./decider.js";
 
 const AGENT = "a1";
@@ -57,7 +58,7 @@ function watchProbes(decider: Decider): {
   return { peak, probed, underProbe };
 }
 
-test("a coordinator limits its concurrent probes when an agent with many nodes abstains", () => {
+longTest("a coordinator limits its concurrent probes when an agent with many nodes abstains", () => {
   const { peak, probed } = watchProbes(withAbstainingAgent(300));
 
   assert.ok(peak > 0 && peak <= 64, `${peak} at once`);
@@ -71,7 +72,7 @@ test("a few nodes without reports are all probed concurrently", () => {
   assert.deepEqual([peak, probed.size], [10, 10]);
 });
 
-test("a suspect node is probed immediately, however many nodes lack reports", () => {
+longTest("a suspect node is probed immediately, however many nodes lack reports", () => {
   const decider = withAbstainingAgent(300);
   const { underProbe } = watchProbes(decider);
   decider.onHeartbeat(AGENT, NOT_OVERLOADED);

@@ -16,6 +16,7 @@ import {
   aState,
 } from "../../test/support/decision-fixtures.js";
 import type { NodeRecord } from "../state/model.js";
+import { longTest } from "../../test/support/effort.js";
 import { Decider } from "./decider.js";
 import type { DeciderStep } from "./decider.js";
 import { explain } from "./explain.js";
@@ -269,7 +270,7 @@ test("the explanation names the evidence that the decider is waiting for", () =>
   );
 });
 
-test("a thousand simultaneous failures are all committed, in decisions of 250", () => {
+longTest("a thousand simultaneous failures are all committed, in decisions of 250", () => {
   const nodes = Array.from({ length: 1_000 }, (_, at) => aNode(at));
   const state = aState(
     [aCluster()],

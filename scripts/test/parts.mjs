@@ -34,6 +34,9 @@ const CHECKS = {
   package: ["publint", "--strict"],
 };
 
+/** These are slow, and rarely fail after an edit, so they run with the long tests. */
+export const LONG_CHECKS = ["dead code", "package"];
+
 /** These load every core, so the servers of concurrent tests would time out. */
 const EXCLUSIVE = new Set(
   ["fuzz", "no-false-failure", "redis-host-faults", "stress"].map((name) => `test/long/${name}.test.ts`),

@@ -19,6 +19,7 @@ import { clusterOf, nodeOf, triggerOf } from "../support/cluster-config.js";
 import { IncidentTier } from "../support/incident-tier.js";
 import { respondWith, startReceiver } from "../support/receiver.js";
 import { until } from "../support/until.js";
+import { longTest } from "../support/effort.js";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 3_600_000;
@@ -51,7 +52,7 @@ test("an alert fires, expires and resolves by Alertmanager's clock, however skew
   }
 });
 
-test("different events are different alerts, and a repeated event is the same alert", async (t) => {
+longTest("different events are different alerts, and a repeated event is the same alert", async (t) => {
   const { url, alerts } = await startAlertmanager(t);
   const node = (addr: string): object => ({ addr, to: "down", cause: "ünï \u0000 \ud83d" });
   const failover = {
@@ -106,43 +107,46 @@ test("a rejected alert fails with Alertmanager's reason, and does not keep the o
   assert.equal((await alerts()).length, 100);
 });
 
-test("the leader resends to every Alertmanager, reports one that is down, and repeats the resolution", async (t) => {
-  const [one, two] = await Promise.all([startAlertmanager(t), startAlertmanager(t)]);
-  const tier = tierWithIncident([triggerTo("one", one.url), triggerTo("two", two.url)]);
-  const [run] = tier.machine.view.runs.values();
-  assert.ok(run !== undefined);
-  await deliver(receiverAt(one.url), JSON.parse(eventJson(run)) as object);
-  const labels = (await one.alerts()).map((alert) => alert.labels);
-  const { resender, leadership, endInterval } = startResender(t, tier);
+longTest(
+  "the leader resends to every Alertmanager, reports one that is down, and repeats the resolution",
+  async (t) => {
+    const [one, two] = await Promise.all([startAlertmanager(t), startAlertmanager(t)]);
+    const tier = tierWithIncident([triggerTo("one", one.url), triggerTo("two", two.url)]);
+    const [run] = tier.machine.view.runs.values();
+    assert.ok(run !== undefined);
+    await deliver(receiverAt(one.url), JSON.parse(eventJson(run)) as object);
+    const labels = (await one.alerts()).map((alert) => alert.labels);
+    const { resender, leadership, endInterval } = startResender(t, tier);
 
-  await resender.resend();
-  assert.deepEqual(await two.alerts(), []);
-  leadership.isLeader = true;
-  await resender.resend();
-  for (const { alerts } of [one, two])
+    await resender.resend();
+    assert.deepEqual(await two.alerts(), []);
+    leadership.isLeader = true;
+    await resender.resend();
+    for (const { alerts } of [one, two])
+      assert.deepEqual(
+        (await alerts()).map((alert) => alert.labels),
+        labels,
+      );
+
+    await one.stop();
+    await resender.resend();
     assert.deepEqual(
-      (await alerts()).map((alert) => alert.labels),
-      labels,
+      resender.failures().map(({ trigger }) => trigger),
+      ["one"],
     );
+    await one.start();
+    endInterval();
+    await until(() => resender.failures().length === 0, "the resend succeeds");
+    assert.equal((await one.alerts()).length, 1);
 
-  await one.stop();
-  await resender.resend();
-  assert.deepEqual(
-    resender.failures().map(({ trigger }) => trigger),
-    ["one"],
-  );
-  await one.start();
-  endInterval();
-  await until(() => resender.failures().length === 0, "the resend succeeds");
-  assert.equal((await one.alerts()).length, 1);
-
-  tier.judge("web", "healthy", NODES);
-  tier.pass(2 * MINUTE_MS);
-  await resender.resend();
-  assert.deepEqual([await one.alerts(), await two.alerts()], [[], []]);
-  tier.pass(5 * MINUTE_MS);
-  assert.deepEqual(dueAlerts(tier.machine.view, tier.atMs), []);
-});
+    tier.judge("web", "healthy", NODES);
+    tier.pass(2 * MINUTE_MS);
+    await resender.resend();
+    assert.deepEqual([await one.alerts(), await two.alerts()], [[], []]);
+    tier.pass(5 * MINUTE_MS);
+    assert.deepEqual(dueAlerts(tier.machine.view, tier.atMs), []);
+  },
+);
 
 test("an incident that is resolved during a resend is sent again as resolved", async (t) => {
   const { url, received } = await startReceiver(t, [

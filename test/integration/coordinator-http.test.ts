@@ -22,6 +22,7 @@ import type { MetricFamily } from "../support/prometheus-text.js";
 import { startTestTier } from "../support/test-tier.js";
 import type { TestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
+import { longTest } from "../support/effort.js";
 
 let tier: TestTier;
 
@@ -130,36 +131,39 @@ test("every invalid request gets a problem+json error with the right status code
   }
 });
 
-test("pipelined requests are answered in order, and release their streams when the connection closes", async () => {
-  const http = tier.coordinator.httpAddress ?? "";
-  const { hostname, port } = new URL(`http://${http}`);
-  const pipeline = (...paths: readonly string[]) => {
-    const socket = connect(Number(port), hostname).on("error", () => undefined);
-    socket.write(paths.map((path) => `GET ${path} HTTP/1.1\r\nhost: ${http}\r\n\r\n`).join(""));
-    return socket;
-  };
+longTest(
+  "pipelined requests are answered in order, and release their streams when the connection closes",
+  async () => {
+    const http = tier.coordinator.httpAddress ?? "";
+    const { hostname, port } = new URL(`http://${http}`);
+    const pipeline = (...paths: readonly string[]) => {
+      const socket = connect(Number(port), hostname).on("error", () => undefined);
+      socket.write(paths.map((path) => `GET ${path} HTTP/1.1\r\nhost: ${http}\r\n\r\n`).join(""));
+      return socket;
+    };
 
-  // More than the streams that guests may have open.
-  for (let count = 0; count < 160; count++) {
-    const socket = pipeline("/api/v1/events", "/api/v1/events");
-    await once(socket, "data");
-    socket.destroy();
-  }
-  const followers = [pipeline("/api/v1/events"), pipeline("/api/v1/events")];
-  const heads = await Promise.all(followers.map((socket) => once(socket, "data")));
-  for (const socket of followers) socket.destroy();
-  for (const head of heads) assert.match(String(head), /^HTTP\/1.1 200 /);
+    // More than the streams that guests may have open.
+    for (let count = 0; count < 160; count++) {
+      const socket = pipeline("/api/v1/events", "/api/v1/events");
+      await once(socket, "data");
+      socket.destroy();
+    }
+    const followers = [pipeline("/api/v1/events"), pipeline("/api/v1/events")];
+    const heads = await Promise.all(followers.map((socket) => once(socket, "data")));
+    for (const socket of followers) socket.destroy();
+    for (const head of heads) assert.match(String(head), /^HTTP\/1.1 200 /);
 
-  const many = pipeline(...Array<string>(5).fill("/api/v1/events")).resume();
-  await until(() => many.destroyed, "one with too many has ended");
-  let answers = "";
-  const two = pipeline("/api/v1/nodes", "/livez").on("data", (data) => (answers += String(data)));
-  await until(
-    () => /10\.0\.0\.1:80.*\r\n\r\nok\n$/s.test(answers),
-    () => answers,
-  );
-  two.destroy();
-});
+    const many = pipeline(...Array<string>(5).fill("/api/v1/events")).resume();
+    await until(() => many.destroyed, "one with too many has ended");
+    let answers = "";
+    const two = pipeline("/api/v1/nodes", "/livez").on("data", (data) => (answers += String(data)));
+    await until(
+      () => /10\.0\.0\.1:80.*\r\n\r\nok\n$/s.test(answers),
+      () => answers,
+    );
+    two.destroy();
+  },
+);
 
 /** Sends a raw request, because HTTP clients would correct or refuse a malformed one. */
 async function sendRaw(address: string, request: string): Promise<string> {

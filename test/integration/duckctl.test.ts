@@ -11,6 +11,7 @@ import { runDuckctl, startTestTier } from "../support/test-tier.js";
 import type { TestTier } from "../support/test-tier.js";
 import { startWebServer } from "../support/web-server.js";
 import type { WebServer } from "../support/web-server.js";
+import { longTest } from "../support/effort.js";
 
 type Json = Record<string, unknown>;
 
@@ -504,7 +505,7 @@ test("an empty file is refused instead of removing all clusters", async () => {
   assert.match(applied.err, /is empty, and would remove "[^]*clusters: \{\}/);
 });
 
-test("config edit applies what was saved and keeps the text when it is refused", async () => {
+longTest("config edit applies what was saved and keeps the text when it is refused", async () => {
   const editor = join(tier.folder, "editor.sh");
   const edit = (script: string) => {
     writeFileSync(editor, `#!/bin/sh\n${script}\n`);

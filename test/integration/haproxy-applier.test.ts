@@ -210,7 +210,7 @@ longTest(
   },
 );
 
-test("a failed reload restores the last good file, and node states still apply", async (t) => {
+longTest("a failed reload restores the last good file, and node states still apply", async (t) => {
   const { front, webs, path, haproxy, make } = await startHaproxyFixture(t, { webs: 2 });
   const [first, second] = webs as [WebServer, WebServer];
   const before = await readFile(path, "utf8");

@@ -136,29 +136,32 @@ longTest("a configuration with a huge list is refused, as text and as JSON", asy
   assert.match(await asJson.text(), /outside of strings/);
 });
 
-test("a client that resumes after an index gets every event exactly once, also after a restart", async () => {
-  const since = Number((await callApi("/nodes")).headers.get("clusterduck-index"));
-  const first = await follow(since);
-  await post(`/nodes/web/${NODE}/disable`, { reason: "test" });
-  await first.until((seen) => seen.some(({ events }) => isOverlay(events, "disabled")));
-  first.stop();
-  const disabled = first.changes.find(({ events }) => isOverlay(events, "disabled"));
-  assert.equal(disabled?.nodes.find(({ addr }) => addr === NODE)?.overlay, "disabled");
+longTest(
+  "a client that resumes after an index gets every event exactly once, also after a restart",
+  async () => {
+    const since = Number((await callApi("/nodes")).headers.get("clusterduck-index"));
+    const first = await follow(since);
+    await post(`/nodes/web/${NODE}/disable`, { reason: "test" });
+    await first.until((seen) => seen.some(({ events }) => isOverlay(events, "disabled")));
+    first.stop();
+    const disabled = first.changes.find(({ events }) => isOverlay(events, "disabled"));
+    assert.equal(disabled?.nodes.find(({ addr }) => addr === NODE)?.overlay, "disabled");
 
-  await post(`/nodes/web/${NODE}/enable`, {});
-  await tier.restart();
-  const second = await follow(first.lastIndex());
-  await post(`/nodes/web/${NODE}/drain`, {});
-  await second.until((seen) => seen.some(({ events }) => isOverlay(events, "drain")));
-  second.stop();
+    await post(`/nodes/web/${NODE}/enable`, {});
+    await tier.restart();
+    const second = await follow(first.lastIndex());
+    await post(`/nodes/web/${NODE}/drain`, {});
+    await second.until((seen) => seen.some(({ events }) => isOverlay(events, "drain")));
+    second.stop();
 
-  const received = [...first.changes, ...second.changes].map(({ index }) => index);
-  const stored = (await (await callApi(`/events?since=${since}`)).json()) as Change[];
-  assert.deepEqual(
-    received,
-    stored.map(({ index }) => index).filter((index) => index <= (received.at(-1) ?? 0)),
-  );
-});
+    const received = [...first.changes, ...second.changes].map(({ index }) => index);
+    const stored = (await (await callApi(`/events?since=${since}`)).json()) as Change[];
+    assert.deepEqual(
+      received,
+      stored.map(({ index }) => index).filter((index) => index <= (received.at(-1) ?? 0)),
+    );
+  },
+);
 
 type Change = {
   readonly index: number;

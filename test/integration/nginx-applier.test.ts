@@ -64,7 +64,7 @@ longTest("a paused nginx is reported as unresponsive until it resumes", async (t
   assert.equal((await applier.health()).silentSinceMs, null);
 });
 
-test("a configuration that nginx rejects, or a port in use, changes nothing", async (t) => {
+longTest("a configuration that nginx rejects, or a port in use, changes nothing", async (t) => {
   const { apply, nginx, path, port, webs, answering } = await serving(t);
   const before = [await readFile(path, "utf8"), await nginx.workers()];
   const taken = createServer().listen(0, "127.0.0.1");
@@ -319,43 +319,50 @@ longTest("an nginx that is killed during a reload restarts with a working file",
   assert.deepEqual(await answering(), new Set([String(webs[1]?.port)]));
 });
 
-test("the lines between the markers in the user's own file are managed, unless the user has edited them", async (t) => {
-  const { path, pidFile, port, make, webs, answering, start } = await createFixture(t);
-  const [first = "", second = ""] = webs.map((web) => web.addr);
-  const original = [
-    `pid ${pidFile};`,
-    "error_log stderr;",
-    "events {}",
-    "http {",
-    temporaryPaths(dirname(path)),
-    "  access_log off; # of a person",
-    "  upstream web {",
-    "    #<servers>",
-    `    server ${first};`,
-    "    #</servers>",
-    "  }",
-    `  server { listen 127.0.0.1:${port}; location / { proxy_pass http://web; } }`,
-    "}",
-    "",
-  ].join("\n");
-  await writeFile(path, original);
-  await start();
-  const applier = make({}, "marker");
-  const bundle = (...nodes: readonly NodeSlice[]): Bundle => bundleOf(nginxConfig({ mode: "marker" }), nodes);
+longTest(
+  "the lines between the markers in the user's own file are managed, unless the user has edited them",
+  async (t) => {
+    const { path, pidFile, port, make, webs, answering, start } = await createFixture(t);
+    const [first = "", second = ""] = webs.map((web) => web.addr);
+    const original = [
+      `pid ${pidFile};`,
+      "error_log stderr;",
+      "events {}",
+      "http {",
+      temporaryPaths(dirname(path)),
+      "  access_log off; # of a person",
+      "  upstream web {",
+      "    #<servers>",
+      `    server ${first};`,
+      "    #</servers>",
+      "  }",
+      `  server { listen 127.0.0.1:${port}; location / { proxy_pass http://web; } }`,
+      "}",
+      "",
+    ].join("\n");
+    await writeFile(path, original);
+    await start();
+    const applier = make({}, "marker");
+    const bundle = (...nodes: readonly NodeSlice[]): Bundle =>
+      bundleOf(nginxConfig({ mode: "marker" }), nodes);
 
-  const both = await applier.apply(bundle(nodeSlice(first), nodeSlice(second)), signal);
-  const answeringBoth = await answering();
-  const text = await readFile(path, "utf8");
-  await writeFile(path, text.replace(`${first} max_fails=0`, `${first} max_fails=5`));
-  const refused = await applier.apply(bundle(nodeSlice(second)), signal);
+    const both = await applier.apply(bundle(nodeSlice(first), nodeSlice(second)), signal);
+    const answeringBoth = await answering();
+    const text = await readFile(path, "utf8");
+    await writeFile(path, text.replace(`${first} max_fails=0`, `${first} max_fails=5`));
+    const refused = await applier.apply(bundle(nodeSlice(second)), signal);
 
-  assert.deepEqual([both.error, both.method, both.observedGeneration], ["", "reload", both.wantedGeneration]);
-  assert.equal(answeringBoth.size, 2);
-  assert.ok(text.startsWith(original.slice(0, original.indexOf("    server "))));
-  assert.ok(text.endsWith(original.slice(original.indexOf("    #</servers>"))));
-  assert.match(refused.error, /edited by hand/);
-  assert.equal((await answering()).size, 2);
-});
+    assert.deepEqual(
+      [both.error, both.method, both.observedGeneration],
+      ["", "reload", both.wantedGeneration],
+    );
+    assert.equal(answeringBoth.size, 2);
+    assert.ok(text.startsWith(original.slice(0, original.indexOf("    server "))));
+    assert.ok(text.endsWith(original.slice(original.indexOf("    #</servers>"))));
+    assert.match(refused.error, /edited by hand/);
+    assert.equal((await answering()).size, 2);
+  },
+);
 
 longTest(
   "bytes outside the markers and the file's ACL survive an update and a rollback, in any encoding",

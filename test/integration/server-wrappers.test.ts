@@ -96,7 +96,7 @@ for (const shell of ["sh", "bash"]) {
   });
 }
 
-test("a script can stop its daemon with redis-cli", LINUX, async (t) => {
+longTest("a script can stop its daemon with redis-cli", LINUX, async (t) => {
   needProgram("redis-server");
   const { folder, serving, stop } = await supervise(
     t,

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 
+import { longTest } from "./effort.js";
 import { testProgram } from "./test-program.js";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
@@ -15,17 +16,20 @@ function runFailing(env: Readonly<Record<string, string>> = {}): { text: string;
   return { text: String(result.stderr), seen: String(result.stdout).trim() };
 }
 
-test("a property gets the same values in every run and more with --all, unless SEED or RUNS is set", () => {
-  const one = runFailing();
-  const all = runFailing({ DUCK_TESTS_ALL: "1" });
-  const other = runFailing({ SEED: "7", RUNS: "50" });
+longTest(
+  "a property gets the same values in every run and more with --all, unless SEED or RUNS is set",
+  () => {
+    const one = runFailing();
+    const all = runFailing({ DUCK_TESTS_ALL: "1" });
+    const other = runFailing({ SEED: "7", RUNS: "50" });
 
-  assert.ok(all.seen.startsWith(one.seen));
-  assert.equal(all.seen.split(" ").length, 15);
-  assert.equal(one.seen.split(" ").length, 3);
-  assert.equal(other.seen.split(" ").length, 50);
-  assert.ok(!other.seen.startsWith(one.seen));
-});
+    assert.ok(all.seen.startsWith(one.seen));
+    assert.equal(all.seen.split(" ").length, 15);
+    assert.equal(one.seen.split(" ").length, 3);
+    assert.equal(other.seen.split(" ").length, 50);
+    assert.ok(!other.seen.startsWith(one.seen));
+  },
+);
 
 test("a failing property prints the command that reproduces the failure", () => {
   const { text } = runFailing({ SEED: "7", RUNS: "200" });

@@ -4,6 +4,7 @@ import { systemClock } from "../../common/async/clock.js";
 import type { Clock } from "../../common/async/clock.js";
 import type { ShellAction } from "../../common/config/model.js";
 import { describeAction } from "../describe-action.js";
+import { longTest } from "../../test/support/effort.js";
 import { OUTPUT_TAIL_BYTES } from "./action.js";
 import { runShell } from "./shell.js";
 
@@ -34,7 +35,7 @@ test("the error for a missing working directory names the directory, not the she
   assert.match(error, /Cannot run in cwd "\/nowhere\/at\/all": no such directory/);
 });
 
-test(
+longTest(
   "a command that floods its output and ignores SIGTERM is killed, and the tail of its output is kept",
   { timeout: 120_000 },
   async () => {

@@ -6,6 +6,7 @@ import type { CallContext } from "../../../common/grpc/service.js";
 import { GetRenderedConfigRequestSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { RenderedHistory } from "../../deliver/rendered-history.js";
 import type { Replica } from "../../replica/replica.js";
+import { longTest } from "../../../test/support/effort.js";
 import { renderedConfigMethod } from "./rendered-config-method.js";
 
 /** The load balancer `edge`, which serves `web`. Its generations are named `g0`, `g1` and so on. */
@@ -42,7 +43,7 @@ test("the response says why there is no diff", async () => {
   await assert.rejects(methodWith()({ name: "constructor" }), { code: "NOT_FOUND" });
 });
 
-test("a huge diff is abandoned, and other work runs meanwhile", async () => {
+longTest("a huge diff is abandoned, and other work runs meanwhile", async () => {
   const textOf = (word: string): string =>
     Array.from({ length: 10_000 }, (_, n) => `${word} ${n}\n`).join("");
   const get = methodWith([textOf("old")], [textOf("new")]);

@@ -12,6 +12,7 @@ import { SCRIPT_START_MS, ScriptedState } from "../../../test/support/scripted-s
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { SINCE } from "../../state/features.js";
 import type { ControlContext } from "../context.js";
+import { longTest } from "../../../test/support/effort.js";
 import { uptimeMethod } from "./uptime-method.js";
 
 const HOUR_MS = 3_600_000;
@@ -30,18 +31,21 @@ test("a caller gets the selected nodes, and only its own clusters", async () => 
   assert.equal(await rows({ withNodes: true }, { clusters: ["db"] }), "db/ db/c:1");
 });
 
-test("1,000 clusters fit in one response with 48 buckets each, and listed clusters with more", async () => {
-  const all = Array.from({ length: 1_000 }, (_, at) => `c${at}: ${cluster("")}`);
-  const script = new ScriptedState(`{${all.join()}}`);
-  const buckets = async (request: Request): Promise<number[]> =>
-    (await getUptime(script, request)).clusters.map((row) => row.buckets.length);
+longTest(
+  "1,000 clusters fit in one response with 48 buckets each, and listed clusters with more",
+  async () => {
+    const all = Array.from({ length: 1_000 }, (_, at) => `c${at}: ${cluster("")}`);
+    const script = new ScriptedState(`{${all.join()}}`);
+    const buckets = async (request: Request): Promise<number[]> =>
+      (await getUptime(script, request)).clusters.map((row) => row.buckets.length);
 
-  assert.deepEqual(
-    await buckets({ buckets: 48 }),
-    all.map(() => 48),
-  );
-  assert.deepEqual(await buckets({ buckets: 200, clusters: ["c7", "c8", "absent"] }), [200, 200]);
-});
+    assert.deepEqual(
+      await buckets({ buckets: 48 }),
+      all.map(() => 48),
+    );
+    assert.deepEqual(await buckets({ buckets: 200, clusters: ["c7", "c8", "absent"] }), [200, 200]);
+  },
+);
 
 test("the time since a leader last confirmed the state has no data", async () => {
   const { clusters } = await getUptime(

@@ -10,6 +10,7 @@ import { concatPieces } from "../../../test/support/snapshots.js";
 import type { RaftEntry } from "../raft/entry.js";
 import { SimulatedDisk } from "../../../test/support/simulated-disk.js";
 import { fc, runs } from "../../../test/support/properties.js";
+import { longTest } from "../../../test/support/effort.js";
 import { LogStorage } from "./log-storage.js";
 import { parseSnapshotFile } from "./snapshot-file.js";
 import { verifyLog } from "./verify.js";
@@ -29,7 +30,7 @@ const flipLocation = fc.record({
   bit: fc.nat(7),
 });
 
-test("a flipped bit is never read as valid data", async () => {
+longTest("a flipped bit is never read as valid data", async () => {
   const seen = { refused: 0, harmless: 0 };
   await fc.assert(
     fc.asyncProperty(flipLocation, async ({ seed, file, isInUse, at, bit }) => {

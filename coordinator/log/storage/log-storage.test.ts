@@ -339,53 +339,56 @@ test("after a restore the local coordinator is the only member, even if the snap
   assert.deepEqual(again.membership, [{ id: "c1", role: "voter", address: "c1:9910" }]);
 });
 
-test("a crash during a restore leaves the old log, the new log, or a log that is refused until the restore is repeated", async () => {
-  const outcomes = new Set<string>();
-  for (let operations = 0; operations < 60; operations++) {
-    const disk = newDisk(operations + 1);
-    const storage = await openOn(disk);
-    await storage.append({ entries: [], hardState: { term: 9, vote: "c1", commit: 0 } });
-    // Several segments and no snapshot, so that the log would look intact without its last segments.
-    for (const first of [1, 11, 21, 31]) {
-      await storage.append({ entries: Array.from({ length: 10 }, (_, at) => entry(first + at)) });
-    }
-    await storage.close();
-    const backup = await concatPieces(encodeSnapshot(BACKUP, [new Uint8Array([30])]));
-    await createAtomically(disk.attach(), "/backup.snap", (file) => file.write(backup, 0));
-    const crashed = new Promise<string>((resolve) => disk.crashAfter(operations, () => resolve("crashed")));
+longTest(
+  "a crash during a restore leaves the old log, the new log, or a log that is refused until the restore is repeated",
+  async () => {
+    const outcomes = new Set<string>();
+    for (let operations = 0; operations < 60; operations++) {
+      const disk = newDisk(operations + 1);
+      const storage = await openOn(disk);
+      await storage.append({ entries: [], hardState: { term: 9, vote: "c1", commit: 0 } });
+      // Several segments and no snapshot, so that the log would look intact without its last segments.
+      for (const first of [1, 11, 21, 31]) {
+        await storage.append({ entries: Array.from({ length: 10 }, (_, at) => entry(first + at)) });
+      }
+      await storage.close();
+      const backup = await concatPieces(encodeSnapshot(BACKUP, [new Uint8Array([30])]));
+      await createAtomically(disk.attach(), "/backup.snap", (file) => file.write(backup, 0));
+      const crashed = new Promise<string>((resolve) => disk.crashAfter(operations, () => resolve("crashed")));
 
-    const first = await Promise.race([crashed, restoreOn(disk, "/backup.snap").then(() => "done")]);
-    disk.crash();
-    const found = await openOn(disk).catch((thrown: unknown) => thrown as ClusterduckError);
+      const first = await Promise.race([crashed, restoreOn(disk, "/backup.snap").then(() => "done")]);
+      disk.crash();
+      const found = await openOn(disk).catch((thrown: unknown) => thrown as ClusterduckError);
 
-    const about = `after ${operations} operations`;
-    if (found instanceof LogStorage) {
-      const { last } = found;
-      outcomes.add(last.index === 40 ? "old" : "new");
-      assert.ok(
-        last.index === 40 || (last.index === 30 && found.base.index === 30),
-        `${last.index} ${about}`,
-      );
-      assert.ok(first !== "done" || last.index === 30, about);
-      await found.close();
-    } else {
-      outcomes.add("refused");
-      assert.equal(found.code, "LOG_CORRUPT", about);
-      assert.match(found.message, /a snapshot restore was interrupted/, about);
-      assert.match(found.hint ?? "", /Repeat the restore: .*snapshot restore FILE.*replaced-/, about);
-      const { damages } = await verifyLog("/log", disk.attach());
-      assert.ok(
-        damages.some((damage) => damage.found.includes("interrupted restore")),
-        about,
-      );
+      const about = `after ${operations} operations`;
+      if (found instanceof LogStorage) {
+        const { last } = found;
+        outcomes.add(last.index === 40 ? "old" : "new");
+        assert.ok(
+          last.index === 40 || (last.index === 30 && found.base.index === 30),
+          `${last.index} ${about}`,
+        );
+        assert.ok(first !== "done" || last.index === 30, about);
+        await found.close();
+      } else {
+        outcomes.add("refused");
+        assert.equal(found.code, "LOG_CORRUPT", about);
+        assert.match(found.message, /a snapshot restore was interrupted/, about);
+        assert.match(found.hint ?? "", /Repeat the restore: .*snapshot restore FILE.*replaced-/, about);
+        const { damages } = await verifyLog("/log", disk.attach());
+        assert.ok(
+          damages.some((damage) => damage.found.includes("interrupted restore")),
+          about,
+        );
+      }
+      await restoreOn(disk, "/backup.snap");
+      const again = await openOn(disk);
+      assert.equal(again.last.index, 30, about);
+      assert.ok(again.hardState.term >= 9 + 2 ** 20, `term ${again.hardState.term} ${about}`);
     }
-    await restoreOn(disk, "/backup.snap");
-    const again = await openOn(disk);
-    assert.equal(again.last.index, 30, about);
-    assert.ok(again.hardState.term >= 9 + 2 ** 20, `term ${again.hardState.term} ${about}`);
-  }
-  assert.deepEqual([...outcomes].sort(), ["new", "old", "refused"]);
-});
+    assert.deepEqual([...outcomes].sort(), ["new", "old", "refused"]);
+  },
+);
 
 let wallMs = 0;
 

@@ -7,6 +7,7 @@ import { IncidentTier } from "../../../test/support/incident-tier.js";
 import { restoreMachine, snapshotOf } from "../../../test/support/snapshots.js";
 import { incidentView } from "../../api/views/incident.js";
 import { FEATURE_LEVEL, SINCE } from "../features.js";
+import { longTest } from "../../../test/support/effort.js";
 
 const MINUTE_MS = 60_000;
 const BEGAN = "The incident began at 03:07:00 UTC.";
@@ -137,7 +138,7 @@ test("clusters that fail together and have the same triggers share one message",
   ]);
 });
 
-test("a long-running incident does not hide new failures", () => {
+longTest("a long-running incident does not hide new failures", () => {
   const tier = new IncidentTier(cluster("web", 5));
   tier.judge("web", "down", addrs(1));
   tier.pass(24 * 60 * MINUTE_MS);
