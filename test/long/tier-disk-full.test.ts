@@ -110,17 +110,22 @@ test("when a majority of the disks are full there is no leader, and each affecte
 
   await fillLog(tier, full);
 
-  for (const id of full) {
-    const problem = await eventually(
-      `${id} says why there is no leader`,
-      async () => (await problemsOf(tier, id)).find(({ message }) => message.startsWith("No leader")) ?? null,
+  // One more election may succeed while the disks fill up, so the first moment without a leader is not the final state.
+  const statuses = await eventually("both have left the elections", async () => {
+    const all = await Promise.all(
+      full.map(async (id) => ({ id, status: (await tier.ask(id, "status")).out })),
     );
+    return all.every(({ status }) => /No leader.*cannot take part in elections/.test(status)) && all;
+  });
+
+  for (const { id, status } of statuses) {
     assert.match(
-      problem.message,
-      new RegExp(`coordinator "${id}" cannot take part in elections. Disk full since`),
+      status,
+      new RegExp(
+        `coordinator "${id}" cannot take part in elections. Disk full since.*\\n.*\\n +try: Free space`,
+      ),
     );
-    assert.match(problem.hint, /Free space/);
-    assert.match((await tier.ask(id, "status")).out, new RegExp(`Coordinator ${id} has a full disk\\.`));
+    assert.match(status, new RegExp(`Coordinator ${id} has a full disk\\.`));
     const { out } = await tier.ask(id, "coordinators", "list", "--stale", "-o", "wide");
     assert.match(out, new RegExp(`${id} +\\w+ +disk-full`));
     // The other coordinator still confirms the leader until its write has been blocked for an election timeout.
