@@ -19,9 +19,21 @@ export const CLUSTER_TYPES: Readonly<Record<ClusterType, ClusterCapabilities>> =
   grpc: { protocol: "grpc", hasRoles: false, hasFailover: false, speaksResp: false },
 };
 
-/** Whether clusterduck may change the cluster's primary. `failover: off` leaves the roles to another tool. */
+/** Whether clusterduck may change the cluster's primary. */
 export function managesRoles(cluster: ClusterConfig | undefined): boolean {
-  return cluster !== undefined && CLUSTER_TYPES[cluster.type].hasFailover && cluster.failover !== "off";
+  return (
+    cluster !== undefined && CLUSTER_TYPES[cluster.type].hasFailover && !leavesRolesAlone(cluster.failover)
+  );
+}
+
+/** Whether a `failover` setting leaves the roles to another tool. */
+export function leavesRolesAlone(mode: string | undefined): boolean {
+  return mode === "off" || mode === "observe";
+}
+
+/** Whether the rules of automatic failover are evaluated under a `failover` setting, for real or for predictions. */
+export function plansFailover(mode: unknown): boolean {
+  return mode === "auto" || mode === "observe";
 }
 
 export function isRoleCheck({ options }: Pick<CheckConfig, "options">): boolean {

@@ -1,7 +1,7 @@
 import { canonicalAddress } from "../model/address.js";
 import { formatDuration } from "../text/duration.js";
 import { isObject } from "./preprocess.js";
-import { CLUSTER_TYPES, isRoleCheck } from "./cluster-types.js";
+import { CLUSTER_TYPES, isRoleCheck, plansFailover } from "./cluster-types.js";
 import type { ClusterCapabilities } from "./cluster-types.js";
 import { CONFIG_DEFAULTS } from "./defaults.js";
 import type { JsonObject, JsonValue } from "./model.js";
@@ -28,7 +28,7 @@ export function crossCheck(data: JsonObject, report: ReportProblem): void {
     checkDuplicateNames(listOf(cluster["triggers"]), [...path, "triggers"], report);
     checkReceivers(cluster, Object.keys(objectOf(data["notifications"])), path, report);
     checkRoleChecks(cluster, [...path, "health_checks"], report);
-    if (cluster["failover"] === "auto") checkFailover(cluster, [...path, "failover"], report);
+    if (plansFailover(cluster["failover"])) checkFailover(cluster, [...path, "failover"], report);
     if (cluster["failover_policy"] !== undefined && !capabilitiesOf(cluster)?.hasFailover)
       report([...path, "failover_policy"], "applies only to clusters of type redis: remove it");
   }
@@ -97,11 +97,12 @@ function checkReceivers(
 }
 
 function checkFailover(cluster: JsonObject, path: KeyPath, report: ReportProblem): void {
+  const mode = String(cluster["failover"]);
   const hasInfoCheck = listOf(cluster["health_checks"]).some((check) => objectOf(check)["type"] === "info");
   if (!capabilitiesOf(cluster)?.hasFailover)
-    report(path, "auto applies only to clusters of type redis: remove it");
+    report(path, `${mode} applies only to clusters of type redis: remove it`);
   else if (!hasInfoCheck)
-    report(path, "auto needs an info check to identify the primary: add { type: info } to health_checks");
+    report(path, `${mode} needs an info check to identify the primary: add { type: info } to health_checks`);
 }
 
 function checkDuplicateNodes(nodes: readonly JsonValue[], path: KeyPath, report: ReportProblem): void {

@@ -47,8 +47,8 @@ export type ClusterConfig = {
   };
   /** Nodes that stay down this long are removed. Null to keep them. */
   readonly purgeUnavailableMs: number | null;
-  /** Redis: `auto` replaces a failed primary; `off` leaves roles to another tool. Absent means manual. */
-  readonly failover?: "auto" | "off";
+  /** Redis: `auto` replaces a failed primary; `off` and `observe` leave roles to another tool. Absent means manual. */
+  readonly failover?: "auto" | "observe" | "off";
   readonly failoverPolicy?: FailoverPolicy;
   /** False turns off the failsafe: a primary without coordinators stays writable while its replicas follow it. */
   readonly failsafe?: false;

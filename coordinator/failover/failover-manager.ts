@@ -1,5 +1,5 @@
 /** Runs one reconciler per Redis cluster while this coordinator is the leader, and takes operators' requests. */
-import { CLUSTER_TYPES, hasRoleCheck } from "../../common/config/cluster-types.js";
+import { CLUSTER_TYPES, hasRoleCheck, leavesRolesAlone } from "../../common/config/cluster-types.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { RedisDriver } from "../../redis/driver.js";
@@ -183,10 +183,11 @@ export class FailoverManager {
 
   #managedReconciler(cluster: string): Reconciler {
     const reconciler = this.#reconcilerOf(cluster);
-    if (clusterConfig(this.#options.replica.state, cluster)?.failover !== "off") return reconciler;
+    const mode = clusterConfig(this.#options.replica.state, cluster)?.failover;
+    if (!leavesRolesAlone(mode)) return reconciler;
     throw new ClusterduckError(
       "CONFLICT",
-      `Cluster "${cluster}" has failover: off, so clusterduck does not change its roles`,
+      `Cluster "${cluster}" has failover: ${mode}, so clusterduck does not change its roles`,
       {
         hint: "Set `failover: manual` or `failover: auto` for this cluster, unless another program manages its roles",
       },

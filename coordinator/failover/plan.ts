@@ -1,4 +1,5 @@
 /** Decides the next step for one Redis cluster. Pure. Start here: the rules are in order of priority. */
+import { leavesRolesAlone } from "../../common/config/cluster-types.js";
 import { BY_ADOPTION, BY_AUTO_FAILOVER, BY_INITIAL_PRIMARY } from "../../common/model/failover.js";
 import { planAdoption, planBootstrap } from "./plan-adoption.js";
 import { planRecovery, planRejectingPrimary } from "./plan-recovery.js";
@@ -20,7 +21,7 @@ export function plan(view: ClusterView): FailoverAction {
 
 function desiredAction(view: ClusterView): FailoverAction {
   const { mode, primary, request, inProgress } = view;
-  if (mode === "off") return wait();
+  if (leavesRolesAlone(mode)) return wait();
   // 1. Finish or abandon a switchover that was interrupted.
   if (inProgress !== undefined && inProgress.from !== null)
     return planInterruptedSwitchover(view, inProgress.from, inProgress.to);

@@ -27,7 +27,7 @@ export type ReconcilerOptions = Omit<
   Pick<ClusterBackupsOptions, "saveDataset"> &
   Pick<ObserverOptions, "cluster" | "connect">;
 
-const POLL_MS = { auto: 500, manual: 2_000, off: 2_000 };
+const POLL_MS = { auto: 500, observe: 500, manual: 2_000, off: 2_000 };
 /** The pause after a failed action, and between probes while a decision waits for a slow server. */
 const RETRY_MS = 50;
 /** An action is planned again if confirming the leadership took longer than this. */

@@ -8,7 +8,7 @@ import type { PrimaryRecord } from "../state/failover/primary.js";
 /** Everything that is known about one Redis cluster at one moment. */
 export type ClusterView = {
   readonly name: string;
-  readonly mode: "auto" | "manual" | "off";
+  readonly mode: "auto" | "manual" | "observe" | "off";
   readonly policy: FailoverPolicy;
   readonly hasFailsafe: boolean;
   readonly nowMs: number;

@@ -129,6 +129,8 @@ export const SINCE = {
   verifiedRouting: 19,
   /** A rolling restart finishes a node only if it is still healthy when that step commits. */
   verifiedRestartFinish: 19,
+  /** `failover: observe` records predictions, and a primary's record expires once another tool has managed the roles. */
+  observedFailover: 20,
 } as const;
 
 export type Feature = keyof typeof SINCE;

@@ -137,10 +137,10 @@ export const cluster = z
       .optional()
       .describe("Remove nodes that have been down for this long"),
     failover: z
-      .enum(["auto", "manual", "off"])
+      .enum(["auto", "manual", "observe", "off"])
       .default("manual")
       .describe(
-        "Redis: replace a failed primary automatically (auto), only on request (manual), or never (off)",
+        "Redis: replace a failed primary automatically (auto), only on request (manual), or never (off). observe changes nothing, and records what auto would have done",
       ),
     failover_policy: failoverPolicy
       .optional()

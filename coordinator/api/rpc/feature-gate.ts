@@ -66,6 +66,7 @@ function gatedSettings(config: ReplicatedConfig): readonly GatedSetting[] {
       clusters.some(({ failoverPolicy }) => failoverPolicy?.presumeDeadAfterMs !== undefined),
       "failover_policy.presume_dead_after",
     ],
+    ["observedFailover", clusters.some(({ failover }) => failover === "observe"), "failover: observe"],
     ["frontendRoutes", frontends.some(({ routes }) => routes !== undefined), "routes in a frontend"],
     ["checkedRoles", checks.some(hasRoleOptions), "roles, port or port_attribute in a health check"],
     ["triggerActions", triggerKeys.size > 0, `triggers with ${[...triggerKeys].join(", ")}`],
