@@ -196,7 +196,10 @@ function balancerForm(balancer: BalancerConfig): Mapping {
     ...(balancer.deliver === "ads" ? { mode: "ads" } : { mode: balancer.mode, deliver: balancer.deliver }),
     agents: balancer.agents,
     ...(target && targetForm(target)),
-    frontends: balancer.frontends,
+    frontends: mapValues(balancer.frontends, (frontend) => ({
+      ...frontend,
+      routes: frontend.routes?.map(({ stripPrefix, ...route }) => ({ ...route, strip_prefix: stripPrefix })),
+    })),
     algorithm: balancer.algorithm,
     protocol: unsetIfEmpty(balancer.protocol),
     global: unsetIfEmpty(balancer.globalOptions),

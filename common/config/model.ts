@@ -109,7 +109,13 @@ export type FrontendConfig = {
   readonly certificates?: readonly { readonly file: string; readonly hosts?: readonly string[] }[];
 };
 
-export type RouteConfig = { readonly host?: string; readonly path?: string; readonly cluster: string };
+export type RouteConfig = {
+  readonly host?: string;
+  readonly path?: string;
+  readonly cluster: string;
+  /** The node gets the request without `path`. */
+  readonly stripPrefix?: true;
+};
 
 export type JsonValue =
   | null

@@ -9,6 +9,8 @@ export type RouteRow = {
   /** Whole segments without a final slash, compared with the path as the client sent it. Empty for any path. */
   readonly path: string;
   readonly cluster: string;
+  /** `path` and one slash after it are replaced by "/". The rest of the request target stays as the client sent it. */
+  readonly stripPrefix?: true;
 };
 
 export type RoutedFrontend = {
@@ -69,11 +71,11 @@ function routeTableOf({ routes = [], cluster }: FrontendConfig): readonly RouteR
 
 const ENCODED_BYTE = /%[0-9a-f]{2}/gi;
 
-export function normalRoute({ host = "", path = "", cluster }: RouteConfig): RouteRow {
+export function normalRoute({ host = "", path = "", ...rest }: RouteConfig): RouteRow {
   return {
     host: normalHost(host),
     path: path.replace(/\/$/, "").replaceAll(ENCODED_BYTE, (byte) => byte.toUpperCase()),
-    cluster,
+    ...rest,
   };
 }
 

@@ -23,6 +23,8 @@ export type BalancerView = {
   readonly hasLegacyComments?: true;
   /** Likewise below feature level `alignedProxies`: directives that older coordinators lack are omitted. */
   readonly hasLegacySettings?: true;
+  /** Likewise below feature level `alignedProtocols`. */
+  readonly hasLegacyProtocols?: true;
 };
 
 /** A cluster as one frontend sees it. A node's `place` is its rotation state: in, draining or out. */
@@ -102,6 +104,7 @@ export function balancerView(state: StateView, balancer: BalancerConfig): Balanc
     missing,
     ...(!allows(state, "rewordedComments") && { hasLegacyComments: true }),
     ...(!allows(state, "alignedProxies") && { hasLegacySettings: true }),
+    ...(!allows(state, "alignedProtocols") && { hasLegacyProtocols: true }),
   };
 }
 

@@ -131,6 +131,10 @@ export const SINCE = {
   verifiedRestartFinish: 19,
   /** `failover: observe` records predictions, and a primary's record expires once another tool has managed the roles. */
   observedFailover: 20,
+  /** The proxies agree on ALPN, quiet streams, methods, rewrites and includes. These settings are part of the generation. */
+  alignedProtocols: 20,
+  /** Routes have `strip_prefix`. */
+  stripPrefix: 20,
 } as const;
 
 export type Feature = keyof typeof SINCE;

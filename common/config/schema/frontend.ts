@@ -2,7 +2,7 @@ import ipaddr from "ipaddr.js";
 import * as z from "zod";
 
 import { CERTIFICATE_PATH } from "../bind.js";
-import type { FrontendConfig } from "../model.js";
+import type { FrontendConfig, RouteConfig } from "../model.js";
 import { normalHost, normalRoute } from "../route-table.js";
 import { line, lines, oneOrMore } from "./values.js";
 
@@ -51,6 +51,12 @@ const route = z.strictObject({
     .optional()
     .describe("Path prefix of whole segments, such as /api. Default: any path"),
   cluster: z.string().describe("The HTTP cluster to route to"),
+  strip_prefix: z
+    .boolean()
+    .optional()
+    .describe(
+      "Removes path from the request, so that /api/orders reaches the node as /orders. Default: false",
+    ),
 });
 
 const certificateFile = z
@@ -128,7 +134,12 @@ export const frontendSchema = frontendShape.superRefine((value, context) => {
 
   const firstByMatch = new Map<string, number>();
   for (const [index, each] of routes.entries()) {
-    const { host, path } = normalRoute(withoutUnset(each));
+    const { host, path } = normalRoute(toRoute(each));
+    if (each.strip_prefix === true && path === "")
+      report(
+        ["routes", index, "strip_prefix"],
+        "has no prefix to strip: give the route a path such as /api, or remove strip_prefix",
+      );
     const match = `${host === "" ? "any host" : host} and ${path === "" ? "any path" : path}`;
     const first = firstByMatch.get(match);
     if (first !== undefined)
@@ -175,9 +186,13 @@ export function toFrontend({
     options,
     cluster,
     role,
-    routes: routes?.map(withoutUnset),
+    routes: routes?.map(toRoute),
     certificates: certificates?.map(withoutUnset),
   });
+}
+
+function toRoute({ strip_prefix, ...rest }: z.output<typeof route>): RouteConfig {
+  return { ...withoutUnset(rest), ...(strip_prefix === true && { stripPrefix: true }) };
 }
 
 type WithoutUnset<Value> = {

@@ -68,6 +68,11 @@ function gatedSettings(config: ReplicatedConfig): readonly GatedSetting[] {
     ],
     ["observedFailover", clusters.some(({ failover }) => failover === "observe"), "failover: observe"],
     ["frontendRoutes", frontends.some(({ routes }) => routes !== undefined), "routes in a frontend"],
+    [
+      "stripPrefix",
+      frontends.some(({ routes }) => routes?.some(({ stripPrefix }) => stripPrefix)),
+      "strip_prefix in a route",
+    ],
     ["checkedRoles", checks.some(hasRoleOptions), "roles, port or port_attribute in a health check"],
     ["triggerActions", triggerKeys.size > 0, `triggers with ${[...triggerKeys].join(", ")}`],
   ];
