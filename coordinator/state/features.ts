@@ -135,6 +135,8 @@ export const SINCE = {
   alignedProtocols: 20,
   /** Routes have `strip_prefix`. */
   stripPrefix: 20,
+  /** The condition of a coordinator's certificate may say why its renewal fails. */
+  renewalProblems: 20,
 } as const;
 
 export type Feature = keyof typeof SINCE;

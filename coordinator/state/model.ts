@@ -129,6 +129,8 @@ export type ConditionRecord =
       readonly coordinator: string;
       readonly agent?: string;
       readonly endsAtMs: number;
+      /** Why the coordinator's automatic renewal fails. */
+      readonly renewalProblem?: string;
     }
   | NodeCertificateCondition;
 

@@ -131,6 +131,13 @@ export declare type RenewAgentResponse = Message<"clusterduck.v1.RenewAgentRespo
    * @generated from field: string authorities = 1;
    */
   authorities: string;
+
+  /**
+   * The installation's ID. Empty from older coordinators.
+   *
+   * @generated from field: string cluster_id = 2;
+   */
+  clusterId: string;
 };
 
 /**
@@ -318,6 +325,12 @@ export declare type ConnectResponse = Message<"clusterduck.v1.ConnectResponse"> 
      */
     value: FencesRecorded;
     case: "fencesRecorded";
+  } | {
+    /**
+     * @generated from field: clusterduck.v1.CoordinatorTls coordinator_tls = 17;
+     */
+    value: CoordinatorTls;
+    case: "coordinatorTls";
   } | { case: undefined; value?: undefined };
 };
 
@@ -326,6 +339,40 @@ export declare type ConnectResponse = Message<"clusterduck.v1.ConnectResponse"> 
  * Use `create(ConnectResponseSchema)` to create a new message.
  */
 export declare const ConnectResponseSchema: GenMessage<ConnectResponse>;
+
+/**
+ * The coordinator's certificates, sent after the Welcome and whenever they change.
+ *
+ * @generated from message clusterduck.v1.CoordinatorTls
+ */
+export declare type CoordinatorTls = Message<"clusterduck.v1.CoordinatorTls"> & {
+  /**
+   * As in GetTierResponse.
+   *
+   * @generated from field: string authorities = 1;
+   */
+  authorities: string;
+
+  /**
+   * The certificate that new connections get, as PEM. An agent that connected with another one replaces its stream.
+   *
+   * @generated from field: string certificate = 2;
+   */
+  certificate: string;
+
+  /**
+   * Agents spread their new streams over this time.
+   *
+   * @generated from field: double reconnect_within_ms = 3;
+   */
+  reconnectWithinMs: number;
+};
+
+/**
+ * Describes the message clusterduck.v1.CoordinatorTls.
+ * Use `create(CoordinatorTlsSchema)` to create a new message.
+ */
+export declare const CoordinatorTlsSchema: GenMessage<CoordinatorTls>;
 
 /**
  * Identifies the agent and describes its host.
