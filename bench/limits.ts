@@ -10,7 +10,7 @@ import { formatTable } from "../cli/output/table.js";
 import { parseConfigText } from "../common/config/load.js";
 import { parseConfigAsync } from "../common/config/parse-async.js";
 import { Pattern } from "../common/text/pattern.js";
-import { matchesGlob } from "../sentinel/pattern.js";
+import { matchesGlob } from "../redis/glob.js";
 import { runPoolChaos } from "../test/support/pool-chaos.js";
 
 const ADDRS = Array.from({ length: 10_000 }, (_, index) => `10.0.${index >> 8}.${index & 255}:80`);

@@ -3,7 +3,7 @@ import { messageOf } from "../common/errors.js";
 import { OK } from "./resp-value.js";
 import type { RespValue } from "./resp-value.js";
 import type { HostAndPort, Instance, MasterGroup } from "./known-clusters.js";
-import { matchesGlob } from "./pattern.js";
+import { matchesGlob } from "../redis/glob.js";
 import { NO_SUCH_MASTER, cannotSet } from "./queries.js";
 import { DEFAULT_PRIORITY, masterRecord } from "./records.js";
 import type { InstanceRecord, SentinelView } from "./records.js";

@@ -6,7 +6,7 @@ import type { SentinelOperations } from "./admin-commands.js";
 import type { SentinelAuth } from "./sentinel-auth.js";
 import { REDIS_VERSION, infoReply } from "./info.js";
 import type { ServerStats } from "./info.js";
-import { matchesGlob } from "./pattern.js";
+import { matchesGlob } from "../redis/glob.js";
 import { runQuery } from "./queries.js";
 import type { SentinelView } from "./records.js";
 import { isInteger, parseCommand } from "./syntax.js";

@@ -5,7 +5,7 @@ import { OK } from "./resp-value.js";
 import type { RespValue } from "./resp-value.js";
 import { clientEndpoint, instanceName, isDownForClients } from "./known-clusters.js";
 import type { MasterGroup } from "./known-clusters.js";
-import { matchesGlob } from "./pattern.js";
+import { matchesGlob } from "../redis/glob.js";
 import { masterRecord, replicaRecords, runIdOf, sentinelRecords } from "./records.js";
 import type { SentinelView } from "./records.js";
 import { isInteger, sentinelHelp } from "./syntax.js";

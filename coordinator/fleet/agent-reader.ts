@@ -87,6 +87,7 @@ function handleMessage(agent: FleetAgent, { message }: ConnectRequest, options: 
       const { askedAtMs, nodes } = decodeLeaseRequest(message.value);
       const local = nodes.filter(({ node }) => plan.localAgentOf(node) === id);
       agent.guards = local.flatMap(({ node, state }) => (state === "unable" ? [] : [nodeKey(node)]));
+      agent.guardsReportedMs = agent.lastMessageAtMs;
       agent.guardedRunIds = local.flatMap(({ runId, state }) => (state === "unable" ? [] : runId || []));
       for (const listener of listeners) listener.onLeaseRequest?.(id, askedAtMs, local);
       return;

@@ -38,6 +38,7 @@ export class FleetAgent {
   proxyHealth: ReadonlyMap<string, ProxyHealth> = new Map();
   /** The Redis servers that the agent can fence. Null until it has reported them. */
   guards: readonly NodeKey[] | null = null;
+  guardsReportedMs = 0;
   /** The run IDs of those servers. Empty for an older agent. */
   guardedRunIds: readonly string[] = [];
   /** The state of the agent's pool servers, by server ID. Undefined until its first report since it started. */
@@ -215,6 +216,8 @@ export class FleetAgent {
       commands,
       proxyHealth: this.proxyHealth,
       guards: this.guards,
+      guardsReportedMs: this.guardsReportedMs,
+      servesSentinel: this.hello.answersSentinel,
       serverCommands: this.hello.serverCommands,
       updateTimeouts: this.hello.updateTimeouts,
       addresses: this.hello.addresses,

@@ -54,6 +54,9 @@ export type AgentSession = {
   readonly proxyHealth?: ReadonlyMap<string, ProxyHealth>;
   /** The Redis servers that the agent can fence. Null or absent until it has reported them. */
   readonly guards?: readonly NodeKey[] | null;
+  /** When the last lease request listed `guards`, on the clock of `lastHeartbeatMs`. */
+  readonly guardsReportedMs?: number;
+  readonly servesSentinel?: boolean;
   /** Names of the commands with which the agent may start pool servers. */
   readonly serverCommands?: readonly string[];
   /** The reported state of the agent's pool servers. Absent until the first report. Key: server ID. */

@@ -1,3 +1,6 @@
+import { LEASE_MS } from "../../../common/model/lease.js";
+import { nodeKey } from "../../../common/model/node.js";
+import { clusterNodes } from "../../state/state.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireCluster } from "../rpc/lookup.js";
 
@@ -14,6 +17,7 @@ export function checkFailoverMethod(context: ControlContext): ControlHandlers["c
       isReady: items.every(({ result }) => result !== "failed"),
       primary: primary ?? "",
       wouldPromote: wouldPromote ?? "",
+      guardedNodes: guardedNodes(context, cluster.name),
       items: items.map(({ check, result, message, hint, nodes }) => ({
         check,
         result,
@@ -23,4 +27,17 @@ export function checkFailoverMethod(context: ControlContext): ControlHandlers["c
       })),
     };
   };
+}
+
+/** An agent that fences nothing sends no lease requests. Its other messages distinguish it from a partitioned agent. */
+function guardedNodes({ fleet, replica }: ControlContext, cluster: string): string[] {
+  const guarded = new Set(
+    fleet
+      .sessions()
+      .filter(({ lastHeartbeatMs, guardsReportedMs = 0 }) => lastHeartbeatMs - guardsReportedMs < LEASE_MS)
+      .flatMap(({ guards }) => guards ?? []),
+  );
+  return clusterNodes(replica.state, cluster).flatMap((node) =>
+    guarded.has(nodeKey(node)) ? node.addr : [],
+  );
 }

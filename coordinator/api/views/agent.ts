@@ -35,6 +35,7 @@ export function agentViews(context: ControlContext): MessageInitShape<typeof Age
       ...(session?.isConnected !== true || session.certificate === undefined
         ? {}
         : { certificateEnds: timestampFromMs(session.certificate.notAfterMs) }),
+      servesSentinel: session?.isConnected === true && session.servesSentinel === true,
       proxies: [...agent.proxies],
       heartbeatAgeMs: session === undefined ? 0 : context.clock.monotonicMs() - session.lastHeartbeatMs,
       addresses: [...(session?.addresses ?? [])],

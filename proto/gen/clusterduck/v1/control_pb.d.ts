@@ -213,6 +213,13 @@ export declare type Coordinator = Message<"clusterduck.v1.Coordinator"> & {
    * @generated from field: uint32 feature_level = 11;
    */
   featureLevel: number;
+
+  /**
+   * Where it serves the Redis Sentinel protocol; empty if it does not.
+   *
+   * @generated from field: string sentinel_address = 12;
+   */
+  sentinelAddress: string;
 };
 
 /**
@@ -2056,6 +2063,13 @@ export declare type CheckFailoverResponse = Message<"clusterduck.v1.CheckFailove
    * @generated from field: repeated clusterduck.v1.ReadinessItem items = 6;
    */
   items: ReadinessItem[];
+
+  /**
+   * The nodes that an agent would fence without a lease, as far as the agents have reported.
+   *
+   * @generated from field: repeated string guarded_nodes = 7;
+   */
+  guardedNodes: string[];
 };
 
 /**
@@ -2442,6 +2456,13 @@ export declare type Agent = Message<"clusterduck.v1.Agent"> & {
    * @generated from field: repeated clusterduck.v1.NodeRef at_old_address = 17;
    */
   atOldAddress: NodeRef[];
+
+  /**
+   * It is connected, and serves the Redis Sentinel protocol.
+   *
+   * @generated from field: bool serves_sentinel = 18;
+   */
+  servesSentinel: boolean;
 };
 
 /**

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { matchesGlob } from "./pattern.js";
+import { matchesGlob } from "./glob.js";
 
 test("glob patterns match as in Redis", () => {
   for (const [pattern, ...texts] of [
