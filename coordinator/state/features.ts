@@ -137,6 +137,10 @@ export const SINCE = {
   stripPrefix: 20,
   /** The condition of a coordinator's certificate may say why its renewal fails. */
   renewalProblems: 20,
+  /** A node records that its container is stopped, which keeps it down whatever responds at its address. */
+  stoppedContainers: 20,
+  /** A host drain stores its drain timeout, and old nginx workers get more time to finish HTTP requests. */
+  drainTimeouts: 20,
 } as const;
 
 export type Feature = keyof typeof SINCE;

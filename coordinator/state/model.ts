@@ -206,6 +206,8 @@ export type NodeRecord = {
   readonly source: NodeSource;
   /** The agent that declared the node, if `source` is "agent". */
   readonly declaredBy: string | null;
+  /** That agent reports that the node's container is stopped, so another program may have its address. */
+  readonly isStopped?: true;
   /** The index of the entry that added the node. It distinguishes a re-added node from its predecessor. */
   readonly epoch: number;
   readonly state: NodeState;
@@ -267,6 +269,8 @@ export type HostDrain = {
   readonly reason: string;
   /** When the drain expires. Null if it lasts until an operator ends it. */
   readonly untilMs: number | null;
+  /** How long to wait for requests that no proxy counts. Absent for the default. */
+  readonly drainTimeoutMs?: number;
   /** Primaries that still need a switchover, each with what prevents it (empty if no obstacle is known). */
   readonly waiting: Readonly<Record<NodeKey, string>>;
 };

@@ -640,6 +640,13 @@ export declare type DeclaredNode = Message<"clusterduck.v1.DeclaredNode"> & {
    * @generated from field: repeated string tags = 3;
    */
   tags: string[];
+
+  /**
+   * The node's container is stopped, so whatever responds at its address is another program.
+   *
+   * @generated from field: bool is_stopped = 4;
+   */
+  isStopped: boolean;
 };
 
 /**
@@ -835,6 +842,13 @@ export declare type Heartbeat = Message<"clusterduck.v1.Heartbeat"> & {
    * @generated from field: clusterduck.v1.RefusedConsulWrites refused_consul_writes = 11;
    */
   refusedConsulWrites?: RefusedConsulWrites | undefined;
+
+  /**
+   * Unset from older agents.
+   *
+   * @generated from field: clusterduck.v1.DiscoveryUsage discovery_usage = 12;
+   */
+  discoveryUsage?: DiscoveryUsage | undefined;
 };
 
 /**
@@ -842,6 +856,33 @@ export declare type Heartbeat = Message<"clusterduck.v1.Heartbeat"> & {
  * Use `create(HeartbeatSchema)` to create a new message.
  */
 export declare const HeartbeatSchema: GenMessage<Heartbeat>;
+
+/**
+ * What clients have read from an agent through DNS, its discovery API or its Consul API.
+ *
+ * @generated from message clusterduck.v1.DiscoveryUsage
+ */
+export declare type DiscoveryUsage = Message<"clusterduck.v1.DiscoveryUsage"> & {
+  /**
+   * The clusters that were queried in the last day.
+   *
+   * @generated from field: repeated string clusters = 1;
+   */
+  clusters: string[];
+
+  /**
+   * Nodes that have left rotation, but that a client may still have in its cache. Each is CLUSTER/ADDRESS.
+   *
+   * @generated from field: repeated string cached_nodes = 2;
+   */
+  cachedNodes: string[];
+};
+
+/**
+ * Describes the message clusterduck.v1.DiscoveryUsage.
+ * Use `create(DiscoveryUsageSchema)` to create a new message.
+ */
+export declare const DiscoveryUsageSchema: GenMessage<DiscoveryUsage>;
 
 /**
  * The writes, such as registrations, that an agent's read-only Consul API has refused since the agent started.

@@ -1695,6 +1695,13 @@ export declare type Restart = Message<"clusterduck.v1.Restart"> & {
    * @generated from field: google.protobuf.Timestamp ended_at = 13;
    */
   endedAt?: Timestamp | undefined;
+
+  /**
+   * Why requests that are shorter than the drain timeout may fail. Empty once the restart has ended.
+   *
+   * @generated from field: repeated string warnings = 14;
+   */
+  warnings: string[];
 };
 
 /**
@@ -2604,6 +2611,13 @@ export declare type DrainAgentRequest = Message<"clusterduck.v1.DrainAgentReques
    * @generated from field: string request_id = 6;
    */
   requestId: string;
+
+  /**
+   * How long to wait for requests that no proxy counts. Default: 30 s.
+   *
+   * @generated from field: optional double drain_timeout_ms = 7;
+   */
+  drainTimeoutMs?: number | undefined;
 };
 
 /**
@@ -2639,6 +2653,13 @@ export declare type DrainAgentResponse = Message<"clusterduck.v1.DrainAgentRespo
    * @generated from field: uint64 index = 4;
    */
   index: bigint;
+
+  /**
+   * Why requests that are shorter than the drain timeout may fail.
+   *
+   * @generated from field: repeated string warnings = 5;
+   */
+  warnings: string[];
 };
 
 /**

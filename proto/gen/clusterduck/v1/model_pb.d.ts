@@ -410,6 +410,13 @@ export declare type ProxyHealth = Message<"clusterduck.v1.ProxyHealth"> & {
    * @generated from field: clusterduck.v1.LeavingServers leaving = 7;
    */
   leaving?: LeavingServers | undefined;
+
+  /**
+   * After a reload, old workers close their connections after this time; 0 if they never do or it is unknown.
+   *
+   * @generated from field: double shutdown_timeout_ms = 8;
+   */
+  shutdownTimeoutMs: number;
 };
 
 /**
