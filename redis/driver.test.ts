@@ -85,3 +85,34 @@ for (const [change, before, after, password] of [
     assert.equal(await replica.getConfig("masterauth"), after);
     assert.equal(await replica.setMasterAuth(primary), false);
   });
+
+test("masterauth is repaired after a rotation, and the operator's own credentials stay", async (t) => {
+  const server = await startRedis();
+  atEnd(t, () => server.stop());
+  const admin = new Redis(server.port, "127.0.0.1");
+  atEnd(t, () => admin.disconnect());
+  await admin.call("ACL", "SETUSER", "duck", "on", ">new", ">spare", "+@all");
+  await admin.call("ACL", "SETUSER", "repl", "on", ">new", "+psync", "+replconf", "+ping");
+
+  for (const [password, before, after] of [
+    ["[new, old]", "duck:old", "duck:new"],
+    ["new", "duck:old", "duck:new"],
+    ["new", "duck:spare", "duck:spare"],
+    ["[new, old]", "repl:old", "repl:new"],
+    ["[new, old]", "repl:own", "repl:own"],
+    ["[new, old]", "deleted:old", "duck:new"],
+    ["new", ":", ":"],
+  ] as const) {
+    const yaml = `clusters: {cache: {type: redis, health_checks: [{type: info, username: duck, password: ${password}}]}}`;
+    const checks = parseConfigText(yaml, "test.yaml", {}).replicated.clusters.cache?.checks ?? [];
+    const driver = new RedisDriver({ addr: server.addr, checks, clock: systemClock, timeoutMs: null });
+    atEnd(t, () => driver.close());
+    const [user = "", secret = ""] = before.split(":");
+    await admin.call("CONFIG", "SET", "masteruser", user, "masterauth", secret);
+    await driver.status();
+
+    assert.equal(await driver.setMasterAuth(driver), before !== after, before);
+
+    assert.equal(`${await driver.getConfig("masteruser")}:${await driver.getConfig("masterauth")}`, after);
+  }
+});

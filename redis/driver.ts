@@ -3,7 +3,7 @@ import type { Clock } from "../common/async/clock.js";
 import type { CheckConfig } from "../common/config/model.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
 import { parseAddress } from "../common/model/address.js";
-import { endpointLoader } from "./endpoint.js";
+import { endpointLoader, isSameRedisUser } from "./endpoint.js";
 import { parseInfo } from "./info-text.js";
 import type { InfoFields } from "./info-text.js";
 import { ConnectionError, isHangUp } from "./resp/connection-error.js";
@@ -194,19 +194,34 @@ export class RedisDriver {
   }
 
   /**
-   * Sets `masterauth` to the password that the primary accepts, unless the operator has set other credentials.
-   * Best effort. Resolves to whether it changed.
+   * Sets `masterauth` to the health check's password that the primary accepts. The operator's own password stays if it
+   * works or belongs to another user. Best effort. Resolves to whether it changed.
+   * @param primary This driver itself for the primary, which needs the password once it is demoted.
    */
   async setMasterAuth(primary: RedisDriver): Promise<boolean> {
     try {
       const { username = "", passwords } = await endpointLoader(this.#options.checks, this.addr)();
-      const password = await primary.#findAcceptedPassword(passwords);
-      if (password === undefined) return false;
-      const current = await this.getConfig("masterauth");
-      if (current === password || (current !== "" && !passwords.includes(current))) return false;
-      await this.setConfig("masteruser", username);
-      await this.setConfig("masterauth", password);
-      return true;
+      if (passwords.length === 0) return false;
+      const [masteruser, current] = await Promise.all([
+        this.getConfig("masteruser"),
+        this.getConfig("masterauth"),
+      ]);
+      // An empty value cannot become outdated, and a demotion sets it.
+      if (current === "" && primary === this) return false;
+      const isManaged = current === "" || passwords.includes(current);
+      const isCheckUser = current === "" || isSameRedisUser(masteruser, username);
+      if (!isManaged && !isCheckUser) return false;
+      // A rotation may have removed the current password from the check already.
+      const candidates = isManaged ? passwords : [current, ...passwords];
+      for (const user of isCheckUser ? [username] : [masteruser, username]) {
+        const password = await primary.#findAcceptedPassword(user, candidates);
+        if (password === undefined) continue;
+        if (password === current && isSameRedisUser(user, masteruser)) return false;
+        await this.setConfig("masteruser", user);
+        await this.setConfig("masterauth", password);
+        return true;
+      }
+      return false;
     } catch {
       return false;
     }
@@ -223,15 +238,21 @@ export class RedisDriver {
   }
 
   /**
-   * Which of the configured passwords the server accepts now, or undefined if it needs none. An open connection stays
-   * authenticated when the password changes, so this takes a new one.
+   * The first of the passwords that the server accepts now. Undefined if it needs none or rejects all. An open
+   * connection stays authenticated when the password changes, so this takes a new one.
    */
-  async #findAcceptedPassword(passwords: readonly string[]): Promise<string | undefined> {
+  async #findAcceptedPassword(user: string, passwords: readonly string[]): Promise<string | undefined> {
     if (passwords.every((each) => each === this.#connection?.password)) return passwords[0];
-    const fresh = new RedisDriver({ ...this.#options, onLoss: ignore });
+    const load = endpointLoader(this.#options.checks, this.addr);
+    const login = { username: user || undefined, passwords, database: 0, isBrief: true };
+    const fresh = new RedisDriver(this.#options);
+    fresh.#connection = new RedisConnection(async () => ({ ...(await load()), ...login }), ignore);
     try {
-      await fresh.info();
-      return fresh.#connection?.password;
+      await fresh.#request("AUTH", (connection) => connection.open().then(() => null), "deadline");
+      return fresh.#connection.password;
+    } catch (thrown) {
+      if (replyErrorOf(thrown).startsWith("WRONGPASS")) return undefined;
+      throw thrown;
     } finally {
       fresh.close();
     }

@@ -40,3 +40,8 @@ export function endpointLoader(checks: readonly CheckConfig[], addr: string): ()
     isBrief: false,
   });
 }
+
+/** An empty or absent name means Redis's default user. */
+export function isSameRedisUser(one: string | undefined, other: string | undefined): boolean {
+  return (one || "default") === (other || "default");
+}

@@ -93,10 +93,10 @@ export class Executor {
           this.#attach(view, server, action.isConfirmed ? caller : null),
         );
       case "authenticate": {
-        const driver = observer.driverOf(action.addr);
+        const primary = observer.driverOf(view.record?.to ?? "");
         observer.noteAttempt(action.addr, { authenticatedMs: view.nowMs });
-        if (await driver.setMasterAuth(observer.driverOf(view.record?.to ?? "")))
-          await driver.persistConfig();
+        for (const driver of [observer.driverOf(action.addr), primary])
+          if (await driver.setMasterAuth(primary)) await driver.persistConfig();
         return;
       }
       default:
