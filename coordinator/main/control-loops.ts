@@ -22,6 +22,9 @@ import { Declarations } from "../fleet/declarations.js";
 import { realDisk } from "../log/storage/disk.js";
 import { MeasurementStore } from "../measurements/measurement-store.js";
 import { MeasurementUpkeep } from "../measurements/upkeep.js";
+import type { MemberClients } from "../members/member-clients.js";
+import type { CoordinatorProber } from "../readiness/coordinator-checks.js";
+import { probeFromThisHost } from "../readiness/host-probe.js";
 import { Readiness } from "../readiness/readiness.js";
 import { primariesSource } from "../sentinel/primaries-source.js";
 import { RedisClusters } from "../sentinel/redis-clusters.js";
@@ -52,6 +55,7 @@ export type ControlLoops = {
 
 /** What the loops need from the services of a tier member. */
 export type TierHooks = {
+  readonly clients: Pick<MemberClients, "to">;
   /** Call this when this coordinator's votes on these nodes were recomputed. */
   readonly voted: (nodes: readonly NodeRef[]) => void;
   /** On the leader, the presence of another coordinator. */
@@ -166,6 +170,7 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers): 
   closers.add(() => fences.close());
   closers.add(servePlannedStops({ fleet, failovers, isLeader: () => log.leadership().isLeader }));
   const readiness = new Readiness({
+    coordinators: coordinatorProber(parts),
     replica,
     log,
     fleet,
@@ -213,6 +218,26 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers): 
     failovers,
     readiness,
     redisClusters,
+  };
+}
+
+/** Longer than the other coordinator waits for a Redis server. */
+const PROBE_TIMEOUT_MS = 3_500;
+
+function coordinatorProber({ options, opened, tier }: ControlLoopOptions): CoordinatorProber {
+  const { id: ownId, dataDir } = options.file.config.coordinator;
+  const { replica, watch } = opened;
+  return {
+    members: () => [
+      { id: ownId, state: "answers" },
+      ...(tier() === null ? [] : watch.members().filter(({ isSelf }) => !isSelf)),
+    ],
+    probe: (id, cluster, signal) => {
+      const other = id === ownId ? undefined : tier()?.clients.to(id);
+      return other === undefined
+        ? probeFromThisHost(cluster, { state: replica.state, dataDir, clock: options.clock, signal })
+        : other.probeCluster({ cluster }, { signal, timeoutMs: PROBE_TIMEOUT_MS });
+    },
   };
 }
 

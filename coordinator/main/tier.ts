@@ -16,6 +16,7 @@ import { introduceHandler } from "../members/introduction.js";
 import { MembershipReconciler } from "../members/membership-reconciler.js";
 import { VoteReceiver } from "../decide/loop/vote-receiver.js";
 import { VoteSender } from "../decide/loop/vote-sender.js";
+import { probeFromThisHost } from "../readiness/host-probe.js";
 import { enrollService } from "../setup/enroll-service.js";
 import type { ReportedProxies } from "../decide/loop/vote-receiver.js";
 import type { Closers } from "./closers.js";
@@ -112,6 +113,12 @@ export async function startTier(parts: TierOptions, closers: Closers): Promise<T
       }),
       challenge: async () => passphrase.challenge(),
       join: (request, context) => handleJoin(joinOptions, request, context),
+      probeCluster: async ({ cluster }, { signal }) => {
+        // The leader may have just changed the password in the configuration.
+        await replica.readBarrier();
+        const { dataDir } = options.file.config.coordinator;
+        return probeFromThisHost(cluster, { state: replica.state, dataDir, clock, signal });
+      },
     },
     ["member"],
   );
@@ -128,6 +135,7 @@ export async function startTier(parts: TierOptions, closers: Closers): Promise<T
   });
   closers.add(() => server.close());
   return {
+    clients,
     voted: (nodes) => sender.onVoted(nodes),
     presenceOf: (member) => receiver.presenceOf(member),
     fileTroubles: () => receiver.fileTroubles(),

@@ -79,6 +79,7 @@ export function bootstrapTierService(id: string, overrides: BootstrapHandlers = 
     introduce: notYet,
     challenge: notYet,
     join: notYet,
+    probeCluster: notYet,
     forwardCall: notYet,
     report: async function* () {
       await notYet();

@@ -1,14 +1,18 @@
 import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
+import { failoverPolicyOf } from "../state/failover/primary.js";
 import { clusterConfig, clusterNodes } from "../state/state.js";
 import { buildChecklist } from "./checklist.js";
 import type { Checklist, ChecklistSources } from "./checklist.js";
+import { checkCoordinators } from "./coordinator-checks.js";
+import type { CoordinatorProber } from "./coordinator-checks.js";
 import { inspectCluster } from "./inspect.js";
 import type { Inspection } from "./inspect.js";
 import type { CheckName, ReadinessItem } from "./item.js";
 
 export type MonitorOptions = ChecklistSources & {
+  readonly coordinators: CoordinatorProber;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Aborting it closes the connections to Redis. */
@@ -39,6 +43,9 @@ export class ClusterMonitor {
   #queue: Promise<unknown> = Promise.resolve();
   #inspection: Inspection | undefined;
   #inspectAtMs = 0;
+  /** The IDs and states of the coordinators at the last evaluation. A change causes an inspection. */
+  #members = "";
+  #coordinatorItems: readonly ReadinessItem[] = [];
   #retryDeniedAtMs = 0;
   /** When each check with a grace period began to find its problem. */
   readonly #foundAtMs = new Map<CheckName, number>();
@@ -109,13 +116,19 @@ export class ClusterMonitor {
       throw new ClusterduckError("NOT_FOUND", `Cluster "${this.#cluster}" was removed`);
     const addrs = clusterNodes(replica.state, cluster.name).map(({ addr }) => addr);
     const startMs = clock.monotonicMs();
+    const members = JSON.stringify(this.#options.coordinators.members(), ["id", "state"]);
+    if (members !== this.#members) this.#inspectAtMs = 0;
+    this.#members = members;
     let inspection = this.#inspection;
     if (inspection === undefined || isForced || startMs >= this.#inspectAtMs || !covers(inspection, addrs)) {
       const retriesDenied = isForced || startMs >= this.#retryDeniedAtMs || this.#hasServerProblem();
       if (retriesDenied) this.#retryDeniedAtMs = startMs + RETRY_DENIED_MS;
       this.#inspectAtMs = startMs + INSPECT_MS.healthy;
       const earlier = retriesDenied ? undefined : inspection;
-      inspection = await inspectServers(addrs, { checks: cluster.checks, clock, signal, earlier });
+      [inspection, this.#coordinatorItems] = await Promise.all([
+        inspectServers(addrs, { checks: cluster.checks, clock, signal, earlier }),
+        checkCoordinators(cluster.name, failoverPolicyOf(replica.state, cluster.name), this.#options),
+      ]);
       this.#inspection = inspection;
     }
     let checklist = await buildChecklist(cluster, inspection, this.#options);
@@ -124,8 +137,10 @@ export class ClusterMonitor {
       await clock.sleep(EVALUATE_MS.withProblem, signal);
       checklist = await buildChecklist(cluster, inspection, this.#options);
     }
+    checklist = { ...checklist, items: [...checklist.items, ...this.#coordinatorItems] };
     this.#updateProblems(checklist.items.filter(({ isInStatus }) => isInStatus));
-    if (this.#hasServerProblem() || inspection.uninspected.length > 0)
+    const hasCoordinatorProblem = this.#coordinatorItems.some(({ isInStatus }) => isInStatus);
+    if (this.#hasServerProblem() || hasCoordinatorProblem || inspection.uninspected.length > 0)
       this.#inspectAtMs = Math.min(this.#inspectAtMs, startMs + INSPECT_MS.withProblem);
     this.#schedule(this.#foundAtMs.size > 0 ? EVALUATE_MS.withProblem : EVALUATE_MS.healthy);
     return checklist;
@@ -143,7 +158,7 @@ export class ClusterMonitor {
   }
 
   #hasServerProblem(): boolean {
-    return this.#problems.some(({ check }) => !CHECKS_WITH_GRACE.has(check));
+    return this.#problems.some(({ check }) => !CHECKS_WITH_GRACE.has(check) && check !== "coordinators");
   }
 }
 

@@ -5,7 +5,7 @@ import type { Clock } from "../../common/async/clock.js";
 import type { CheckConfig } from "../../common/config/model.js";
 import { raceDeadline } from "../../common/async/deadline.js";
 import { messageOf } from "../../common/errors.js";
-import { endpointLoader } from "../../redis/endpoint.js";
+import { endpointLoader, isSameRedisUser } from "../../redis/endpoint.js";
 import { parseInfo } from "../../redis/info-text.js";
 import type { InfoFields } from "../../redis/info-text.js";
 import { ConnectionError } from "../../redis/resp/connection-error.js";
@@ -112,7 +112,7 @@ async function inspectServer(
     );
     return { ...found, addr, user: endpoint.username ?? "default", endpoint, announcesOtherHost };
   } catch (thrown) {
-    return { addr, error: messageOf(thrown), isDenied: isRejection(thrown) };
+    return { addr, error: messageOf(thrown), isDenied: isLoginRejection(thrown) };
   }
 }
 
@@ -159,7 +159,9 @@ async function tryReplicationLogin(
     !isDenied(own.rights["CONFIG SET"]);
   const login =
     isManaged && peer.password !== undefined
-      ? { username: own.endpoint.username, passwords: [peer.password] }
+      ? masterauth === "" || isSameRedisUser(masteruser, own.endpoint.username)
+        ? { username: own.endpoint.username, passwords: [peer.password] }
+        : { username: masteruser || undefined, passwords: own.endpoint.passwords }
       : { username: masteruser || undefined, passwords: masterauth ? [masterauth] : [] };
   if (masterauth === undefined && own.info.get("master_link_status") === "up") return { kind: "accepted" };
   try {
@@ -173,18 +175,18 @@ async function tryReplicationLogin(
       return { kind: "accepted" };
     });
   } catch (thrown) {
-    return masterauth !== undefined && isRejection(thrown)
+    return masterauth !== undefined && isLoginRejection(thrown)
       ? { kind: "rejected", peer: peer.addr, error: messageOf(thrown) }
       : { kind: "unverified" };
   }
 }
 
-function isRejection(thrown: unknown): boolean {
+export function isLoginRejection(thrown: unknown): boolean {
   if (!(thrown instanceof ReplyError)) return false;
   return denialOf(thrown) !== null || /^WRONGPASS|invalid password/.test(thrown.message);
 }
 
-async function withConnection<Result>(
+export async function withConnection<Result>(
   endpoint: RedisEndpoint,
   { clock, signal }: InspectOptions,
   work: (connection: RedisConnection) => Promise<Result>,

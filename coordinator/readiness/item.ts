@@ -3,6 +3,7 @@
 /** Stable names: they appear in JSON output. */
 export type CheckName =
   | "connection"
+  | "coordinators"
   | "duplicates"
   | "start-fenced"
   | "mode"

@@ -106,6 +106,20 @@ test("a server problem is reported with the first inspection, and cleared within
   assert.deepEqual(problems(), []);
 });
 
+test("a new coordinator is checked at the next evaluation, and its problem clears within 10 s of the repair", async () => {
+  const { clock, world, problems } = await setUp();
+  await clock.advance(2_000);
+
+  world.coordinators["c2"] = "login";
+  await clock.advance(5_000);
+  assert.match(problems().join(), /^Coordinator c2 could not fail over as the leader: its password/);
+
+  world.coordinators["c2"] = "";
+  await clock.advance(10_000);
+  assert.deepEqual(problems(), []);
+  assert.deepEqual(world.inspections, [true, false, false]);
+});
+
 test("only the leader monitors, and only clusters with failover: auto", async () => {
   const { clock, world, problems, configure, setLeader, readiness } = await setUp();
   world.isEligible = false;
@@ -169,6 +183,8 @@ async function setUp() {
   await replica.propose({ type: "initialise", clusterId: "test" }, "test");
   await configure("auto");
   const world = {
+    /** What fails on each coordinator. */
+    coordinators: { c1: "" } as Record<string, string>,
     isEligible: true,
     hasUnconfirmedTerms: false,
     isConnected: true,
@@ -202,6 +218,13 @@ async function setUp() {
       sessions: () => [{ id: "a1", isConnected: world.isConnected } as AgentSession],
     },
     failovers: { assess },
+    coordinators: {
+      members: () => Object.keys(world.coordinators).map((id) => ({ id, state: "answers" })),
+      probe: async (id) => ({
+        servers: [{ addr: PRIMARY, runId: "a", failure: world.coordinators[id] ?? "", error: "WRONGPASS" }],
+        backupError: "",
+      }),
+    },
     log: {
       leadership: () => leadership,
       onLeadership: (listener) => {

@@ -1,13 +1,30 @@
 /** The backups of one host: ROOT/CLUSTER/TIME-SERVER-DATASET-KIND.rdb. A file gets that name once it is durable. */
 import { createHash } from "node:crypto";
-import { readdir, rename, rm } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { access, constants, lstat, readdir, rename, rm } from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
+import { messageOf } from "../../common/errors.js";
 import type { DatasetOrder } from "../../common/model/backup.js";
 import { syncDirectory } from "../../common/system/sync-directory.js";
 
 export const PARTIAL_BACKUP_SUFFIX = ".partial";
 /** Keeps file names below 255 bytes. */
 const SERVER_CHARS_MAX = 150;
+
+/** @param dir An agent's `state_dir` or a coordinator's `data_dir`. */
+export function backupRoot(dir: string): string {
+  return resolve(dir, "redis-backups");
+}
+
+/** Why no backup of the cluster could be created. Empty if one could. Writes nothing. */
+export async function backupFolderError(dir: string, cluster: string): Promise<string> {
+  // A backup creates missing folders, so the deepest path that exists decides.
+  for (const path of [join(backupRoot(dir), cluster), backupRoot(dir)]) {
+    if ((await lstat(path).catch(() => null)) === null) continue;
+    // With the slash, the call fails for anything but a folder.
+    return access(`${path}/`, constants.W_OK | constants.X_OK).then(() => "", messageOf);
+  }
+  return "";
+}
 
 /** The file of an earlier attempt whose result did not reach a leader. */
 export async function findBackup(folder: string, order: DatasetOrder): Promise<string | undefined> {

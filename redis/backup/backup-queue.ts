@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../common/async/clock.js";
 import type { CheckConfig } from "../../common/config/model.js";
@@ -9,7 +9,7 @@ import { isBackupRunning } from "../../common/model/backup.js";
 import type { BackupState, BackupUpdate, DatasetOrder } from "../../common/model/backup.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
-import { PARTIAL_BACKUP_SUFFIX, deletePartialBackups, pruneBackups } from "./backup-folder.js";
+import { PARTIAL_BACKUP_SUFFIX, backupRoot, deletePartialBackups, pruneBackups } from "./backup-folder.js";
 import { runBackupProcess } from "./backup-process.js";
 
 type BackupQueueOptions = {
@@ -46,7 +46,7 @@ export class BackupQueue {
 
   constructor(options: BackupQueueOptions) {
     this.#options = options;
-    this.#root = resolve(options.dir, "redis-backups");
+    this.#root = backupRoot(options.dir);
     this.#cleanup = deletePartialBackups(this.#root).catch(() => undefined);
   }
 

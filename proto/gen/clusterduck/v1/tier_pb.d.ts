@@ -530,6 +530,82 @@ export declare type ForwardCallResponse = Message<"clusterduck.v1.ForwardCallRes
 export declare const ForwardCallResponseSchema: GenMessage<ForwardCallResponse>;
 
 /**
+ * @generated from message clusterduck.v1.ProbeClusterRequest
+ */
+export declare type ProbeClusterRequest = Message<"clusterduck.v1.ProbeClusterRequest"> & {
+  /**
+   * @generated from field: string cluster = 1;
+   */
+  cluster: string;
+};
+
+/**
+ * Describes the message clusterduck.v1.ProbeClusterRequest.
+ * Use `create(ProbeClusterRequestSchema)` to create a new message.
+ */
+export declare const ProbeClusterRequestSchema: GenMessage<ProbeClusterRequest>;
+
+/**
+ * @generated from message clusterduck.v1.ProbeClusterResponse
+ */
+export declare type ProbeClusterResponse = Message<"clusterduck.v1.ProbeClusterResponse"> & {
+  /**
+   * @generated from field: repeated clusterduck.v1.ServerAccess servers = 1;
+   */
+  servers: ServerAccess[];
+
+  /**
+   * Why the coordinator could not store a backup; empty if it could.
+   *
+   * @generated from field: string backup_error = 2;
+   */
+  backupError: string;
+};
+
+/**
+ * Describes the message clusterduck.v1.ProbeClusterResponse.
+ * Use `create(ProbeClusterResponseSchema)` to create a new message.
+ */
+export declare const ProbeClusterResponseSchema: GenMessage<ProbeClusterResponse>;
+
+/**
+ * The result of one login to a Redis server.
+ *
+ * @generated from message clusterduck.v1.ServerAccess
+ */
+export declare type ServerAccess = Message<"clusterduck.v1.ServerAccess"> & {
+  /**
+   * @generated from field: string addr = 1;
+   */
+  addr: string;
+
+  /**
+   * From INFO; empty after a failure.
+   *
+   * @generated from field: string run_id = 2;
+   */
+  runId: string;
+
+  /**
+   * What failed: "files" (password or TLS), "connection" or "login". Empty on success.
+   *
+   * @generated from field: string failure = 3;
+   */
+  failure: string;
+
+  /**
+   * @generated from field: string error = 4;
+   */
+  error: string;
+};
+
+/**
+ * Describes the message clusterduck.v1.ServerAccess.
+ * Use `create(ServerAccessSchema)` to create a new message.
+ */
+export declare const ServerAccessSchema: GenMessage<ServerAccess>;
+
+/**
  * @generated from message clusterduck.v1.IntroduceRequest
  */
 export declare type IntroduceRequest = Message<"clusterduck.v1.IntroduceRequest"> & {
@@ -829,6 +905,16 @@ export declare const TierService: GenService<{
     methodKind: "unary";
     input: typeof JoinRequestSchema;
     output: typeof JoinResponseSchema;
+  },
+  /**
+   * Tests whether this coordinator could manage a Redis cluster as the leader. Changes nothing.
+   *
+   * @generated from rpc clusterduck.v1.TierService.ProbeCluster
+   */
+  probeCluster: {
+    methodKind: "unary";
+    input: typeof ProbeClusterRequestSchema;
+    output: typeof ProbeClusterResponseSchema;
   },
 }>;
 
