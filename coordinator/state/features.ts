@@ -141,6 +141,8 @@ export const SINCE = {
   stoppedContainers: 20,
   /** A host drain stores its drain timeout, and old nginx workers get more time to finish HTTP requests. */
   drainTimeouts: 20,
+  /** Paths of certificates may contain any character, and are quoted in the proxies' files. */
+  quotedPaths: 20,
 } as const;
 
 export type Feature = keyof typeof SINCE;
