@@ -572,7 +572,7 @@ export declare type Node = Message<"clusterduck.v1.Node"> & {
 
   /**
    * The rule that determined `rotation`: "state", "certain", "new", "standby", "budget", "pace", "panic", "damping", or
-   * the kind of override.
+   * the kind of override. Also "weight", "attribute", "backup" and "unchecked", which describe what the proxies do.
    *
    * @generated from field: string rotation_rule = 18;
    */
@@ -2994,6 +2994,13 @@ export declare type ReloadBalancerRequest = Message<"clusterduck.v1.ReloadBalanc
    * @generated from field: string name = 1;
    */
   name: string;
+
+  /**
+   * How long to wait for the proxies' results. With 0, the reload is only requested.
+   *
+   * @generated from field: uint32 wait_ms = 2;
+   */
+  waitMs: number;
 };
 
 /**
@@ -3006,6 +3013,12 @@ export declare const ReloadBalancerRequestSchema: GenMessage<ReloadBalancerReque
  * @generated from message clusterduck.v1.ReloadBalancerResponse
  */
 export declare type ReloadBalancerResponse = Message<"clusterduck.v1.ReloadBalancerResponse"> & {
+  /**
+   * Empty without wait_ms.
+   *
+   * @generated from field: repeated clusterduck.v1.ProxyReload proxies = 1;
+   */
+  proxies: ProxyReload[];
 };
 
 /**
@@ -3013,6 +3026,39 @@ export declare type ReloadBalancerResponse = Message<"clusterduck.v1.ReloadBalan
  * Use `create(ReloadBalancerResponseSchema)` to create a new message.
  */
 export declare const ReloadBalancerResponseSchema: GenMessage<ReloadBalancerResponse>;
+
+/**
+ * @generated from message clusterduck.v1.ProxyReload
+ */
+export declare type ProxyReload = Message<"clusterduck.v1.ProxyReload"> & {
+  /**
+   * @generated from field: string target = 1;
+   */
+  target: string;
+
+  /**
+   * reloaded, unverified (the proxy cannot be queried), skipped (reload: none), failed or unconfirmed.
+   *
+   * @generated from field: string result = 2;
+   */
+  result: string;
+
+  /**
+   * @generated from field: string error = 3;
+   */
+  error: string;
+
+  /**
+   * @generated from field: repeated string warnings = 4;
+   */
+  warnings: string[];
+};
+
+/**
+ * Describes the message clusterduck.v1.ProxyReload.
+ * Use `create(ProxyReloadSchema)` to create a new message.
+ */
+export declare const ProxyReloadSchema: GenMessage<ProxyReload>;
 
 /**
  * @generated from message clusterduck.v1.RollBackBalancerRequest

@@ -412,6 +412,13 @@ export declare type ProxyHealth = Message<"clusterduck.v1.ProxyHealth"> & {
   leaving?: LeavingServers | undefined;
 
   /**
+   * What the proxy has refused or does not use, although it runs the wanted generation.
+   *
+   * @generated from field: repeated string faults = 9;
+   */
+  faults: string[];
+
+  /**
    * After a reload, old workers close their connections after this time; 0 if they never do or it is unknown.
    *
    * @generated from field: double shutdown_timeout_ms = 8;
