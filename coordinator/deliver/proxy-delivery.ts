@@ -79,7 +79,7 @@ export class ProxyDelivery {
   /** Takes the same generation with the new leader's fencing token, and resends it if it is not confirmed. */
   onElected(bundle: Bundle): void {
     if (this.#wanted?.generation === bundle.generation) this.#wanted = bundle;
-    if (!this.#hasConverged) this.resend();
+    if (!this.#hasConverged || !this.#isReachable) this.resend();
   }
 
   /** The agent has reconnected. Skips the update if its Hello reported the wanted generation. */
@@ -117,6 +117,10 @@ export class ProxyDelivery {
   onOutcome(outcome: ApplyOutcome): void {
     if (this.#isClosed) return;
     this.storeReport(outcome);
+    const isOtherApplied = ![outcome.wantedGeneration, outcome.appliedGeneration].includes(
+      this.wantedGeneration,
+    );
+    if (this.#hasConverged && isOtherApplied) return this.#onReplaced();
     // Ignore the outcome of an older update, because a newer one is in flight.
     if (this.#wanted === null || outcome.wantedGeneration !== this.#wanted.generation) return;
     this.#isInFlight = false;
@@ -172,6 +176,15 @@ export class ProxyDelivery {
   close(): void {
     this.#isClosed = true;
     this.#cancelTimer();
+  }
+
+  /** Another coordinator has updated the proxy. It may have died before it could send the revert of that change. */
+  #onReplaced(): void {
+    this.#hasConverged = false;
+    this.#lagSinceMs = this.#options.clock.monotonicMs();
+    if (!this.#isInFlight) this.#dispatch();
+    // A follower cannot send, but the agent has just reported.
+    this.#isReachable = true;
   }
 
   #state(): ProxySyncStatus["state"] {

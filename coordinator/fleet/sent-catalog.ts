@@ -12,6 +12,7 @@ export class SentCatalog {
   readonly #agent: Pick<Declarer, "clusters">;
   /** What the agent has once `#unsent` is empty, and the whole catalog that it is a part of. */
   #last: { readonly sent: Catalog; readonly all: Catalog } | null = null;
+  #lastIndex = -1;
   /** The remaining messages of the current update. */
   #unsent: AgentResponse[] = [];
 
@@ -23,17 +24,20 @@ export class SentCatalog {
 
   /** The next message that updates the agent to the part of `all` that it may access. Null if it is up to date. */
   next(position: FencingToken, all: Catalog): AgentResponse | null {
-    if (this.#unsent.length === 0 && all !== this.#last?.all) {
+    const isNewer = position.index > this.#lastIndex;
+    if (this.#unsent.length === 0 && (isNewer || all !== this.#last?.all)) {
       const sent =
         this.#agent.clusters === undefined
           ? all
           : new Map([...all].filter(([cluster]) => mayAccessCluster(this.#agent, cluster)));
       const isKnown =
         this.#last === null && this.#knownDigest !== "" && catalogDigest(sent) === this.#knownDigest;
-      // The agent may have discarded its catalog since its hello. The empty update restores it.
-      this.#unsent = isKnown
-        ? [{ message: { case: "catalog", value: emptyCatalogUpdate(position) } }]
-        : [...cachedUpdate(position, this.#last?.sent ?? null, sent)];
+      this.#unsent = isKnown ? [] : [...cachedUpdate(position, this.#last?.sent ?? null, sent)];
+      // The empty update restores a catalog that the agent has discarded since its hello, or has replaced with another
+      // coordinator's change that was reverted since.
+      if (this.#unsent.length === 0 && isNewer)
+        this.#unsent.push({ message: { case: "catalog", value: emptyCatalogUpdate(position) } });
+      this.#lastIndex = position.index;
       this.#last = { sent, all };
     }
     return this.#unsent.shift() ?? null;

@@ -15,7 +15,7 @@ test("an agent receives the full lists once, then only changes, and nothing that
 
   assert.deepEqual(nextUpdate(fresh, ALL), { isFull: true, changed: ["web", "shop"], removed: [] });
   assert.equal(nextUpdate(fresh, ALL), null);
-  assert.equal(nextUpdate(returning, ALL), null);
+  assert.deepEqual(nextUpdate(returning, ALL), { isFull: false, changed: [], removed: [] });
   for (const sent of [fresh, returning])
     assert.deepEqual(nextUpdate(sent, new Map([["web", nodes("10.0.0.1:80")]])), {
       isFull: false,

@@ -14,11 +14,15 @@ export interface ServicesSource {
   readonly onChange: (listener: () => void) => () => void;
 }
 
-/** Tracks the service lists sent on one stream, so that the agent receives only changes. */
+/**
+ * Tracks the service lists sent on one stream, so that the agent receives only changes. Unchanged lists are confirmed
+ * at a newer log index with an empty update, because another coordinator may have sent a change that was reverted since.
+ */
 export class SentServices {
   /** What the agent has. Null if it needs the full lists, undefined before the first call of `next`. */
   #lastSent: Services | null | undefined;
   #lastUnfiltered: Services | null = null;
+  #lastIndex = -1;
   readonly #knownDigest: string;
   readonly #agent: Pick<Declarer, "clusters">;
 
@@ -30,16 +34,18 @@ export class SentServices {
 
   /** Builds the message that updates the agent to the part of `all` that it may access. Null if it is up to date. */
   next(position: FencingToken, all: Services): AgentResponse | null {
-    if (all === this.#lastUnfiltered) return null;
+    const isNewer = position.index > this.#lastIndex;
+    if (all === this.#lastUnfiltered && !isNewer) return null;
+    this.#lastIndex = position.index;
     this.#lastUnfiltered = all;
     const services = this.#accessibleServices(all);
     // When a coordinator stops, thousands of agents reconnect that are already up to date.
     if (this.#lastSent === undefined)
       this.#lastSent =
         this.#knownDigest !== "" && servicesDigest(services) === this.#knownDigest ? services : null;
-    const response = cachedResponse(position, this.#lastSent, services);
+    const { response, hasChanges } = cachedUpdate(position, this.#lastSent, services);
     this.#lastSent = services;
-    return response;
+    return hasChanges || isNewer ? response : null;
   }
 
   #accessibleServices(all: Services): Services {
@@ -48,26 +54,20 @@ export class SentServices {
   }
 }
 
+type Update = { readonly index: number; readonly response: AgentResponse; readonly hasChanges: boolean };
+
 /** Thousands of agents need the same diff, so it is encoded once. Keys: the new services, then the previous ones. */
-const responseCache = new WeakMap<
-  Services,
-  WeakMap<object, { readonly index: number; readonly response: AgentResponse | null }>
->();
+const responseCache = new WeakMap<Services, WeakMap<object, Update>>();
 const NO_SERVICES = {};
 
-function cachedResponse(
-  position: FencingToken,
-  before: Services | null,
-  after: Services,
-): AgentResponse | null {
+function cachedUpdate(position: FencingToken, before: Services | null, after: Services): Update {
   const byPrevious = responseCache.get(after) ?? new WeakMap();
   responseCache.set(after, byPrevious);
   const cached = byPrevious.get(before ?? NO_SERVICES);
-  if (cached?.index === position.index) return cached.response;
+  if (cached?.index === position.index) return cached;
   const value = encodeServices(position, before, after);
-  const response = hasServiceChanges(value)
-    ? markShared<AgentResponse>({ message: { case: "services", value } })
-    : null;
-  byPrevious.set(before ?? NO_SERVICES, { index: position.index, response });
-  return response;
+  const response = markShared<AgentResponse>({ message: { case: "services", value } });
+  const update = { index: position.index, response, hasChanges: hasServiceChanges(value) };
+  byPrevious.set(before ?? NO_SERVICES, update);
+  return update;
 }
