@@ -49,3 +49,8 @@ export function hasRoleCheck(cluster: Pick<ClusterConfig, "checks"> | undefined)
 export function hasRoles(cluster: Pick<ClusterConfig, "type" | "checks">): boolean {
   return CLUSTER_TYPES[cluster.type].hasRoles || hasRoleCheck(cluster);
 }
+
+/** Like `hasRoles()`, but also true for a Redis check in a cluster of another type. */
+export function mayReportRoles(cluster: Pick<ClusterConfig, "type" | "checks">): boolean {
+  return hasRoles(cluster) || cluster.checks.some(({ type }) => type === "basic" || type === "info");
+}

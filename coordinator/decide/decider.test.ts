@@ -188,7 +188,11 @@ test("reports on a removed node do not count after it is added again", () => {
 });
 
 test("a healthy node that stops reporting its role keeps that role, and causes no decision", () => {
-  const { see, until } = fixture({ record: { role: "primary" }, startMs: LATER_MS });
+  const { see, until } = fixture({
+    cluster: { type: "redis" },
+    record: { role: "primary" },
+    startMs: LATER_MS,
+  });
 
   see(OWN, PASSED, LATER_MS);
   see(OWN, PASSED, LATER_MS + 1_000, 2);

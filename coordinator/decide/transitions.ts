@@ -1,4 +1,5 @@
 /** Derives from the votes on a node what its committed record should be, and the transition that commits it. */
+import { mayReportRoles } from "../../common/config/cluster-types.js";
 import type { Transition } from "../../common/model/decision.js";
 import type { NodeState } from "../../common/model/node.js";
 import { isForeignNode } from "../state/failover/failovers.js";
@@ -44,9 +45,12 @@ export function desiredChange(
   const updatesIp = (to === "healthy" || to === "degraded") && allows(state, "resolvedIps");
   const ip = updatesIp ? chooseNodeIp(evidence, record.ip) : record.ip;
   const runId = to === "unknown" ? record.runId : reportedRunId;
-  const hasSymptoms =
-    clusterConfig(state, record.cluster)?.failover === "auto" && allows(state, "verifiedRouting");
+  const cluster = clusterConfig(state, record.cluster);
+  const hasSymptoms = cluster?.failover === "auto" && allows(state, "verifiedRouting");
   const symptom = hasSymptoms ? symptomOf(record, { to, runId }, evidence) : undefined;
+  // Nothing would update this role. A decision that was in flight while its check was removed may have committed it.
+  if (cluster !== undefined && !mayReportRoles(cluster) && allows(state, "checkedRoles"))
+    return { to, isConclusive, role: null, standby, ip, runId, symptom };
   // A Redis server keeps its last known role.
   return { to, isConclusive, role: role ?? record.role, standby, ip, runId, symptom };
 }
