@@ -647,6 +647,13 @@ export declare type DeclaredNode = Message<"clusterduck.v1.DeclaredNode"> & {
    * @generated from field: bool is_stopped = 4;
    */
   isStopped: boolean;
+
+  /**
+   * The values of secret environment variables that the attributes contain. Only admins may read them.
+   *
+   * @generated from field: repeated string secret_values = 5;
+   */
+  secretValues: string[];
 };
 
 /**
