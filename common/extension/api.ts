@@ -161,6 +161,8 @@ export type Clusters = {
   readonly [name: string]: {
     readonly name: string;
     readonly type: "redis" | "http" | "tcp" | "grpc";
+    /** Absent until all coordinators are upgraded. */
+    readonly tags?: readonly string[];
     /** All nodes, sorted by address. */
     readonly nodes: readonly ProxiedNode[];
     /** The nodes in rotation. */
@@ -180,4 +182,8 @@ export type ProxiedNode = {
   /** Whether the node is in rotation, draining or out of rotation. */
   readonly place: "in" | "draining" | "out";
   readonly active: boolean;
+  /** Only the node that gets the writes is `primary`. Absent until all coordinators are upgraded. */
+  readonly role?: "primary" | "replica" | null;
+  /** The cluster's tags, the node's own, and its role. Absent until all coordinators are upgraded. */
+  readonly tags?: readonly string[];
 };

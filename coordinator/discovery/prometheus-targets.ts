@@ -3,7 +3,7 @@ import type { ClusterConfig } from "../../common/config/model.js";
 import { publicAttributes } from "../../common/config/public-attributes.js";
 import { parseAddress } from "../../common/model/address.js";
 import { effectiveTags, ownTags } from "../../common/model/tags.js";
-import { currentPrimary } from "../state/failover/primary.js";
+import { currentPrimary, publishedRoleOf } from "../state/failover/primary.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import { clusterNodes, isActive } from "../state/state.js";
 
@@ -28,12 +28,10 @@ export function* targetGroupsOf(
   { isGuest, localAgentOf }: Options,
 ): Generator<TargetGroup> {
   const primary = currentPrimary(state, cluster.name);
-  // A dead primary keeps its last role in the state, and must not be listed beside its successor.
-  const writer = primary?.isServing === true ? primary.node.addr : null;
   for (const node of clusterNodes(state, cluster.name)) {
     const address = parseAddress(node.addr);
     if (address.kind === "unix") continue;
-    const role = node.addr === writer ? "primary" : node.role === "replica" ? "replica" : null;
+    const role = publishedRoleOf(node, primary);
     const tags = effectiveTags(cluster, { tags: ownTags(node), role });
     const labels = {
       cluster: cluster.name,

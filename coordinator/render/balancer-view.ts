@@ -4,6 +4,9 @@ import { routedClustersOf } from "../../common/config/route-table.js";
 import type { Address } from "../../common/model/address.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import type { NodeAttributes, NodeRole, Rotation } from "../../common/model/node.js";
+import { nodeKey } from "../../common/model/node.js";
+import { effectiveTags, ownTags } from "../../common/model/tags.js";
+import { currentPrimary, publishedRoleOf } from "../state/failover/primary.js";
 import { primaryPatienceMs } from "../state/failover/patience.js";
 import { allows } from "../state/features.js";
 import type { NodeRecord, StateView } from "../state/model.js";
@@ -41,6 +44,8 @@ export type ClusterSlice = {
   readonly patienceMs?: number;
   /** How the health checks use TLS. Absent if they do not. */
   readonly checkedTls?: CheckedTls;
+  /** Only for templates, from feature level `templateTags` on. */
+  readonly tags?: readonly string[];
   /** Sorted by address. */
   readonly nodes: readonly NodeSlice[];
 };
@@ -51,6 +56,8 @@ export type NodeSlice = {
   readonly ip?: string;
   readonly attributes: NodeAttributes;
   readonly place: Rotation["place"];
+  /** As service discovery reports them. Set if the cluster slice has `tags`. */
+  readonly published?: { readonly role: NodeRole | null; readonly tags: readonly string[] };
 };
 
 /** The frontend that sends all its traffic to a cluster slice. A frontend with routes belongs to no slice. */
@@ -88,7 +95,15 @@ export function balancerView(state: StateView, balancer: BalancerConfig): Balanc
       continue;
     }
     nodes.sort((a, b) => (a.addr < b.addr ? -1 : 1));
-    const slice = { name: cluster, type: config.type, visibleRole: checkableRoleOf(config), nodes };
+    const slice = {
+      name: cluster,
+      type: config.type,
+      visibleRole: checkableRoleOf(config),
+      nodes,
+      ...(balancer.type === "template" &&
+        allows(state, "templateTags") &&
+        withTagsAndRoles(nodes, config, state)),
+    };
     const checkedTls = checkedTlsOf(config.checks);
     const patienceMs = primaryPatienceMs(state, cluster);
     clusterSlices.push(
@@ -105,6 +120,22 @@ export function balancerView(state: StateView, balancer: BalancerConfig): Balanc
     ...(!allows(state, "rewordedComments") && { hasLegacyComments: true }),
     ...(!allows(state, "alignedProxies") && { hasLegacySettings: true }),
     ...(!allows(state, "alignedProtocols") && { hasLegacyProtocols: true }),
+  };
+}
+
+function withTagsAndRoles(
+  nodes: readonly NodeSlice[],
+  cluster: ClusterConfig,
+  state: StateView,
+): Pick<ClusterSlice, "tags" | "nodes"> {
+  const primary = currentPrimary(state, cluster.name);
+  return {
+    tags: cluster.tags ?? [],
+    nodes: nodes.map((node) => {
+      const record = state.nodes.get(nodeKey({ cluster: cluster.name, addr: node.addr })) as NodeRecord;
+      const role = publishedRoleOf(record, primary);
+      return { ...node, published: { role, tags: effectiveTags(cluster, { tags: ownTags(record), role }) } };
+    }),
   };
 }
 

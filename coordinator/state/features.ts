@@ -143,6 +143,10 @@ export const SINCE = {
   drainTimeouts: 20,
   /** Paths of certificates may contain any character, and are quoted in the proxies' files. */
   quotedPaths: 20,
+  /** Templates see tags and roles, and cannot select by an unknown property. Both affect the generation. */
+  templateTags: 20,
+  /** Configurations and declared nodes record which of their values come from secret variables. */
+  secretVariables: 20,
 } as const;
 
 export type Feature = keyof typeof SINCE;

@@ -1,5 +1,5 @@
-import { Liquid, LiquidError } from "liquidjs";
-import type { Template } from "liquidjs";
+import { filters, Liquid, LiquidError } from "liquidjs";
+import type { Context, Template } from "liquidjs";
 
 import { routedFrontendsOf } from "../../../common/config/route-table.js";
 import { messageOf } from "../../../common/errors.js";
@@ -12,6 +12,7 @@ import type { BalancerView, ClusterSlice, NodeSlice } from "../balancer-view.js"
 import { renderErrorsOf } from "../problems.js";
 import type { Rendering } from "../rendering.js";
 import { hasControlCharacter } from "../text.js";
+import { CheckedContext, toleratesAbsence } from "./unknown-properties.js";
 
 /** Limits for a runaway template, which would block the coordinator. The memory limit is roughly in bytes. */
 const RENDER_MS_MAX = 500;
@@ -48,6 +49,15 @@ const DISABLED_FILTERS = [
   "date_to_long_string",
 ];
 for (const filter of DISABLED_FILTERS) liquid.unregisterFilter(filter);
+// Plain Liquid compares the whole list in `where: "tags", "seed"`, and selects nothing. Jekyll's mode searches it.
+for (const name of ["where", "reject", "find", "find_index", "has"]) {
+  const select = filters[name] as (...values: unknown[]) => unknown;
+  liquid.registerFilter(name, function (items: unknown, property: unknown, wanted: unknown) {
+    const opts = { ...liquid.options, jekyllWhere: property === "tags" && typeof wanted === "string" };
+    const context = Object.create(this.context, { opts: { value: opts } }) as Context;
+    return select.call({ ...this, context }, items, property, wanted);
+  });
+}
 
 /** Renders the user's Liquid templates. They see the first cluster as `cluster`, and all by name as `clusters`. */
 export function renderTemplate(view: BalancerView): Rendering {
@@ -67,12 +77,22 @@ export function renderTemplate(view: BalancerView): Rendering {
   const isSingleFile = typeof template === "string";
   const files: RenderedFile[] = [];
   for (const [file, source] of isSingleFile ? [["", template] as const] : Object.entries(template)) {
+    const subject = isSingleFile ? "template" : `template "${file}"`;
     try {
-      const text = String(liquid.renderSync(parseCached(source), scope));
+      const context = new CheckedContext(scope, liquid.options, { sync: true }, { liquid });
+      for (const cluster of values.filter(({ tags }) => tags !== undefined)) {
+        context.kinds.set(cluster, "cluster");
+        for (const node of cluster.nodes) context.kinds.set(node, "node");
+      }
+      const text = String(liquid.renderSync(parseCached(source), context));
+      for (const [property, message] of context.unknown) {
+        if (toleratesAbsence(source, property)) warnings.push(`${subject}: ${message}`);
+        else problems.push(`error in ${subject}: ${message}`);
+      }
       files.push({ role: "config", ...(isSingleFile ? {} : { name: file }), text });
     } catch (thrown) {
       const problem = thrown instanceof LiquidError ? thrown.message : messageOf(thrown);
-      problems.push(`error in template${isSingleFile ? "" : ` "${file}"`}: ${problem}`);
+      problems.push(`error in ${subject}: ${problem}`);
     }
   }
   if (problems.length > 0) return { kind: "refused", balancer: name, problems };
@@ -95,7 +115,7 @@ function parseCached(text: string): Template[] {
   return templates;
 }
 
-function clusterValue({ name, type, nodes }: ClusterSlice, warnings: string[]) {
+function clusterValue({ name, type, tags, nodes }: ClusterSlice, warnings: string[]) {
   const all = nodes.flatMap((node) => {
     try {
       return [nodeValue(node)];
@@ -104,7 +124,7 @@ function clusterValue({ name, type, nodes }: ClusterSlice, warnings: string[]) {
       return [];
     }
   });
-  return { name, type, nodes: all, active: all.filter(({ active }) => active) };
+  return { name, type, nodes: all, active: all.filter(({ active }) => active), ...(tags && { tags }) };
 }
 
 function nodeValue(node: NodeSlice) {
@@ -114,5 +134,5 @@ function nodeValue(node: NodeSlice) {
     address.kind === "tcp"
       ? { host: address.host, port: address.port, ip: node.ip ?? address.host }
       : { host: "", port: 0, ip: "", path: address.path };
-  return { addr, ...where, attributes, place, active: place === "in" };
+  return { addr, ...where, attributes, place, active: place === "in", ...node.published };
 }

@@ -54,6 +54,12 @@ export function currentPrimary(
   return last === undefined ? null : { node: last, isServing: false };
 }
 
+/** The role that other tools see. A dead primary keeps its role in the state, and must not appear beside its successor. */
+export function publishedRoleOf({ addr, role }: NodeRecord, primary: Primary | null): NodeRecord["role"] {
+  if (primary?.isServing === true && primary.node.addr === addr) return "primary";
+  return role === "replica" ? role : null;
+}
+
 /** With a check that has `roles`, the primary is the only claimant. Without any, it is the one that went down last. */
 function checkedPrimary(state: Pick<StateView, "nodes">, cluster: string): Primary | null {
   const [node, rival] = primaryClaimants(state, cluster);
