@@ -119,7 +119,7 @@ export class Agent {
       random,
       logger: logger.child("guard"),
       requestLeases: () => broadcast((session) => session.requestLease()),
-      onFenceChange: (node, change) => this.#fenceLog.onFenceChange(node, change),
+      onFenceChange: (node, change, isObserved) => this.#fenceLog.onFenceChange(node, change, isObserved),
       memories: new Map(Object.entries(state.fencing)),
       onMemoryChange: () => this.#saver.saveStateDurably(),
     });
@@ -241,11 +241,13 @@ export class Agent {
         const isRegistered = this.#findNode(nodeKey({ cluster, addr })) !== null;
         return { name, cluster, addr, phase, isRegistered };
       }),
-      fences: this.#fenceLog.stored.map(({ node, sinceMs, ...fence }) => ({
-        ...node,
-        since: new Date(sinceMs).toISOString(),
-        ...fence,
-      })),
+      fences: this.#fenceLog.stored
+        .filter(({ isObserved }) => isObserved !== true)
+        .map(({ node, sinceMs, ...fence }) => ({
+          ...node,
+          since: new Date(sinceMs).toISOString(),
+          ...fence,
+        })),
       sources: this.#sources.listings.map(({ name, nodes }) => ({ name, nodes: nodes?.length ?? 0 })),
       sourceProblems: this.#declaration.problems.flatMap(({ message, hint, needsOtherHosts }) =>
         needsOtherHosts === true ? [] : { message, hint },

@@ -63,28 +63,29 @@ export class FenceLog {
   }
 
   get fencedNodes(): readonly NodeRef[] {
-    return this.#open().map(({ node }) => node);
+    return this.#open().flatMap(({ node, isObserved }) => (isObserved === true ? [] : node));
   }
 
-  onFenceChange(node: NodeRef, change: FenceChange): void {
+  onFenceChange(node: NodeRef, change: FenceChange, isObserved = false): void {
     const key = nodeKey(node);
     const open = this.#open().find((entry) => nodeKey(entry.node) === key);
     if (change.kind === "released" && change.role === "primary") this.#primaries.add(key);
     else this.#primaries.delete(key);
-    if (change.kind === "fenced" && open === undefined) this.#begin(node, change.reason);
+    if (change.kind === "fenced" && open === undefined) this.#begin(node, change.reason, isObserved);
     if (change.kind === "released" && open !== undefined) this.#end(open, change.role);
   }
 
   /** Compares the log with the current state of all servers that the agent manages. */
-  observe(reports: readonly Pick<GuardedNode, "node" | "state" | "liveness">[]): void {
-    const states = new Map(reports.map(({ node, state }) => [nodeKey(node), state]));
-    for (const key of this.#primaries) if (!states.has(key)) this.#primaries.delete(key);
-    for (const { node, state, liveness } of reports)
+  observe(reports: readonly Pick<GuardedNode, "node" | "state" | "liveness" | "isObserved">[]): void {
+    const byNode = new Map(reports.map((report) => [nodeKey(report.node), report]));
+    for (const key of this.#primaries) if (!byNode.has(key)) this.#primaries.delete(key);
+    for (const { node, state, liveness, isObserved = false } of reports)
       if (state === "fenced" && liveness?.activity === "responsive" && this.#primaries.delete(nodeKey(node)))
-        this.#begin(node, "external");
+        this.#begin(node, "external", isObserved);
     const nowMs = this.#options.clock.monotonicMs();
     for (const entry of this.#open()) {
-      const state = states.get(nodeKey(entry.node));
+      const report = byNode.get(nodeKey(entry.node));
+      const state = report?.isObserved === entry.isObserved ? report?.state : undefined;
       if (state === undefined) this.#end(entry, "unknown");
       if (state === "unable") this.#end(entry, entry.durationMs < REJECTION_MS ? "primary" : "unknown");
       if (state !== "fenced") continue;
@@ -107,7 +108,7 @@ export class FenceLog {
     return this.#entries.filter(({ outcome }) => outcome === "fenced");
   }
 
-  #begin({ cluster, addr }: NodeRef, reason: FenceCause): void {
+  #begin({ cluster, addr }: NodeRef, reason: FenceCause, isObserved: boolean): void {
     const entries = this.#entries;
     if (entries.length >= MAX_LOGGED_FENCES) {
       const ended = entries.filter(({ outcome }) => outcome !== "fenced");
@@ -124,6 +125,7 @@ export class FenceLog {
       durationMs: 0,
       outcome: "fenced",
       isReported: false,
+      ...(isObserved ? { isObserved } : {}),
     });
     this.#save();
     this.#options.onChange();

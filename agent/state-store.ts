@@ -95,7 +95,9 @@ const fenceSchema = z.object({
   durationMs: z.number().nonnegative(),
   outcome: z.enum(FENCE_OUTCOMES).catch("unknown"),
   isReported: z.boolean(),
+  isObserved: z.literal(true).exactOptional(),
 });
+const guardSchema = z.object({ others: z.array(z.string()), peers: z.array(z.string()).exactOptional() });
 /** This schema is the migration step for agent state: a field that is added later needs a default here. */
 const stateSchema = z.object({
   version: z.literal(FORMAT),
@@ -111,9 +113,8 @@ const stateSchema = z.object({
       epoch: z.int(),
       clusterType: anyType<ClusterType>(),
       checks: z.array(checkSchema),
-      guard: z
-        .object({ others: z.array(z.string()), peers: z.array(z.string()).exactOptional() })
-        .exactOptional(),
+      guard: guardSchema.exactOptional(),
+      observedGuard: guardSchema.exactOptional(),
     }),
   ),
   /** `FencingMemory.runId` by node key. A separate field, because older agents read it here. */

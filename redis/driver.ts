@@ -25,6 +25,8 @@ export type DriverOptions = {
   /** Null waits indefinitely, so that commands stay queued for a server that is stopped. */
   readonly timeoutMs: number | null;
   readonly onLoss?: () => void;
+  /** Only commands that read are sent. All others succeed without reaching the server. */
+  readonly isDryRun?: boolean;
   /** Replaces the network in tests. */
   readonly connect?: ConnectRedis | undefined;
 };
@@ -36,6 +38,7 @@ export const ACL_HINT =
 const RECONNECTS_MAX = 2;
 /** Bounds the write pause of a restarted server if the process that fences it dies before lifting it. */
 const RESTART_PAUSE_MS = 1_000;
+const READ_COMMAND = /^(INFO|PING|CLIENT INFO|CONFIG GET)\b/;
 
 /**
  * Only the methods that read INFO open a connection. Commands use the connection of the last status and are never resent,
@@ -62,12 +65,14 @@ export class RedisDriver {
 
   /** Like `status`, but first increments the server's `failsafeQueries`. */
   async countedStatus(): Promise<ServerStatus> {
-    return parseStatus(await this.#info(RECONNECTS_MAX, true));
+    const fields = await this.#info(RECONNECTS_MAX, true);
+    const wouldCount = this.#options.isDryRun === true && fields.has("total_error_replies");
+    return { ...parseStatus(fields), ...(wouldCount ? { failsafeQueries: 0 } : {}) };
   }
 
   /** Increments `failsafeQueries`. Every user may send HELLO, and no client asks for protocol version 0. */
   countQuery(): void {
-    void this.#connection?.send("HELLO", ["0"]).catch(ignore);
+    if (this.#options.isDryRun !== true) void this.#connection?.send("HELLO", ["0"]).catch(ignore);
   }
 
   info(): Promise<InfoFields> {
@@ -288,7 +293,8 @@ export class RedisDriver {
     send: (connection: RedisSocket) => Promise<RedisReply>,
     timer: "after" | "deadline" = "after",
   ): Promise<RedisReply> {
-    const { clock, timeoutMs } = this.#options;
+    const { clock, timeoutMs, isDryRun = false } = this.#options;
+    if (isDryRun && !READ_COMMAND.test(command)) return "OK";
     const connection = this.#connection;
     if (connection === null) throw new ClusterduckError("UNREACHABLE", `Not connected to ${this.addr}`);
     const cancel =

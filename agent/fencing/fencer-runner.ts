@@ -52,6 +52,8 @@ export type FencerOptions = {
   readonly memory: FencingMemoryStore;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** `redis` only pretends to fence. */
+  readonly isObserved?: boolean;
   /** Called when the fencing report has changed, so that the leader gets it immediately. */
   readonly onChange: () => void;
   readonly onFenceChange: (change: FenceChange) => void;
@@ -86,7 +88,7 @@ export class FencerRunner {
   }
 
   report(): FencingReport {
-    const { redis, memory } = this.#options;
+    const { redis, memory, isObserved } = this.#options;
     const upstream = this.#options.upstream.sighting();
     return {
       state: this.#reportedState(),
@@ -95,12 +97,15 @@ export class FencerRunner {
       runId: this.runId,
       termsId: memory.savedTermsId(),
       ...(upstream === undefined ? {} : { upstream }),
+      ...(isObserved === true ? { isObserved } : {}),
     };
   }
 
   handle(event: FencerEvent): void {
     if (this.#isClosed) return;
-    const { clock, memory } = this.#options;
+    const { clock, memory, redis, isObserved } = this.#options;
+    // A leader that is back would lift the fence.
+    if (isObserved === true && event.kind === "granted") void redis.promote();
     const before = this.#state;
     const { state, effect } = stepFencer(before, event, clock.monotonicMs());
     this.#state = state;
@@ -254,7 +259,7 @@ export class FencerRunner {
   }
 
   #announce(before: FencerState, { phase, permit, status }: FencerState): void {
-    const { addr, logger, redis, onFenceChange } = this.#options;
+    const { addr, logger, redis, onFenceChange, isObserved = false } = this.#options;
     if (permit.renewedMs > before.permit.renewedMs && !this.#isLeaseLogged) {
       this.#isLeaseLogged = true;
       logger.info("guard.granted", { addr });
@@ -264,13 +269,14 @@ export class FencerRunner {
       (before.phase.kind !== "fencing" || before.phase.reason !== phase.reason)
     ) {
       this.#isLeaseLogged = false;
-      logger.warn("guard.fenced", { addr, why: REASONS[phase.reason] });
+      if (isObserved) logger.info("guard.would_fence", { addr, why: REASONS[phase.reason] });
+      else logger.warn("guard.fenced", { addr, why: REASONS[phase.reason] });
       if (!redis.hasExited) onFenceChange({ kind: "fenced", reason: phase.reason });
     }
     const isNewRole = status !== null && (phase.kind !== before.phase.kind || before.status === null);
     if (isNewRole && (phase.kind === "primary" || phase.kind === "replica"))
       onFenceChange({ kind: "released", role: phase.kind });
-    if (phase.kind === "primary" && before.phase.kind === "resuming")
+    if (phase.kind === "primary" && before.phase.kind === "resuming" && !isObserved)
       logger.info("guard.resumed", {
         addr,
         why: "all replicas that could be promoted replicate from this server",

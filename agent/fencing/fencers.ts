@@ -18,6 +18,7 @@ import type { FenceChange } from "./fencer-runner.js";
 import { LocalRedis } from "./local-redis.js";
 import type { LocalRedisOptions } from "./local-redis.js";
 import type { FencingMemory, FencingMemoryStore } from "./memory.js";
+import { ObservedRedis } from "./observed-redis.js";
 import { UpstreamWatch } from "./upstream-watch.js";
 
 export type FencersOptions = Pick<LocalRedisOptions, "connect" | "findProcess"> & {
@@ -29,7 +30,7 @@ export type FencersOptions = Pick<LocalRedisOptions, "connect" | "findProcess"> 
   readonly memories: ReadonlyMap<NodeKey, FencingMemory>;
   /** Saves `Fencers.memories`. Resolves when they are durable, or to false if the write has failed. */
   readonly onMemoryChange: () => Promise<unknown> | void;
-  readonly onFenceChange?: (node: NodeRef, change: FenceChange) => void;
+  readonly onFenceChange?: (node: NodeRef, change: FenceChange, isObserved: boolean) => void;
 };
 
 /** The upper bound of the random time origin, far longer than any process runs. */
@@ -48,7 +49,7 @@ type FencerEntry = {
   readonly stopping: AbortController;
 };
 
-/** Runs one `FencerRunner` for each local Redis of a cluster with automatic failover, and renews their leases. */
+/** Runs one `FencerRunner` for each local Redis of a cluster with `failover: auto` or `observe`, and renews their leases. */
 export class Fencers {
   readonly #options: FencersOptions;
   readonly #entries = new Map<NodeKey, FencerEntry>();
@@ -76,22 +77,30 @@ export class Fencers {
 
   assign(nodes: readonly ScheduledNode[]): void {
     const wanted = new Map(
-      nodes.flatMap((node) => (node.guard === undefined ? [] : [[nodeKey(node.node), node]])),
+      nodes.flatMap((node) =>
+        (node.guard ?? node.observedGuard) === undefined ? [] : [[nodeKey(node.node), node]],
+      ),
     );
     for (const key of this.#ceded) wanted.delete(key);
     for (const [key, { node, fencer, stopping }] of new Map(this.#entries)) {
       const next = wanted.get(key);
-      if (next?.epoch === node.epoch && isDeepStrictEqual(next.checks, node.checks)) continue;
+      const isSameMode = next !== undefined && (next.guard === undefined) === (node.guard === undefined);
+      if (isSameMode && next.epoch === node.epoch && isDeepStrictEqual(next.checks, node.checks)) continue;
       stopping.abort();
       this.#entries.delete(key);
       // Roles may change while the server is not fenced, and its terms would be outdated when it is assigned again.
-      if (next === undefined) this.#memoryStoreFor(key).update({ terms: undefined, isOnThisHost: undefined });
+      if (!isSameMode) this.#memoryStoreFor(key).update({ terms: undefined, isOnThisHost: undefined });
       else this.#start(key, next, fencer);
     }
     for (const [key, node] of wanted) {
       const { fencer } = this.#entries.get(key) ?? this.#start(key, node);
-      fencer.handle({ kind: "assigned", others: node.guard?.peers ?? node.guard?.others ?? [] });
+      const guard = node.guard ?? node.observedGuard;
+      fencer.handle({ kind: "assigned", others: guard?.peers ?? guard?.others ?? [] });
     }
+    // A restart at a time without automatic failover is no reason for a fence when that is turned on again.
+    for (const key of nodes.map(({ node }) => nodeKey(node)))
+      if (!wanted.has(key) && (this.#memories.get(key)?.runId ?? "") !== "")
+        this.#memoryStoreFor(key).update({ runId: "" });
     const former = [...this.#memories.keys()].filter((key) => !this.#entries.has(key));
     for (const key of former.slice(0, -FORMER_SERVERS_MAX)) this.#memories.delete(key);
   }
@@ -200,15 +209,25 @@ export class Fencers {
     const { clock, logger, requestLeases, connect, findProcess } = this.#options;
     const { addr } = node.node;
     const { checks } = node;
+    const isObserved = node.guard === undefined;
     const memory = this.#memoryStoreFor(key);
     const driverFor = (peer: string, onLoss = (): void => undefined): RedisDriver =>
-      new RedisDriver({ addr: peer, checks, clock, connect, onLoss, timeoutMs: PEER_TIMEOUT_MS });
+      new RedisDriver({
+        addr: peer,
+        checks,
+        clock,
+        connect,
+        onLoss,
+        timeoutMs: PEER_TIMEOUT_MS,
+        isDryRun: isObserved,
+      });
     const fencer: FencerRunner = new FencerRunner({
       addr,
       clock,
       logger,
       memory,
-      redis: new LocalRedis({
+      isObserved,
+      redis: new (isObserved ? ObservedRedis : LocalRedis)({
         addr,
         checks,
         clock,
@@ -230,7 +249,7 @@ export class Fencers {
       failsafe: new Failsafe(clock, driverFor),
       onChange: requestLeases,
       previous,
-      onFenceChange: (change) => this.#options.onFenceChange?.(node.node, change),
+      onFenceChange: (change) => this.#options.onFenceChange?.(node.node, change, isObserved),
     });
     const entry = { node, fencer, stopping: new AbortController() };
     this.#entries.set(key, entry);

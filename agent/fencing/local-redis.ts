@@ -12,7 +12,7 @@ import { parseStatus } from "../../redis/status.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { FencingMemoryStore } from "./memory.js";
 
-export type LocalRedisOptions = Pick<DriverOptions, "addr" | "checks" | "clock" | "connect"> & {
+export type LocalRedisOptions = Pick<DriverOptions, "addr" | "checks" | "clock" | "connect" | "isDryRun"> & {
   readonly memory: FencingMemoryStore;
   readonly findProcess?: ((fields: InfoFields) => RedisProcess | null) | undefined;
   /** The server closed the connection, so it may be restarting. */

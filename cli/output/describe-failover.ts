@@ -2,7 +2,7 @@ import { timestampMs } from "@bufbuild/protobuf/wkt";
 
 import { formatOutage } from "../../common/text/duration.js";
 import { formatBackup, formatLoss } from "../../common/display/failover-text.js";
-import { BY_ADOPTION, BY_AUTO_FAILOVER, BY_INITIAL_PRIMARY } from "../../common/model/failover.js";
+import { BY_OBSERVATION, isAutomatic } from "../../common/model/failover.js";
 import type { Failover } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { stateLabel } from "./paint.js";
 
@@ -14,12 +14,12 @@ export function describeFailover(failover: Failover): string {
     ...[began, steps[0]?.at].flatMap((at) => (at === undefined ? [] : timestampMs(at))),
     Date.now(),
   );
-  const isAutomatic = [BY_AUTO_FAILOVER, BY_ADOPTION, BY_INITIAL_PRIMARY].includes(by);
+  const start = by === BY_OBSERVATION ? "Observed" : isAutomatic(by) ? "Started automatically" : "Started";
   const details = [
     ["Reason", reason],
-    ["Note", note === reason ? "" : note],
-    ["Requested by", isAutomatic ? "" : by.replace(/^api:/, "")],
-    [isAutomatic ? "Started automatically" : "Started", new Date(startMs).toISOString()],
+    [failover.isPrediction ? "What happened" : "Note", note === reason ? "" : note],
+    ["Requested by", isAutomatic(by) ? "" : by.replace(/^api:/, "")],
+    [start, new Date(startMs).toISOString()],
     ["Data loss", describeLoss(failover)],
     ...backups.map((each) => [
       "Backup",
@@ -38,9 +38,9 @@ export function failoverHeading({ summary, cluster, to, outcome }: Failover): st
   return summary === "" ? `${cluster}: promotion of ${to}: ${stateLabel(outcome)}` : summary;
 }
 
-function describeLoss({ kind, outcome, lostBytes, backups }: Failover): string {
+function describeLoss({ kind, by, outcome, lostBytes, backups }: Failover): string {
   if (lostBytes !== undefined) return formatLoss(Number(lostBytes));
-  const isMeasurable = kind === "failover" && outcome === "done";
+  const isMeasurable = kind === "failover" && outcome === "done" && by !== BY_OBSERVATION;
   if (isMeasurable && backups.length > 0)
     return "unknown; the replication offsets are inconclusive, as after a restart";
   return isMeasurable

@@ -7,6 +7,7 @@ import { formatCause } from "../../common/display/cause-text.js";
 import { formatAge, formatDuration, formatOutage } from "../../common/text/duration.js";
 import { ABSTAIN_LEVEL } from "../../common/model/assignment.js";
 import { formatRole } from "../../common/display/role-text.js";
+import { BY_OBSERVATION } from "../../common/model/failover.js";
 import { formatBytes } from "../../common/text/format-bytes.js";
 import { formatTimeLeft } from "../../common/tls/problems.js";
 import { enumWord } from "../../common/wire/enums.js";
@@ -173,15 +174,23 @@ export const FAILOVER_LIST: Listing<typeof FailoverSchema> = {
     { header: "ID", value: (failover) => failover.id },
     { header: "CLUSTER", value: (failover) => failover.cluster },
     { header: "FROM", value: (failover) => failover.from || "-" },
-    { header: "TO", value: (failover) => failover.to },
+    { header: "TO", value: (failover) => failover.to || "-" },
     { header: "OUTCOME", value: (failover) => paintState(failover.outcome, io) },
-    { header: "KIND", value: (failover) => failover.kind || "-" },
+    {
+      header: "KIND",
+      value: ({ kind, by, isPrediction }) =>
+        by === BY_OBSERVATION && !isPrediction ? `${kind} (observed)` : kind || "-",
+    },
     { header: "OUTAGE", value: ({ pauseMs }) => (pauseMs === undefined ? "-" : formatOutage(pauseMs)) },
     {
       header: "DATA-LOST",
       value: ({ lostBytes }) => (lostBytes === undefined ? "-" : formatBytes(Number(lostBytes))),
     },
-    { header: "AGE", value: (failover) => age(failover.ended ?? failover.began, io) },
+    {
+      header: "AGE",
+      value: (failover) =>
+        age(failover.isPrediction ? failover.began : (failover.ended ?? failover.began), io),
+    },
     {
       header: "REASON",
       value: ({ reason, note }) => [...new Set([reason, note])].filter(Boolean).join("; "),

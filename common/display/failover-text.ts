@@ -39,8 +39,12 @@ const ATTEMPT_NAMES: Readonly<Record<FailoverKind, string>> = {
 };
 
 /** `cache: failed over from A to B` */
-export function failoverTitle({ cluster, kind, outcome, from, to }: FailoverReport): string {
+export function failoverTitle({ cluster, kind, outcome, from, to, isObserved }: FailoverReport): string {
   const route = from === null ? `to ${to}` : `from ${from} to ${to}`;
+  if (isObserved === true) {
+    if (kind === "initial") return `${cluster}: began to observe the primary ${to}`;
+    return `${cluster}: observed ${kind === "resumed" ? `a restart of the primary ${to}` : `a failover ${route}`}`;
+  }
   if (kind === "initial" && outcome === "under way")
     return `${cluster}: setup of ${to} as the initial primary has been in progress`;
   if (outcome !== "done") {

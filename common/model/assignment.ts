@@ -12,6 +12,8 @@ export type ScheduledNode = {
   readonly zone?: string;
   /** The fencing policy. Set if this Redis may accept writes only while its local agent holds a lease. */
   readonly guard?: FencingPolicy;
+  /** Replaces `guard` with `failover: observe`. It is a separate field, so that an older agent does not fence. */
+  readonly observedGuard?: FencingPolicy;
 };
 
 /**

@@ -10,6 +10,14 @@ export const BY_ROLLING_RESTART = "rolling restart";
 /** The `by` of a record that accepts the running primary as it is, after a restore or a manual change. */
 export const BY_ADOPTION = "adopted";
 
+/** The `by` of a change that another tool has made under `failover: observe`. */
+export const BY_OBSERVATION = "observed";
+
+/** Whether no person has asked for a change. */
+export function isAutomatic(by: string): boolean {
+  return [BY_AUTO_FAILOVER, BY_ADOPTION, BY_INITIAL_PRIMARY, BY_OBSERVATION].includes(by);
+}
+
 /**
  * - `failover`: a replica replaced a primary that was lost.
  * - `switchover`: a planned change in which the old primary took part.
@@ -24,6 +32,8 @@ export type FailoverReport = {
   readonly id: string;
   readonly cluster: string;
   readonly kind: FailoverKind;
+  /** Another tool has made the change. */
+  readonly isObserved?: true;
   /** "under way" means in progress, and "undone" means aborted. */
   readonly outcome: "under way" | "done" | "undone";
   /** The previous primary, or null if it is unknown. */

@@ -21,6 +21,8 @@ export type LoggedFence = {
   /** How long the server is known to have been fenced. */
   readonly durationMs: number;
   readonly outcome: FenceOutcome;
+  /** The agent only observes the server, and would have fenced it. */
+  readonly isObserved?: true;
 };
 
 /** The fences that the coordinators have not recorded yet. `challengeMs` echoes the last one on this stream, or is 0. */

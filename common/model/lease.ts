@@ -45,6 +45,8 @@ export type FencingReport = {
   readonly termsId?: string;
   /** The process that this replica replicates from, and the time since the agent last saw it as a primary. */
   readonly upstream?: { readonly runId: string; readonly silentMs: number };
+  /** The agent only observes the server, so "fenced" means that it would be. */
+  readonly isObserved?: true;
 };
 
 /** The conditions under which a primary may accept writes. They belong to one period of one process as the primary. */

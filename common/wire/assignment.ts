@@ -28,10 +28,13 @@ export function encodeScheduledNode(scheduled: ScheduledNode): NodeInit {
       fall: check.fall,
       rise: check.rise,
     })),
-    ...(scheduled.guard === undefined
-      ? {}
-      : { guard: { others: [...scheduled.guard.others], peers: [...(scheduled.guard.peers ?? [])] } }),
+    ...(scheduled.guard === undefined ? {} : { guard: encodeGuard(scheduled.guard) }),
+    ...(scheduled.observedGuard === undefined ? {} : { observedGuard: encodeGuard(scheduled.observedGuard) }),
   };
+}
+
+function encodeGuard({ others, peers = [] }: FencingPolicy): NonNullable<NodeInit["guard"]> {
+  return { others: [...others], peers: [...peers] };
 }
 
 /**
@@ -46,6 +49,7 @@ export function decodeScheduledNode(wire: AssignedNode | undefined): ScheduledNo
     clusterType: fromName(wire.clusterType, "a node's cluster type") as ClusterType,
     checks: wire.checks.map(decodeCheck),
     ...(wire.guard === undefined ? {} : { guard: decodeGuard(wire.guard) }),
+    ...(wire.observedGuard === undefined ? {} : { observedGuard: decodeGuard(wire.observedGuard) }),
   };
 }
 

@@ -28,6 +28,7 @@ export function decodeFences({ fences, challengeMs }: Fences, nowMs: number): Fe
       // A rounding error in a report must not end the stream, which also carries the leases.
       sinceMs: nowMs - fromDuration(Math.max(0, fence.ageMs), "a fence's age"),
       durationMs: fromDuration(Math.max(0, fence.durationMs), "a fence's duration"),
+      ...(fence.isObserved ? { isObserved: true } : {}),
     })),
   };
 }

@@ -50,6 +50,7 @@ export function decodeLeaseRequest({ askedAtMs, nodes }: LeaseRequest): {
       // An unknown value from a newer agent guarantees nothing.
       state: STATES.find((known) => known === state) ?? "unable",
       isResumable,
+      ...(more.isObserved ? { isObserved: true } : {}),
       ...(more.runId === undefined ? {} : { runId: more.runId, termsId: more.termsId }),
       ...(more.upstreamRunId === ""
         ? {}

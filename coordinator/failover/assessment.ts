@@ -1,4 +1,5 @@
 /** What automatic failover would do if the primary failed now, for the readiness checklist. Pure. */
+import { plansFailover } from "../../common/config/cluster-types.js";
 import { eligibleReplicas, ineligibility } from "./candidates.js";
 import { isPromotable } from "./lease-terms.js";
 import { isFenceable } from "./old-primary.js";
@@ -25,7 +26,7 @@ export function assess(observed: ClusterView, primaryAddr: string | undefined): 
   const primary =
     serverAt(observed, primaryAddr ?? "") ??
     observed.servers.find(({ status }) => status?.role === "primary");
-  const hasEvidence = observed.mode === "auto" && primary === observed.primary;
+  const hasEvidence = plansFailover(observed.mode) && primary === observed.primary;
   const view = hasEvidence ? observed : { ...observed, primary, evidence: undefined };
   const ineligibilityOf = (server: ServerView): string | null => {
     if (server === primary) return "is the primary";

@@ -83,7 +83,10 @@ export class FenceRecorder {
             sinceMs: Math.round(sinceMs + offsetMs),
             durationMs: Math.round(durationMs),
           };
-          await replica.propose({ type: "noteFence", fence }, "leader");
+          await replica.propose(
+            { type: fence.isObserved === true ? "predictFence" : "noteFence", fence },
+            "leader",
+          );
           checkNow([node]);
         }
         recorded.push({ id, outcome });

@@ -18,7 +18,7 @@ import type { Fleet } from "../fleet/fleet.js";
 import { fencingAgentOf, knownAgentOf } from "../state/agents/agents.js";
 import { failoverInProgress } from "../state/failover/failovers.js";
 import { allows } from "../state/features.js";
-import { primaryRecord } from "../state/failover/primary.js";
+import { isObserved, primaryRecord } from "../state/failover/primary.js";
 import { mayPredateRestore } from "./records.js";
 import type { AgentView } from "./view.js";
 
@@ -100,6 +100,8 @@ export class Leases {
     const report = this.#reportOf(node);
     if (report === undefined) return null;
     const { state } = this.#options.replica;
+    // The agent has not learnt yet that the observation is over, so it would not fence.
+    if (report.isObserved === true && !isObserved(state, node.cluster)) return null;
     const inheritedMs = allows(state, "replicationEvidence")
       ? (primaryRecord(state, node.cluster)?.replication?.terms?.leaseMaxMs ?? LEASE_MS)
       : LEGACY_LEASE_MS;
@@ -216,6 +218,8 @@ export class Leases {
 
   #decide({ node: { cluster, addr }, state: fencing }: GuardedNode): "grant" | "refuse" | "ignore" {
     const { state } = this.#options.replica;
+    // The other tool may promote any node without notice. That is no reason to predict a fence.
+    if (isObserved(state, cluster)) return "grant";
     const record = primaryRecord(state, cluster);
     const transfer = this.#transfers.get(cluster);
     if (transfer !== undefined) {

@@ -1,6 +1,7 @@
 /** Builds the `ClusterView` of one cluster from the committed state, the agents' reports and the leader's probes. */
 import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../common/async/clock.js";
+import { plansFailover } from "../../common/config/cluster-types.js";
 import type { CheckConfig } from "../../common/config/model.js";
 import { LEASE_MS } from "../../common/model/lease.js";
 import { nodeKey } from "../../common/model/node.js";
@@ -129,7 +130,7 @@ export class ClusterObserver {
     const isNewlyConfirmed = mayBeRestored && evidence.term !== record.replication?.term;
     const committed = record.replication?.terms;
     const setsTerms =
-      mode === "auto" && allows(state, "leaseTerms") && primary !== undefined && isServing(view, primary);
+      plansFailover(mode) && allows(state, "leaseTerms") && primary !== undefined && isServing(view, primary);
     const terms = setsTerms ? nextTerms(view, state.term) : committed;
     const isWorthwhile = this.#tracker?.isWorthCommitting(record.replication, nowMs) === true;
     if (!isWorthwhile && !isNewlyConfirmed && terms === committed) return null;
@@ -232,7 +233,7 @@ export class ClusterObserver {
   #agentOf(addr: string): ReturnType<Leases["agentOf"]> {
     const { cluster, replica, leases } = this.#options;
     const isGuarded =
-      clusterConfig(replica.state, cluster)?.failover === "auto" &&
+      plansFailover(clusterConfig(replica.state, cluster)?.failover) &&
       replica.state.nodes.get(nodeKey({ cluster, addr }))?.hasJoined === true &&
       this.#servers.size > 1;
     return isGuarded ? leases.agentOf({ cluster, addr }) : null;

@@ -32,7 +32,7 @@ export function planPromotion(view: ClusterView, choice: PrimaryChoice, isForced
   const possibleWriters = others.filter(
     (server) => mayAcceptWrites(view, server) && !isConfirmedFenced(view, server),
   );
-  const expiry = planExpiry(view, possibleWriters, choice.addr, isForced);
+  const expiry = planExpiry(view, possibleWriters, choice, isForced);
   if (expiry !== null) return expiry;
   // 3. A replica that points at the target would copy its dataset immediately, before any backup.
   const isResumed = target === view.primary && isLive(target) && !hasRestarted(view, target.status);
@@ -64,7 +64,7 @@ export function planCommitOrPromote(view: ClusterView, choice: PrimaryChoice): F
 function planExpiry(
   view: ClusterView,
   writers: readonly ServerView[],
-  next: string,
+  { addr: next, reason }: PrimaryChoice,
   isForced: boolean,
 ): FailoverAction | null {
   const { nowMs, withheldSinceMs } = view;
@@ -85,5 +85,5 @@ function planExpiry(
   if (problem !== null && nowMs < retryAtMs) return { kind: "wait", problems: [problem], untilMs: retryAtMs };
   // A silent agent may only be stalled. If it returns with a working primary, the failover is cancelled.
   const revoke = expiring.filter((server) => hasFreshReport(view, server)).map(({ addr }) => addr);
-  return { kind: "expireLeases", next, revoke, detach, untilMs };
+  return { kind: "expireLeases", next, reason, revoke, detach, untilMs };
 }

@@ -1,6 +1,6 @@
 /** Decides the next step for one Redis cluster. Pure. Start here: the rules are in order of priority. */
 import { leavesRolesAlone } from "../../common/config/cluster-types.js";
-import { BY_ADOPTION, BY_AUTO_FAILOVER, BY_INITIAL_PRIMARY } from "../../common/model/failover.js";
+import { isAutomatic } from "../../common/model/failover.js";
 import { planAdoption, planBootstrap } from "./plan-adoption.js";
 import { planRecovery, planRejectingPrimary } from "./plan-recovery.js";
 import { planRepairs } from "./plan-repairs.js";
@@ -26,7 +26,7 @@ function desiredAction(view: ClusterView): FailoverAction {
   if (inProgress !== undefined && inProgress.from !== null)
     return planInterruptedSwitchover(view, inProgress.from, inProgress.to);
   // 2. Carry out an operator's request, whether this leader or an earlier one received it.
-  if (inProgress !== undefined && request?.addr !== inProgress.to && isOperator(inProgress.by))
+  if (inProgress !== undefined && request?.addr !== inProgress.to && !isAutomatic(inProgress.by))
     return planRequest(view, { kind: "promote", addr: inProgress.to, isForced: false });
   if (request !== null && (inProgress === undefined || inProgress.to === request.addr))
     return planRequest(view, request);
@@ -55,10 +55,6 @@ function planInterruptedSwitchover(view: ClusterView, from: string, to: string):
   if (old?.status === null && next?.status?.role === "replica")
     return { kind: "abort", note: `${from} does not respond` };
   return planRequest(view, { kind: "promote", addr: to, isForced: false });
-}
-
-function isOperator(by: string): boolean {
-  return ![BY_AUTO_FAILOVER, BY_ADOPTION, BY_INITIAL_PRIMARY].includes(by);
 }
 
 /** Whether an action is a step of the change to `target`. */

@@ -1,4 +1,5 @@
 /** Whether the committed primary works, is only slow, or has to be replaced. */
+import { plansFailover } from "../../common/config/cluster-types.js";
 import { formatCause } from "../../common/display/cause-text.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { LEASE_MS } from "../../common/model/lease.js";
@@ -17,7 +18,7 @@ const SLOW_SERVER_MS = 2_000;
 export function isServing(view: ClusterView, primary: ServerView): primary is LiveServer {
   const { status } = primary;
   if (status === null || status.role !== "primary" || status.isLoading) return false;
-  return view.mode !== "auto" || !hasRestarted(view, status);
+  return !plansFailover(view.mode) || !hasRestarted(view, status);
 }
 
 /** Whether the primary's run ID differs from the confirmed one, or no run ID was confirmed. */

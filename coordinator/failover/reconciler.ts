@@ -1,9 +1,10 @@
 /** The control loop of one Redis cluster on the leader: observe, plan, execute. Events only wake it. */
+import { plansFailover } from "../../common/config/cluster-types.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { Wakeup } from "../../common/async/wakeup.js";
 import { failoverInProgress } from "../state/failover/failovers.js";
 import type { FailoverRecord } from "../state/model.js";
-import { primaryRecord } from "../state/failover/primary.js";
+import { isObserved, primaryRecord } from "../state/failover/primary.js";
 import type { Requester } from "../state/requests.js";
 import { clusterConfig } from "../state/state.js";
 import { ClusterBackups } from "./cluster-backups.js";
@@ -13,6 +14,8 @@ import { Executor } from "./executor.js";
 import type { ExecutableAction, ExecutorOptions } from "./executor.js";
 import { identityProblems } from "./identity.js";
 import { Journal } from "./journal.js";
+import { Observation } from "./observe/observation.js";
+import type { ObservationOptions } from "./observe/observation.js";
 import { ClusterObserver } from "./observer.js";
 import type { ObserverOptions } from "./observer.js";
 import { plan } from "./plan.js";
@@ -25,7 +28,8 @@ export type ReconcilerOptions = Omit<
   "observer" | "journal" | "backups" | "losses" | "signal"
 > &
   Pick<ClusterBackupsOptions, "saveDataset"> &
-  Pick<ObserverOptions, "cluster" | "connect">;
+  Pick<ObserverOptions, "cluster" | "connect"> &
+  Pick<ObservationOptions, "listenToSentinels">;
 
 const POLL_MS = { auto: 500, observe: 500, manual: 2_000, off: 2_000 };
 /** The pause after a failed action, and between probes while a decision waits for a slow server. */
@@ -52,6 +56,7 @@ export class Reconciler {
   readonly #backups: ClusterBackups;
   readonly #losses: LossReporter;
   readonly #executor: Executor;
+  readonly #observation: Observation;
   readonly #wakeup = new Wakeup();
   readonly #stopping = new AbortController();
   readonly #requests: PendingRequest[] = [];
@@ -70,6 +75,7 @@ export class Reconciler {
     this.#backups = new ClusterBackups({ ...parts, onChange, signal });
     this.#losses = new LossReporter(options.replica, this.#journal);
     this.#executor = new Executor({ ...parts, backups: this.#backups, losses: this.#losses, signal });
+    this.#observation = new Observation({ ...parts, onChange });
     this.#running = this.#run(signal);
   }
 
@@ -115,6 +121,7 @@ export class Reconciler {
       cancel?.();
     }
     this.#observer.disconnect();
+    this.#observation.pause();
     leases.endTransfer(cluster);
     const error = new ClusterduckError(
       "NOT_LEADER",
@@ -125,6 +132,7 @@ export class Reconciler {
 
   /** Resolves to how long the loop may sleep, in milliseconds. */
   async #cycle(): Promise<number> {
+    if (!isObserved(this.#options.replica.state, this.#options.cluster)) this.#observation.pause();
     if (this.#isDormant()) {
       this.#observer.disconnect();
       this.#problems = [];
@@ -136,9 +144,13 @@ export class Reconciler {
     const view = this.#observer.view(
       pending === undefined || this.#isCompleted(pending) ? null : pending.request,
     );
+    for (const { resolve } of inspections) resolve(view);
+    if (view.mode === "observe" && view.inProgress === undefined) {
+      const problems = await this.#observation.record(view);
+      return problems === null ? 0 : this.#onIdle(view, { kind: "wait", problems }, pending);
+    }
     this.#backups.observe(view);
     this.#losses.observe(view);
-    for (const { resolve } of inspections) resolve(view);
     // If the primary works again, the failover was a false alarm: renew its lease before any repairs.
     const isIdle = view.inProgress === undefined && view.request === null;
     if (isIdle && view.primary !== undefined && isServing(view, view.primary))
@@ -232,7 +244,7 @@ export class Reconciler {
     )
       return false;
     const mode = clusterConfig(state, cluster)?.failover;
-    return mode === "off" || (mode !== "auto" && primaryRecord(state, cluster) === undefined);
+    return mode === "off" || (!plansFailover(mode) && primaryRecord(state, cluster) === undefined);
   }
 
   #logOnce(thrown: unknown): void {

@@ -6,12 +6,13 @@ import type { PrimaryRecord } from "../state/failover/primary.js";
 /** The pause between two failovers for stalls. The workload that stalled one primary would stall the next one too. */
 const COOLDOWN_MS = 60_000;
 
-/** A cluster's failover records, oldest first. */
+/** A cluster's failover records since another tool last managed its roles, oldest first. */
 export function recordsOf(
   { failovers }: Pick<StateView, "failovers">,
   cluster: string,
 ): readonly FailoverRecord[] {
-  return [...failovers.values()].filter((record) => record.cluster === cluster);
+  const records = [...failovers.values()].filter((record) => record.cluster === cluster);
+  return records.slice(records.findLastIndex(({ isExpired }) => isExpired === true) + 1);
 }
 
 /** The earliest time for the next automatic failover for a stall, Unix milliseconds. */

@@ -145,6 +145,7 @@ export type FailoverAction =
   | {
       readonly kind: "expireLeases";
       readonly next: string;
+      readonly reason: string;
       readonly revoke: readonly string[];
       readonly detach: string | null;
       readonly untilMs: number;

@@ -3,6 +3,7 @@ import { checksForNode } from "../../common/config/node-checks.js";
 import type { ScheduledNode } from "../../checks/schedule.js";
 import { GroupedMap } from "../state/grouped-map.js";
 import { formatAddress, parseAddress } from "../../common/model/address.js";
+import { plansFailover } from "../../common/config/cluster-types.js";
 import type { FencingPolicy } from "../../common/model/assignment.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
@@ -14,7 +15,7 @@ import type { AppliedEntry } from "../replica/replica.js";
 import { definitionOf } from "../state/commands.js";
 import { allows } from "../state/features.js";
 import type { NodeRecord, StateView } from "../state/model.js";
-import { primaryRecord } from "../state/failover/primary.js";
+import { isObserved, primaryRecord } from "../state/failover/primary.js";
 import { clusterConfig, clusterNodes, declaredNodes } from "../state/state.js";
 
 export type PlannedAgent = VerifiedLocation & { readonly id: string; readonly isConnected: boolean };
@@ -114,7 +115,8 @@ export class AssignmentPlan {
       const scheduled = this.#localAgentOf(record) === agentId ? scheduledNode(state, record) : null;
       if (scheduled === null) continue;
       const guard = fencingPolicyOf(state, record);
-      assignment.set(nodeKey(record), guard === null ? scheduled : { ...scheduled, guard });
+      const field = isObserved(state, record.cluster) ? "observedGuard" : "guard";
+      assignment.set(nodeKey(record), guard === null ? scheduled : { ...scheduled, [field]: guard });
     }
     return assignment;
   }
@@ -184,7 +186,7 @@ export class AssignmentPlan {
   #fencingAgentsOf(changes: readonly { readonly cluster: string }[]): readonly string[] {
     const { state } = this.#replica;
     return [...new Set(changes.map(({ cluster }) => cluster))]
-      .filter((cluster) => clusterConfig(state, cluster)?.failover === "auto")
+      .filter((cluster) => plansFailover(clusterConfig(state, cluster)?.failover))
       .flatMap((cluster) =>
         clusterNodes(state, cluster).flatMap((record) => this.#localAgentOf(record) ?? []),
       );
@@ -208,7 +210,7 @@ function undeclaredByHost(nodes: PlanState["nodes"]): Map<string, NodeKey[]> {
 function fencingPolicyOf(state: PlanState, record: NodeRecord): FencingPolicy | null {
   const cluster = clusterConfig(state, record.cluster);
   // A server that never joined the cluster has its own data and perhaps its own clients, so it is never fenced.
-  if (record.hasJoined !== true || cluster?.failover !== "auto") return null;
+  if (record.hasJoined !== true || cluster === undefined || !plansFailover(cluster.failover)) return null;
   if (!allows(state, "leases") || primaryRecord(state, cluster.name) === undefined) return null;
   const others = clusterNodes(state, cluster.name).filter((other) => other !== record);
   if (others.length === 0) return null;
@@ -221,7 +223,7 @@ function fencingPolicyOf(state: PlanState, record: NodeRecord): FencingPolicy | 
 }
 
 /** The node's address with its IP in place of a host name, as Redis lists its replicas. */
-function resolvedAddressOf({ addr, ip }: NodeRecord): string {
+export function resolvedAddressOf({ addr, ip }: NodeRecord): string {
   const address = parseAddress(addr);
   return ip === undefined || address.kind === "unix" ? addr : formatAddress({ ...address, host: ip });
 }
@@ -266,6 +268,7 @@ function isSameScheduledNode(before: ScheduledNode | undefined, after: Scheduled
   if (before === undefined || before.epoch !== after.epoch || before.clusterType !== after.clusterType)
     return false;
   if (!isDeepStrictEqual(before.guard, after.guard)) return false;
+  if (!isDeepStrictEqual(before.observedGuard, after.observedGuard)) return false;
   return before.checks === after.checks || isDeepStrictEqual(before.checks, after.checks);
 }
 

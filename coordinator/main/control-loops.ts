@@ -12,6 +12,7 @@ import type { Delivery } from "../deliver/delivery.js";
 import { EnvoyService } from "../deliver/envoy/service.js";
 import { ServiceCatalog } from "../discovery/service-catalog.js";
 import { BackupDispatcher } from "../failover/backups.js";
+import { listenToSentinels } from "../../redis/sentinel-hellos.js";
 import { FailoverManager } from "../failover/failover-manager.js";
 import { servePlannedStops } from "../failover/planned-stops.js";
 import { FenceRecorder } from "../failover/fence-recorder.js";
@@ -157,6 +158,7 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers): 
     logger: logger.child("failover"),
     checkNow: (nodes) => loop.checkNow(nodes),
     saveDataset: backups.saveDataset,
+    listenToSentinels,
   });
   closers.add(() => failovers.close());
   const fences = new FenceRecorder({

@@ -86,7 +86,9 @@ function planPending(view: RestartView, entry: RestartNode, isAlone: boolean): N
     return riskOf(view, node, node.overlay?.kind === "spare") ?? { kind: "drain", agent };
   const config = clusterConfig(state, restart.cluster);
   if (!managesRoles(config)) {
-    const reason = hasRoleCheck(config) ? "another tool manages the roles" : "the cluster has failover: off";
+    const reason = hasRoleCheck(config)
+      ? "another tool manages the roles"
+      : `the cluster has failover: ${config?.failover ?? "off"}`;
     return { kind: "stop", note: `it is the primary, and ${reason}; promote a replica, then resume` };
   }
   if (!isAlone) return "the replicas go first";

@@ -62,7 +62,7 @@ export function prepareRestart(view: PreflightView, settings: RestartSettings): 
   assertFeasible(view, settings, isReplicated, restarted);
   const primaryRemark = managesRoles(config)
     ? "switches over to a replica first"
-    : `the restart stops here until you promote a replica${hasRoleCheck(config) ? "" : " (failover: off)"}`;
+    : `the restart stops here until you promote a replica${hasRoleCheck(config) ? "" : ` (failover: ${config?.failover ?? "off"})`}`;
   return {
     command: {
       type: "startRestart",

@@ -5,7 +5,7 @@ import { instanceName } from "../../sentinel/known-clusters.js";
 import type { Instance, MasterGroup } from "../../sentinel/known-clusters.js";
 import { failoverInProgress } from "../state/failover/failovers.js";
 import type { NodeRecord, StateView } from "../state/model.js";
-import { currentPrimary, failoverPolicyOf, primaryRecord } from "../state/failover/primary.js";
+import { currentPrimary, failoverPolicyOf, lastChange, primaryRecord } from "../state/failover/primary.js";
 import { heldStateOf, clusterNodes } from "../state/state.js";
 import { isPrimaryFenced, isReplicaFenced } from "./fenced-servers.js";
 import type { ServerReport } from "./server-reports.js";
@@ -66,7 +66,7 @@ function groupOf(
     name,
     primary: isPrimaryFenced(state, name, reportOf(current), last) ? { ...primary, isFenced: true } : primary,
     replicas,
-    epoch: Number(record?.id ?? 0),
+    epoch: Number(lastChange(state, name)?.id ?? 0),
     downAfterMs: failoverPolicyOf(state, name).downAfterMs,
     ...(isPromoted ? { isPromoted } : {}),
     ...(target === undefined || target === primary

@@ -17,6 +17,7 @@ import { applyDecision, reevaluateClusters } from "./nodes/decisions.js";
 import { recordDelivery } from "./proxies/deliveries.js";
 import { beginFailover, endFailover, noteFailover } from "./failover/failovers.js";
 import { noteFence, reviewFence } from "./failover/fences.js";
+import { noteRecovery, predict, predictFence } from "./failover/predictions.js";
 import { allows } from "./features.js";
 import { drainAgent, noteHandOver, undrainAgent } from "./agents/host-drains.js";
 import { acknowledgeIncident } from "./triggers/incidents.js";
@@ -237,6 +238,24 @@ const COMMANDS = {
   }),
   reviewFence: define({
     apply: reviewFence,
+    audit: null,
+    touches: NONE,
+    updates: { observers: false, decider: false, runHosts: false, pools: false, agents: false },
+  }),
+  predict: define({
+    apply: predict,
+    audit: null,
+    touches: NONE,
+    updates: { observers: false, decider: false, runHosts: false, pools: false, agents: false },
+  }),
+  predictFence: define({
+    apply: predictFence,
+    audit: null,
+    touches: NONE,
+    updates: { observers: false, decider: false, runHosts: false, pools: false, agents: false },
+  }),
+  noteRecovery: define({
+    apply: noteRecovery,
     audit: null,
     touches: NONE,
     updates: { observers: false, decider: false, runHosts: false, pools: false, agents: false },

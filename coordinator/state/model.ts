@@ -60,6 +60,8 @@ export type StateView = {
   readonly rollouts: ReadonlyMap<string, RolloutRecord>;
   /** Changes of primaries, by ID. Oldest first, bounded. Those in progress are always kept. */
   readonly failovers: ReadonlyMap<string, FailoverRecord>;
+  /** Oldest first, bounded. */
+  readonly predictions: readonly Prediction[];
   /** By ID. Oldest first, bounded. Open incidents are always kept. */
   readonly incidents: ReadonlyMap<string, IncidentRecord>;
   /** Rolling restarts, by ID. Oldest first, bounded. Unfinished ones are always kept. */
@@ -414,7 +416,32 @@ export type FailoverRecord = {
   readonly replication?: ReplicationEvidence;
   /** The fences that began while `to` was the primary. Oldest first, bounded. */
   readonly fences?: readonly FenceRecord[];
+  /** Another tool has managed the roles since, so `to` is no longer the committed primary. */
+  readonly isExpired?: true;
 };
+
+/** What automatic failover would have done in a cluster with `failover: observe`. */
+export type Prediction = {
+  /** The index of the entry that recorded it. */
+  readonly id: string;
+  readonly cluster: string;
+  /** `wait`: it would have left a failed primary to the operator. */
+  readonly action: "failover" | "fence" | "wait";
+  /** The server that it would have replaced, fenced or waited for. */
+  readonly addr: string;
+  /** The replica that it would have promoted. Empty for other actions. */
+  readonly to: string;
+  readonly reason: string;
+  readonly atMs: number;
+  /** Identifies a fence, which is reported repeatedly. */
+  readonly fenceId?: string;
+  readonly end: (PredictionResult & { readonly atMs: number }) | null;
+};
+
+/** What really happened to the server. `second`: it accepted writes beside the primary. */
+export type PredictionResult =
+  | { readonly result: "recovered" | "restarted" | "second" | "unknown" }
+  | { readonly result: "replaced"; readonly primary?: string };
 
 export type FenceRecord = {
   /** Chosen by the agent that reported it. */

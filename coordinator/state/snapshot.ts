@@ -39,7 +39,7 @@ const MAPS = [
   "clusterAvailability",
   "restarts",
 ] as const;
-const LISTS = ["formerConfigs", "events", "cuts", "audit", "refusals", "dataGaps"] as const;
+const LISTS = ["formerConfigs", "events", "cuts", "audit", "refusals", "dataGaps", "predictions"] as const;
 
 /** Copies the state. Records are immutable, so only the collections are copied. The copied maps have no indexes. */
 export function copyOf(state: StateView): StateView {

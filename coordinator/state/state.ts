@@ -37,6 +37,7 @@ export function emptyState(): State {
     deliveries: new Map(),
     rollouts: new Map(),
     failovers: new Map(),
+    predictions: [],
     incidents: new Map(),
     restarts: new Map(),
     poolServers: new Map(),

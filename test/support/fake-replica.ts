@@ -65,6 +65,7 @@ export function fakeReplica(balancers: readonly BalancerConfig[], nodes: readonl
     nodeAvailability: new Map(),
     clusterAvailability: new Map(),
     dataGaps: [],
+    predictions: [],
     accessTokens: new Map(),
     revokedSessions: new Map(),
     audit: [],

@@ -87,6 +87,8 @@ function buttonsFor(node: NodeJson, actions: readonly NodeAction[]) {
 function canChangeRole({ cluster, addr, state, role }: NodeJson): boolean {
   const { failover = "", primary = "" } = clusterOf(cluster) ?? {};
   return (
-    failover !== "" && failover !== "off" && state !== "down" && (addr !== primary || role !== "primary")
+    (failover === "auto" || failover === "manual") &&
+    state !== "down" &&
+    (addr !== primary || role !== "primary")
   );
 }

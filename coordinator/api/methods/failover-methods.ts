@@ -7,7 +7,7 @@ import { requireFeature } from "../rpc/feature-gate.js";
 import { clusterFilter, readNodeRef, requireNode } from "../rpc/lookup.js";
 import { requesterOf, oncePerRequest } from "../rpc/propose.js";
 import { syncUnlessStale } from "../rpc/read-barrier.js";
-import { failoverView } from "../views/failover.js";
+import { failoverHistory, failoverView } from "../views/failover.js";
 
 type FailoverMethods = ControlHandlers<"promoteNode" | "resyncNode" | "listFailovers">;
 
@@ -78,8 +78,7 @@ export function failoverMethods(context: ControlContext): FailoverMethods {
     listFailovers: async (request) => {
       await syncUnlessStale(replica, request);
       const matchesCluster = clusterFilter(replica.state, request.cluster);
-      const matching = [...replica.state.failovers.values()].filter(({ cluster }) => matchesCluster(cluster));
-      return { failovers: matching.reverse().map((record) => failoverView(record, context)) };
+      return { failovers: failoverHistory(context, matchesCluster) };
     },
   };
 }

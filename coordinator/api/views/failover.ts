@@ -2,12 +2,12 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import { failoverSummary, failoverText } from "../../../common/display/failover-text.js";
-import { BY_INITIAL_PRIMARY } from "../../../common/model/failover.js";
 import type { FailoverSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { failoverReport } from "../../state/failover/failover-report.js";
-import type { FailoverRecord } from "../../state/model.js";
+import type { FailoverRecord, Prediction } from "../../state/model.js";
 import { clusterConfig } from "../../state/state.js";
 import type { ControlContext } from "../context.js";
+import { predictionView } from "./prediction.js";
 
 type FailoverView = MessageInitShape<typeof FailoverSchema>;
 type ViewContext = Pick<ControlContext, "replica" | "clock">;
@@ -50,14 +50,32 @@ export function failoverView(record: FailoverRecord, { replica, clock }: ViewCon
   };
 }
 
+/** Changes of primaries, and the predictions of `failover: observe` among them. Newest first. */
+export function failoverHistory(
+  context: ViewContext,
+  isListed: (cluster: string) => boolean,
+): FailoverView[] {
+  const { failovers, predictions } = context.replica.state;
+  const startOf = (each: FailoverRecord | Prediction): number =>
+    "action" in each ? each.atMs : each.beganAtMs;
+  return [...failovers.values(), ...predictions]
+    .filter(({ cluster }) => isListed(cluster))
+    .sort((left, right) => startOf(right) - startOf(left) || Number(right.id) - Number(left.id))
+    .map((each) =>
+      "action" in each ? predictionView(each, context.clock.wallMs()) : failoverView(each, context),
+    );
+}
+
 /** Completed changes of the last day, newest first, without steps. Older ones count if they have a recent backup. */
 export function recentFailoverViews(context: ViewContext): FailoverView[] {
   const { state } = context.replica;
   const sinceMs = context.clock.wallMs() - RECENT_MS;
-  const isRecent = ({ cluster, by, end, backups }: FailoverRecord): boolean => {
+  const isRecent = (record: FailoverRecord): boolean => {
+    const { cluster, end, backups } = record;
     if (end?.isDone !== true || clusterConfig(state, cluster) === undefined) return false;
     return (
-      (by !== BY_INITIAL_PRIMARY && end.atMs > sinceMs) || (backups?.at(-1)?.atMs ?? -Infinity) > sinceMs
+      (end.atMs > sinceMs && failoverReport(state, record).kind !== "initial") ||
+      (backups?.at(-1)?.atMs ?? -Infinity) > sinceMs
     );
   };
   return [...state.failovers.values()]

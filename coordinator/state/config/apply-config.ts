@@ -5,6 +5,7 @@ import type { ClusterConfig, NodeConfig, ReplicatedConfig } from "../../../commo
 import { counted } from "../../../common/text/plural.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
+import { expirePrimaryRecord } from "../failover/failovers.js";
 import { differenceOf, archiveConfig, describeDifference } from "./config-history.js";
 import { asStored, configAtLevel } from "../migrate.js";
 import type { CommandResult, ConfigRecord, NodeRecord, StateView } from "../model.js";
@@ -65,6 +66,7 @@ export function applyConfig(context: ApplyContext, command: ApplyConfigCommand):
   );
   const origin = archiveConfig(context, command);
   state.config = { revision: context.index, source, fileHash, yaml, value, ...origin };
+  for (const cluster of Object.values(before.value.clusters)) expirePrimaryRecord(context, cluster);
   removeClusters(context, before);
   for (const cluster of Object.values(value.clusters)) {
     applyCluster(context, cluster, clusterConfig({ config: before }, cluster.name));

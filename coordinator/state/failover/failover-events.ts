@@ -1,5 +1,6 @@
 /** The events and trigger runs that report a change of the primary. */
 import { failoverText } from "../../../common/display/failover-text.js";
+import { BY_OBSERVATION } from "../../../common/model/failover.js";
 import type { FailoverReport } from "../../../common/model/failover.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { formatBytes } from "../../../common/text/format-bytes.js";
@@ -10,7 +11,7 @@ import type { DatasetBackup, FailoverEnd, FailoverRecord } from "../model.js";
 import { createFailoverRuns, createRuns } from "../triggers/create-runs.js";
 
 export function reportBegin(context: ApplyContext, record: FailoverRecord): void {
-  if (!allows(context.state, "conditions")) return;
+  if (!allows(context.state, "conditions") || record.by === BY_OBSERVATION) return;
   const { id, cluster, from, to, by } = record;
   emit(context, "failover.started", record, {
     message: `Promoting ${to} to primary of "${cluster}"${inPlaceOf(from)}`,
@@ -35,7 +36,13 @@ export function reportEnd(
   if (!end.isDone) return;
   const failover = failoverReport(state, record);
   const primary = state.nodes.get(nodeKey({ cluster, addr: to }));
-  if (isNewPrimary && primary !== undefined && allows(state, "primaryTriggers")) {
+  // A trigger may move an address or reconfigure clients, which is still the job of the observed tool.
+  if (
+    isNewPrimary &&
+    failover.isObserved !== true &&
+    primary !== undefined &&
+    allows(state, "primaryTriggers")
+  ) {
     const cause = `new primary${inPlaceOf(from)}`;
     const node = { cluster, addr: to, from: primary.state, to: primary.state, cause };
     const details = allows(state, "failoverReports") ? { failover } : {};

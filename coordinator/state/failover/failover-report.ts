@@ -1,5 +1,5 @@
 /** Turns failover records into reports. The outcomes are stored: "under way" is in progress, "undone" is aborted. */
-import { BY_ADOPTION, BY_INITIAL_PRIMARY } from "../../../common/model/failover.js";
+import { BY_ADOPTION, BY_INITIAL_PRIMARY, BY_OBSERVATION } from "../../../common/model/failover.js";
 import type { FailoverKind, FailoverReport } from "../../../common/model/failover.js";
 import type { FailoverRecord, StateView } from "../model.js";
 
@@ -12,6 +12,7 @@ export function failoverReport(state: History, record: FailoverRecord): Failover
     id,
     cluster,
     kind: kindOf(record, oldPrimary),
+    ...(record.by === BY_OBSERVATION ? { isObserved: true } : {}),
     outcome: end === null ? "under way" : end.isDone ? "done" : "undone",
     from: oldPrimary,
     to,
@@ -32,16 +33,16 @@ export function previousPrimary(state: History, record: FailoverRecord): string 
   const recorded = record.from ?? record.replaced;
   if (recorded !== undefined) return recorded;
   let previous: string | null = null;
-  for (const { id, cluster, to, end } of state.failovers.values()) {
+  for (const { id, cluster, to, end, isExpired } of state.failovers.values()) {
     if (id === record.id) return previous;
-    if (cluster === record.cluster && end?.isDone === true) previous = to;
+    if (cluster === record.cluster && end?.isDone === true) previous = isExpired === true ? null : to;
   }
   return null;
 }
 
 /** "adopted": the roles were changed outside clusterduck. "resumed": the same server is the primary again. */
 function kindOf({ by, from: switchoverFrom, to }: FailoverRecord, previous: string | null): FailoverKind {
-  if (by === BY_INITIAL_PRIMARY) return "initial";
+  if (by === BY_INITIAL_PRIMARY || (by === BY_OBSERVATION && previous === null)) return "initial";
   if (by === BY_ADOPTION) return "adopted";
   if (previous === to) return "resumed";
   return switchoverFrom === null ? "failover" : "switchover";

@@ -1,4 +1,6 @@
 /** Commands that record the start, the progress and the end of a change of the primary. */
+import { leavesRolesAlone, plansFailover } from "../../../common/config/cluster-types.js";
+import type { ClusterConfig } from "../../../common/config/model.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { MAX_FINISHED_FAILOVERS, MAX_FAILOVER_STEPS } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
@@ -16,6 +18,7 @@ import type {
   ReplicationEvidence,
   StateView,
 } from "../model.js";
+import { endPredictions } from "./predictions.js";
 import { currentPrimary, primaryRecord } from "./primary.js";
 import { clusterConfig } from "../state.js";
 
@@ -72,7 +75,7 @@ export function beginFailover(
 
 /** The primary that a failover replaces. Without `failover: auto`, the observed primary overrides the record. */
 function replacedPrimary({ state }: ApplyContext, cluster: string, to: string): string | null {
-  const isManual = clusterConfig(state, cluster)?.failover !== "auto";
+  const isManual = !plansFailover(clusterConfig(state, cluster)?.failover);
   const observed = isManual ? currentPrimary(state, cluster)?.node.addr : undefined;
   return observed !== undefined && observed !== to ? observed : (primaryRecord(state, cluster)?.to ?? null);
 }
@@ -115,8 +118,24 @@ export function endFailover(
   if (end.isDone && primary !== undefined && allows(state, "bootstrap"))
     context.replaceNode({ ...primary, hasJoined: true });
   reportEnd(context, record, { end, isNewPrimary });
-  if (end.isDone) endFencesBy(context, record);
+  if (!end.isDone) return ACCEPTED;
+  endFencesBy(context, record);
+  endPredictions(
+    context,
+    cluster,
+    isNewPrimary ? { result: "replaced", primary: to } : { result: "restarted" },
+  );
   return ACCEPTED;
+}
+
+/** While another tool manages the roles, it may change them at any time. Afterwards the live topology decides again. */
+export function expirePrimaryRecord(context: ApplyContext, { name, failover: before }: ClusterConfig): void {
+  const { state } = context;
+  if (!allows(state, "observedFailover") || !leavesRolesAlone(before)) return;
+  if (clusterConfig(state, name)?.failover === before) return;
+  const record = primaryRecord(state, name);
+  if (record !== undefined) state.failovers.set(record.id, { ...record, isExpired: true });
+  endPredictions(context, name, { result: "unknown" });
 }
 
 /** Adds steps, the measured data loss, a backup or replication evidence to a failover's record. */

@@ -137,7 +137,7 @@ function endFence(
 }
 
 /** The completed changes of a cluster's primary, oldest first. */
-function primariesOf(state: Pick<StateView, "failovers">, cluster: string): readonly PrimaryRecord[] {
+export function primariesOf(state: Pick<StateView, "failovers">, cluster: string): readonly PrimaryRecord[] {
   return [...state.failovers.values()].filter(
     (record): record is PrimaryRecord => record.cluster === cluster && record.end?.isDone === true,
   );

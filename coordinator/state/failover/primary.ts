@@ -13,6 +13,12 @@ export function primaryRecord(
   state: Pick<StateView, "failovers">,
   cluster: string,
 ): PrimaryRecord | undefined {
+  const record = lastChange(state, cluster);
+  return record?.isExpired === true ? undefined : record;
+}
+
+/** Like `primaryRecord`, but the record may have expired. */
+export function lastChange(state: Pick<StateView, "failovers">, cluster: string): PrimaryRecord | undefined {
   let newest: FailoverRecord | undefined;
   for (const record of state.failovers.values())
     if (record.cluster === cluster && record.end?.isDone === true) newest = record;
@@ -93,4 +99,8 @@ function servesAsPrimary(node: NodeRecord): boolean {
 
 export function failoverPolicyOf(state: Pick<StateView, "config">, cluster: string): FailoverPolicy {
   return clusterConfig(state, cluster)?.failoverPolicy ?? CONFIG_DEFAULTS.failover;
+}
+
+export function isObserved(state: Pick<StateView, "config">, cluster: string): boolean {
+  return clusterConfig(state, cluster)?.failover === "observe";
 }

@@ -1854,6 +1854,13 @@ export declare type AssignedNode = Message<"clusterduck.v1.AssignedNode"> & {
    * @generated from field: clusterduck.v1.Guard guard = 5;
    */
   guard?: Guard | undefined;
+
+  /**
+   * In place of `guard` with `failover: observe`: the agent applies the same rules, but changes nothing.
+   *
+   * @generated from field: clusterduck.v1.Guard observed_guard = 6;
+   */
+  observedGuard?: Guard | undefined;
 };
 
 /**
@@ -2174,6 +2181,13 @@ export declare type Fence = Message<"clusterduck.v1.Fence"> & {
    * @generated from field: string outcome = 6;
    */
   outcome: string;
+
+  /**
+   * The agent only observes the server, and would have fenced it.
+   *
+   * @generated from field: bool is_observed = 7;
+   */
+  isObserved: boolean;
 };
 
 /**
@@ -2300,6 +2314,13 @@ export declare type GuardedNode = Message<"clusterduck.v1.GuardedNode"> & {
    * @generated from field: double upstream_silent_ms = 10;
    */
   upstreamSilentMs: number;
+
+  /**
+   * The agent only observes the server, and does not fence it.
+   *
+   * @generated from field: bool is_observed = 11;
+   */
+  isObserved: boolean;
 };
 
 /**

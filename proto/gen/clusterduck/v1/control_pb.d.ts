@@ -394,7 +394,7 @@ export declare type ClusterSummary = Message<"clusterduck.v1.ClusterSummary"> & 
   primary: string;
 
   /**
-   * The `failover` setting of a Redis cluster: "auto", "manual" or "off"; empty for other types.
+   * The `failover` setting of a Redis cluster: "auto", "manual", "observe" or "off"; empty for other types.
    *
    * @generated from field: string failover = 15;
    */
@@ -1930,6 +1930,15 @@ export declare type Failover = Message<"clusterduck.v1.Failover"> & {
    * @generated from field: string text = 17;
    */
   text: string;
+
+  /**
+   * Nothing was changed: this is what `failover: auto` would have done to `from`, and `note` says what happened.
+   * `kind` is then "would fail over", "would fence" or "would wait", and `outcome` is "pending", "confirmed",
+   * "false alarm", "missed", "differs" or "unknown".
+   *
+   * @generated from field: bool is_prediction = 18;
+   */
+  isPrediction: boolean;
 };
 
 /**
@@ -2039,7 +2048,7 @@ export declare type CheckFailoverResponse = Message<"clusterduck.v1.CheckFailove
   cluster: string;
 
   /**
-   * The cluster's `failover` setting: "auto", "manual" or "off".
+   * The cluster's `failover` setting: "auto", "manual", "observe" or "off".
    *
    * @generated from field: string mode = 2;
    */
