@@ -59,6 +59,32 @@ export async function probePermissions(redis: RedisSocket, earlier?: Permissions
   return { MULTI, ...Object.fromEntries(await Promise.all(probed)) } as Permissions;
 }
 
+/**
+ * Like `probePermissions`, but sends none of the commands. Everything is unverified unless the user may run ACL DRYRUN,
+ * which Redis has since 7.0.
+ * @throws ConnectionError
+ */
+export async function queryPermissions(
+  redis: RedisSocket,
+  user: string,
+  earlier?: Permissions,
+): Promise<Permissions> {
+  const query = async (words: readonly string[]): Promise<CommandAccess> => {
+    try {
+      return (await redis.send("ACL", ["DRYRUN", user, ...words])) === "OK" ? "allowed" : "forbidden";
+    } catch (thrown) {
+      if (!(thrown instanceof ReplyError)) throw thrown;
+      return /^ERR Command .* not found/.test(thrown.message) ? "missing" : "unverified";
+    }
+  };
+  const MULTI = earlier?.MULTI === "unverified" ? "unverified" : await query(["MULTI"]);
+  const queried = Object.entries(PROBE_ARGUMENTS).map(async ([command, args]) => [
+    command,
+    MULTI === "unverified" ? MULTI : await query([...command.split(" "), ...(args ?? [])]),
+  ]);
+  return { MULTI, ...Object.fromEntries(await Promise.all(queried)) } as Permissions;
+}
+
 export function isDenied(access: CommandAccess): boolean {
   return access === "forbidden" || access === "missing";
 }

@@ -31,6 +31,10 @@ const STYLES: Readonly<Record<string, Style>> = {
   unreachable: "red",
   error: "red",
   settling: "yellow",
+  confirmed: "green",
+  differs: "yellow",
+  "false alarm": "red",
+  missed: "red",
 };
 
 /** Display labels for states whose name in JSON is different. */

@@ -7,6 +7,7 @@ import type { Fleet } from "../fleet/fleet.js";
 import { failoverPolicyOf } from "../state/failover/primary.js";
 import type { Inspection } from "./inspect.js";
 import type { ReadinessItem } from "./item.js";
+import { checkSentinels } from "./sentinel-check.js";
 import { serverChecks } from "./server-checks.js";
 import { topologyChecks } from "./topology-checks.js";
 
@@ -44,6 +45,7 @@ export async function buildChecklist(
   const policy = failoverPolicyOf(state, cluster.name);
   const items = [
     ...topologyChecks(cluster, policy, { ...assessment, primary, wouldPromote, nodes }, inspection),
+    ...checkSentinels(cluster, inspection),
     ...serverChecks(cluster, policy, inspection),
   ];
   return { primary, wouldPromote, items };

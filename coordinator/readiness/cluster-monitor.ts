@@ -124,9 +124,10 @@ export class ClusterMonitor {
       const retriesDenied = isForced || startMs >= this.#retryDeniedAtMs || this.#hasServerProblem();
       if (retriesDenied) this.#retryDeniedAtMs = startMs + RETRY_DENIED_MS;
       this.#inspectAtMs = startMs + INSPECT_MS.healthy;
+      const isReadOnly = cluster.failover === "observe";
       const earlier = retriesDenied ? undefined : inspection;
       [inspection, this.#coordinatorItems] = await Promise.all([
-        inspectServers(addrs, { checks: cluster.checks, clock, signal, earlier }),
+        inspectServers(addrs, { checks: cluster.checks, clock, signal, earlier, isReadOnly }),
         checkCoordinators(cluster.name, failoverPolicyOf(replica.state, cluster.name), this.#options),
       ]);
       this.#inspection = inspection;
@@ -138,7 +139,9 @@ export class ClusterMonitor {
       checklist = await buildChecklist(cluster, inspection, this.#options);
     }
     checklist = { ...checklist, items: [...checklist.items, ...this.#coordinatorItems] };
-    this.#updateProblems(checklist.items.filter(({ isInStatus }) => isInStatus));
+    // While another tool handles failover, only its absence is a problem.
+    const isRelevant = (check: CheckName): boolean => cluster.failover !== "observe" || check === "sentinel";
+    this.#updateProblems(checklist.items.filter(({ check, isInStatus }) => isInStatus && isRelevant(check)));
     const hasCoordinatorProblem = this.#coordinatorItems.some(({ isInStatus }) => isInStatus);
     if (this.#hasServerProblem() || hasCoordinatorProblem || inspection.uninspected.length > 0)
       this.#inspectAtMs = Math.min(this.#inspectAtMs, startMs + INSPECT_MS.withProblem);

@@ -12,8 +12,10 @@ import { ConnectionError } from "../../redis/resp/connection-error.js";
 import { RedisConnection } from "../../redis/resp/connection.js";
 import type { RedisEndpoint } from "../../redis/resp/connection.js";
 import { ReplyError } from "../../redis/resp/reply-reader.js";
-import { denialOf, isDenied, probePermissions } from "../../redis/acl-probe.js";
+import { denialOf, isDenied, probePermissions, queryPermissions } from "../../redis/acl-probe.js";
 import type { Permissions } from "../../redis/acl-probe.js";
+import { countHelloSubscribers, findSentinels } from "./find-sentinels.js";
+import type { SentinelPresence } from "./find-sentinels.js";
 
 /** The limit for all commands on one connection together. */
 const TIMEOUT_MS = 2_000;
@@ -38,6 +40,8 @@ export type InspectedServer = {
   readonly settings: Readonly<Partial<Record<(typeof SETTINGS)[number], string>>>;
   /** `replica-announce-ip` is set and names another host than `addr` does. */
   readonly announcesOtherHost: boolean;
+  /** From `countHelloSubscribers`. */
+  readonly helloSubscribers: number | null;
   /** Whether this server could log in to another node as its replica. */
   readonly replicationLogin: ReplicationLogin;
 };
@@ -56,12 +60,15 @@ export type UninspectedServer = {
 export type Inspection = {
   readonly servers: readonly InspectedServer[];
   readonly uninspected: readonly UninspectedServer[];
+  readonly sentinels: SentinelPresence;
 };
 
 export type InspectOptions = {
   readonly checks: readonly CheckConfig[];
   readonly clock: Clock;
   readonly signal: AbortSignal;
+  /** No command that can change a server is sent, not even as a probe. */
+  readonly isReadOnly?: boolean;
   /** An earlier inspection. Commands that were denied then are not probed again. */
   readonly earlier?: Inspection | undefined;
 };
@@ -83,7 +90,12 @@ export async function inspectCluster(addrs: readonly string[], options: InspectO
     const replicationLogin = await tryReplicationLogin(own, peer, options);
     return { ...server, settings, replicationLogin };
   });
-  return { servers: await Promise.all(servers), uninspected: results.filter((result) => "error" in result) };
+  const sentinels = await findSentinels(inspected, options, options.earlier?.sentinels);
+  return {
+    sentinels,
+    servers: await Promise.all(servers),
+    uninspected: results.filter((result) => "error" in result),
+  };
 }
 
 async function inspectServer(
@@ -92,16 +104,20 @@ async function inspectServer(
 ): Promise<ProbedServer | UninspectedServer> {
   try {
     const endpoint = await endpointLoader(options.checks, addr)();
+    const user = endpoint.username ?? "default";
     const found = await withConnection(endpoint, options, async (connection) => {
       const info = parseInfo(String(await connection.send("INFO", [])));
       const known = options.earlier?.servers.find((server) => server.addr === addr);
       const earlier = known?.info.get("run_id") === info.get("run_id") ? known?.rights : undefined;
-      const mayRead = earlier === undefined || !isDenied(earlier["CONFIG GET"]);
+      const mayRead = earlier === undefined || Object.keys(known?.settings ?? {}).length > 0;
       const settings = mayRead ? await readSettings(connection) : {};
       return {
         info,
         settings,
-        rights: await probePermissions(connection, earlier),
+        helloSubscribers: await countHelloSubscribers(connection, info, known?.helloSubscribers !== null),
+        rights: await (options.isReadOnly === true
+          ? queryPermissions(connection, user, earlier)
+          : probePermissions(connection, earlier)),
         password: connection.password,
       };
     });
@@ -110,7 +126,7 @@ async function inspectServer(
       endpoint,
       options,
     );
-    return { ...found, addr, user: endpoint.username ?? "default", endpoint, announcesOtherHost };
+    return { ...found, addr, user, endpoint, announcesOtherHost };
   } catch (thrown) {
     return { addr, error: messageOf(thrown), isDenied: isLoginRejection(thrown) };
   }
@@ -164,6 +180,7 @@ async function tryReplicationLogin(
         : { username: masteruser || undefined, passwords: own.endpoint.passwords }
       : { username: masteruser || undefined, passwords: masterauth ? [masterauth] : [] };
   if (masterauth === undefined && own.info.get("master_link_status") === "up") return { kind: "accepted" };
+  if (masterauth === undefined && options.isReadOnly === true) return { kind: "unverified" };
   try {
     const endpoint = { ...peer.endpoint, ...login, database: 0, isBrief: true };
     return await withConnection(endpoint, options, async (connection) => {
@@ -171,7 +188,7 @@ async function tryReplicationLogin(
       if (login.passwords.length > 0 && connection.password === undefined)
         return { kind: "rejected", peer: peer.addr, error: "masterauth is set, but no password is required" };
       // Without arguments REPLCONF does nothing. PSYNC has no harmless form.
-      await connection.send("REPLCONF", []);
+      await connection.send(options.isReadOnly === true ? "PING" : "REPLCONF", []);
       return { kind: "accepted" };
     });
   } catch (thrown) {

@@ -4,6 +4,7 @@
 export type CheckName =
   | "connection"
   | "coordinators"
+  | "sentinel"
   | "duplicates"
   | "start-fenced"
   | "mode"

@@ -236,7 +236,7 @@ async function setUp() {
       world.inspections.push(earlier === undefined);
       const { uninspected } = world;
       const responding = addrs.filter((addr) => !uninspected.some((server) => server.addr === addr));
-      return { servers: responding.map(healthyServer), uninspected };
+      return { servers: responding.map(healthyServer), uninspected, sentinels: { kind: "none" } };
     },
   });
   const setLeader = (isLeader: boolean): void => onLeadership((leadership = { ...leadership, isLeader }));

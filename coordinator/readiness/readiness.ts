@@ -1,6 +1,6 @@
 import { setMaxListeners } from "node:events";
 
-import { CLUSTER_TYPES } from "../../common/config/cluster-types.js";
+import { CLUSTER_TYPES, plansFailover } from "../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../common/config/model.js";
 import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
@@ -20,7 +20,7 @@ export type ReadinessOptions = Omit<MonitorOptions, "replica" | "signal"> & {
 
 /**
  * Checks whether automatic failover would work: on request for any cluster, and continuously for the clusters with
- * `failover: auto` while this coordinator is the leader. Results stay in memory; nothing is written to the log.
+ * `failover: auto` or `observe` on the leader. Results stay in memory; nothing is written to the log.
  */
 export class Readiness {
   readonly #options: MonitorOptions & ReadinessOptions;
@@ -82,11 +82,11 @@ export class Readiness {
     else if (definitionOf(command).updates.agents) notify(all, "agents");
   }
 
-  /** Keeps one monitor per cluster with `failover: auto` on the leader, and none elsewhere. */
+  /** Keeps one monitor per cluster with `failover: auto` or `observe` on the leader, and none elsewhere. */
   #syncMonitors(): void {
     const { replica, log } = this.#options;
     const isWanted = (name: string): boolean =>
-      log.leadership().isLeader && clusterConfig(replica.state, name)?.failover === "auto";
+      log.leadership().isLeader && plansFailover(clusterConfig(replica.state, name)?.failover);
     for (const [name, monitor] of this.#monitors) {
       if (isWanted(name)) continue;
       monitor.stop();

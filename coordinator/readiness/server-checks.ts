@@ -79,6 +79,7 @@ function checkVersion(server: InspectedServer): CheckFinding | [] {
 function checkCommands(server: InspectedServer): CheckFinding[] {
   const { rights, info } = server;
   const findings = [
+    ...(rights.REPLICAOF === "unverified" ? [unverifiedRights(server)] : []),
     ...(isDenied(rights.SLAVEOF)
       ? denied(
           server,
@@ -104,6 +105,13 @@ function checkCommands(server: InspectedServer): CheckFinding[] {
     "Start Redis with a configuration file that it can write",
   );
   return [...findings, withoutFile];
+}
+
+function unverifiedRights({ user }: InspectedServer): CheckFinding {
+  return advice(
+    `The rights of user ${user} on ${AFFECTED} are not verified, because observing sends only read commands`,
+    `duckctl sentinels adopt verifies them. To do it now, on Redis 7 or later: ACL SETUSER ${user} +acl|dryrun`,
+  );
 }
 
 /** One finding for the commands that an ACL forbids, and one for those that the server does not have. */
@@ -216,6 +224,7 @@ function checkBackups(
   return checkEach("backups", servers, "A diverged dataset can be backed up before a resync", (server) => {
     const functions = isOlderThan(server, 7, 0) ? [] : (["FUNCTION DUMP"] as const);
     const findings = denied(server, ["SCAN", "DUMP", "PTTL", "SELECT", ...functions], consequence);
+    if (server.rights.DUMP === "unverified") findings.push(unverifiedRights(server));
     if (server.settings["replica-serve-stale-data"] === "no")
       findings.push(
         advice(

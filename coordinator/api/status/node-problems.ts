@@ -2,7 +2,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import { groupBy } from "../../../common/group-by.js";
 import { formatCause } from "../../../common/display/cause-text.js";
-import { CLUSTER_TYPES, hasRoleCheck } from "../../../common/config/cluster-types.js";
+import { CLUSTER_TYPES, hasRoleCheck, plansFailover } from "../../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../../common/config/model.js";
 import { counted } from "../../../common/text/plural.js";
 import { commaList } from "../../../common/text/name-list.js";
@@ -56,7 +56,7 @@ export function nodeProblems(context: ControlContext): Problem[] {
 
 /** Problems that would prevent an automatic failover. */
 function readinessProblems({ name, failover }: ClusterConfig, { readiness }: ControlContext): Problem[] {
-  if (failover !== "auto") return [];
+  if (!plansFailover(failover)) return [];
   return readiness.problemsOf(name).map(({ message, hint }) => ({
     severity: "warning",
     subject: `cluster ${name}`,

@@ -2,6 +2,7 @@ import { create } from "@bufbuild/protobuf";
 import type { Logger } from "../../../common/logging/logger.js";
 import type { CheckConfig } from "../../../common/config/model.js";
 import { decodeLeaseRequest, encodeLease } from "../../../common/wire/lease.js";
+import type { FenceChange } from "../../../agent/fencing/fencer-runner.js";
 import { Fencers } from "../../../agent/fencing/fencers.js";
 import type { LeaseResponse } from "../../../common/model/lease.js";
 import { LeaseRequestSchema, LeaseSchema } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
@@ -38,12 +39,13 @@ export class SimulatedAgent {
   #fencers!: Fencers;
   #stopping!: AbortController;
   #isRequestScheduled = false;
-  #isGuarding = true;
+  #mode = "auto";
   #timeOriginMs = 0;
   /** The number of the current process. */
   boot = 0;
   /** The time that the agent needs to save its state. */
   saveMs = SAVE_MS;
+  readonly fenceChanges: FenceChange[] = [];
 
   constructor(options: SimulatedAgentOptions) {
     this.#options = options;
@@ -63,6 +65,7 @@ export class SimulatedAgent {
       random: network.random,
       logger,
       requestLeases: () => this.#scheduleRequest(process),
+      onFenceChange: (_node, change) => this.fenceChanges.push(change),
       memories: this.#memories,
       onMemoryChange: async () => {
         const memories = new Map(fencers.memories);
@@ -87,7 +90,7 @@ export class SimulatedAgent {
   }
 
   /** The agent fences its server only with `failover: auto`. */
-  assign(isGuarding = this.#isGuarding): void {
+  assign(mode = this.#mode): void {
     const { cluster, checks, redis, others } = this.#options;
     const node = {
       node: { cluster, addr: redis.addr },
@@ -95,8 +98,9 @@ export class SimulatedAgent {
       clusterType: "redis",
       checks: [...checks],
     } as const;
-    this.#isGuarding = isGuarding;
-    this.process.run(() => this.#fencers.assign([isGuarding ? { ...node, guard: { others } } : node]));
+    this.#mode = mode;
+    const guard = { auto: { guard: { others } }, observe: { observedGuard: { others } } }[mode];
+    this.process.run(() => this.#fencers.assign([{ ...node, ...guard }]));
   }
 
   kill(): void {

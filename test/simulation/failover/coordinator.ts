@@ -115,7 +115,9 @@ export class SimulatedCoordinator {
         if (this.#streams.get(agent.id) !== stream) return;
         stream.silentMs = 0;
         const session = this.#sessions.get(agent.id) as Session;
-        session.guards = nodes.filter(({ state }) => state !== "unable").map(({ node }) => nodeKey(node));
+        session.guards = nodes
+          .filter(({ state, isObserved }) => state !== "unable" && !isObserved)
+          .map(({ node }) => nodeKey(node));
         for (const { onLeaseRequest } of this.#listeners) onLeaseRequest?.(agent.id, askedAtMs, nodes);
       }),
     );

@@ -32,7 +32,10 @@ const SECTIONS: Readonly<Record<string, (redis: InfoSource) => readonly string[]
     `aof_enabled:${Number(disk.hasAof)}`,
     "aof_last_write_status:ok",
   ],
-  Stats: ({ stats }) => [`total_commands_processed:${stats.commands}`],
+  Stats: ({ stats, hasErrorStats }) => [
+    `total_commands_processed:${stats.commands}`,
+    ...(hasErrorStats ? [`total_error_replies:${stats.protocolErrors}`] : []),
+  ],
   Replication: replicationFields,
   Errorstats: ({ stats, hasErrorStats }) =>
     hasErrorStats && stats.protocolErrors > 0 ? [`errorstat_NOPROTO:count=${stats.protocolErrors}`] : [],

@@ -1,3 +1,4 @@
+import { leavesRolesAlone } from "../../../common/config/cluster-types.js";
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import type { CheckConfig, FailoverPolicy } from "../../../common/config/model.js";
 import { silentLogger } from "../../../common/logging/logger.js";
@@ -32,6 +33,8 @@ import type { RedisEvents } from "./redis.js";
 import { TierModel } from "./tier-model.js";
 import { WriteLedger } from "./write-ledger.js";
 
+type Mode = "auto" | "manual" | "observe" | "off";
+
 const CLUSTER = "cache";
 const CHECKS: readonly CheckConfig[] = [aCheck({ id: "info", type: "info" })];
 const ADDRS = ["10.0.0.1:6379", "10.0.0.2:6379", "10.0.0.3:6379"];
@@ -63,6 +66,10 @@ export class FailoverWorld {
   readonly #commands: Command[] = [];
   /** When each write was sent, by its number. */
   readonly #sentMs = [0];
+  /** Another tool manages the roles, so the rules do not apply. */
+  #isLeftAlone = false;
+  /** The commands with which coordinators and agents have changed a server. */
+  readonly changes: string[] = [];
   /** A stranger has changed a role since the cluster was last healthy. */
   wasChangedByStranger = false;
   /** Every event that a coordinator or an agent has logged as an error. */
@@ -176,9 +183,10 @@ export class FailoverWorld {
   }
 
   /** Applies a configuration as soon as there is a leader. */
-  configure(policy: Partial<FailoverPolicy>, mode: "auto" | "manual" = "auto"): void {
+  configure(policy: Partial<FailoverPolicy>, mode: Mode = "auto"): void {
+    this.#isLeftAlone = leavesRolesAlone(mode);
     this.#commands.push(configCommand(policy, mode));
-    for (const agent of this.agents) agent.assign(mode === "auto");
+    for (const agent of this.agents) agent.assign(mode);
   }
 
   setMaintenance({ addr }: SimulatedRedis, isOn: boolean): void {
@@ -346,7 +354,10 @@ export class FailoverWorld {
     return {
       note: (who, what, detail) => this.note(who, what, detail),
       onChange,
-      onCommand: (redis, command) => redis.note(command),
+      onCommand: (redis, command) => {
+        this.changes.push(`${redis.addr}: ${command}`);
+        redis.note(command);
+      },
       onStart: (redis) => exemptions.onStart(redis),
       onWrite: (redis, entry) => {
         this.ledger.onWrite(redis, entry);
@@ -354,6 +365,7 @@ export class FailoverWorld {
         onChange();
       },
       onRoleChange: (redis, primary, session) => {
+        if (session.isStranger !== true) this.changes.push(`${redis.addr}: REPLICAOF ${primary}`);
         this.#check(() => this.#checkRoleChange(redis, primary, session));
         exemptions.onRoleChange(redis, primary, session.isStranger === true);
       },
@@ -432,6 +444,7 @@ export class FailoverWorld {
     try {
       rule();
     } catch (thrown) {
+      if (this.#isLeftAlone) return;
       if (this.failure === null) this.note("RULE", "broken", (thrown as Error).message);
       this.failure ??= thrown as Error;
     }
@@ -453,7 +466,7 @@ export class FailoverWorld {
   }
 }
 
-function configCommand(policy: Partial<FailoverPolicy>, failover: "auto" | "manual"): Command {
+function configCommand(policy: Partial<FailoverPolicy>, failover: Mode): Command {
   const cluster = aCluster({
     name: CLUSTER,
     type: "redis",

@@ -18,6 +18,7 @@ import { pagePath } from "../../router.js";
 import { countsOf } from "../../text/counts.js";
 import { FailoverHistory } from "./failover-history.js";
 import { NodeTable } from "./node-table.js";
+import { ObservationCard } from "./observation.js";
 import { ReadinessCard } from "./readiness.js";
 import { ReplicationCard } from "./replication.js";
 import { useReplicationFacts } from "./replication-facts.js";
@@ -25,6 +26,7 @@ import { useReplicationFacts } from "./replication-facts.js";
 const FAILOVER_MODES: Readonly<Record<string, string>> = {
   auto: "automatic failover",
   manual: "manual failover",
+  observe: "observing failover",
   off: "failover off",
 };
 
@@ -90,6 +92,7 @@ function RedisCluster({ cluster }: { readonly cluster: ClusterJson }) {
         <AvailabilityCard cluster={name} />
       </div>
       <NodeTable cluster={name} replication={replication} />
+      {failovers.data !== null && <ObservationCard cluster={cluster} failovers={failovers.data} />}
       <FailoverHistory failovers={failovers} />
       <div class="columns">
         <LatencyCard {...charts} aside={aside} />

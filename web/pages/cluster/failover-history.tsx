@@ -1,6 +1,11 @@
 import { formatBackup, formatLoss } from "../../../common/display/failover-text.js";
 import { callerName } from "../../../common/display/incident-text.js";
-import { BY_ADOPTION, BY_AUTO_FAILOVER, BY_INITIAL_PRIMARY } from "../../../common/model/failover.js";
+import {
+  BY_ADOPTION,
+  BY_AUTO_FAILOVER,
+  BY_INITIAL_PRIMARY,
+  BY_OBSERVATION,
+} from "../../../common/model/failover.js";
 import { formatOutage } from "../../../common/text/duration.js";
 import { tooltipHandlers } from "../../charts/tooltip.js";
 import { Badge } from "../../components/badge.js";
@@ -27,6 +32,7 @@ const KINDS: Readonly<Record<string, string>> = {
 const INITIATORS: Readonly<Record<string, string>> = {
   [BY_AUTO_FAILOVER]: "automatic failover",
   [BY_INITIAL_PRIMARY]: "the coordinators",
+  [BY_OBSERVATION]: "another tool",
   [BY_ADOPTION]: "the coordinators",
 };
 const PHASES: Readonly<Record<Phase, string>> = {
@@ -38,7 +44,8 @@ const PHASES: Readonly<Record<Phase, string>> = {
 
 /** One change of the primary with the timeline of its steps: the newest, or the one that the URL selects. */
 export function FailoverHistory({ failovers }: { readonly failovers: Loaded<readonly FailoverJson[]> }) {
-  const { data, problem } = failovers;
+  const { problem } = failovers;
+  const data = failovers.data?.filter(({ isPrediction }) => !isPrediction) ?? null;
   const chosenId = queryParameter("failover");
   const shown = data?.find(({ id }) => chosenId === "" || id === chosenId);
   const options = (data ?? []).map(({ id, kind, began }) => {

@@ -35,7 +35,7 @@ const STATES = [
 export function IncidentsPage() {
   const { data, problem } = incidents.value;
   const loaded = useApi<readonly FailoverJson[]>("failovers", { on: [effectsIndex.value] });
-  const failovers = loaded.data ?? [];
+  const failovers = loaded.data?.filter(({ isPrediction }) => !isPrediction) ?? [];
   const open = currentIncidents.value;
   const summary = open.length === 0 ? "No open incidents." : `${counted(open.length, "open incident")}.`;
   return (
