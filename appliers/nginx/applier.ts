@@ -47,7 +47,7 @@ function driverOf(options: ApplierOptions, unresolved: () => ReadonlySet<string>
     kind: "nginx",
     link: createProcessLink(options),
     read: parseConfig,
-    forHost: (text) => lines.forHost(halfClose.forHost(disableNames(text, unresolved()))),
+    forHost: (text) => halfClose.forHost(lines.forHost(disableNames(text, unresolved()))),
     asRendered: (text) => lines.asRendered(halfClose.asRendered(restoreNames(text))),
     canRetry: () => halfClose.needsRetry,
     withServers: (good, wanted) => replaceServerLines(good, wanted, UPSTREAM),

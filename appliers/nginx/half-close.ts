@@ -2,11 +2,11 @@ import type { Validation } from "../file/driver.js";
 
 /** Parsed back from files on disk, so the text must not change. */
 const DISABLED = "# needs nginx 1.21.4: ";
-const DIRECTIVE = /^([ \t]*)(proxy_half_close on;)$/gm;
+const DIRECTIVE = /^([ \t]*)((?:proxy_half_close on|ssl_alpn [^;\n]+);.*)$/gm;
 
 /**
- * Comments out `proxy_half_close` once this host's nginx has rejected it. The renderer cannot know each host's version,
- * and several long-term distributions ship nginx 1.18 or 1.20.
+ * Comments out `proxy_half_close` and `ssl_alpn` once this host's nginx has rejected either. The renderer cannot know
+ * each host's version, and several long-term distributions ship nginx 1.18 or 1.20.
  */
 export class HalfClose {
   #isSupported = true;
@@ -27,7 +27,10 @@ export class HalfClose {
   }
 
   learnFrom(validation: Validation): void {
-    if (validation.kind === "invalid" && validation.problem.includes('unknown directive "proxy_half_close"'))
+    if (
+      validation.kind === "invalid" &&
+      /unknown directive "(proxy_half_close|ssl_alpn)"/.test(validation.problem)
+    )
       this.#isSupported = false;
   }
 }

@@ -2,8 +2,9 @@ import { basename, dirname, join } from "node:path";
 
 import type { ProxyTargetConfig } from "../../common/config/model.js";
 import type { ProxyDriver } from "../file/driver.js";
+import { applyIncludeOverrides, revertIncludeOverrides } from "./include-overrides.js";
 
-/* Adds the host-specific directives (pid file, temporary paths) to a rendered nginx main file. */
+/* Adapts a rendered nginx main file to its host: the pid file, temporary paths, and what included files override. */
 
 /** Parsed back from files that released versions wrote, so the text must not change. */
 const HOST_MARK = "# of this host";
@@ -29,11 +30,11 @@ export function hostLines({
       const pid = needsPid ? `pid ${quoted(pidFile)}; ${HOST_MARK}\n` : "";
       const folder = quoted(join(dirname(path), `.${basename(path)}.temporary`));
       const folders = TEMP_PATH_PREFIXES.map((each) => `${each}_temp_path ${folder};`).join(" ");
-      return (pid + text).replace(/^http \{\n/m, (line) =>
+      return (pid + applyIncludeOverrides(text, dirname(path))).replace(/^http \{\n/m, (line) =>
         isRoot ? line : `${line}  ${folders} ${HOST_MARK}\n`,
       );
     },
-    asRendered: (text) => text.replace(HOST_LINE, ""),
+    asRendered: (text) => revertIncludeOverrides(text.replace(HOST_LINE, "")),
   };
 }
 

@@ -119,7 +119,7 @@ balancers:
     {type: envoy, clusters: cache, bind: 80, admin: "[::1]:9901", connect_timeout: 2s, op_timeout: 3s, dns_type: LOGICAL_DNS, lb_policy: MAGLEV}
   sites:
     type: envoy
-    frontends: {edge: {bind: 443, routes: [{host: a.test, path: /a, cluster: web}], certificates: [{file: /a.pem, hosts: a.test}, {file: /b.pem, hosts: b.test}]}, one: {bind: 444, routes: [{cluster: web}], certificates: [/a.pem]}}
+    frontends: {edge: {bind: 443, routes: [{host: a.test, path: /a, cluster: web, strip_prefix: true}], certificates: [{file: /a.pem, hosts: a.test}, {file: /b.pem, hosts: b.test}]}, one: {bind: 444, routes: [{cluster: web}], certificates: [/a.pem]}}
   files: {type: template, clusters: web, path: {a: /a}, template: {a: t}, check: "true", reload: {command: r, timeout: 1s}}
   module: {type: template, clusters: web, path: /m, module: {path: /m.mjs, options: {ownKey: 1}}, reload: none}
 `;

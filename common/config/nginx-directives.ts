@@ -18,7 +18,7 @@ export function isCatchAll(options: readonly string[]): boolean {
   return names?.size === 1 && names.has(CATCH_ALL);
 }
 
-const TOKEN = /"[^"]*"|'[^']*'|#.*|[;{}]|[^\s;{}]+/g;
+const TOKEN = /"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|#.*|[;{}]|[^\s;{}]+/g;
 
 /**
  * Splits lines of nginx configuration into the words of each directive, without quotes, comments or nesting.

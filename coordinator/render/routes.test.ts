@@ -21,7 +21,7 @@ balancers:
       edge:
         bind: [80, ":443 ssl"]
         certificates: [{file: /a.pem, hosts: shop.example.com}, {file: /b.pem, hosts: "*.example.com"}]
-        routes: [{host: "*.example.com", cluster: shop}, {host: shop.example.com, path: /v1.0, cluster: edge-in}]`;
+        routes: [{host: "*.example.com", cluster: shop}, {host: shop.example.com, path: /v1.0, cluster: edge-in, strip_prefix: true}]`;
   const balancer = parseConfigText(file, "a.yaml", {}).replicated.balancers["lb"];
   assert.ok(balancer);
   const clusters = balancer.clusters.map((name) => clusterSlice([nodeSlice("10.0.0.1:80")], { name }));
@@ -46,9 +46,10 @@ for (const [type, render, file] of [
 }
 
 test("a template gets the routes in order of precedence", () => {
-  const template = "{% for r in frontends[0].routes %}{{ r.host }}{{ r.path }}={{ r.cluster }} {% endfor %}";
+  const template =
+    "{% for r in frontends[0].routes %}{{ r.host }}{{ r.path }}={{ r.cluster }},{{ r.strip_prefix }} {% endfor %}";
 
   const text = textOf(renderTemplate, `type: template\n    template: "${template}"`);
 
-  assert.equal(text, "shop.example.com/v1.0=edge-in *.example.com=shop ");
+  assert.equal(text, "shop.example.com/v1.0=edge-in,true *.example.com=shop,false ");
 });

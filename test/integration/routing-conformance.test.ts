@@ -46,7 +46,67 @@ const ROUTES = [
   { host: "retry.test", cluster: "retry" },
   { host: "tls.test", cluster: "tls" },
   { host: LONG_HOST, path: LONG_PATH, cluster: "api" },
+  ...["/api", "/api/v2/", "/a.b+(c)$;d,e", "/caf%C3%A9", LONG_PATH].map((path) => ({
+    host: "strip.test",
+    path,
+    cluster: "api",
+    strip_prefix: true,
+  })),
+  { host: "strip.test", path: "/api/kept", cluster: "api" },
+  ...["tls", "retry", "down", "Shop"].map((cluster) => ({
+    path: `/${cluster}`,
+    cluster,
+    strip_prefix: true,
+  })),
 ];
+
+/** A request target for strip.test, and the cluster and target that receive it. */
+const STRIPPED: Readonly<Record<string, string>> = {
+  "/api": "api /",
+  "/api/": "api /",
+  "/api?": "api /?",
+  "/api?x=/api/y": "api /?x=/api/y",
+  "/api/?x": "api /?x",
+  "/api/orders/?a=%2F+&b?c": "api /orders/?a=%2F+&b?c",
+  "/api/api/1": "api /api/1",
+  "/api/a%2Fb%2f%20%25%3F%0D%0A": "api /a%2Fb%2f%20%25%3F%0D%0A",
+  "/api//a//b": "api //a//b",
+  "/api/a/./../b": "api /a/./../b",
+  "/api/$1$uri\\1": "api /$1$uri\\1",
+  [`/api/${"x".repeat(14_000)}`]: `api /${"x".repeat(14_000)}`,
+  "/api/v2/users": "api /users",
+  "/api/v22": "api /v22",
+  "/api/kept/1": "api /api/kept/1",
+  "/api/static": "api /static",
+  "/a.b+(c)$;d,e/f": "api /f",
+  "/caf%C3%A9/1": "api /1",
+  "/caf%c3%a9": "api /",
+  [`${LONG_PATH}/1`]: "api /1",
+  "/tls/1": "tls /1",
+  "/Shop/1": "Shop /1",
+  "/retry/1": "shop /1",
+  "/retry/2": "shop /2",
+  "/down/1": "503",
+  "/apix": "other /apix",
+  "//api/1": "other //api/1",
+  "/api%2F1": "other /api%2F1",
+  "/axb+(c)$;d,e/f": "other /axb+(c)$;d,e/f",
+};
+
+/** The user's lines that rewrite the path and the host, and that redirect. Envoy accepts no lines. */
+const REWRITES: Readonly<Record<ProxyProgram, readonly string[]>> = {
+  HAProxy: [
+    "http-request replace-path ^/api/(.*) /static/\\1",
+    "http-request set-header Host down.test",
+    "redirect prefix https://a.test if { path /tls/moved }",
+  ],
+  nginx: [
+    "rewrite ^/api/(.*) /static/$1 break;",
+    "proxy_set_header Host down.test;",
+    "rewrite ^/tls/moved$ https://a.test$uri redirect;",
+  ],
+  Envoy: [],
+};
 
 /** No route matches: the default cluster responds, or the proxy with 404. */
 const UNMATCHED = "unmatched";
@@ -126,7 +186,7 @@ type Received = { cluster: string; url: string; host: string; forwarded: string;
 
 for (const program of PROXY_PROGRAMS) {
   quickIf(program === "HAProxy")(program, { timeout: 120_000 }, async (t) => {
-    const { strict, lenient, secure, single, plain } = await startRouting(t, program);
+    const { strict, lenient, secure, single, plain, rewriting } = await startRouting(t, program);
 
     await t.test("routes each request, and passes its host and path on unchanged", async () => {
       const frontends = [
@@ -153,6 +213,30 @@ for (const program of PROXY_PROGRAMS) {
       }
       assert.deepEqual(actual, expected);
     });
+
+    await t.test("strip_prefix removes the route's path and changes nothing else", async () => {
+      const host = "strip.test";
+      for (const [path, expected] of Object.entries(STRIPPED))
+        assert.equal(deliveryOf(await send(lenient, { path, headers: { host } })), expected, path);
+      for (const request of [
+        { method: "PUT", body: "1", headers: { host } },
+        { headers: { host, accept: "text/event-stream" } },
+      ])
+        assert.equal(deliveryOf(await send(strict, { path: "/api/1?a", ...request })), "api /1?a");
+      const socket = new WebSocket(`ws://127.0.0.1:${strict}/api/events`, { headers: { host } });
+      assert.equal(String(await once(socket, "message").then(([data]) => data as Buffer)), "api /events");
+      socket.terminate();
+    });
+
+    if (REWRITES[program].length > 0)
+      await t.test("the user's rewrites change the request, but not its route", async () => {
+        const get = (host: string, path: string) => send(rewriting, { path, headers: { host } });
+
+        assert.equal(deliveryOf(await get("shop.example.com", "/api/1?a")), "api /static/1?a");
+        assert.equal(deliveryOf(await get("other.test", "/api/1")), "404");
+        assert.equal(deliveryOf(await get("strip.test", "/api/1?a")), "api /1?a");
+        assert.equal((await get("strip.test", "/tls/moved")).headers.location, "https://a.test/tls/moved");
+      });
 
     await t.test("routes requests without a host, and absolute-form targets", async () => {
       const raw = async (port: number, ...lines: string[]) => responderOf(await sendRaw(port, ...lines));
@@ -199,6 +283,8 @@ for (const program of PROXY_PROGRAMS) {
       const body = await text(session.request({ ":authority": "Shop.example.com:443", ":path": "/api/1" }));
 
       assert.equal((JSON.parse(body) as Received).cluster, "api");
+      const stripped = await text(session.request({ ":authority": "strip.test", ":path": "/api?a" }));
+      assert.equal((JSON.parse(stripped) as Received).url, "/?a");
     });
 
     await t.test("passes on request bodies, a node's error status and WebSockets", async () => {
@@ -217,7 +303,7 @@ for (const program of PROXY_PROGRAMS) {
       const socket = new WebSocket(`ws://127.0.0.1:${strict}/api/events`, { headers });
       const [greeting] = (await once(socket, "message")) as [Buffer];
       socket.terminate();
-      assert.equal(String(greeting), "api");
+      assert.equal(String(greeting), "api /api/events");
     });
 
     await t.test("chooses the certificate by SNI", async () => {
@@ -237,6 +323,12 @@ for (const program of PROXY_PROGRAMS) {
 
 function responderOf({ status, body }: ConformanceResponse): string {
   return status === 200 ? (JSON.parse(body) as Received).cluster : String(status);
+}
+
+function deliveryOf({ status, body }: ConformanceResponse): string {
+  if (status !== 200) return String(status);
+  const { cluster, url } = JSON.parse(body) as Received;
+  return `${cluster} ${url}`;
 }
 
 async function certificateName(port: number, servername: string): Promise<string | undefined> {
@@ -279,7 +371,9 @@ async function startRouting(t: TestContext, program: ProxyProgram) {
       "request",
       (request: IncomingMessage, response: ServerResponse) => void respond(request, response),
     );
-    new WebSocketServer({ server }).on("connection", (socket) => socket.on("error", () => {}).send(cluster));
+    new WebSocketServer({ server }).on("connection", (socket, { url }) =>
+      socket.on("error", () => {}).send(`${cluster} ${url}`),
+    );
     const { address } = await listenForTest(t, server);
     const attributes = isTls ? { ssl: true, verify: "none" } : {};
     return nodeSlice(`127.0.0.1:${address.kind === "tcp" ? address.port : 0}`, { attributes });
@@ -293,8 +387,8 @@ async function startRouting(t: TestContext, program: ProxyProgram) {
   };
   for (const name of ["Shop", "api", "wild", "static", "other", "tls"]) nodes[name] = [await startNode(name)];
 
-  const ports = await freePorts(5);
-  const [strict = 0, lenient = 0, secure = 0, single = 0, plain = 0] = ports;
+  const ports = await freePorts(6);
+  const [strict = 0, lenient = 0, secure = 0, single = 0, plain = 0, rewriting = 0] = ports;
   const frontends = {
     // The name of a frontend with routes selects neither a cluster nor a host.
     api: { bind: `127.0.0.1:${strict}`, routes: ROUTES },
@@ -305,6 +399,7 @@ async function startRouting(t: TestContext, program: ProxyProgram) {
       certificates,
     },
     single: { bind: `127.0.0.1:${single} ssl crt ${certificates[0]?.file}`, routes: ROUTES },
+    rewriting: { bind: `127.0.0.1:${rewriting}`, routes: ROUTES, options: REWRITES[program] },
     shop: { bind: `127.0.0.1:${plain}` },
   };
   const file = {
@@ -315,5 +410,5 @@ async function startRouting(t: TestContext, program: ProxyProgram) {
   assert.ok(balancer);
   const clusters = balancer.clusters.map((name) => clusterSlice(nodes[name] ?? [], { name }));
   await startRendered(t, program, viewOf(balancer, clusters), { ports });
-  return { strict, lenient, secure, single, plain };
+  return { strict, lenient, secure, single, plain, rewriting };
 }

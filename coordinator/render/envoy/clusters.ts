@@ -17,17 +17,18 @@ export type ClusterPlan = {
   readonly isSharded: boolean;
   readonly balance: LbSettings;
   readonly hasLegacySettings: boolean;
+  readonly hasLegacyProtocols: boolean;
 };
 
 export function clusterPlanOf(view: BalancerView, cluster: ClusterSlice, protocol: Protocol): ClusterPlan {
-  const { balancer, hasLegacySettings = false } = view;
+  const { balancer, hasLegacySettings = false, hasLegacyProtocols = false } = view;
   const lbPolicy = balancer.envoy?.lbPolicy ?? null;
   const isSharded = lbPolicy !== null && CLUSTER_TYPES[cluster.type].speaksResp;
   const algorithm = parseAlgorithm(balancer.algorithm) ?? { kind: "roundrobin" };
   const balance: LbSettings = isSharded
     ? { cluster: { lb_policy: lbPolicy }, httpHash: [], tcpHash: [] }
     : lbSettingsOf(algorithm, balancer.slowStartMs);
-  return { cluster, protocol, isSharded, balance, hasLegacySettings };
+  return { cluster, protocol, isSharded, balance, hasLegacySettings, hasLegacyProtocols };
 }
 
 /** Disables Envoy's default circuit breakers (1,024), which suit a service mesh. Nodes set limits with `maxconn`. */

@@ -1,3 +1,4 @@
+import { alpnOf } from "../../../common/config/alpn.js";
 import { parseBind } from "../../../common/config/bind.js";
 import type { Bind, BindAddress } from "../../../common/config/bind.js";
 import type { EnvoyConfig, JsonObject } from "../../../common/config/model.js";
@@ -30,14 +31,30 @@ export function renderListeners(
     if (parsed.kind === "refused") return [];
     const { bind } = parsed;
     for (const file of certificatesOf(plan, bind)) certificates.add(file);
-    return bind.endpoints.map((address) => listenerOf(plan, bind, address, envoy));
+    const protocols = protocolsOf(plan, bind, text);
+    return bind.endpoints.map((address) => listenerOf(plan, { bind, address, protocols }, envoy));
   });
 }
 
-function listenerOf(plan: ListenerPlan, bind: Bind, address: BindAddress, envoy: EnvoyConfig): JsonObject {
+/** The protocols to offer with ALPN. */
+function protocolsOf(
+  { cluster, protocol, hasLegacyProtocols }: ListenerPlan,
+  bind: Bind,
+  text: string,
+): readonly string[] {
+  if (protocol === "tcp") return hasLegacyProtocols ? [] : alpnOf(text, cluster.type);
+  return bind.hasHttp2 || protocol === "grpc" ? HTTP2 : HTTP1;
+}
+
+type Socket = { readonly bind: Bind; readonly address: BindAddress; readonly protocols: readonly string[] };
+
+function listenerOf(
+  plan: ListenerPlan,
+  { bind, address, protocols }: Socket,
+  envoy: EnvoyConfig,
+): JsonObject {
   const { name } = plan.cluster;
   const where = address.kind === "unix" ? address.path : `${address.host}:${address.port}`;
-  const protocols = plan.protocol === "tcp" ? [] : bind.hasHttp2 || plan.protocol === "grpc" ? HTTP2 : HTTP1;
   return {
     name: `${name}@${where}`,
     address: listenAddressOf(address),
@@ -145,12 +162,19 @@ const FORWARDING = { use_remote_address: true, skip_xff_append: true, xff_num_tr
  */
 const NOT_WEBSOCKET = { safe_regex: { regex: "(?i)\\C{0,8}|\\C{10,}|\\C*[^websockt]\\C*" } };
 
-function http1Options({ cluster, protocol, hasLegacySettings, defaultHost }: ListenerPlan): JsonObject {
+function http1Options({
+  cluster,
+  protocol,
+  hasLegacySettings,
+  hasLegacyProtocols,
+  defaultHost,
+}: ListenerPlan): JsonObject {
   if (hasLegacySettings || protocol === "grpc") return { accept_http_10: true };
   return {
     accept_http_10: true,
     default_host_for_http_10: defaultHost ?? cluster.name,
     ignore_http_11_upgrade: [NOT_WEBSOCKET],
+    ...(hasLegacyProtocols ? {} : { allow_custom_methods: true }),
   };
 }
 

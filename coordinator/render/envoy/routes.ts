@@ -56,11 +56,12 @@ function routeConfigurationOf(plan: ClusterPlan, table: readonly RouteRow[]): Js
 }
 
 /** A request that was already sent is retried only for GET and HEAD. */
-function routesOf({ path, cluster }: RouteRow, { balance }: ClusterPlan): readonly JsonObject[] {
+function routesOf(row: RouteRow, { balance }: ClusterPlan): readonly JsonObject[] {
   const route = (match: JsonObject, retryOn: string): JsonObject => ({
-    match: { ...(path === "" ? { prefix: "/" } : { path_separated_prefix: path }), ...match },
+    match,
     route: {
-      cluster,
+      cluster: row.cluster,
+      ...(row.stripPrefix && { prefix_rewrite: "/" }),
       // Disables the response timeout.
       timeout: "0s",
       retry_policy: {
@@ -73,7 +74,16 @@ function routesOf({ path, cluster }: RouteRow, { balance }: ClusterPlan): readon
     },
   });
   const isReadMethod = { name: ":method", string_match: { safe_regex: { regex: "GET|HEAD" } } };
-  return [route({ headers: [isReadMethod] }, `${RETRY_IF_UNSENT},reset`), route({}, RETRY_IF_UNSENT)];
+  return pathMatchesOf(row).flatMap((match) => [
+    route({ ...match, headers: [isReadMethod] }, `${RETRY_IF_UNSENT},reset`),
+    route(match, RETRY_IF_UNSENT),
+  ]);
+}
+
+function pathMatchesOf({ path, stripPrefix }: RouteRow): readonly JsonObject[] {
+  if (path === "") return [{ prefix: "/" }];
+  // `prefix_rewrite` replaces the matched text, so the match must cover the slash that follows the prefix.
+  return stripPrefix ? [{ prefix: `${path}/` }, { path }] : [{ path_separated_prefix: path }];
 }
 
 const PREVIOUS_HOSTS =

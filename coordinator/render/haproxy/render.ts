@@ -1,7 +1,8 @@
 import { assertNever } from "../../../common/errors.js";
 import type { RenderedFile } from "../../../appliers/applier.js";
-import type { BalancerConfig } from "../../../common/config/model.js";
+import { withAlpn } from "../../../common/config/alpn.js";
 import { protocolOf } from "../../../common/config/protocol.js";
+import type { Protocol } from "../../../common/config/protocol.js";
 import { routedFrontendsOf } from "../../../common/config/route-table.js";
 import { generationOf, withMarker } from "../../../common/model/generation.js";
 import { frontendOf } from "../balancer-view.js";
@@ -11,7 +12,8 @@ import type { RenderNotes } from "../render-nodes.js";
 import type { Rendering } from "../rendering.js";
 import { renderErrorsOf } from "../problems.js";
 import { frontendNamesOf, routedNamesOf } from "./frontend-names.js";
-import { routedSections } from "./routes.js";
+import { quietStreamLines } from "./quiet-streams.js";
+import { routedSections, stripRules } from "./routes.js";
 import {
   MARKER_SECTION,
   backendHeader,
@@ -37,7 +39,7 @@ export function renderHaproxy(view: BalancerView): Rendering {
   const blocks = clusters.map((cluster) => ({
     cluster,
     frontendName: frontendNames.get(cluster.name) ?? "",
-    isTcp: protocolOf(balancer, cluster.type) === "tcp",
+    protocol: protocolOf(balancer, cluster.type),
     lines: serverLines(view, cluster, { routable, warnings }),
   }));
   const [file, generation] = assemble(view, blocks);
@@ -47,7 +49,7 @@ export function renderHaproxy(view: BalancerView): Rendering {
 type Block = {
   readonly cluster: ClusterSlice;
   readonly frontendName: string;
-  readonly isTcp: boolean;
+  readonly protocol: Protocol;
   readonly lines: readonly string[];
 };
 
@@ -69,6 +71,7 @@ function serverLines(view: BalancerView, cluster: ClusterSlice, notes: RenderNot
 
 function assemble(view: BalancerView, blocks: readonly Block[]): readonly [RenderedFile, string] {
   const { balancer } = view;
+  const routed = routedFrontendsOf(balancer);
   switch (balancer.mode) {
     case "marker": {
       const text = blocks.map(markerBlock).join("");
@@ -79,7 +82,7 @@ function assemble(view: BalancerView, blocks: readonly Block[]): readonly [Rende
         `# Backends of clusterduck's balancer "${balancer.name}", for "use_backend" in a file beside this one.`,
         "# Edits are overwritten: change clusterduck's configuration instead.",
         ...MARKER_SECTION,
-        ...blocks.flatMap((block) => backend(balancer, block)),
+        ...blocks.flatMap((block) => backend(view, block, [])),
       ]);
     case "file":
       return toConfigFile([
@@ -88,10 +91,8 @@ function assemble(view: BalancerView, blocks: readonly Block[]): readonly [Rende
         ...globalSection(balancer),
         ...defaultsSection(balancer),
         ...blocks.flatMap((block) => frontend(view, block)),
-        ...routedFrontendsOf(balancer).flatMap((each) =>
-          routedSections(each, routedNamesOf(view, each.name), balancer),
-        ),
-        ...blocks.flatMap((block) => backend(balancer, block)),
+        ...routed.flatMap((each, index) => routedSections(each, index, routedNamesOf(view, each.name), view)),
+        ...blocks.flatMap((block) => backend(view, block, stripRules(routed, block.cluster.name))),
       ]);
     default:
       return assertNever(balancer.mode);
@@ -104,21 +105,30 @@ function toConfigFile(lines: readonly string[]): readonly [RenderedFile, string]
   return [{ role: "config", text: withMarker(text, generation) }, generation];
 }
 
-function frontend(
-  { balancer, hasLegacySettings }: BalancerView,
-  { cluster, frontendName, isTcp }: Block,
-): readonly string[] {
+function frontend(view: BalancerView, { cluster, frontendName, protocol }: Block): readonly string[] {
+  const { balancer, hasLegacySettings, hasLegacyProtocols } = view;
+  const isTcp = protocol === "tcp";
   const config = frontendOf(balancer, cluster.name);
   if (config === undefined) return [];
   const options = isTcp || hasLegacySettings ? config.options : withHeaderRules(config, balancer);
   return frontendSection({ name: frontendName, cluster: cluster.name }, isTcp, {
-    bind: config.bind,
-    options,
+    bind: hasLegacyProtocols ? config.bind : config.bind.map((text) => withAlpn(text, cluster.type)),
+    options: [...quietStreamLines(view, "client", protocol, options), ...options],
   });
 }
 
-function backend(balancer: BalancerConfig, { cluster, isTcp, lines }: Block): readonly string[] {
-  return [...backendHeader(cluster, isTcp, balancer), ...lines.map((line) => `  ${line}`), ""];
+function backend(
+  view: BalancerView,
+  { cluster, protocol, lines }: Block,
+  routeRules: readonly string[],
+): readonly string[] {
+  const { balancer } = view;
+  const rules = [...quietStreamLines(view, "server", protocol, balancer.backendOptions), ...routeRules];
+  return [
+    ...backendHeader(cluster, protocol === "tcp", balancer, rules),
+    ...lines.map((line) => `  ${line}`),
+    "",
+  ];
 }
 
 function markerBlock({ cluster, lines }: Block): string {

@@ -1,23 +1,47 @@
-import type { BalancerConfig } from "../../../common/config/model.js";
+import { withAlpn } from "../../../common/config/alpn.js";
 import { isTlsBind } from "../../../common/config/route-table.js";
 import type { RouteRow, RoutedFrontend } from "../../../common/config/route-table.js";
+import type { BalancerView } from "../balancer-view.js";
 import { regexLiteral } from "../text.js";
-import { frontendSection, withHeaderRules } from "./sections.js";
+import { frontendSection, withHeaderRules, withRulesFirst } from "./sections.js";
+
+/** The ID of the route that a request took. */
+const ROUTE = "txn.duck_route";
+/** The path and query as the client sent them. */
+const TARGET = "txn.duck_target";
 
 /** A frontend with routes, and its backend for 404 responses if it has no default cluster. */
 export function routedSections(
-  { bind, options, routes, certificates }: RoutedFrontend,
+  frontend: RoutedFrontend,
+  index: number,
   names: { readonly frontend: string; readonly notFound: string },
-  balancer: BalancerConfig,
+  { balancer, hasLegacyProtocols }: BalancerView,
 ): readonly string[] {
+  const { options, routes, certificates } = frontend;
+  const bind = hasLegacyProtocols ? frontend.bind : frontend.bind.map((text) => withAlpn(text, "http"));
   const fallback = routes.find(({ host, path }) => host === "" && path === "");
   const others = certificates.slice(1).map(({ file }) => ` crt ${file}`);
+  const rows = routes.filter((row) => row !== fallback);
+  const strips = rows.some(({ stripPrefix }) => stripPrefix);
+  // `use_backend` runs after all `http-request` rules, so the route is chosen before the user's can rewrite the request.
+  const choosesFirst =
+    strips || (!hasLegacyProtocols && options.some((line) => /^\s*http-request\s/.test(line)));
+  const choice = [
+    ...(strips ? [`http-request set-var(${TARGET}) pathq`] : []),
+    ...rows.map(
+      (row, at) =>
+        `http-request set-var(${ROUTE}) str(${index}.${at}) if !{ var(${ROUTE}) -m found } ${conditionOf(row)}`,
+    ),
+  ];
   return [
     ...frontendSection({ name: names.frontend, cluster: fallback?.cluster ?? names.notFound }, false, {
       bind: bind.map((text) => (isTlsBind(text) ? text + others.join("") : text)),
       options: [
-        ...withHeaderRules({ bind, options }, balancer),
-        ...routes.filter((row) => row !== fallback).map(useBackendLine),
+        ...withRulesFirst(withHeaderRules({ bind, options }, balancer), choosesFirst ? choice : []),
+        ...rows.map(
+          (row, at) =>
+            `use_backend ${row.cluster} if ${choosesFirst ? tookRoute(index, at) : conditionOf(row)}`,
+        ),
       ],
     }),
     // A rule in the frontend would also refuse the requests that the user's own `use_backend` lines match.
@@ -27,11 +51,26 @@ export function routedSections(
   ];
 }
 
-function useBackendLine({ host, path, cluster }: RouteRow): string {
+/** The rules of a cluster's backend that strip prefixes. In a frontend, they would also shorten the user's redirects. */
+export function stripRules(frontends: readonly RoutedFrontend[], backend: string): readonly string[] {
+  return frontends.flatMap(({ routes }, index) =>
+    routes.flatMap(({ path, cluster, stripPrefix }, at) =>
+      stripPrefix && cluster === backend
+        ? `http-request set-pathq /%[var(${TARGET}),bytes(${path.length}),regsub(^/,)] if ${tookRoute(index, at)}`
+        : [],
+    ),
+  );
+}
+
+function tookRoute(frontend: number, row: number): string {
+  return `{ var(${ROUTE}) -m str ${frontend}.${row} }`;
+}
+
+function conditionOf({ host, path }: RouteRow): string {
   const name = host.startsWith("*") ? `.+${regexLiteral(host.slice(1))}` : regexLiteral(host);
   const conditions = [
     ...(host === "" ? [] : [`{ req.fhdr(host) -i -m reg '^${name}\\.?(:[^:]*)?$' }`]),
     ...(path === "" ? [] : [`{ path -m reg '^${regexLiteral(path)}(/|$)' }`]),
   ];
-  return `use_backend ${cluster} if ${conditions.join(" ")}`;
+  return conditions.join(" ");
 }

@@ -89,8 +89,15 @@ export function withHeaderRules({ bind, options }: Frontend, balancer: BalancerC
   // Older HAProxy releases tunnel an h2c upgrade, and the requests in that tunnel bypass every rule.
   if (!/\bh2c\b/i.test(userText))
     rules.push("http-request del-header Upgrade if { req.hdr(Upgrade) -i h2c }");
+  return withRulesFirst(options, rules);
+}
+
+/** Inserts `http-request` rules before those of the user. */
+export function withRulesFirst(options: readonly string[], rules: readonly string[]): readonly string[] {
   // HAProxy warns about rules that are not written in the order in which it evaluates them.
-  const firstRuleIndex = options.findIndex((line) => /^\s*(http-request|redirect|use_backend)\s/.test(line));
+  const firstRuleIndex = options.findIndex((line) =>
+    /^\s*(http-request|redirect|use_backend|use-server)\s/.test(line),
+  );
   return options.toSpliced(firstRuleIndex < 0 ? options.length : firstRuleIndex, 0, ...rules);
 }
 
@@ -107,13 +114,14 @@ export function backendHeader(
   { name, type, patienceMs = 0 }: Pick<ClusterSlice, "name" | "type" | "patienceMs">,
   isTcp: boolean,
   balancer: BalancerConfig,
+  rules: readonly string[],
 ): readonly string[] {
   return [
     `backend ${name}`,
     ...(isTcp ? ["  mode tcp", `  timeout server ${TCP_IDLE_TIMEOUT}`] : ["  mode http"]),
     ...(CLUSTER_TYPES[type].hasFailover ? failoverRetries(patienceMs) : []),
     `  balance ${balancer.algorithm}`,
-    ...indented(balancer.backendOptions),
+    ...indented(withRulesFirst(balancer.backendOptions, rules)),
   ];
 }
 

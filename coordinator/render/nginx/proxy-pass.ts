@@ -1,7 +1,7 @@
 /** The directives of a `server` block that pass its traffic to the upstream. */
 import { directivesOf } from "../../../common/config/nginx-directives.js";
 import { NO_RETRY_COMMENT, TUNNEL_COMMENT } from "./comments.js";
-import { unlessSet, isHeaderDirective, mayContain } from "./lines.js";
+import { unlessSet, indented, isHeaderDirective, optionalLines, requiredLines } from "./lines.js";
 import { routeLocations } from "./routes.js";
 import type { NginxRouting } from "./routes.js";
 import type { UpstreamTls } from "./tls.js";
@@ -13,6 +13,7 @@ export type ProxyPass = {
   readonly options: readonly string[];
   readonly tls: UpstreamTls | null;
   readonly hasLegacySettings: boolean;
+  readonly hasLegacyProtocols: boolean;
   /** Set for a frontend with routes. `upstream` is then only one of its targets, and `tls` is null. */
   readonly routing?: NginxRouting;
 };
@@ -26,78 +27,88 @@ export const FORWARDING_MAPS: readonly string[] = [
 /** The `proxy_connect_timeout` of the `stream` block. */
 const CONNECT_TIMEOUT_MS = 5_000;
 
-/** Default tuning directives. A group is omitted if the user's lines may contain a match of `unless`. */
-const TUNING: Readonly<
-  Record<Upstream["protocol"], readonly { lines: readonly string[]; unless: RegExp }[]>
-> = {
+const TUNING: Readonly<Record<Upstream["protocol"], readonly string[]>> = {
   http: [
-    {
-      // Response headers must fit in one buffer, by default a memory page. nginx checks these sizes against each other.
-      lines: ["proxy_buffer_size 16k;", "proxy_buffers 4 16k;"],
-      unless: /\bproxy_(buffers|(buffer|busy_buffers|temp_file_write)_size|max_temp_file_size(?!\s+0;))\s/,
-    },
-    {
-      // Leaves time to retry after three connect timeouts, but not after a read timeout: a slow request would run on four nodes.
-      lines: ["proxy_next_upstream_timeout 20s;"],
-      unless: /\bproxy_(next_upstream|(next_upstream|connect|read)_timeout)\s/,
-    },
+    // Response headers must fit in one buffer, by default a memory page.
+    "proxy_buffer_size 16k;",
+    "proxy_buffers 4 16k;",
+    // Leaves time to retry after three connect timeouts, but not after a read timeout: a slow request would run on four nodes.
+    "proxy_next_upstream_timeout 20s;",
   ],
-  grpc: [{ lines: ["grpc_buffer_size 16k;"], unless: /\bgrpc_buffer_size\s/ }],
+  grpc: ["grpc_buffer_size 16k;"],
   // By default nginx drops the response when a client closes its sending side.
-  tcp: [{ lines: ["proxy_half_close on;"], unless: /\bproxy_half_close\s/ }],
+  tcp: ["proxy_half_close on;"],
 };
+
+/** Either side of a gRPC stream may be quiet. Keepalive pings reset none of these timers. */
+const GRPC_TIMEOUTS = ["grpc_read_timeout 1h;", "grpc_send_timeout 1h;", "client_body_timeout 1h;"];
 
 /** Renders the directives that pass traffic to the upstream. @param defaults The user's lines for the outer block. */
 export function proxyPassLines(frontend: ProxyPass, defaults: readonly string[]): readonly string[] {
-  const { upstream, options, tls, hasLegacySettings, routing } = frontend;
+  const { upstream, options, tls, hasLegacySettings, hasLegacyProtocols, routing } = frontend;
   const { name, protocol, patienceMs = 0 } = upstream;
   const userLines = [...defaults, ...options];
   // A TLS directive inside the user's own `server` or `location` does not apply to our locations.
   const ownLines = directivesOf(userLines, 0).map((words) => words.join(" "));
   const tlsLinesOf = (each: UpstreamTls | null): readonly string[] =>
     unlessSet(ownLines, each?.directives ?? []);
+  const optional = (...lines: readonly string[]): readonly string[] =>
+    optionalLines(userLines, lines, frontend);
   const settings = [
-    ...(hasLegacySettings ? [] : TUNING[protocol]).flatMap(({ lines, unless }) =>
-      mayContain(userLines, unless) ? [] : lines,
-    ),
+    ...(hasLegacySettings ? [] : optional(...TUNING[protocol])),
+    ...(protocol === "grpc" && !hasLegacyProtocols ? optional(...GRPC_TIMEOUTS) : []),
     ...tlsLinesOf(tls),
   ];
   // TCP doubles the pause between connection attempts, so the first one after a gap can take twice as long as the gap.
-  if (patienceMs > CONNECT_TIMEOUT_MS && !mayContain(userLines, /\bproxy_connect_timeout\s/))
-    settings.push(`proxy_connect_timeout ${Math.ceil((2 * patienceMs) / 1_000)}s;`);
+  if (patienceMs > CONNECT_TIMEOUT_MS)
+    settings.push(...optional(`proxy_connect_timeout ${Math.ceil((2 * patienceMs) / 1_000)}s;`));
   if (protocol === "tcp")
     return [...settings, ...options.filter((line) => !isHeaderDirective(line)), `proxy_pass ${name};`];
 
   // nginx ignores the headers of outer blocks if an inner block sets any, so all of them go here.
   const custom = [...defaults.filter(isHeaderDirective), ...options];
-  const head = [...settings, ...unlessSet(custom, headersOf(frontend, custom)), ...custom];
-  if (routing !== undefined) return [...head, ...routeLocations(routing, tlsLinesOf)];
+  const head = [...settings, ...headersOf(frontend, custom), ...custom];
+  const eventsLocation = (name: string, pass: string): readonly string[] =>
+    hasLegacyProtocols
+      ? []
+      : [`location ${name} {`, ...indented([...optional("proxy_read_timeout 1h;"), pass]), "}"];
+  if (routing !== undefined) return [...head, ...routeLocations(routing, tlsLinesOf, eventsLocation)];
   const secure = tls === null ? "" : "s";
   if (protocol === "grpc") return [...head, `location / { grpc_pass grpc${secure}://${name}; }`];
   const pass = `proxy_pass http${secure}://${name};`;
+  const ifTunnel = "if ($duck_upgrade) { return 418; }";
+  const ifOnce = "if ($duck_once) { return 419; }";
+  const ifEvents = "if ($http_accept ~* text/event-stream) { return 420; }";
   return [
     ...head,
     "error_page 418 = @tunnel;",
     "error_page 419 = @once;",
+    ...(hasLegacyProtocols ? [] : ["error_page 420 = @duck_events;"]),
     "location / {",
-    "  if ($duck_upgrade) { return 418; }",
-    "  if ($duck_once) { return 419; }",
+    // `ifOnce` comes first, because the other locations would send a PUT again.
+    ...indented(hasLegacyProtocols ? [ifTunnel, ifOnce] : [ifOnce, ifTunnel, ifEvents]),
     `  ${pass}`,
     "}",
     TUNNEL_COMMENT,
     `location @tunnel { proxy_read_timeout 1h; proxy_send_timeout 1h; ${pass} }`,
     NO_RETRY_COMMENT,
     `location @once { proxy_next_upstream off; ${pass} }`,
+    ...eventsLocation("@duck_events", pass),
   ];
 }
 
-function headersOf({ upstream, hasLegacySettings }: ProxyPass, custom: readonly string[]): readonly string[] {
+function headersOf(frontend: ProxyPass, custom: readonly string[]): readonly string[] {
+  const { upstream, hasLegacySettings } = frontend;
   const isGrpc = upstream.protocol === "grpc";
-  const hasProto = !hasLegacySettings && !mayContain(custom, /x-forwarded-proto/i);
-  return [
+  const lineOf = (header: string): string => `${isGrpc ? "grpc" : "proxy"}_set_header ${header};`;
+  const required = [
     `Host ${isGrpc || hasLegacySettings ? "$http_host" : "$duck_host"}`,
     ...(isGrpc ? [] : ["Upgrade $duck_upgrade", "Connection $duck_connection"]),
     "X-Forwarded-For $proxy_add_x_forwarded_for",
-    ...(hasProto ? ["X-Forwarded-Proto $duck_proto"] : []),
-  ].map((header) => `${isGrpc ? "grpc" : "proxy"}_set_header ${header};`);
+  ];
+  const proto = hasLegacySettings ? [] : [lineOf("X-Forwarded-Proto $duck_proto")];
+  return [
+    ...requiredLines(custom, required.map(lineOf), frontend),
+    ...optionalLines(custom, proto, frontend, () => /x-forwarded-proto/i),
+  ];
 }

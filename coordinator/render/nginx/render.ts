@@ -8,7 +8,7 @@ import { renderErrorsOf } from "../problems.js";
 import type { Rendering } from "../rendering.js";
 import { arrangeBlocks, serverNameSettings, avoidUserNames, withSocketOptionsOnce } from "./collisions.js";
 import { withLegacyComments } from "./comments.js";
-import { unlessSet, indented, isHeaderDirective } from "./lines.js";
+import { unlessSet, indented, isHeaderDirective, requiredLines } from "./lines.js";
 import { frontendsOf, mapsOf, serverBlocks } from "./server-blocks.js";
 import type { Frontend } from "./server-blocks.js";
 import { upstreamBlock, upstreamOf } from "./upstream.js";
@@ -150,7 +150,7 @@ const STREAM_DEFAULTS: readonly string[] = ["proxy_connect_timeout 5s;", "proxy_
 
 function block(
   kind: "http" | "stream",
-  { balancer, hasLegacySettings }: BalancerView,
+  { balancer, hasLegacySettings, hasLegacyProtocols = false }: BalancerView,
   upstreams: readonly Upstream[],
   frontends: readonly Frontend[],
 ): readonly string[] {
@@ -164,7 +164,9 @@ function block(
     "",
     `${kind} {`,
     ...indented([
-      ...unlessSet(userDefaults, kind === "http" ? HTTP_DEFAULTS : STREAM_DEFAULTS),
+      ...requiredLines(userDefaults, kind === "http" ? HTTP_DEFAULTS : STREAM_DEFAULTS, {
+        hasLegacyProtocols,
+      }),
       ...(kind === "http" && !hasLegacySettings ? serverNameSettings(frontends, userDefaults) : []),
       // nginx refuses map_hash_bucket_size and map_hash_max_size after the first map.
       ...(hasLegacySettings ? [...maps, ...userLines] : [...userLines, ...maps]),

@@ -20,31 +20,60 @@ export type RouteTarget = {
 };
 
 /** Selects among a cluster's locations, like the `if` lines of a frontend without routes. */
-export const VARIANT_MAP = 'map $duck_once$duck_upgrade $duck_variant { 0 ""; 1 _once; default _tunnel; }';
+export const VARIANT_MAP =
+  "map $duck_once:$duck_upgrade:$http_accept $duck_variant { ~^1 _once; ~^0:[^:] _tunnel; ~*text/event-stream _events; }";
+/** Below feature level `alignedProtocols`. */
+export const LEGACY_VARIANT_MAP =
+  'map $duck_once$duck_upgrade $duck_variant { 0 ""; 1 _once; default _tunnel; }';
 
 /** nginx tries regular expressions in order. `$host` is in lower case, without a port or a final dot. */
 export function routeMap({ variable, routes, targets }: NginxRouting): readonly string[] {
-  const entries = routes.map(
-    (row) =>
-      `  "~${patternOf(row)}" ${locationName(targets.findIndex(({ cluster }) => cluster === row.cluster))};`,
-  );
-  return [`map "$host $request_uri" ${variable} {`, ...entries, "}"];
+  const locations = routes.map((row) => {
+    const index = targets.findIndex(({ cluster }) => cluster === row.cluster);
+    return `  "~${patternOf(row, "(?:[/?#]|$)")}" ${locationName(index, row.stripPrefix)};`;
+  });
+  // `rewrite` would decode the path and merge its slashes, so the rest after a prefix comes from `$request_uri`.
+  const rests = routes
+    .filter(({ stripPrefix }) => stripPrefix)
+    .map((row) => `  "~${patternOf(row, "(?:/|(?=[?#])|$)(.*)")}" $1;`);
+  return [
+    `map "$host $request_uri" ${variable} {`,
+    ...locations,
+    "}",
+    ...(rests.length === 0 ? [] : [`map "$host $request_uri" ${variable}_rest {`, ...rests, "}"]),
+  ];
 }
 
-function patternOf({ host, path }: RouteRow): string {
+function patternOf({ host, path }: RouteRow, afterPath: string): string {
   const name = host.startsWith("*") ? `[^ ]+${regexLiteral(host.slice(1))}` : regexLiteral(host);
-  return `^${host === "" ? "[^ ]*" : name} ${path === "" ? "" : `${regexLiteral(path)}(?:[/?#]|$)`}`;
+  return `^${host === "" ? "[^ ]*" : name} ${path === "" ? "" : regexLiteral(path) + afterPath}`;
 }
 
-function locationName(index: number): string {
-  return `@duck_cluster_${index}`;
+function locationName(index: number, isStripped = false): string {
+  return `@duck_cluster_${index}${isStripped ? "_stripped" : ""}`;
 }
 
-/** @param tlsLinesOf The TLS directives of a cluster that the user's lines do not set. */
+/**
+ * @param tlsLinesOf The TLS directives of a cluster that the user's lines do not set.
+ * @param eventsLocation Renders the location for server-sent events.
+ */
 export function routeLocations(
-  { variable, targets }: NginxRouting,
+  { variable, routes, targets }: NginxRouting,
   tlsLinesOf: (tls: UpstreamTls | null) => readonly string[],
+  eventsLocation: (name: string, pass: string) => readonly string[],
 ): readonly string[] {
+  const variantsOf = ({ upstream, tls }: RouteTarget, name: string, uri = ""): readonly string[] => {
+    const pass = [
+      ...tlsLinesOf(tls),
+      `proxy_pass http${tls === null ? "" : "s"}://${upstream.name}${uri};`,
+    ].join(" ");
+    return [
+      `location ${name} { ${pass} }`,
+      `location ${name}_tunnel { proxy_read_timeout 1h; proxy_send_timeout 1h; ${pass} }`,
+      `location ${name}_once { proxy_next_upstream off; ${pass} }`,
+      ...eventsLocation(`${name}_events`, pass),
+    ];
+  };
   return [
     "error_page 502 = @duck_failed;",
     "location / {",
@@ -53,17 +82,12 @@ export function routeLocations(
     `  error_page 418 = ${variable}$duck_variant;`,
     "  return 418;",
     "}",
-    ...targets.flatMap(({ upstream, tls }, index) => {
-      const name = locationName(index);
-      const pass = [...tlsLinesOf(tls), `proxy_pass http${tls === null ? "" : "s"}://${upstream.name};`].join(
-        " ",
-      );
-      return [
-        `location ${name} { ${pass} }`,
-        `location ${name}_tunnel { proxy_read_timeout 1h; proxy_send_timeout 1h; ${pass} }`,
-        `location ${name}_once { proxy_next_upstream off; ${pass} }`,
-      ];
-    }),
+    ...targets.flatMap((target, index) => [
+      ...variantsOf(target, locationName(index)),
+      ...(routes.some(({ cluster, stripPrefix }) => stripPrefix && cluster === target.cluster)
+        ? variantsOf(target, locationName(index, true), `/${variable}_rest`)
+        : []),
+    ]),
     "# 503 if no node is in rotation: $upstream_addr then has the upstream's name instead of an address.",
     'location @duck_failed { if ($upstream_addr !~ ":") { return 503; } return 502; }',
   ];

@@ -1,10 +1,11 @@
+import { sharedAlpnOf } from "../../../common/config/alpn.js";
 import { parseBind } from "../../../common/config/bind.js";
 import type { Bind, BindAddress } from "../../../common/config/bind.js";
 import { routedFrontendsOf } from "../../../common/config/route-table.js";
-import { unlessSet, indented } from "./lines.js";
+import { unlessSet, indented, optionalLines } from "./lines.js";
 import { FORWARDING_MAPS, proxyPassLines } from "./proxy-pass.js";
 import type { ProxyPass } from "./proxy-pass.js";
-import { VARIANT_MAP, routeMap, sniNamesLine } from "./routes.js";
+import { LEGACY_VARIANT_MAP, VARIANT_MAP, routeMap, sniNamesLine } from "./routes.js";
 import { upstreamTlsOf } from "./tls.js";
 import type { Upstream } from "./upstream.js";
 import { frontendOf } from "../balancer-view.js";
@@ -12,7 +13,11 @@ import type { BalancerView } from "../balancer-view.js";
 
 /* The `server` blocks of an nginx main file. They mimic HAProxy, so that settings mean the same for both. */
 
-export type Frontend = ProxyPass & { readonly binds: readonly Bind[] };
+export type Frontend = ProxyPass & {
+  readonly binds: readonly Bind[];
+  /** The protocols to negotiate on the TLS binds in TCP mode. */
+  readonly alpn?: readonly string[];
+};
 
 /** Builds the frontends, and returns an error for each `bind` that nginx does not support. */
 export function frontendsOf(
@@ -20,7 +25,9 @@ export function frontendsOf(
   upstreams: readonly Upstream[],
   warnings: string[],
 ): { readonly frontends: readonly Frontend[]; readonly problems: readonly string[] } {
-  const { balancer, hasLegacySettings = false } = view;
+  const { balancer, hasLegacySettings = false, hasLegacyProtocols = false } = view;
+  const levels = { hasLegacySettings, hasLegacyProtocols };
+  const types = new Map(view.clusters.map(({ name, type }) => [name, type]));
   const frontends: Frontend[] = [];
   const problems: string[] = [];
   const bindsOf = (name: string, texts: readonly string[]): readonly Bind[] =>
@@ -43,7 +50,10 @@ export function frontendsOf(
         binds: bindsOf(cluster, config.bind),
         options: config.options,
         tls,
-        hasLegacySettings,
+        ...levels,
+        ...(upstream.protocol === "tcp" && {
+          alpn: sharedAlpnOf(config.bind, types.get(cluster) ?? "tcp") ?? [],
+        }),
       });
   }
   for (const [index, { name, bind, options, routes, certificates }] of routedFrontendsOf(
@@ -54,7 +64,7 @@ export function frontendsOf(
     // Missing clusters are reported by `renderErrorsOf`.
     if (upstream === undefined) continue;
     const routing = { variable: `$duck_route_${index}`, routes, certificates, targets };
-    frontends.push({ upstream, binds: bindsOf(name, bind), options, tls: null, hasLegacySettings, routing });
+    frontends.push({ upstream, binds: bindsOf(name, bind), options, tls: null, ...levels, routing });
   }
   return { frontends, problems };
 }
@@ -70,10 +80,13 @@ export function mapsOf(frontends: readonly Frontend[]): readonly string[] {
   const upstreamTls = new Set(
     [...current, ...routings.flatMap(({ targets }) => targets)].map(({ tls }) => tls),
   );
+  const variants = current.some(({ hasLegacyProtocols }) => hasLegacyProtocols)
+    ? LEGACY_VARIANT_MAP
+    : VARIANT_MAP;
   return [
     ...FORWARDING_MAPS,
     ...[...upstreamTls].flatMap((tls) => tls?.map ?? []),
-    ...(routings.length === 0 ? [] : [VARIANT_MAP, ...routings.flatMap(routeMap)]),
+    ...(routings.length === 0 ? [] : [variants, ...routings.flatMap(routeMap)]),
   ];
 }
 
@@ -96,11 +109,23 @@ export function serverBlocks(
         ...listen,
         ...names,
         ...unlessSet(options, [...tls, ...realIpLines(binds, upstream)]),
+        ...(certificate === undefined ? [] : negotiationLines(frontend, defaults)),
         ...proxyPassLines(frontend, defaults),
       ]),
       "}",
     ];
   });
+}
+
+function negotiationLines(frontend: Frontend, defaults: readonly string[]): readonly string[] {
+  const { alpn = [], options, hasLegacyProtocols } = frontend;
+  if (hasLegacyProtocols) return [];
+  // Before 1.23.4, nginx does not accept TLS 1.3 by default.
+  const lines = [
+    "ssl_protocols TLSv1.2 TLSv1.3;",
+    ...(alpn.length === 0 ? [] : [`ssl_alpn ${alpn.join(" ")};`]),
+  ];
+  return optionalLines([...defaults, ...options], lines, frontend);
 }
 
 type Server = {

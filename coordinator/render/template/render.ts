@@ -71,7 +71,12 @@ export function renderTemplate(view: BalancerView): Rendering {
     balancer: name,
     cluster: values[0],
     clusters: Object.fromEntries(values.map((each) => [each.name, each])),
-    frontends: routedFrontendsOf(balancer),
+    frontends: routedFrontendsOf(balancer).map((frontend) => ({
+      ...frontend,
+      routes: frontend.routes.map(({ stripPrefix = false, ...row }) =>
+        view.hasLegacyProtocols ? row : { ...row, strip_prefix: stripPrefix },
+      ),
+    })),
   };
   const { template } = balancer;
   const isSingleFile = typeof template === "string";

@@ -74,7 +74,7 @@ ${since(18, '    tags: [v2, "rule=Host(`a`, `b`)"]\n')}    health_checks: [{ typ
       - { type: exec, command: probe }${since(18, LEVEL_18_ROLES)}
 ${since(14, `    pool: { start: server${since(17, ", start_timeout: 2m")} }\n${LEVEL_14_CLUSTER}`)}${since(17, LEVEL_17_MAIL)}${since(17, LEVEL_17_HEADERS)}balancers:
   remote: { type: haproxy, clusters: [cache, other], deliver: agents, may_be_empty: true }
-${since(14, LEVEL_14_BALANCERS)}${since(18, LEVEL_18_ROUTES)}`;
+${since(14, LEVEL_14_BALANCERS)}${since(18, LEVEL_18_ROUTES)}${since(20, LEVEL_20_STRIP_PREFIX)}`;
 }
 
 const LEVEL_16_NOTIFICATIONS =
@@ -118,6 +118,9 @@ const LEVEL_18_ROUTES = `  sites:
     frontends:
       edge: { bind: 443, cluster: app, routes: [{ host: "*.example.com", path: /api, cluster: app }], certificates: [{ file: /absent.pem, hosts: example.com }] }
 `;
+
+const LEVEL_20_STRIP_PREFIX =
+  "      api: { bind: 8443, routes: [{ path: /api, cluster: app, strip_prefix: true }] }\n";
 
 export type Ports = { readonly grpc: number; readonly raft: number };
 
