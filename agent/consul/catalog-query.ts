@@ -20,8 +20,14 @@ const INSTANCES_PER_PART = 25;
 /**
  * Yields the response body in parts, some of them empty, so that the caller can pause between them. Equal data gives
  * equal bytes, because clients compare bodies to detect changes.
+ * @param track Receives what moves the index in Consul although the body omits it. Spring, for example, takes the index
+ * of `catalog/services` as the sign that instances have changed.
  */
-export function* renderQuery(query: CatalogQuery, catalog: ConsulServices): Generator<string> {
+export function* renderQuery(
+  query: CatalogQuery,
+  catalog: ConsulServices,
+  track: (text: string) => void,
+): Generator<string> {
   const { form } = query;
   let part = form === "services" ? "{" : "[";
   let separator = "";
@@ -41,6 +47,8 @@ export function* renderQuery(query: CatalogQuery, catalog: ConsulServices): Gene
       }
       if (!matches(instance, query)) continue;
       isListed = true;
+      if (form === "services") track(instance.registration);
+      if (form === "catalogEntry") track(instance.status);
       if (form === "services") for (const tag of instance.tags) tags.add(tag);
       else append(instance.json(form));
     }

@@ -10,6 +10,8 @@ export type ConsulInstance = {
   readonly tags: readonly string[];
   readonly meta: ReadonlyMap<string, string>;
   readonly status: "passing" | "critical";
+  /** Changes when Consul would need a new registration of the instance, and so not with its health. */
+  readonly registration: string;
   /** The node's entry in each kind of list. Serialized once, because most nodes stay the same when a list changes. */
   readonly json: (form: EntryForm) => string;
 };
@@ -35,7 +37,12 @@ export function consulInstanceOf(
     status: node.isInRotation ? "passing" : "critical",
   } as const;
   const serialized: Partial<Record<EntryForm, string>> = {};
-  return { ...facts, json: (form) => (serialized[form] ??= JSON.stringify(entryOf(facts, form))) };
+  const registration = JSON.stringify([cluster.name, node.addr, node.weight, facts.tags, [...facts.meta]]);
+  return {
+    ...facts,
+    registration,
+    json: (form) => (serialized[form] ??= JSON.stringify(entryOf(facts, form))),
+  };
 }
 
 /** A UUID (version 8, RFC 9562) that depends only on the name, so all agents report the same one. */
@@ -44,7 +51,7 @@ export function uuidOf(name: string): string {
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-8${hex.slice(13, 16)}-8${hex.slice(17, 20)}-${hex.slice(20, 32)}`;
 }
 
-type Facts = Omit<ConsulInstance, "json"> & {
+type Facts = Omit<ConsulInstance, "json" | "registration"> & {
   readonly service: string;
   readonly datacenter: string;
   readonly node: CatalogNode;

@@ -13,7 +13,7 @@ const WEB: CatalogQuery = { form: "healthEntry", service: "web", status: null, t
 const UP = catalogClusterOf({ "10.0.0.1:80": { tags: ["blue"] }, "10.0.0.2:80": {} });
 const DOWN = catalogClusterOf({ "10.0.0.1:80": { tags: ["blue"] }, "10.0.0.2:80": { isInRotation: false } });
 
-test("a change wakes only the queries whose response it changes, and the others keep their index", async () => {
+test("a change wakes only the queries that it concerns, and the others keep their index", async () => {
   const { publish, ask, clock } = setUp();
   publish({ web: UP, db: UP });
   const queries: Readonly<Record<string, CatalogQuery>> = {
@@ -36,11 +36,26 @@ test("a change wakes only the queries whose response it changes, and the others 
 
   publish({ web: DOWN, db: UP });
   await clock.advance(999);
-  assert.deepEqual([...growth.keys()], ["web", "anyState"]);
+  assert.deepEqual([...growth.keys()], ["web", "anyState", "rows"]);
   await clock.advance(1);
   await clock.settle();
 
-  assert.deepEqual([...growth.values()], [1, 1, 0, 0, 0, 0, 0, 0]);
+  assert.deepEqual([...growth.values()], [1, 1, 1, 0, 0, 0, 0, 0]);
+});
+
+test("the list of services wakes when an instance comes, changes or goes, although its body stays the same", async () => {
+  const { publish, ask } = setUp();
+  const query: CatalogQuery = { ...WEB, form: "services", service: null };
+  publish({ web: catalogClusterOf({}) });
+  for (const nodes of [{ "a:1": {} }, { "a:1": { weight: 2 } }, { "a:2": { weight: 2 } }, {}]) {
+    const before = await ask(query);
+    const waiting = ask(query, before.index);
+
+    publish({ web: catalogClusterOf(nodes) });
+
+    assert.deepEqual(await ask(query), { ...before, index: before.index + 1 });
+    assert.equal((await waiting).index, before.index + 1);
+  }
 });
 
 test("a query for an unknown service wakes when the cluster is added, and again when it is removed", async () => {
@@ -136,7 +151,7 @@ test("a dropped body keeps its index, and only idle queries are forgotten", asyn
   publish({ web: UP });
   const [idle, watched] = [
     { ...WEB, tags: ["blue"] },
-    { ...WEB, form: "catalogEntry" },
+    { ...WEB, form: "catalogEntry", tags: ["blue"] },
   ] as const;
   const [idleBefore, watchedBefore] = [await ask(idle), await ask(watched)];
   const waiting = ask(watched, watchedBefore.index);

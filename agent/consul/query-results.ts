@@ -29,7 +29,7 @@ type Entry = {
 /** The clients of one distinct query. */
 type Watchers = { readonly entry: Entry; readonly query: CatalogQuery; readonly tasks: Set<QueuedTask> };
 
-/** Answers blocking queries. Equal queries share one rendering and one body. An index changes only with its body. */
+/** Answers blocking queries. Equal queries share one rendering and one body. */
 export class QueryResults {
   readonly #catalog: ConsulServices;
   readonly #clock: Clock;
@@ -131,8 +131,9 @@ export class QueryResults {
   *#render(entry: Entry, query: CatalogQuery): Generator<void> {
     const version = this.#catalog.versionOf(query.service);
     const hash = createHash("sha256");
+    const tracked = createHash("sha256");
     const parts: Buffer[] = [];
-    for (const text of renderQuery(query, this.#catalog)) {
+    for (const text of renderQuery(query, this.#catalog, (each) => void tracked.update(each))) {
       const part = Buffer.from(text);
       hash.update(part);
       parts.push(part);
@@ -141,7 +142,7 @@ export class QueryResults {
     // Not `Buffer.concat`, where a small body would keep 8 KiB of Node's pool alive.
     const body = Buffer.allocUnsafeSlow(parts.reduce((bytes, part) => bytes + part.length, 0));
     parts.reduce((offset, part) => offset + part.copy(body, offset), 0);
-    const digest = hash.digest("base64");
+    const digest = hash.update(tracked.digest()).digest("base64");
     if (digest !== entry.digest) entry.index = version;
     entry.version = version;
     entry.digest = digest;

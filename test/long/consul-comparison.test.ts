@@ -8,6 +8,7 @@ import { uuidOf } from "../../agent/consul/instance.js";
 import { mapValues } from "../../common/map-values.js";
 import { compareText } from "../../common/text/compare-text.js";
 import { atEnd } from "../support/at-end.js";
+import { catalogClusterOf, startConsulApi } from "../support/consul-api.js";
 import { startCoordinatorProgram } from "../support/coordinator-program.js";
 import { freePort } from "../support/free-port.js";
 import { needProgram } from "../support/needs.js";
@@ -130,6 +131,52 @@ test("the agent responds as Consul does", async (t) => {
         assert.deepEqual(await second.json(), await first.json());
       }
     }
+  });
+
+  await t.test("the same changes move the same indexes", async (subtest) => {
+    const api = await startConsulApi(subtest);
+    const paths = LIST_PATHS.map((path) => path.replace("/web", "/moving"));
+    const indexesAt = (url: string) =>
+      Promise.all(
+        paths.map(async (path) => (await fetch(`${url}/v1/${path}`)).headers.get("x-consul-index")),
+      );
+    const movedBy = async (url: string, change: () => unknown): Promise<readonly string[]> => {
+      const before = await indexesAt(url);
+      await change();
+      const after = await indexesAt(url);
+      return paths.filter((_, at) => Number(after[at]) > Number(before[at]));
+    };
+    type Change = { isInRotation?: boolean; tags?: string[]; weight?: number } | null;
+    const put = (Node: string, node: Change) =>
+      node === null
+        ? consul.put("catalog/deregister", { Node })
+        : consul.put("catalog/register", {
+            Node,
+            Address: "127.0.0.1",
+            Service: {
+              Service: "moving",
+              Tags: node.tags,
+              Weights: { Passing: node.weight ?? 1, Warning: 1 },
+            },
+            Check: {
+              Name: "up",
+              ServiceID: "moving",
+              ServiceName: "moving",
+              ServiceTags: node.tags,
+              Status: node.isInRotation === false ? "critical" : "passing",
+            },
+          });
+    const publish = (node: Change) =>
+      api.publish({ moving: catalogClusterOf({ "a:1": { tags: ["x"] }, ...(node && { "b:1": node }) }) });
+    await put("a", { tags: ["x"] });
+    publish(null);
+
+    for (const node of [{}, {}, { isInRotation: false }, {}, { weight: 2 }, { tags: ["x"] }, null])
+      assert.deepEqual(
+        await movedBy(`http://127.0.0.1:${api.port}`, () => publish(node)),
+        await movedBy(consul.url, () => put("b", node)),
+        JSON.stringify(node),
+      );
   });
 });
 
