@@ -10,9 +10,15 @@ export type AddressLabels = {
   readonly port: number | undefined;
   readonly network: string | undefined;
   readonly host: string | undefined;
+  /** Decides between several ports if `port` is not set. */
+  readonly preferredPort: number | undefined;
 };
 
 type Binding = { readonly containerPort: number; readonly ip: string; readonly port: number };
+
+export function holdsAddress({ State }: ContainerDetails): boolean {
+  return ["running", "paused", "stopping"].includes(State.Status);
+}
 
 /**
  * @param details Of the container that owns the network namespace.
@@ -21,10 +27,10 @@ type Binding = { readonly containerPort: number; readonly ip: string; readonly p
  */
 export function containerAddress(details: ContainerDetails, labels: AddressLabels, ownHost: string): string {
   const exposed = Object.keys({ ...details.Config.ExposedPorts, ...details.NetworkSettings.Ports }).flatMap(
-    tcpPortOf,
+    (key) => portOf(key, "tcp"),
   );
-  if (details.HostConfig.NetworkMode === "host")
-    return addressOf(labels.host ?? ownHost, labels.port ?? onlyPort(exposed, "exposes"));
+  const innerPort = (): number => labels.port ?? onlyPort(exposed, "exposes", labels.preferredPort);
+  if (details.HostConfig.NetworkMode === "host") return addressOf(labels.host ?? ownHost, innerPort());
   const networks = new Map(Object.entries(details.NetworkSettings.Networks ?? {}));
   const networkLabels = [...networks.keys()]
     .flatMap((name) => (name === "none" ? [] : `clusterduck.network=${name}`))
@@ -32,7 +38,7 @@ export function containerAddress(details: ContainerDetails, labels: AddressLabel
   if (labels.network !== undefined) {
     const { IPAddress = "", GlobalIPv6Address = "" } = networks.get(labels.network) ?? {};
     const ip = IPAddress === "" ? GlobalIPv6Address : IPAddress;
-    if (ip !== "") return addressOf(ip, labels.port ?? onlyPort(exposed, "exposes"));
+    if (ip !== "") return addressOf(ip, innerPort());
     const hint = networkLabels === "" ? "Connect it to that network" : `Set the label ${networkLabels}`;
     throw noAddress(`it has no address in network ${JSON.stringify(labels.network)}`, hint);
   }
@@ -41,8 +47,16 @@ export function containerAddress(details: ContainerDetails, labels: AddressLabel
   );
   const ports = published.map(({ containerPort }) => containerPort);
   if (ports.length > 0) {
-    onlyPort(ports, "publishes");
-    return publishedAddress(published, labels.host, ownHost);
+    const chosen = onlyPort(
+      ports,
+      "publishes",
+      ports.find((port) => port === labels.preferredPort),
+    );
+    return publishedAddress(
+      published.filter(({ containerPort }) => containerPort === chosen),
+      labels.host,
+      ownHost,
+    );
   }
   const outer = bindingsOf(details).find(({ port }) => port === labels.port);
   if (outer !== undefined) {
@@ -57,11 +71,37 @@ export function containerAddress(details: ContainerDetails, labels: AddressLabel
   );
 }
 
-/** Docker lists no ports for a stopped container, but its configuration has them, unless they are random (port 0). */
-function bindingsOf({ NetworkSettings, HostConfig }: ContainerDetails): readonly Binding[] {
+/**
+ * The port at which `host` reaches a port of the container. A port of the host that leads to the container stands for
+ * itself. Null if the port is not published.
+ */
+export function publishedPort(
+  details: ContainerDetails,
+  host: string,
+  port: number,
+  protocol: "tcp" | "udp",
+): number | null {
+  const isReachable = ({ ip }: Binding): boolean => isLoopbackHost(host) || !isLoopbackHost(ip);
+  const bindings = bindingsOf(details, protocol).filter(isReachable);
+  const matching = bindings.filter(({ containerPort }) => containerPort === port);
+  const chosen = bindingOn(host, matching) ?? matching[0] ?? bindings.find((each) => each.port === port);
+  return chosen?.port ?? null;
+}
+
+function bindingOn(host: string, bindings: readonly Binding[]): Binding | undefined {
+  const wildcard = isIP(host) === 6 ? "::" : "0.0.0.0";
+  return bindings.find(({ ip }) => ip === host || ip === wildcard || ip === "");
+}
+
+/**
+ * Docker lists no ports for a stopped container, but its configuration has them, unless they are random (port 0). A
+ * running container that lists none has lost them with its network.
+ */
+function bindingsOf(details: ContainerDetails, protocol = "tcp"): readonly Binding[] {
+  const { NetworkSettings, HostConfig } = details;
   const [actual = [], configured = []] = [NetworkSettings.Ports, HostConfig.PortBindings].map((ports) =>
     Object.entries(ports ?? {}).flatMap(([key, bindings]) =>
-      tcpPortOf(key).flatMap((containerPort) =>
+      portOf(key, protocol).flatMap((containerPort) =>
         (bindings ?? []).map(({ HostIp, HostPort }) => ({
           containerPort,
           ip: HostIp,
@@ -70,7 +110,9 @@ function bindingsOf({ NetworkSettings, HostConfig }: ContainerDetails): readonly
       ),
     ),
   );
-  return (actual.length > 0 ? actual : configured).toSorted((left, right) => left.port - right.port);
+  return (actual.length > 0 || holdsAddress(details) ? actual : configured).toSorted(
+    (left, right) => left.port - right.port,
+  );
 }
 
 /** @param bindings Of one port of the container. */
@@ -80,10 +122,8 @@ function publishedAddress(
   ownHost: string,
 ): string {
   const host = hostLabel ?? ownHost;
-  const wildcard = isIP(host) === 6 ? "::" : "0.0.0.0";
-  const onHost = bindings.find(({ ip }) => ip === host || ip === wildcard || ip === "");
   // The label may name an address that is translated to the binding's.
-  const chosen = onHost ?? (hostLabel === undefined ? undefined : bindings[0]);
+  const chosen = bindingOn(host, bindings) ?? (hostLabel === undefined ? undefined : bindings[0]);
   if (chosen !== undefined) return addressOf(host, chosen.port);
 
   const specific = bindings.filter(({ ip }) => ip !== "::" && ip !== "0.0.0.0");
@@ -110,8 +150,13 @@ function publishedAddress(
   );
 }
 
-function onlyPort(ports: readonly number[], verb: "exposes" | "publishes"): number {
+function onlyPort(
+  ports: readonly number[],
+  verb: "exposes" | "publishes",
+  preferred: number | undefined,
+): number {
   const [first, ...others] = [...new Set(ports)].sort((left, right) => left - right);
+  if (preferred !== undefined && (first === undefined || others.length > 0)) return preferred;
   if (first === undefined)
     throw noAddress("its port is unknown", "Add the label clusterduck.port with the port that it listens on");
   if (others.length === 0) return first;
@@ -119,9 +164,9 @@ function onlyPort(ports: readonly number[], verb: "exposes" | "publishes"): numb
   throw noAddress(`it ${verb} several ports (${list})`, `Add a label such as clusterduck.port=${first}`);
 }
 
-function tcpPortOf(key: string): readonly number[] {
-  const digits = /^(\d+)(?:\/tcp)?$/.exec(key)?.[1];
-  return digits === undefined ? [] : [Number(digits)];
+function portOf(key: string, wanted: string): readonly number[] {
+  const [, digits, protocol = "tcp"] = /^(\d+)(?:\/(\w+))?$/.exec(key) ?? [];
+  return digits === undefined || protocol !== wanted ? [] : [Number(digits)];
 }
 
 function addressOf(host: string, port: number): string {

@@ -3,16 +3,18 @@ import * as z from "zod";
 import { line, name as clusterName } from "../../common/config/schema/values.js";
 import { reachableHost } from "../../common/config/schema/sources.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { parseAddress } from "../../common/model/address.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { SourceProblem } from "../../common/model/source-problem.js";
 import { isLocalAddress } from "../../common/net/loopback.js";
-import { containerAddress } from "./container-address.js";
+import { containerAddress, holdsAddress, publishedPort } from "./container-address.js";
 import type { ContainerDetails } from "./docker-api.js";
 import { tagsField } from "../../common/model/tags.js";
-import { attributesFromLabels, labelsUnder, parseLabel, tagsFromLabels } from "./labels.js";
+import { attributesFromLabels, labelsUnder, parseLabel, selectLabels, tagsFromLabels } from "./labels.js";
 import type { LabelValues } from "./labels.js";
 import { withoutProcessState } from "./source.js";
 import type { ListedNode, NodeListing } from "./source.js";
+import { forConsulProvider, traefikDefinitions, traefikPort } from "./traefik-tags.js";
 
 export const CLUSTER_LABEL = "clusterduck.cluster";
 
@@ -26,8 +28,7 @@ export type LabelledContainer = {
 /** This host's address. `isDetected`: it is not from the source's configuration. */
 export type OwnHost = { readonly address: string; readonly isDetected: boolean };
 
-/** In these states a container holds its address. */
-const LIVE_STATES: ReadonlySet<string> = new Set(["running", "paused", "stopping"]);
+const STOPPED = { isRunning: false, isStopped: true } as const;
 
 const portLabel = z
   .string()
@@ -36,7 +37,13 @@ const portLabel = z
 const textLabel = line.min(1, "is empty");
 
 /** `startedMs` is negative for a container that has never run. */
-type Candidate = { readonly node: ListedNode; readonly isLive: boolean; readonly startedMs: number };
+type Candidate = {
+  readonly node: ListedNode;
+  readonly isLive: boolean;
+  readonly startedMs: number;
+  /** Each message follows the container's name. */
+  readonly problems?: readonly Pick<SourceProblem, "message" | "hint">[];
+};
 
 /** @param previous The last list. It has the addresses that stopped containers have lost. */
 export function containerNodes(
@@ -45,6 +52,11 @@ export function containerNodes(
   previous: readonly ListedNode[],
 ): NodeListing {
   const problems: SourceProblem[] = [];
+  const definitions = new Set(
+    containers.flatMap(({ labels }) =>
+      traefikDefinitions(selectLabels(labels["clusterduck.tag_labels"], labels)),
+    ),
+  );
   const candidates = containers
     // `compose run` copies the service's labels to a container that runs another command.
     .filter(({ labels }) => labels["com.docker.compose.oneoff"]?.toLowerCase() !== "true")
@@ -65,8 +77,10 @@ export function containerNodes(
           : [{ node: withoutProcessState(before), isLive: false, startedMs: 0 }];
       }
       try {
-        const candidate = candidateOf(container, details, ownHost.address, before);
+        const candidate = candidateOf(container, details, { ownHost: ownHost.address, definitions }, before);
         if (candidate === null) return [];
+        for (const { message, hint } of candidate.problems ?? [])
+          problems.push({ cluster, message: `${subject} ${message}`, hint });
         const { addr } = candidate.node;
         if (
           ownHost.isDetected &&
@@ -98,19 +112,24 @@ function instanceOf({ name, labels }: LabelledContainer): string {
   return labels["clusterduck.instance"] ?? (compose.includes(undefined) ? name : compose.join("/"));
 }
 
+function implicitServiceOf({ name, labels }: LabelledContainer): string {
+  const compose = ["service", "project"].map((key) => labels[`com.docker.compose.${key}`]);
+  return compose.includes(undefined) ? name : compose.join("-");
+}
+
 /** @throws ClusterduckError INVALID_ARGUMENT */
 function candidateOf(
   container: LabelledContainer,
   details: ContainerDetails,
-  ownHost: string,
+  { ownHost, definitions }: { readonly ownHost: string; readonly definitions: ReadonlySet<string> },
   before: ListedNode | undefined,
 ): Candidate | null {
   const { Status: status, StartedAt: startedAt } = details.State;
-  const isLive = LIVE_STATES.has(status);
+  const isLive = holdsAddress(details);
   const startedMs = Date.parse(startedAt);
   // Compose removes the old container before it starts the new one. Meanwhile the node stays, and with it its drain.
   if (!isLive && !(startedMs > 0))
-    return before === undefined ? null : { node: { ...before, isRunning: false }, isLive, startedMs: -1 };
+    return before === undefined ? null : { node: { ...before, ...STOPPED }, isLive, startedMs: -1 };
 
   const {
     cluster = "",
@@ -123,16 +142,17 @@ function candidateOf(
   } = labelsUnder("clusterduck.", container.labels);
   parseLabel(CLUSTER_LABEL, cluster, clusterName);
   if (instance !== undefined) parseLabel("clusterduck.instance", instance, textLabel);
+  const tagLabels = selectLabels(tagPrefixes, container.labels);
   const labels = {
     port: port === undefined ? undefined : parseLabel("clusterduck.port", port, portLabel),
     network: network === undefined ? undefined : parseLabel("clusterduck.network", network, textLabel),
     host: host === undefined ? undefined : parseLabel("clusterduck.host", host, reachableHost),
+    preferredPort: traefikPort(tagLabels),
   };
   const attributes = attributesFromLabels(rest, {
     container: container.name,
     instance: instanceOf(container),
   });
-  const tags = tagsField(tagsFromLabels(tagPrefixes, container.labels));
   let addr: string;
   try {
     addr = containerAddress(details, labels, ownHost);
@@ -144,19 +164,28 @@ function candidateOf(
         hint,
       });
     }
-    addr = before.addr;
+    return {
+      node: { cluster, addr: before.addr, attributes, ...tagsField(before.tags), ...STOPPED },
+      isLive,
+      startedMs,
+    };
   }
-  return {
-    node: { cluster, addr, attributes, ...tags, isRunning: isLive && status !== "paused" },
-    isLive,
-    startedMs,
-  };
+  const address = parseAddress(addr);
+  const isPublished =
+    address.kind === "tcp" && network === undefined && details.HostConfig.NetworkMode !== "host";
+  const { labels: translated, problems } = forConsulProvider(tagLabels, {
+    definitions,
+    implicitService: implicitServiceOf(container),
+    outerPort: (inner, protocol) =>
+      isPublished ? publishedPort(details, address.host, inner, protocol) : inner,
+  });
+  const node = { cluster, addr, attributes, ...tagsField(tagsFromLabels(translated)) };
+  return isLive
+    ? { node: { ...node, isRunning: status !== "paused" }, isLive, startedMs, problems }
+    : { node: { ...node, ...STOPPED }, isLive, startedMs };
 }
 
-/**
- * A stopped container is replaced by a live or newer one with its instance or address. That includes a live container
- * of another cluster, which would otherwise pass the stopped one's health checks and get its traffic.
- */
+/** A stopped container is replaced by a live or newer one with its instance or address, also of another cluster. */
 function withoutReplaced(candidates: readonly Candidate[]): NodeListing {
   const liveAddrs = new Set(candidates.flatMap(({ node, isLive }) => (isLive ? node.addr : [])));
   const byKey = new Map<string, ListedNode>();

@@ -83,7 +83,16 @@ function charsOf({ attributes, tags = [] }: ListedNode): number {
   );
 }
 
-/** Ignores whether processes run. Coordinators learn that from reports, so a crash needs no new declaration. */
+/** Whether the declarations differ at most in which containers are stopped. */
+export function isSameExceptStops(left: NodeDeclaration, right: NodeDeclaration): boolean {
+  const withoutStops = (each: NodeDeclaration): NodeDeclaration => ({
+    ...each,
+    nodes: each.nodes.map(({ isStopped: _isStopped, ...node }) => node),
+  });
+  return isSameDeclaration(withoutStops(left), withoutStops(right));
+}
+
+/** Ignores `isRunning`, which coordinators learn from reports. */
 export function isSameDeclaration(left: NodeDeclaration, right: NodeDeclaration): boolean {
   const sent = (each: NodeDeclaration): NodeDeclaration => ({
     ...each,

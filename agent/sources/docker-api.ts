@@ -14,8 +14,8 @@ const VERSIONS = { oldest: 24, newest: 52 };
 const TIMEOUT_MS = 10_000;
 const REPLY_BYTES_MAX = 16 * 2 ** 20;
 const EVENT_CHARS_MAX = 2 ** 20;
-/** A container's own health check causes these events every few seconds. They change no address or state. */
-const IGNORED_ACTION = /^(exec|health_status)/;
+/** These change no address or state. A container's own health check causes some of them every few seconds. */
+const IGNORED_ACTION = /^(exec|health_status|attach|resize|top|sync|mount|unmount)/;
 const DAEMON_HINT = "Check that Docker or Podman is running, and that the source's socket is its API socket";
 
 const minorVersion = z
@@ -24,6 +24,7 @@ const minorVersion = z
   .transform((text) => Number(text.slice(2)));
 const versionReply = z.object({ ApiVersion: minorVersion, MinAPIVersion: minorVersion.optional() });
 const containerId = z.string().regex(/^\w[\w.-]{0,254}$/);
+const eventLine = z.object({ Type: z.string(), Action: z.string() });
 const labels = z.record(z.string(), z.string()).nullish();
 const listReply = z.array(
   z.object({ Id: containerId, Names: z.array(z.string()).nullish(), Labels: labels }),
@@ -86,13 +87,12 @@ export class DockerApi {
     }
   }
 
-  /** Resolves once subscribed to the events of the containers that have this label. */
-  async subscribe(
-    label: string,
-    handlers: { onEvent(): void; onEnd(error: ClusterduckError): void },
-  ): Promise<void> {
-    const path = `/events?${filters({ type: ["container"], label: [label] })}`;
-    const response = await this.#request(path, async (opened) => opened);
+  /**
+   * Resolves once subscribed to the events of all containers and networks. It sets no filter: Podman 4 matches a label
+   * only together with its value, and the events of a network or of a pod's infra container lack the node's labels.
+   */
+  async subscribe(handlers: { onEvent(): void; onEnd(error: ClusterduckError): void }): Promise<void> {
+    const response = await this.#request("/events", async (opened) => opened);
     const destroy = (): void => void response.destroy();
     this.#signal.addEventListener("abort", destroy, { once: true });
     if (this.#signal.aborted) destroy();
@@ -162,9 +162,13 @@ function filters(value: Readonly<Record<string, readonly string[]>>): string {
   return `filters=${encodeURIComponent(JSON.stringify(value))}`;
 }
 
+/** An unknown action counts, because the names vary: Docker's `die` and `destroy` are Podman's `died` and `remove`. */
 function mayChangeNodes(line: string): boolean {
-  const action = tryOr(() => String((JSON.parse(line) as { Action?: unknown }).Action), "");
-  return !IGNORED_ACTION.test(action);
+  const event = tryOr(() => eventLine.parse(JSON.parse(line)), null);
+  return (
+    event === null ||
+    (["container", "network", "pod"].includes(event.Type) && !IGNORED_ACTION.test(event.Action))
+  );
 }
 
 function unusable(

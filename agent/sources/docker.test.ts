@@ -4,9 +4,11 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { systemClock } from "../../common/async/clock.js";
 import type { Clock } from "../../common/async/clock.js";
-import { recordedContainer, startFakeDocker } from "../../test/support/fake-docker.js";
+import { nextTurn } from "../../common/async/next-turn.js";
+import { recordedContainer, startFakeDocker, withPorts } from "../../test/support/fake-docker.js";
 import { until } from "../../test/support/until.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
+import { DockerApi } from "./docker-api.js";
 import { watchContainers } from "./docker.js";
 import type { ListedNode, NodeListing } from "./source.js";
 
@@ -294,5 +296,82 @@ test("a container's labels become tags if clusterduck.tag_labels names their pre
   assert.deepEqual(
     nodes.map(({ tags }) => tags),
     [["traefik.enable=true", "traefik.http.routers.a.rule=Host(`a`, `b`)"], undefined],
+  );
+});
+
+test("the events of Docker and Podman that can change a node are noticed, and the others are not", async (t) => {
+  const relevant = ["container die", "container died", "container remove", "network disconnect", "pod stop"];
+  for (const event of [
+    ...relevant,
+    "container exec_died",
+    "container health_status: healthy",
+    "image pull",
+  ]) {
+    const daemon = await startFakeDocker(t);
+    const [Type, Action] = event.split(" ");
+    const api = new DockerApi(daemon.socket, PATIENT, t.signal);
+    const seen = { hasEvent: false, hasEnded: false };
+    await api.negotiate();
+    await api.subscribe({
+      onEvent: () => void (seen.hasEvent = true),
+      onEnd: () => void (seen.hasEnded = true),
+    });
+
+    daemon.emit({ Type, Action });
+    await nextTurn();
+    await daemon.stop();
+
+    await until(() => seen.hasEnded, "the stream ends");
+    assert.equal(seen.hasEvent, relevant.includes(event), event);
+  }
+});
+
+test("a container loses its address when it stops, is disconnected, or the owner of its network stops", async (t) => {
+  const daemon = await startFakeDocker(t);
+  const { summary, details } = recordedContainer("any", "sidecar");
+  const owner = recordedContainer("stopped", "owner");
+  daemon.set(
+    ...["paused", "killed", "restarting"].map((name) => recordedContainer(name, name)),
+    withPorts(recordedContainer("any", "disconnected"), {}),
+    { summary, details: { ...details, HostConfig: { NetworkMode: "container:id-owner" } } },
+    { ...owner, summary: { ...owner.summary, Labels: {} } },
+  );
+
+  const listing = await listOnce(t, daemon.socket);
+
+  assert.deepEqual(
+    Object.fromEntries(
+      listing.nodes.map(({ attributes, isStopped }) => [attributes["container"], isStopped]),
+    ),
+    { paused: undefined, killed: true, restarting: true, sidecar: true },
+  );
+  assert.match(problemsOf(listing).join(), /"disconnected" is not a node/);
+});
+
+test("Traefik's port labels follow the published ports, and an unreachable port is reported", async (t) => {
+  const daemon = await startFakeDocker(t);
+  const labels = {
+    "clusterduck.port": "80",
+    "clusterduck.tag_labels": "traefik.",
+    "traefik.http.routers.a.middlewares": "elsewhere@docker,b@file",
+    "traefik.http.services.a.loadbalancer.healthcheck.path": "/up",
+    "traefik.http.services.a.loadbalancer.healthcheck.port": "81",
+    "traefik.http.services.a.loadbalancer.server.port": "9080",
+    "traefik.http.services.b.loadbalancer.server.port": "22",
+    "traefik.tcp.services.c.loadBalancer.server.port": "81",
+    "traefik.udp.services.d.loadbalancer.server.port": "81",
+  };
+  const ports = { "80/tcp": 9080, "81/tcp": 9081, "81/udp": 9082 };
+  daemon.set(withPorts(recordedContainer("any", "a", labels), ports), recordedContainer("host", "b", labels));
+
+  const listing = await listOnce(t, daemon.socket);
+
+  assert.deepEqual(
+    listing.nodes.map(({ tags }) => tags?.map((tag) => tag.split("=")[1]).join(" ")),
+    ["elsewhere@docker,b@file 9080 0 9081 9082", "elsewhere@docker,b@file /up 81 9080 22 81 81"],
+  );
+  assert.match(
+    problemsOf(listing).join("\n"),
+    /^Container "a".*healthcheck\.port=81.*\nContainer "a".*server\.port=22.*$/,
   );
 });

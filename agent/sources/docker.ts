@@ -4,6 +4,7 @@ import type { DockerSourceConfig } from "../../common/config/model.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { sourceAddressFor } from "../../common/net/source-address.js";
+import { holdsAddress } from "./container-address.js";
 import { CLUSTER_LABEL, containerNodes } from "./container-nodes.js";
 import type { LabelledContainer } from "./container-nodes.js";
 import { DockerApi } from "./docker-api.js";
@@ -12,8 +13,9 @@ import type { NodeListing, SourceContext } from "./source.js";
 
 /** Listing without an event finds changes whose events were lost, and a daemon that hangs. */
 const RELIST_MS = 15_000;
-/** The shortest pause between listings. A deployment causes many events. */
-const PAUSE_MS = 100;
+/** The pause after a listing grows with its duration, because a busy host sends events all the time. */
+const PAUSE_MIN_MS = 100;
+const PAUSE_MAX_MS = 1_000;
 
 /** An event is only a reason to list again. Subscribing comes first, so that no change is missed. */
 export async function* watchContainers(
@@ -25,7 +27,7 @@ export async function* watchContainers(
   const changed = new Wakeup();
   const failures: ClusterduckError[] = [];
   await api.negotiate();
-  await api.subscribe(CLUSTER_LABEL, {
+  await api.subscribe({
     onEvent: () => changed.wake(),
     onEnd: (error) => {
       failures.push(error);
@@ -34,10 +36,12 @@ export async function* watchContainers(
   });
   while (!signal.aborted) {
     const address = config.host ?? (await detectHost(context.coordinators()));
+    const startedMs = clock.monotonicMs();
     const containers = await listContainers(api);
+    const listingMs = clock.monotonicMs() - startedMs;
     if (failures[0] !== undefined) throw failures[0];
     yield containerNodes(containers, { address, isDetected: config.host === null }, context.previous());
-    await clock.sleep(PAUSE_MS, signal);
+    await clock.sleep(Math.min(PAUSE_MIN_MS + listingMs, PAUSE_MAX_MS), signal);
     const cancel = clock.after(RELIST_MS, () => changed.wake());
     await changed.wait(signal);
     cancel();
@@ -66,9 +70,10 @@ async function inspectWithNetwork(api: DockerApi, id: string): Promise<Container
   const ownerId = /^container:(.+)$/.exec(details?.HostConfig.NetworkMode ?? "")?.[1];
   if (details === null || ownerId === undefined) return details;
   const owner = await api.inspect(ownerId);
-  return owner === null
-    ? details
-    : { ...details, HostConfig: owner.HostConfig, NetworkSettings: owner.NetworkSettings };
+  if (owner === null) return details;
+  // The addresses are released when their owner stops, even if this container keeps running.
+  const { State } = holdsAddress(details) && !holdsAddress(owner) ? owner : details;
+  return { ...details, State, HostConfig: owner.HostConfig, NetworkSettings: owner.NetworkSettings };
 }
 
 /** This host's address on the route to the first coordinator that is not on loopback, or else a loopback address. */

@@ -1,116 +1,163 @@
-/** The `file` source: a list of target groups in the format of Prometheus's `file_sd`. */
-import { readFile, stat } from "node:fs/promises";
-import { YAMLParseError, parse } from "yaml";
-import * as z from "zod";
+/** The `file` source: watches one file, or all that match a pattern, in the format of Prometheus's `file_sd`. */
+import { existsSync } from "node:fs";
+import { readdir, readFile, stat } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import type { FileSourceConfig } from "../../common/config/model.js";
-import { name, scalarText } from "../../common/config/schema/values.js";
-import { ClusterduckError, hasCode, messageOf } from "../../common/errors.js";
-import { nodeAddress } from "../../common/model/address.js";
-import { tagsField } from "../../common/model/tags.js";
+import { sourceName } from "../../common/config/source-name.js";
+import { hasCode, messageOf, tryOr } from "../../common/errors.js";
+import { nodeKey } from "../../common/model/node.js";
 import { describeIrregular } from "../../common/system/irregular-file.js";
-import { attributesFromLabels, labelsUnder, parseLabel, tagsFromLabels } from "./labels.js";
+import { sourceFailure } from "./source.js";
 import type { ListedNode, NodeListing, SourceContext } from "./source.js";
+import { decodeTargetFile, invalidTargetFile, isJsonPath } from "./target-groups.js";
+import { parseTargetFile } from "./target-nodes.js";
 
 /** Polling also detects renames, swapped symbolic links and changes on network file systems. */
 const POLL_MS = 500;
-/** A file that never stops changing is read after this many polls anyway. */
+/** Files that never stop changing are read after this many polls anyway. A file that failed is retried as often. */
 const UNSETTLED_POLLS_MAX = 10;
-/** Parsing blocks the agent's health checks. */
-const FILE_BYTES_MAX = 2 ** 20;
-const FORMAT_HINT = 'Write a list such as [{"targets": ["10.0.0.1:80"]}], or [] for no nodes';
+/** `generate > targets.yaml` empties the file before it writes, so an empty file removes nodes only after this time. */
+const EMPTY_HOLD_MS = 10_000;
+/** Parsing blocks the agent's health checks, and YAML takes far longer than JSON. */
+const MIB_MAX = { json: 16, yaml: 1 };
 
-const targetGroups = z.array(
-  z.strictObject({
-    targets: z.array(z.string()).nullable(),
-    labels: z.record(z.string(), scalarText).nullish(),
-  }),
-);
+type TargetFile = {
+  readonly version: string;
+  /** When this version was first read, in monotonic time. */
+  readonly sinceMs: number;
+  /** Of the last usable version. Null if this process has read none. */
+  readonly listing: NodeListing | null;
+  /** Why this version is unusable. */
+  readonly failure?: unknown;
+};
 
-/** Reads the file once it has been unchanged for one poll, so that a write in progress is not taken for the list. */
+type FileContext = Pick<SourceContext, "clock" | "signal" | "previous">;
+
+/** Reads the files once they have been unchanged for one poll, so that a write in progress is not taken for the list. */
 export async function* watchTargetFile(
   config: FileSourceConfig,
-  { clock, signal }: Pick<SourceContext, "clock" | "signal">,
+  context: FileContext,
 ): AsyncGenerator<NodeListing> {
-  let polled = "";
-  let listed = "";
+  const { clock, signal, previous } = context;
+  let files: ReadonlyMap<string, TargetFile> = new Map();
+  // The saved list does not name the file of each node. A node that no file has listed may be from an unread one.
+  let saved = previous();
+  let polled: unknown;
+  let listed: unknown;
   let unsettled = 0;
-  while (!signal.aborted) {
-    const version = await versionOf(config.path);
-    unsettled = version === polled ? 0 : unsettled + 1;
-    if (version !== listed && unsettled % UNSETTLED_POLLS_MAX === 0) {
-      const text = await readFile(config.path, "utf8");
-      if (version === (await versionOf(config.path))) {
-        yield { nodes: parseTargetFile(text, config), problems: [] };
-        listed = version;
+  for (let polls = 0; !signal.aborted; polls++) {
+    const versions = new Map<string, string>();
+    for (const path of await matchingPaths(config.path)) versions.set(path, await versionOf(path));
+    unsettled = isDeepStrictEqual(versions, polled) ? 0 : unsettled + 1;
+    const isRetryDue =
+      polls % UNSETTLED_POLLS_MAX === 0 && [...files.values()].some((file) => "failure" in file);
+    if ((isRetryDue || !isDeepStrictEqual(versions, listed)) && unsettled % UNSETTLED_POLLS_MAX === 0) {
+      const next = await readChanged(config, versions, files, { ...context, saved });
+      if (next !== null) {
+        [files, listed] = [next, versions];
+        const claimed = new Set(
+          [...files.values()].flatMap(({ listing }) => listing?.nodes.map(nodeKey) ?? []),
+        );
+        const hasUnread = [...files.values()].some(({ listing }) => listing === null);
+        saved = hasUnread ? saved.filter((node) => !claimed.has(nodeKey(node))) : [];
+        yield combine(config, files, saved);
       }
     }
-    polled = version;
+    polled = versions;
     await clock.sleep(POLL_MS, signal);
   }
 }
 
+/** The file name may have the wildcards of Go's `filepath.Match`: `*`, `?` and `[a-z]`. */
+async function matchingPaths(path: string): Promise<readonly string[]> {
+  const [folder, pattern] = [dirname(path), basename(path)];
+  if (!/[*?[]/.test(pattern) || existsSync(path)) return [path];
+  const source = pattern.replaceAll(/\[[^[\]]+\]|\*+|\\?[^\w]/g, (token) => {
+    if (token.startsWith("*")) return ".*";
+    return token === "?" ? "." : token.length > 1 ? token : `\\${token}`;
+  });
+  const matcher = tryOr(() => new RegExp(`^${source}$`, "s"), null);
+  if (matcher === null) throw invalidTargetFile("its pattern is invalid", "Correct the source's path");
+  const names = await readdir(folder).catch(rethrowMissing("directory"));
+  return names.flatMap((name) => (matcher.test(name) ? join(folder, name) : [])).sort();
+}
+
 /** A text that changes whenever the file does. */
-async function versionOf(path: string): Promise<string> {
-  const stats = await stat(path).catch((thrown: unknown) => {
-    throw hasCode(thrown, "ENOENT")
-      ? invalid("the file does not exist", "Create it, or correct the source's path")
-      : thrown;
-  });
-  const irregular = describeIrregular(stats);
-  if (irregular !== null) throw invalid(`it is ${irregular}`, "Set path to a regular file");
-  if (stats.size > FILE_BYTES_MAX)
-    throw invalid("it is larger than 1 MiB", "Check that this is the right file");
-  return [stats.dev, stats.ino, stats.size, stats.mtimeMs, stats.ctimeMs].join();
+function versionOf(path: string): Promise<string> {
+  return stat(path).then(
+    ({ dev, ino, size, mtimeMs, ctimeMs }) => [dev, ino, size, mtimeMs, ctimeMs].join(),
+    messageOf,
+  );
 }
 
-/**
- * One invalid entry rejects the whole file, because that is also what a truncated file looks like.
- * @throws ClusterduckError INVALID_ARGUMENT
- */
-export function parseTargetFile(text: string, config: FileSourceConfig): readonly ListedNode[] {
-  if (text.trim() === "") throw invalid("it is empty");
-  const parsed = targetGroups.safeParse(parseSyntax(text.replace(/^\ufeff/, ""), config.path));
-  if (!parsed.success) {
-    const [group, ...keys] = parsed.error.issues[0]?.path ?? [];
-    if (group === undefined) throw invalid("it is not a list of target groups");
-    const place = [`group ${Number(group) + 1}`, ...keys.slice(0, 1).map(String)].join(", ");
-    throw invalid(`${place}: ${parsed.error.issues[0]?.message}`);
-  }
-  return parsed.data.flatMap(({ targets, labels }, index) => {
-    try {
-      const {
-        cluster = config.cluster,
-        tag_labels: tagPrefixes,
-        ...rest
-      } = labelsUnder("clusterduck_", labels ?? {});
-      if (targets === null || targets.length === 0) return [];
-      if (cluster === null)
-        throw invalid("no cluster: add the label clusterduck_cluster, or set the source's cluster");
-      const shared = {
-        cluster: parseLabel("clusterduck_cluster", cluster, name),
-        attributes: attributesFromLabels(rest),
-        ...tagsField(tagsFromLabels(tagPrefixes, labels ?? {})),
-      };
-      return targets.map((target) => ({ ...shared, addr: nodeAddress(target) }));
-    } catch (thrown) {
-      throw invalid(`group ${index + 1}: ${messageOf(thrown)}`, "Correct the file");
+/** Null if a file changed while it was read. */
+async function readChanged(
+  config: FileSourceConfig,
+  versions: ReadonlyMap<string, string>,
+  known: ReadonlyMap<string, TargetFile>,
+  { clock, previous, saved }: FileContext & { readonly saved: readonly ListedNode[] },
+): Promise<ReadonlyMap<string, TargetFile> | null> {
+  const files = new Map<string, TargetFile>();
+  for (const [path, version] of versions) {
+    const before = known.get(path);
+    if (before?.version === version && !("failure" in before)) {
+      files.set(path, before);
+      continue;
     }
-  });
-}
-
-/** The parsers' own messages are not passed on, because they quote the file. */
-function parseSyntax(text: string, path: string): unknown {
-  const isJson = path.endsWith(".json");
-  try {
-    return isJson ? JSON.parse(text) : parse(text, { schema: "failsafe", logLevel: "error" });
-  } catch (thrown) {
-    const line = thrown instanceof YAMLParseError ? thrown.linePos?.[0].line : undefined;
-    throw invalid(
-      `it is not valid ${isJson ? "JSON" : "YAML"}${line === undefined ? "" : ` (line ${line})`}`,
-    );
+    const sinceMs = before?.version === version ? before.sinceMs : clock.monotonicMs();
+    try {
+      const text = await readText(path);
+      const hadNodes = (before?.listing?.nodes ?? saved).length > 0;
+      if (text.trim() === "" && hadNodes && clock.monotonicMs() - sinceMs < EMPTY_HOLD_MS)
+        throw invalidTargetFile("it is empty");
+      files.set(path, { version, sinceMs, listing: parseTargetFile(text, { ...config, path }, previous()) });
+    } catch (failure) {
+      files.set(path, { version, sinceMs, listing: before?.listing ?? null, failure });
+    }
+    if (version !== (await versionOf(path))) return null;
   }
+  return files;
 }
 
-function invalid(problem: string, hint = FORMAT_HINT): ClusterduckError {
-  return new ClusterduckError("INVALID_ARGUMENT", problem, { hint });
+async function readText(path: string): Promise<string> {
+  const stats = await stat(path).catch(rethrowMissing("file"));
+  const irregular = describeIrregular(stats);
+  if (irregular !== null) throw invalidTargetFile(`it is ${irregular}`, "Set path to a regular file");
+  const mibMax = isJsonPath(path) ? MIB_MAX.json : MIB_MAX.yaml;
+  if (stats.size > mibMax * 2 ** 20)
+    throw invalidTargetFile(`it is larger than ${mibMax} MiB`, "Split it, and set path to a pattern with *");
+  return decodeTargetFile(await readFile(path));
+}
+
+function rethrowMissing(what: string): (thrown: unknown) => never {
+  return (thrown) => {
+    if (!hasCode(thrown, "ENOENT")) throw thrown;
+    throw invalidTargetFile(`the ${what} does not exist`, "Create it, or correct the source's path");
+  };
+}
+
+/** An unusable file keeps its last list. @throws if nothing is known, so that the coordinators keep the nodes. */
+function combine(
+  config: FileSourceConfig,
+  files: ReadonlyMap<string, TargetFile>,
+  kept: readonly ListedNode[],
+): NodeListing {
+  const unread = [...files.values()].filter(({ listing }) => listing === null);
+  if (unread[0] !== undefined && unread.length === files.size && kept.length === 0) throw unread[0].failure;
+  const first = new Map<string, ListedNode>();
+  // A repeated target is one node. If its labels differ, the declaration reports the conflict.
+  const nodes = [...files.values()]
+    .flatMap(({ listing }) => listing?.nodes ?? [])
+    .filter((node) => {
+      const earlier = first.get(nodeKey(node));
+      if (earlier === undefined) first.set(nodeKey(node), node);
+      return !isDeepStrictEqual(earlier, node);
+    });
+  const problems = [...files].flatMap(([path, { listing, failure }]) =>
+    failure === undefined
+      ? (listing?.problems ?? [])
+      : sourceFailure(sourceName({ ...config, path }), listing?.nodes ?? kept, failure),
+  );
+  return { nodes: [...nodes, ...kept], problems };
 }

@@ -34,14 +34,19 @@ export function attributesFromLabels(labels: LabelValues, texts: LabelValues = {
   return validateNodeAttributes({ ...coerceAttributes(labels, () => undefined), ...texts });
 }
 
+/** The labels whose key starts with one of the comma-separated `prefixes`. */
+export function selectLabels(prefixes: string | undefined, labels: LabelValues): LabelValues {
+  const wanted = (prefixes ?? "").split(",").flatMap((prefix) => prefix.trim() || []);
+  return Object.fromEntries(
+    Object.entries(labels).filter(([key]) => wanted.some((prefix) => key.startsWith(prefix))),
+  );
+}
+
 /**
- * Makes a tag `KEY=VALUE` of each label whose key starts with one of the comma-separated `prefixes`. They are sorted,
- * because labels have no order.
+ * Makes a tag `KEY=VALUE` of each label. They are sorted, because labels have no order.
  * @throws ClusterduckError INVALID_ARGUMENT
  */
-export function tagsFromLabels(prefixes: string | undefined, labels: LabelValues): readonly string[] {
-  const wanted = (prefixes ?? "").split(",").flatMap((prefix) => prefix.trim() || []);
-  const chosen = Object.entries(labels).filter(([key]) => wanted.some((prefix) => key.startsWith(prefix)));
+export function tagsFromLabels(labels: LabelValues): readonly string[] {
   // A long Traefik rule is often written on several lines, and a tag is one line.
   const oneLine = (value: string): string =>
     value
@@ -50,6 +55,8 @@ export function tagsFromLabels(prefixes: string | undefined, labels: LabelValues
       .join(" ")
       .trim();
   return validateTags(
-    chosen.map(([key, value]) => `${key}=${/[\r\n]/.test(value) ? oneLine(value) : value}`).sort(),
+    Object.entries(labels)
+      .map(([key, value]) => `${key}=${/[\r\n]/.test(value) ? oneLine(value) : value}`)
+      .sort(),
   );
 }

@@ -4,17 +4,14 @@ import { withAnySignal } from "../../common/async/any-signal.js";
 import type { Clock } from "../../common/async/clock.js";
 import type { SourceConfig } from "../../common/config/model.js";
 import { sourceName } from "../../common/config/source-name.js";
-import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
-import type { SourceProblem } from "../../common/model/source-problem.js";
 import { formatDuration } from "../../common/text/duration.js";
-import { counted } from "../../common/text/plural.js";
 import type { SourceListing } from "./declaration.js";
 import { watchContainers } from "./docker.js";
 import { watchTargetFile } from "./file.js";
 import { readSavedLists, writeSavedLists } from "./saved-lists.js";
 import type { SavedLists } from "./saved-lists.js";
-import { withoutProcessState } from "./source.js";
+import { sourceFailure, withoutProcessState } from "./source.js";
 import type { ListedNode, SourceContext, WatchSource } from "./source.js";
 
 export type NodeSourcesOptions = Pick<SourceContext, "coordinators"> & {
@@ -118,7 +115,7 @@ export class NodeSources {
     const { listing } = source;
     // Whether a process runs is known only while its source responds.
     const nodes = listing.nodes?.map(withoutProcessState) ?? null;
-    this.#update(source, { ...listing, nodes, problems: [failureOf(listing, thrown)] });
+    this.#update(source, { ...listing, nodes, problems: [sourceFailure(listing.name, nodes, thrown)] });
   }
 
   #update(source: RunningSource, listing: SourceListing): void {
@@ -158,18 +155,4 @@ export class NodeSources {
 function watcherOf(config: SourceConfig): WatchSource {
   return (context) =>
     config.type === "docker" ? watchContainers(config, context) : watchTargetFile(config, context);
-}
-
-function failureOf({ name, nodes }: SourceListing, thrown: unknown): SourceProblem {
-  const kept =
-    nodes === null
-      ? "Nodes that it listed earlier are kept"
-      : `Its last list is kept (${counted(nodes.length, "node")})`;
-  return {
-    cluster: "",
-    message: `Cannot read source ${name}: ${messageOf(thrown)}. ${kept}`,
-    hint:
-      (thrown instanceof ClusterduckError && thrown.hint) ||
-      "Check that the agent's user can read the source's path",
-  };
 }

@@ -16,7 +16,15 @@ const FILE = "sources.json";
 const attributes = z.record(z.string(), z.unknown()).transform(validateNodeAttributes);
 const savedLists = z.record(
   z.string(),
-  z.array(z.object({ cluster: name, addr: nodeAddr, attributes, tags: tagList.exactOptional() })),
+  z.array(
+    z.object({
+      cluster: name,
+      addr: nodeAddr,
+      attributes,
+      tags: tagList.exactOptional(),
+      isStopped: z.literal(true).exactOptional(),
+    }),
+  ),
 );
 
 /** An unusable file counts as missing: the coordinators then keep the agent's nodes until its sources respond. */

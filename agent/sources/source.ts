@@ -1,7 +1,8 @@
 import type { Clock } from "../../common/async/clock.js";
 import type { NodeAttributes, NodeRef } from "../../common/model/node.js";
 import type { SourceProblem } from "../../common/model/source-problem.js";
-import { tagsField } from "../../common/model/tags.js";
+import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { counted } from "../../common/text/plural.js";
 
 export type ListedNode = NodeRef & {
   /** Validated. May include `disabled` and `spare`. */
@@ -10,10 +11,12 @@ export type ListedNode = NodeRef & {
   readonly tags?: readonly string[];
   /** Whether the node's process runs. Absent if the source cannot know. */
   readonly isRunning?: boolean;
+  /** The node's container has given up its address. Unlike `isRunning`, this holds until the source reports otherwise. */
+  readonly isStopped?: true;
 };
 
-export function withoutProcessState({ cluster, addr, attributes, tags }: ListedNode): ListedNode {
-  return { cluster, addr, attributes, ...tagsField(tags) };
+export function withoutProcessState({ isRunning: _isRunning, ...node }: ListedNode): ListedNode {
+  return node;
 }
 
 /** A source's complete list of nodes, and the problems of the entries that it left out. */
@@ -37,3 +40,22 @@ export type SourceContext = {
  * It throws if it cannot get the complete list. Its last list then stays in effect, and it is started again.
  */
 export type WatchSource = (context: SourceContext) => AsyncIterable<NodeListing>;
+
+/** @param nodes The list that stays in effect. Null if the source has never responded. */
+export function sourceFailure(
+  name: string,
+  nodes: readonly ListedNode[] | null,
+  thrown: unknown,
+): SourceProblem {
+  const kept =
+    nodes === null
+      ? "Nodes that it listed earlier are kept"
+      : `Its last list is kept (${counted(nodes.length, "node")})`;
+  return {
+    cluster: "",
+    message: `Cannot read source ${name}: ${messageOf(thrown)}. ${kept}`,
+    hint:
+      (thrown instanceof ClusterduckError && thrown.hint) ||
+      "Check that the agent's user can read the source's path",
+  };
+}

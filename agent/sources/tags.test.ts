@@ -3,16 +3,17 @@ import { test } from "node:test";
 import { ownTags } from "../../common/model/tags.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { buildDeclaration, isSameDeclaration } from "./declaration.js";
-import { parseTargetFile } from "./file.js";
+import { parseTargetFile } from "./target-nodes.js";
 import { readSavedLists, writeSavedLists } from "./saved-lists.js";
 
 const RULE = "traefik.http.routers.web.rule";
 
-function nodesOf(labels: Readonly<Record<string, string>>) {
+function listingOf(labels: Readonly<Record<string, string>>) {
   const text = JSON.stringify([{ targets: ["10.0.0.1:80"], labels }]);
   return parseTargetFile(text, { type: "file", path: "a.json", cluster: "web" });
 }
 
+const nodesOf = (labels: Readonly<Record<string, string>>) => listingOf(labels).nodes;
 const declarationOf = (nodes: ReturnType<typeof nodesOf>) =>
   buildDeclaration([], [{ name: "file", nodes, problems: [] }]);
 
@@ -27,7 +28,10 @@ test("a target's labels become tags, which survive a restart and are declared wh
   ]);
   assert.deepEqual(readSavedLists(dir), { file: nodes });
   assert.equal(isSameDeclaration(declarationOf(nodes), declarationOf(nodesOf(labels))), false);
-  assert.throws(() => nodesOf({ ...labels, env: "x".repeat(3_000) }), /group 1: The tag "env=…" is too long/);
+  assert.match(
+    listingOf({ ...labels, env: "x".repeat(3_000) }).problems[0]?.message ?? "",
+    /group 1: The tag "env=…" is too long/,
+  );
 });
 
 test("tags count towards the size limit of a declaration", () => {

@@ -113,7 +113,7 @@ const DEFAULT_PORTS: Readonly<Record<string, number>> = {
 };
 
 /** The host and port of a URL; null if it has none. */
-function addressInUrl(scheme: string, rest: string): string | null {
+export function addressInUrl(scheme: string, rest: string): string | null {
   const [, host, digits] = /^(\[[0-9A-Fa-f:.]+\]|[\w.-]{1,253})(?::(\d{1,5}))?(?:$|[/?])/.exec(rest) ?? [];
   const port = digits === undefined ? (DEFAULT_PORTS[scheme.toLowerCase()] ?? 0) : Number(digits);
   return host === undefined || port < 1 || port > 65_535 ? null : `${host}:${port}`;

@@ -10,6 +10,7 @@ import type { ServerResponse } from "node:http";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import type { ContainerDetails } from "../../agent/sources/docker-api.js";
+import { mapValues } from "../../common/map-values.js";
 import { atEnd, temporaryFolder } from "./at-end.js";
 
 export type RecordedContainer = {
@@ -48,6 +49,15 @@ export function recordedContainer(
   return { summary, details: found.details };
 }
 
+/** The container with other published ports. @param ports The host's port for each key such as `80/tcp`. */
+export function withPorts(
+  { summary, details }: RecordedContainer,
+  ports: Readonly<Record<string, number>>,
+): RecordedContainer {
+  const Ports = mapValues(ports, (port) => [{ HostIp: "0.0.0.0", HostPort: String(port) }]);
+  return { summary, details: { ...details, NetworkSettings: { Ports } } };
+}
+
 export async function startFakeDocker(t: TestContext, engine: Engine = "docker") {
   const recording = readRecording(engine);
   const subscribers = new Set<ServerResponse>();
@@ -69,7 +79,8 @@ export async function startFakeDocker(t: TestContext, engine: Engine = "docker")
         containers.map(({ summary }) => summary),
       );
     if (path === "/events") {
-      subscribers.add(response.on("close", () => subscribers.delete(response)));
+      // As in Podman 4, a label filter without a value matches no event.
+      if (!url.includes("label")) subscribers.add(response.on("close", () => subscribers.delete(response)));
       return response.flushHeaders();
     }
     const found = containers.find(({ summary }) => path === `/containers/${summary.Id}/json`);
@@ -84,7 +95,10 @@ export async function startFakeDocker(t: TestContext, engine: Engine = "docker")
     /** Replaces the containers, and sends an event. */
     set: (...next: readonly RecordedContainer[]): void => {
       containers = next;
-      for (const response of subscribers) response.write(`${JSON.stringify(recording.event)}\n`);
+      daemon.emit(recording.event);
+    },
+    emit: (event: object): void => {
+      for (const response of subscribers) response.write(`${JSON.stringify(event)}\n`);
     },
     start: async (): Promise<void> => void (await once(server.listen(daemon.socket), "listening")),
     stop: async (): Promise<void> => {
