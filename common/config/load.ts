@@ -1,6 +1,7 @@
 import { homedir, hostname } from "node:os";
 import { dirname, isAbsolute, resolve } from "node:path";
 import { preprocess, isExtensionKey, isObject } from "./preprocess.js";
+import { secretVariableValues, withSecretValues } from "./secret-variables.js";
 import { crossCheck } from "./cross-checks.js";
 import { CONFIG_DEFAULTS } from "./defaults.js";
 import type { Environment } from "./expand.js";
@@ -88,9 +89,10 @@ export function parseConfigText(text: string, fileName: string, env: Environment
     if (data !== undefined && !isObject(data)) collector.report([], NOT_A_MAPPING);
     const config = isObject(data) ? validate(source, data, collector, fileName, env) : undefined;
     if (collector.problems.length === 0 && config !== undefined)
-      return collector.warnings.length === 0
-        ? config
-        : { ...config, warnings: collector.warnings.sort(byPosition) };
+      return {
+        ...withSecretValues(config, secretVariableValues(yaml, env)),
+        ...(collector.warnings.length > 0 && { warnings: collector.warnings.sort(byPosition) }),
+      };
   } catch (thrown) {
     if (!(thrown instanceof TooManyProblems)) throw thrown;
   }

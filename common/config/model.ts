@@ -382,6 +382,8 @@ export type FileConfig = {
   readonly replicated: ReplicatedConfig;
   readonly coordinator: CoordinatorConfig;
   readonly agent: AgentConfig;
+  /** The values of secret variables that `replicated` contains. Absent if there are none. */
+  readonly secretValues?: readonly string[];
   readonly warnings?: readonly ConfigWarning[];
 };
 
@@ -488,7 +490,10 @@ export type AgentConfig = {
   readonly zone: string;
   readonly labels: Readonly<Record<string, string>>;
   /** Local nodes that this agent registers in their clusters. */
-  readonly nodes: readonly (NodeConfig & { readonly cluster: string })[];
+  readonly nodes: readonly (NodeConfig & {
+    readonly cluster: string;
+    readonly secretValues?: readonly string[];
+  })[];
   /** Where this agent finds more nodes to register. */
   readonly sources: readonly SourceConfig[];
   /** Local proxies that this agent configures, by load balancer name. */

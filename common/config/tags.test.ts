@@ -107,7 +107,8 @@ test("a tag with a secret is refused without showing the secret, and an attribut
 });
 
 test("a secret variable is refused in a tag, and causes a warning in an attribute that is published", () => {
-  const parse = (yaml: string) => parseConfigText(yaml, "a.yaml", { DB_PASSWORD: "hunter2", RACK: "r1" });
+  const parse = (yaml: string) =>
+    parseConfigText(yaml, "a.yaml", { DB_PASSWORD: "hunter2", RACK: "r1", PIN_SECRET: "12" });
   const tags = 'tags: ["db=${DB_PASSWORD}"]';
   for (const yaml of [
     `web: {type: tcp, ${tags}}`,
@@ -124,8 +125,9 @@ test("a secret variable is refused in a tag, and causes a warning in an attribut
     tags: ["\${RACK}"]
     nodes:
       - addr: a:1
-        login: \${DB_PASSWORD}
-        login_secret: \${DB_PASSWORD}
+        login: \${PIN_SECRET}
+        hidden: \${DB_PASSWORD}
+        login_secret: \${PIN_SECRET}
         rack: \${RACK}`);
   assert.deepEqual(
     warnings.filter(({ message }) => message.includes("publishes")).map(({ path }) => path),

@@ -1,6 +1,7 @@
 import { isAlias, isMap, isScalar, isSeq } from "yaml";
 import type { Document, Node, Scalar, YAMLMap } from "yaml";
 import { messageOf } from "../errors.js";
+import { secretVariableValues } from "./secret-variables.js";
 import { isExtensionKey, isObject } from "./preprocess.js";
 import { CONFIG_LIMITS } from "./defaults.js";
 import { isCommandPath, expandVariables, publishedKindOf } from "./expand.js";
@@ -166,7 +167,8 @@ export class YamlSource {
       const problem = `uses the secret \${${secrets[0]}}, and service discovery publishes this ${kind}`;
       if (kind === "tag") return this.#reject(node, path, `${problem}: remove it`);
       // Not an error, because templates and triggers may need the attribute.
-      if (kind === "attribute" && !isSecretAttribute(String(path.at(-1)), text))
+      const isTracked = secretVariableValues(value, this.#env).length > 0;
+      if (kind === "attribute" && !isTracked && !isSecretAttribute(String(path.at(-1)), text))
         this.#problems.warn(path, `${problem}: add "secret" to the attribute's name to keep it private`);
     }
     for (const problem of problems) {

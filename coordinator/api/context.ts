@@ -25,6 +25,7 @@ import type { Readiness } from "../readiness/readiness.js";
 import type { RestartLoop } from "../restart/restart-loop.js";
 import type { JoinTokenRecord } from "../state/model.js";
 import type { AlertResender } from "../triggers/alert-resender.js";
+import type { KnownSecrets } from "./access/known-secrets.js";
 import type { Sessions } from "./access/sessions.js";
 
 /** The handlers of the named control methods; by default, of all of them. */
@@ -75,6 +76,7 @@ export type ControlContext = {
   readonly tierControl: TierControl;
   /** Since when no leader has confirmed the state, or null if the state is current. Absent if that is not tracked. */
   readonly unconfirmedSinceMs?: () => number | null;
+  readonly secrets: Pick<KnownSecrets, "mask" | "variableValues">;
   readonly sessions: Pick<Sessions, "createCode">;
   /** The most recent lines of this coordinator's process log. */
   readonly logTail: LogTail;

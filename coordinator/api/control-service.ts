@@ -14,6 +14,7 @@ import { checkFailoverMethod } from "./methods/check-failover-method.js";
 import { configHistoryMethods } from "./methods/config-history-methods.js";
 import { configMethods } from "./methods/config-methods.js";
 import type { ControlContext, ControlHandlers } from "./context.js";
+import { scopedContext } from "./access/scoped-context.js";
 import { isEventVisible } from "./access/event-visibility.js";
 import { assertPositionExists, eventsRetainedSinceMs } from "./events/event-cursor.js";
 import { eventStream } from "./events/event-stream.js";
@@ -84,10 +85,11 @@ export function controlService(context: ControlContext): BoundService {
       return { triggers: triggerViews(clusters, replica.state) };
     },
 
-    listRuns: async (request) => {
+    listRuns: async (request, { who }) => {
       await syncUnlessStale(replica, request);
       const matchesCluster = clusterFilter(replica.state, request.cluster);
-      if (request.trigger !== "") requireTrigger(replica.state, request.cluster, request.trigger);
+      if (request.trigger !== "")
+        requireTrigger(scopedContext(who, context).replica.state, request.cluster, request.trigger);
       const runs = [...replica.state.runs.values()].filter(
         (run) => matchesCluster(run.cluster) && (request.trigger === "" || run.trigger === request.trigger),
       );
@@ -123,9 +125,9 @@ export function controlService(context: ControlContext): BoundService {
       );
     },
 
-    listBalancers: async (request) => {
+    listBalancers: async (request, { who }) => {
       await syncUnlessStale(replica, request);
-      if (request.name !== "") requireBalancer(replica.state, request.name);
+      if (request.name !== "") requireBalancer(scopedContext(who, context).replica.state, request.name);
       const balancers = balancerViews(context, { withConfig: request.withConfig });
       return { balancers: balancers.filter((each) => request.name === "" || each.name === request.name) };
     },

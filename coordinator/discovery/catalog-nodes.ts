@@ -1,4 +1,5 @@
 import type { ClusterConfig } from "../../common/config/model.js";
+import { withoutSecretValues } from "./private-attributes.js";
 import { publicAttributes } from "../../common/config/public-attributes.js";
 import type { CatalogCluster, CatalogNode } from "../../common/model/catalog.js";
 import type { ServiceNodes } from "../../common/model/services.js";
@@ -15,7 +16,7 @@ export function catalogClusterOf(
   cluster: ClusterConfig,
   records: readonly NodeRecord[],
   serving: ServiceNodes,
-  context: Parameters<typeof networkScopeOf>[1],
+  context: Parameters<typeof networkScopeOf>[1] & { readonly secretValues?: readonly string[] },
 ): CatalogCluster {
   // While no node has reported a role, queries by role return all nodes. That does not make each one the primary.
   const hasKnownRoles = records.some(({ role }) => role !== null);
@@ -28,6 +29,7 @@ export function catalogClusterOf(
     const isPrimary = hasKnownRoles && served?.isPrimary === true;
     const isReplica = !isPrimary && record.role === "replica";
     const isInRotation = served?.isActive === true;
+    const published = withoutSecretValues(record, context.secretValues);
     nodes.set(addr, {
       addr,
       weight: trafficWeightOf(record),
@@ -35,8 +37,8 @@ export function catalogClusterOf(
       isInRotation,
       isInMaintenance: !isInRotation && overlay !== null && overlay.kind !== "spare",
       role: isPrimary ? "primary" : isReplica ? "replica" : null,
-      tags: ownTags(record),
-      attributes: publicAttributes(attributes),
+      tags: ownTags(published),
+      attributes: publicAttributes(published.attributes),
       networkIdentity,
     });
   }

@@ -1,5 +1,6 @@
 /** Nodes in the format of Prometheus's HTTP service discovery. Pure. */
 import type { ClusterConfig } from "../../common/config/model.js";
+import { withoutSecretValues } from "./private-attributes.js";
 import { publicAttributes } from "../../common/config/public-attributes.js";
 import { parseAddress } from "../../common/model/address.js";
 import { effectiveTags, ownTags } from "../../common/model/tags.js";
@@ -18,6 +19,7 @@ const PREFIX = "__meta_clusterduck_";
 type Options = {
   /** A guest gets no tags and attributes, as in the rest of the API. */
   readonly isGuest: boolean;
+  readonly secretValues?: readonly string[];
   readonly localAgentOf: (node: NodeRecord) => string | null;
 };
 
@@ -25,10 +27,11 @@ type Options = {
 export function* targetGroupsOf(
   state: Pick<StateView, "config" | "nodes" | "failovers" | "agents">,
   cluster: ClusterConfig,
-  { isGuest, localAgentOf }: Options,
+  { isGuest, secretValues, localAgentOf }: Options,
 ): Generator<TargetGroup> {
   const primary = currentPrimary(state, cluster.name);
-  for (const node of clusterNodes(state, cluster.name)) {
+  for (const record of clusterNodes(state, cluster.name)) {
+    const node = withoutSecretValues(record, secretValues);
     const address = parseAddress(node.addr);
     if (address.kind === "unix") continue;
     const role = publishedRoleOf(node, primary);

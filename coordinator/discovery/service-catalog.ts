@@ -1,4 +1,6 @@
 import type { Clock } from "../../common/async/clock.js";
+import type { Environment } from "../../common/config/expand.js";
+import { secretValuesOf } from "./private-attributes.js";
 import { reuseUnchanged } from "../../common/model/catalog.js";
 import type { Catalog, CatalogCluster } from "../../common/model/catalog.js";
 import { NO_SERVICES } from "../../common/model/services.js";
@@ -18,6 +20,7 @@ type Options = {
   /** This coordinator's network identity: processes with the same identity share a loopback interface. */
   readonly networkIdentity: string;
   readonly clock: Clock;
+  readonly env: Environment;
 };
 
 /** How often clusters without any verdict are recomputed, because their grace period ends without an event. */
@@ -65,6 +68,7 @@ export class ServiceCatalog implements ServicesSource {
     if (this.#catalog !== null && this.#staleInCatalog.size === 0) return this.#catalog;
     const { replica, networkIdentity } = this.#options;
     const { state } = replica;
+    const secretValues = secretValuesOf(state.config, this.#options.env);
     const catalog = new Map<string, CatalogCluster>();
     for (const cluster of Object.values(state.config.value.clusters)) {
       const { name } = cluster;
@@ -72,7 +76,12 @@ export class ServiceCatalog implements ServicesSource {
       const serving = services.get(name) ?? new Map();
       catalog.set(
         name,
-        known ?? catalogClusterOf(cluster, clusterNodes(state, name), serving, { state, networkIdentity }),
+        known ??
+          catalogClusterOf(cluster, clusterNodes(state, name), serving, {
+            state,
+            networkIdentity,
+            secretValues,
+          }),
       );
     }
     this.#staleInCatalog.clear();

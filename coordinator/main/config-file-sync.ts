@@ -2,6 +2,8 @@ import { join } from "node:path";
 import { readFile } from "node:fs/promises";
 import writeFileAtomic from "write-file-atomic";
 import type { Clock } from "../../common/async/clock.js";
+import { allows } from "../state/features.js";
+import { secretValuesField } from "../../common/config/secret-variables.js";
 import { isExtensionKey } from "../../common/config/preprocess.js";
 import { assertNoNewConflicts } from "../../common/config/balancer-conflicts.js";
 import { FileTroubleTracker } from "../../common/config/file-trouble.js";
@@ -195,6 +197,9 @@ export class ConfigFileSync {
         type: "applyConfig",
         config: next.config.replicated,
         yaml: withoutPassphrase(next.text),
+        // The first configuration precedes the feature level. An older coordinator ignores this field.
+        ...((ifRevision === 0 || allows(replica.state, "secretVariables")) &&
+          secretValuesField(next.config.secretValues)),
         source: "file",
         fileHash: configHashOf(file.config.replicated),
         ifRevision,

@@ -91,7 +91,13 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers): 
   const redisClusters = new RedisClusters({ replica, checks: () => decisions, clock: options.clock });
   closers.add(() => redisClusters.close());
   const { networkIdentity } = parts.identity.self();
-  const services = new ServiceCatalog({ replica, log, networkIdentity, clock: options.clock });
+  const services = new ServiceCatalog({
+    replica,
+    log,
+    networkIdentity,
+    clock: options.clock,
+    env: options.env,
+  });
   closers.add(() => services.close());
   const fleet = startFleet(parts, declarations, redisClusters, services);
   closers.add(() => fleet.close());

@@ -1,6 +1,7 @@
 import { dirname, join } from "node:path";
 
 import type { FileTrouble } from "../../common/config/file-trouble.js";
+import { KnownSecrets } from "../api/access/known-secrets.js";
 import { CONFIG_LIMITS } from "../../common/config/defaults.js";
 import { parseConfigAsync } from "../../common/config/parse-async.js";
 import { createGrpcServer } from "../../common/grpc/server.js";
@@ -113,7 +114,9 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
     logger: logger.child("restart"),
   });
   closers.add(() => restarts.close());
-  const context = controlContext(parts, { sessions, restarts }, syncStatuses);
+  const secrets = new KnownSecrets(replica.state, options.env);
+  closers.add(secrets.follow(replica, options.clock));
+  const context = controlContext(parts, { secrets, sessions, restarts }, syncStatuses);
   const control = reloadEverywhere(controlService(context), { id: config.id, log, clients });
   const forwarding = forwardToLeader(control, {
     log,
@@ -126,7 +129,13 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
       await replica.propose({ type: "closeRequest" }, `coordinator:${config.id}`, requestId);
     },
   });
-  const guardedControl = guardService(forwarding, { rateLimiter, notes, credentialWatcher });
+  const guardedControl = guardService(forwarding, {
+    replica,
+    secrets,
+    rateLimiter,
+    notes,
+    credentialWatcher,
+  });
   const joinService = agentJoinService({
     replica,
     tls,
@@ -255,7 +264,7 @@ async function serveSentinel(
 
 function controlContext(
   { options, opened, loops, identity, fileTroubles, localProxies }: ServerOptions,
-  { sessions, restarts }: Pick<ControlContext, "sessions" | "restarts">,
+  { secrets, sessions, restarts }: Pick<ControlContext, "secrets" | "sessions" | "restarts">,
   syncStatuses: () => readonly BalancerSyncStatus[],
 ): ControlContext {
   const { id } = options.file.config.coordinator;
@@ -300,6 +309,7 @@ function controlContext(
     fileTroubles,
     logTail: options.logger.tail,
     takeSnapshot: () => exportSnapshot(replica, log, { memberId: id, clock: options.clock }),
+    secrets,
     sessions,
     webUi: () => {
       const { http } = options.file.config.coordinator;

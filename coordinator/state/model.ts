@@ -184,6 +184,8 @@ export type ConfigRecord = {
   readonly fileHash: string;
   readonly yaml: string;
   readonly value: ReplicatedConfig;
+  /** The values of secret variables that `value` contains. Absent if there are none, and in older records. */
+  readonly secretValues?: readonly string[];
   /** Who applied the configuration, when and why. Absent in older records. */
   readonly origin?: ConfigOrigin;
 };
@@ -205,6 +207,8 @@ export type NodeRecord = {
   readonly attributes: NodeAttributes;
   /** Absent if there are none. Read them with `ownTags`. */
   readonly tags?: readonly string[];
+  /** The values of its agent's secret variables that the attributes contain. Absent if there are none. */
+  readonly secretValues?: readonly string[];
   readonly source: NodeSource;
   /** The agent that declared the node, if `source` is "agent". */
   readonly declaredBy: string | null;

@@ -1,23 +1,26 @@
 import type { DescMethod, Message } from "@bufbuild/protobuf";
 import { describeCaller } from "../../../common/auth/roles.js";
 import type { Caller } from "../../../common/auth/roles.js";
-import { ClusterduckError } from "../../../common/errors.js";
+import { ClusterduckError, hasCode } from "../../../common/errors.js";
 import { withSocketAdvice } from "../../../common/grpc/plain-port.js";
 import type { BoundService, CallContext } from "../../../common/grpc/service.js";
 import { truncate } from "../../../common/text/truncate.js";
 import type { ControlMethod } from "../../../common/grpc/control-methods.js";
+import { clusterConfig } from "../../state/state.js";
 import type { AuditNotes } from "./audit-notes.js";
 import { hostOf } from "./rate-limiter.js";
 import type { CallerRateLimiter } from "./rate-limiter.js";
 import { requiredClusterOf, isAuditedByGuard, authorizationError } from "./authorization.js";
 import type { CredentialWatcher } from "./credential-watcher.js";
+import { maskThrown } from "./mask-text.js";
+import type { MaskContext } from "./mask-text.js";
 import { isMessageVisible, redact } from "./redact.js";
 
 type Init = Record<string, unknown>;
 
 const SUBJECT_CHARS_MAX = 200;
 
-export type GuardOptions = {
+export type GuardOptions = MaskContext & {
   readonly rateLimiter: Pick<CallerRateLimiter, "chargeRequest" | "openStream">;
   readonly notes: Pick<AuditNotes, "add">;
   readonly credentialWatcher: Pick<CredentialWatcher, "watch">;
@@ -40,12 +43,14 @@ function guardUnary({ handlers }: BoundService, method: DescMethod, options: Gua
   return async (request: Message, context: CallContext): Promise<Init> => {
     const { who } = context;
     admit(context, name, request, options);
-    const response = await handler(request, context);
+    const response = await Promise.resolve(handler(request, context)).catch((thrown: unknown) => {
+      throw redactError(who, thrown, requiredClusterOf(name, request), options);
+    });
     if (isAuditedByGuard(name, request)) {
       const what = [name, ...auditSubjectOf(request)].join(" ");
       options.notes.add({ by: auditCallerOf(who), what, why: "", isRefused: false });
     }
-    return redact(who, method.output, response);
+    return redact(who, method.output, response, options);
   };
 }
 
@@ -66,14 +71,23 @@ function guardStream({ handlers }: BoundService, method: DescMethod, options: Gu
         if (credentialsEnded.signal.aborted) break;
         const [payloadField] = method.output.fields;
         const isScalar = payloadField?.fieldKind !== "message";
-        if (isScalar || isMessageVisible(who, payloadField.message, response[payloadField.localName] as Init))
-          yield redact(who, method.output, response);
+        if (
+          isScalar ||
+          isMessageVisible(
+            who,
+            payloadField.message,
+            (response[payloadField.localName] as Init | undefined) ?? {},
+          )
+        )
+          yield redact(who, method.output, response, options);
       }
       if (credentialsEnded.signal.aborted)
         throw new ClusterduckError(
           "UNAUTHENTICATED",
           `The credentials of ${who.name} have expired or were revoked`,
         );
+    } catch (thrown) {
+      throw redactError(who, thrown, requiredClusterOf(name, request), options);
     } finally {
       stopWatching();
       closeStream();
@@ -90,6 +104,21 @@ function admit(context: CallContext, name: ControlMethod, request: Message, opti
     options.notes.add({ by: auditCallerOf(who), what, why: denial.message, isRefused: true });
     throw untriedSocket === null ? denial : withSocketAdvice(denial, untriedSocket);
   }
+}
+
+/** The error for an unknown cluster lists all clusters, and a token can be limited to one that was removed. */
+function redactError(
+  who: Caller,
+  thrown: unknown,
+  cluster: string | null,
+  { replica, secrets }: MaskContext,
+): unknown {
+  const isUnknown = cluster !== null && clusterConfig(replica.state, cluster) === undefined;
+  if (who.clusters !== null && isUnknown && hasCode(thrown, "NOT_FOUND"))
+    return new ClusterduckError("NOT_FOUND", `No cluster ${JSON.stringify(cluster)}`, {
+      hint: "duckctl clusters list",
+    });
+  return who.role === "admin" ? thrown : maskThrown(thrown, secrets);
 }
 
 /** Describes a caller for the `by` field of an audit record: its name and host, without the port. */

@@ -7,8 +7,11 @@ import {
   ListFailoversResponseSchema,
   ListNodesResponseSchema,
 } from "../../../proto/gen/clusterduck/v1/control_pb.js";
+import { emptyState } from "../../state/state.js";
+import { KnownSecrets } from "./known-secrets.js";
 import { redact } from "./redact.js";
 
+const CONTEXT = { replica: { state: emptyState() }, secrets: new KnownSecrets(emptyState(), {}) };
 const GUEST: Grant = { role: "guest", clusters: null };
 const WEB_VIEWER: Grant = { role: "viewer", clusters: ["web"] };
 
@@ -19,14 +22,14 @@ test("fields that may hold secrets are removed for guests at every nesting level
     balancers: [{ name: "edge", clusters: ["web"], config: "hush" }],
   };
 
-  const redacted = redact(GUEST, ExplainResponseSchema, response);
+  const redacted = redact(GUEST, ExplainResponseSchema, response, CONTEXT);
 
   assert.deepEqual(redacted, {
     node: { cluster: "web", addr: "a:1" },
     runs: [{ id: "r1", cluster: "web", exitCode: 1 }],
     balancers: [{ name: "edge", clusters: ["web"] }],
   });
-  assert.equal(redact({ role: "viewer", clusters: null }, ExplainResponseSchema, response), response);
+  assert.equal(redact({ role: "admin", clusters: null }, ExplainResponseSchema, response, CONTEXT), response);
 });
 
 test("a caller limited to one cluster gets nothing about other clusters", () => {
@@ -52,13 +55,15 @@ test("a caller limited to one cluster gets nothing about other clusters", () => 
     { id: "7", cluster: "shop" },
     { id: "8", cluster: "web" },
   ];
-  assert.deepEqual(redact(WEB_VIEWER, ListNodesResponseSchema, { nodes }), { nodes: nodes.slice(0, 1) });
-  assert.deepEqual(redact(WEB_VIEWER, ListFailoversResponseSchema, { failovers }), {
+  assert.deepEqual(redact(WEB_VIEWER, ListNodesResponseSchema, { nodes }, CONTEXT), {
+    nodes: nodes.slice(0, 1),
+  });
+  assert.deepEqual(redact(WEB_VIEWER, ListFailoversResponseSchema, { failovers }, CONTEXT), {
     failovers: failovers.slice(1),
   });
-  assert.deepEqual(redact(WEB_VIEWER, GetStatusResponseSchema, status), {
+  assert.deepEqual(redact(WEB_VIEWER, GetStatusResponseSchema, status, CONTEXT), {
     clusters: [{ name: "web" }],
     problems: status.problems.slice(1),
-    balancers: [{ name: "edge", clusters: ["web", "shop"] }, status.balancers[1]],
+    balancers: [{ name: "edge", clusters: ["web"] }, status.balancers[1]],
   });
 });

@@ -5,34 +5,44 @@ import {
   ClusterSummarySchema,
   ProblemSchema,
 } from "../../../proto/gen/clusterduck/v1/control_pb.js";
+import { TextMasks } from "./mask-text.js";
+import type { MaskContext } from "./mask-text.js";
 
 type MessageInit = Readonly<Record<string, unknown>>;
 
 /**
  * Removes from a response what the caller may not see. Guests get no fields marked `debug_redact` in the proto files,
  * because they may hold secrets. A caller limited to some clusters gets no messages about other clusters.
+ * Only admins get credentials.
  */
-export function redact(grant: Grant, desc: DescMessage, response: MessageInit): MessageInit {
-  if (grant.role !== "guest" && grant.clusters === null) return response;
-  const redacted: Record<string, unknown> = {};
-  for (const field of desc.fields) {
-    const value = response[field.localName];
-    if (value !== undefined && !isHidden(grant, field, response))
-      redacted[field.localName] = redactField(grant, field, value);
-  }
-  return redacted;
+export function redact(
+  grant: Grant,
+  desc: DescMessage,
+  response: MessageInit,
+  context: MaskContext,
+): MessageInit {
+  if (grant.role === "admin" && grant.clusters === null) return response;
+  return redactMessage(grant, desc, response, new TextMasks(grant, context));
 }
 
-function redactField(grant: Grant, field: DescField, value: unknown): unknown {
-  // Well-known types (timestamps, JSON structs) have nothing to redact.
-  if (field.message?.typeName.startsWith("google.protobuf.") === true) return value;
-  if (field.fieldKind === "message" && field.oneof === undefined)
-    return redact(grant, field.message, value as MessageInit);
-  if (field.fieldKind !== "list" || field.listKind !== "message") return value;
-  const { message } = field;
-  return (value as readonly MessageInit[])
-    .filter((each) => isMessageVisible(grant, message, each))
-    .map((each) => redact(grant, message, each));
+function redactMessage(grant: Grant, desc: DescMessage, message: MessageInit, masks: TextMasks): MessageInit {
+  const isShared = desc === BalancerSchema || ownersOf(desc, message).length === 0;
+  const redactField = (field: DescField, value: unknown): unknown => {
+    const inner = field.message;
+    if (inner === undefined || inner.name === "Struct") return masks.apply(field, value, isShared);
+    if (inner.name === "Timestamp") return value;
+    if (field.fieldKind === "message") return redactMessage(grant, inner, value as MessageInit, masks);
+    return (value as readonly MessageInit[])
+      .filter((each) => isMessageVisible(grant, inner, each))
+      .map((each) => redactMessage(grant, inner, each, masks));
+  };
+  const redacted: Record<string, unknown> = {};
+  for (const field of desc.fields) {
+    const value = message[field.localName];
+    if (value !== undefined && !isHidden(grant, field, message))
+      redacted[field.localName] = redactField(field, value);
+  }
+  return redacted;
 }
 
 function isHidden({ role, clusters }: Grant, field: DescField, { clusters: owners }: MessageInit): boolean {
@@ -56,8 +66,12 @@ const CLUSTERS_OF = new Map<DescMessage, (message: MessageInit) => readonly stri
 
 export function isMessageVisible({ clusters }: Grant, desc: DescMessage, message: MessageInit): boolean {
   if (clusters === null) return true;
-  const owners = CLUSTERS_OF.get(desc)?.(message) ?? ownCluster(message);
+  const owners = ownersOf(desc, message);
   return owners.length === 0 || owners.some((name) => clusters.includes(name));
+}
+
+function ownersOf(desc: DescMessage, message: MessageInit): readonly string[] {
+  return CLUSTERS_OF.get(desc)?.(message) ?? ownCluster(message);
 }
 
 function ownCluster({ cluster }: MessageInit): readonly string[] {

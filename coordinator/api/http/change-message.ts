@@ -56,9 +56,9 @@ function changeMessageOf(
     index,
     at: new Date(events[0]?.atMs ?? 0).toISOString(),
     events: events.map((event) =>
-      toRedactedPlain(grant, EventSchema, eventView(event, context.replica.state)),
+      toRedactedPlain(grant, EventSchema, eventView(event, context.replica.state), context),
     ),
-    nodes: existing.map((node) => toRedactedPlain(grant, NodeSchema, nodeView(node, context))),
+    nodes: existing.map((node) => toRedactedPlain(grant, NodeSchema, nodeView(node, context), context)),
     removed: [...affected].filter(([key]) => !nodes.has(key)).map(([, node]) => node),
   };
 }
@@ -68,8 +68,9 @@ export function toRedactedPlain<Desc extends DescMessage>(
   grant: Grant,
   desc: Desc,
   view: MessageInitShape<Desc>,
+  context: ControlContext,
 ): Plain {
-  const redacted = redact(grant, desc, view);
+  const redacted = redact(grant, desc, view, context);
   return toPlain(desc, create(desc, redacted as MessageInitShape<Desc>));
 }
 

@@ -111,7 +111,7 @@ function setUp() {
     onReplaced: () => () => undefined,
   };
   const log = { leadership: () => ({ leaderId: "c1", term: 1 }) };
-  const context = { clock, replica, log } as unknown as ControlContext;
+  const context = { clock, replica, log, secrets: { mask: String } } as unknown as ControlContext;
   const statusRequests: string[] = [];
   const status: EventFeedOptions["status"] = async (clusters) => {
     const name = clusters?.join() ?? "all";

@@ -292,7 +292,12 @@ export class EventFeed {
         const key = JSON.stringify(clusters);
         const view = views.get(key) ?? (await this.#options.status(clusters));
         views.set(key, view);
-        const status = toRedactedPlain(channel.subscription, GetStatusResponseSchema, view);
+        const status = toRedactedPlain(
+          channel.subscription,
+          GetStatusResponseSchema,
+          view,
+          this.#options.context,
+        );
         const fingerprint = statusFingerprintOf(status);
         if (fingerprint === channel.status.fingerprint) continue;
         channel.status = { fingerprint, text: messageText("status", status) };

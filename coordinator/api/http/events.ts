@@ -9,6 +9,7 @@ import { nextTurn } from "../../../common/async/next-turn.js";
 import { DAY_MS } from "../../../common/text/duration.js";
 import type { EventRecord } from "../../state/model.js";
 import type { CredentialWatcher } from "../access/credential-watcher.js";
+import { scopedContext } from "../access/scoped-context.js";
 import type { ControlContext } from "../context.js";
 import { assertEventsRetained, eventsAfter, firstEventBatch } from "../events/event-cursor.js";
 import { nodeTimelinesOf } from "../status/history.js";
@@ -102,16 +103,16 @@ async function serializeChanges(
 /** Builds a subscription from the query. @throws ClusterduckError NOT_FOUND, INVALID_ARGUMENT */
 export function readSubscription(
   { cluster = "", type = [] }: Query,
-  { replica }: ControlContext,
+  context: ControlContext,
   grant: Grant,
 ): EventSubscription {
   if (typeof cluster !== "string") throw invalid("cluster", cluster, "one cluster name");
-  if (cluster !== "") requireCluster(replica.state, cluster);
+  if (cluster !== "") requireCluster(scopedContext(grant, context).replica.state, cluster);
   const { role, clusters } = grant;
   return {
     cluster,
     types: [type].flat().map(parseEventType).sort(),
-    role: role === "guest" ? role : "viewer",
+    role: role === "operator" ? "viewer" : role,
     clusters,
   };
 }

@@ -1,6 +1,7 @@
 import type { FastifyInstance } from "fastify";
 
 import { openEventStream, wantsStream } from "./server-sent-events.js";
+import { maskLogLine } from "../access/mask-text.js";
 import { assertKnownParameters } from "./events.js";
 import type { EventRoutesOptions } from "./events.js";
 
@@ -16,17 +17,19 @@ export function addLogRoute(
   server.get("/log", { exposeHeadRoute: false }, async (request, reply) => {
     assertKnownParameters(request.query as Readonly<Record<string, string>>, []);
     const caller = authorize(request, reply);
+    const mask = (line: string): string =>
+      caller.role === "admin" ? line : maskLogLine(line, context.secrets);
     if (!wantsStream(request))
       return reply
         .header("cache-control", "no-store")
         .type("application/json")
-        .send(`[${tail.lines.join(",")}]`);
+        .send(`[${tail.lines.map(mask).join(",")}]`);
     const raw = openEventStream(request, reply, { caller, credentialWatcher });
-    const initial = Buffer.from(`retry: 1000\n\n${tail.lines.map(toSseMessage).join("")}`);
+    const initial = Buffer.from(`retry: 1000\n\n${tail.lines.map(mask).map(toSseMessage).join("")}`);
     raw.write(initial);
     const unsubscribe = tail.follow((line) => {
       if (raw.writableLength > initial.length + BACKLOG_BYTES_MAX) raw.destroy();
-      else raw.write(toSseMessage(line));
+      else raw.write(toSseMessage(mask(line)));
     });
     raw.once("close", unsubscribe);
     return reply;

@@ -32,6 +32,7 @@ export function addPrometheusDiscovery(
     reply.headers(freshnessHeaders(context)).type("application/json");
     const options = {
       isGuest: caller.role === "guest",
+      secretValues: context.secrets.variableValues,
       localAgentOf: (node: NodeRef) => context.fleet.localAgentOf(node),
     };
     const groups: string[] = [];

@@ -1,10 +1,12 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { maskSecrets, unmaskSecrets } from "../../../common/config/secrets.js";
+import { allows } from "../../state/features.js";
+import { secretValuesField } from "../../../common/config/secret-variables.js";
 import { configLossesOf } from "../../state/config/apply-config.js";
 import { assertNoNewConflicts } from "../../../common/config/balancer-conflicts.js";
 import { diffConfig } from "../../../common/config/diff.js";
 import { ConfigError, formatWarnings } from "../../../common/config/problem.js";
-import type { ReplicatedConfig } from "../../../common/config/model.js";
+import type { FileConfig } from "../../../common/config/model.js";
 import { withoutPassphrase } from "../../../common/config/without-passphrase.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type {
@@ -50,7 +52,7 @@ export function configMethods(context: ControlContext): ControlHandlers<"getConf
           const parsed = await context.parseConfig(resolved.yaml).catch((thrown: unknown) => {
             throw thrown instanceof ConfigError ? thrown.withFileName(fileName) : thrown;
           });
-          const plan = await apply(context, requester, resolved, parsed.replicated);
+          const plan = await apply(context, requester, resolved, parsed);
           return { ...plan, warnings: formatWarnings(parsed, fileName) };
         },
         ({ index }) => ({ changes: [], revision: BigInt(index), index: BigInt(index), isRepeated: true }),
@@ -95,7 +97,7 @@ async function apply(
   context: ControlContext,
   requester: Requester,
   request: ApplyConfigRequest,
-  replicated: ReplicatedConfig,
+  { replicated, secretValues }: FileConfig,
 ): Promise<MessageInitShape<typeof ApplyConfigResponseSchema>> {
   const { replica } = context;
   const before = replica.state.config;
@@ -122,6 +124,7 @@ async function apply(
     type: "applyConfig",
     config: replicated,
     yaml: withoutPassphrase(request.yaml),
+    ...(allows(replica.state, "secretVariables") && secretValuesField(secretValues)),
     source: "api",
     fileHash: "",
     // Reject the commit if the configuration has changed since the plan was computed.

@@ -9,6 +9,7 @@ import { hostsOf } from "../../state/triggers/host-runs.js";
 import { previewCommand } from "../../state/machine.js";
 import type { RunRecord, StateView } from "../../state/model.js";
 import { environmentOf, eventJson, eventVariables } from "../../triggers/environment.js";
+import { scopedContext } from "../access/scoped-context.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { headlineOf } from "../status/headline.js";
 import { requireFeature } from "../rpc/feature-gate.js";
@@ -40,7 +41,8 @@ export function runTriggerMethod(context: ControlContext): ControlHandlers["runT
       return { actions: [...(await Promise.all(tested)), ...commands.map(skipped)], event };
     }
     if (run !== undefined && request.isDryRun) {
-      const headline = headlineOf(headlineInputOf(context, statusProblemsOf(context)));
+      const scoped = scopedContext(call.who, context);
+      const headline = headlineOf(headlineInputOf(scoped, statusProblemsOf(scoped)));
       const planned = actions.map((action) => ({
         does: describeAction(action),
         env: isMessageAction(action) ? {} : redactedEnvironment(run, { env }, action, headline),

@@ -1,4 +1,5 @@
 import { hasRoleCheck } from "../../../common/config/cluster-types.js";
+import { secretValuesField } from "../../../common/config/secret-variables.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { isSameTags } from "../../../common/model/tags.js";
 import type { ClusterConfig, NodeConfig, ReplicatedConfig } from "../../../common/config/model.js";
@@ -32,6 +33,7 @@ type ApplyConfigCommand = {
   /** Reject the command unless this is the current revision. */
   readonly ifRevision: number | null;
   readonly reason?: string;
+  readonly secretValues?: readonly string[];
 };
 
 /**
@@ -65,7 +67,15 @@ export function applyConfig(context: ApplyContext, command: ApplyConfigCommand):
     configAtLevel(value, level).clusters,
   );
   const origin = archiveConfig(context, command);
-  state.config = { revision: context.index, source, fileHash, yaml, value, ...origin };
+  state.config = {
+    revision: context.index,
+    source,
+    fileHash,
+    yaml,
+    value,
+    ...origin,
+    ...secretValuesField(command.secretValues),
+  };
   for (const cluster of Object.values(before.value.clusters)) expirePrimaryRecord(context, cluster);
   removeClusters(context, before);
   for (const cluster of Object.values(value.clusters)) {
