@@ -216,10 +216,14 @@ export class Leases {
       : { id: "", leaseMs, watched: {} };
   }
 
-  #decide({ node: { cluster, addr }, state: fencing }: GuardedNode): "grant" | "refuse" | "ignore" {
+  #decide({
+    node: { cluster, addr },
+    state: fencing,
+    ...report
+  }: GuardedNode): "grant" | "refuse" | "ignore" {
     const { state } = this.#options.replica;
     // The other tool may promote any node without notice. That is no reason to predict a fence.
-    if (isObserved(state, cluster)) return "grant";
+    if (report.isObserved === true) return isObserved(state, cluster) ? "grant" : "ignore";
     const record = primaryRecord(state, cluster);
     const transfer = this.#transfers.get(cluster);
     if (transfer !== undefined) {

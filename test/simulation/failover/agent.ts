@@ -131,7 +131,8 @@ export class SimulatedAgent {
     const nowMs = this.process.monotonicMs();
     const agoMs = this.#timeOriginMs + nowMs - response.askedAtMs;
     const isOurs = response.askedAtMs === 0 || (agoMs >= 0 && agoMs <= nowMs);
-    if (isOurs) this.#options.onLease(this, response, this.#options.network.clock.monotonicMs() - agoMs);
+    if (isOurs && this.#mode !== "observe")
+      this.#options.onLease(this, response, this.#options.network.clock.monotonicMs() - agoMs);
     this.#fencers.onLease(create(LeaseSchema, encodeLease(response)));
   }
 

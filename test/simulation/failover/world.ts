@@ -184,7 +184,7 @@ export class FailoverWorld {
 
   /** Applies a configuration as soon as there is a leader. */
   configure(policy: Partial<FailoverPolicy>, mode: Mode = "auto"): void {
-    this.#isLeftAlone = leavesRolesAlone(mode);
+    if (mode !== "manual") this.#isLeftAlone = leavesRolesAlone(mode);
     this.#commands.push(configCommand(policy, mode));
     for (const agent of this.agents) agent.assign(mode);
   }

@@ -12,6 +12,7 @@ import type { FailoverWorld } from "../world.js";
 
 async function startObserving() {
   const scene = await start();
+  for (const redis of scene.servers) scene.world.asStranger(redis, "CONFIG", "REWRITE");
   for (const mode of ["off", "observe"] as const) {
     scene.world.configure({}, mode);
     await scene.world.run(3_000);
@@ -175,6 +176,10 @@ for (const mode of ["off", "observe"] as const)
       const { interruptions } = b;
 
       world.configure({}, "auto");
+      // Agents are told to fence only once a primary is committed.
+      for (const agent of world.agents) agent.assign("off");
+      await world.run(1_000);
+      for (const agent of world.agents) agent.assign("auto");
       await world.run(10_000);
       assert.deepEqual([world.committedPrimary.addr, b.interruptions], [b.addr, interruptions]);
 
