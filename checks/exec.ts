@@ -60,7 +60,7 @@ async function execute(
   const [file, ...args] = command.command;
   if (file === undefined) return new ClusterduckError("CONFIG_INVALID", "the command is empty");
   try {
-    const account = command.user === null ? {} : await lookUpUser(command.user);
+    const user = command.user === null ? undefined : await lookUpUser(command.user);
     if (signal.aborted) return ABORTED;
     const outcome = runCommand({
       file,
@@ -71,7 +71,7 @@ async function execute(
       killAfterMs: KILL_AFTER_MS,
       killsBackground: true,
       signal,
-      ...account,
+      user,
       ...(command.cwd === null ? {} : { cwd: command.cwd }),
     });
     return await Promise.race([outcome, whenAborted(signal, outcome)]);

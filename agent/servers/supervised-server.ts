@@ -17,7 +17,7 @@ import { formatAddress, parseAddress } from "../../common/model/address.js";
 import type { PoolOrder } from "../../common/model/pool.js";
 import { exitOf } from "../../common/process/child.js";
 import { Supervisor } from "../../common/process/supervisor.js";
-import { lookUpUser } from "../../common/system/users.js";
+import { launchAs, lookUpUser } from "../../common/system/users.js";
 import { claimPort } from "./claim-port.js";
 import { openInheritedFiles } from "./inherited-files.js";
 import { canConnect, drainServer, portOf } from "./server-connections.js";
@@ -168,10 +168,10 @@ export class SupervisedServer {
     const address = parseAddress(this.addr);
     const host = address.kind === "tcp" ? address.host : "";
     const dir = cwd ?? notes.dataDir(name);
-    const identity = user === null ? null : await lookUpUser(user);
+    const identity = user === null ? undefined : await lookUpUser(user);
     mkdirSync(dir, { recursive: true, mode: 0o750 });
     // Another user cannot traverse the state directory, so the server gets its data directory as ".".
-    const needsRelativeDir = cwd === null && identity !== null;
+    const needsRelativeDir = cwd === null && identity !== undefined;
     if (needsRelativeDir) chownSync(dir, identity.uid, identity.gid);
     const port = portOf(this.addr);
     const marker = randomUUID();
@@ -184,16 +184,24 @@ export class SupervisedServer {
     });
     // The environment of `duck-agent run` is meant for its server. The agent's is not, and may hold a join token.
     const inherited = pooled === undefined ? process.env : inheritedEnvironment();
+    const {
+      file: program,
+      args: programArgs,
+      ...launch
+    } = launchAs(identity, {
+      file,
+      args,
+      env: { ...withoutServiceManager(inherited), PORT: String(port), ...env, [MARKER_VARIABLE]: marker },
+    });
     const files = openInheritedFiles(notes.dir, marker, output);
     let child: ChildProcess;
     try {
-      child = spawn(file, args, {
-        env: { ...withoutServiceManager(inherited), PORT: String(port), ...env, [MARKER_VARIABLE]: marker },
+      child = spawn(program, programArgs, {
+        ...launch,
         // A separate session: the server must not get our terminal's Ctrl-C, and must outlive this process.
         detached: true,
         stdio: files.stdio,
         cwd: dir,
-        ...identity,
       });
     } finally {
       files.close();

@@ -8,6 +8,8 @@ import { systemClock } from "../async/clock.js";
 import { signalGroups, stopGroups } from "./process-group.js";
 import { withoutServiceManager } from "../daemon/systemd.js";
 import { messageOf, tryOr } from "../errors.js";
+import { isLaunchFailure, launchAs } from "../system/users.js";
+import type { UserAccount } from "../system/users.js";
 import { OutputTail } from "./output-tail.js";
 
 export type CommandRequest = {
@@ -24,8 +26,8 @@ export type CommandRequest = {
   readonly killsBackground?: boolean;
   /** How much of the end of its output is kept. Bytes. */
   readonly outputBytes: number;
-  readonly uid?: number;
-  readonly gid?: number;
+  /** Default: the user of this process. */
+  readonly user?: UserAccount | undefined;
   /** Stops the command in the same way as the timeout. */
   readonly signal?: AbortSignal | undefined;
   /** Called synchronously with the pid, which is also the process group id. */
@@ -114,6 +116,8 @@ export function runCommand(request: CommandRequest): Promise<CommandOutcome> {
         child.off("close", finish);
         const cause = stopCause;
         if (cause !== null) void stopped.then(() => settle({ kind: cause }));
+        else if (request.user !== undefined && isLaunchFailure(code, tail.text()))
+          settle({ kind: "notStarted", error: tail.text().trim() });
         else if (code !== null) settle({ kind: "exited", code });
         else settle({ kind: "killed", signal: signal ?? "unknown" });
       };
@@ -127,13 +131,15 @@ export function runCommand(request: CommandRequest): Promise<CommandOutcome> {
 type DistributedOmit<Union, Key extends PropertyKey> = Union extends unknown ? Omit<Union, Key> : never;
 
 function spawnCommand(request: CommandRequest): Child {
-  return spawn(request.file, [...request.args], {
+  const { file, args, ...options } = launchAs(request.user, {
+    ...request,
     env: withoutServiceManager(request.env),
+  });
+  return spawn(file, args, {
+    ...options,
     detached: true,
     stdio: request.onMessage === undefined ? "pipe" : ["pipe", "pipe", "pipe", "ipc"],
     ...(request.cwd === undefined ? {} : { cwd: request.cwd }),
-    ...(request.uid === undefined ? {} : { uid: request.uid }),
-    ...(request.gid === undefined ? {} : { gid: request.gid }),
   }) as Child;
 }
 

@@ -8,10 +8,10 @@ import type { ActionContext, ActionOutcome } from "./action.js";
 /** Runs the `action` export of a user's JavaScript module on the event. */
 export async function runModuleAction(action: ModuleAction, context: ActionContext): Promise<ActionOutcome> {
   try {
-    const identity = action.user === null ? {} : await lookUpUser(action.user);
+    const user = action.user === null ? undefined : await lookUpUser(action.user);
     const { answer, command } = await callModule(
       {
-        ...identity,
+        user,
         path: action.path,
         env: context.env,
         timeoutMs: action.timeoutMs,

@@ -5,15 +5,16 @@ import { formatDuration } from "../../common/text/duration.js";
 import { runCommand } from "../../common/process/run-command.js";
 import type { CommandOutcome } from "../../common/process/run-command.js";
 import { lookUpUser } from "../../common/system/users.js";
+import type { UserAccount } from "../../common/system/users.js";
 import { messageOf } from "../../common/errors.js";
 import { OUTPUT_TAIL_BYTES, failedOutcome } from "./action.js";
 import type { ActionContext, ActionOutcome } from "./action.js";
 
 /** Runs the commands in order, each in its own shell, until one fails. They share the action's timeout. */
 export async function runShell(action: ShellAction, context: ActionContext): Promise<ActionOutcome> {
-  let identity: { uid: number; gid: number } | null = null;
+  let user: UserAccount | undefined;
   try {
-    identity = action.user === null ? null : await lookUpUser(action.user);
+    user = action.user === null ? undefined : await lookUpUser(action.user);
   } catch (thrown) {
     return failedOutcome(messageOf(thrown));
   }
@@ -30,7 +31,7 @@ export async function runShell(action: ShellAction, context: ActionContext): Pro
       signal: context.signal,
       ...(context.onStarted === undefined ? {} : { onStarted: context.onStarted }),
       ...(action.cwd === null ? {} : { cwd: action.cwd }),
-      ...(identity ?? {}),
+      user,
     });
     output = (output + outcome.output).slice(-OUTPUT_TAIL_BYTES);
     const error = (await checkCwd(outcome, action)) ?? errorOf(outcome, commandLabel(command, at), action);
