@@ -1,6 +1,8 @@
 /** SMTP sessions with a real Exim, and with a scripted server for replies that Exim does not give. */
 import assert from "node:assert/strict";
 import { createServer } from "node:net";
+import { syncBuiltinESMExports } from "node:module";
+import os from "node:os";
 import { createInterface } from "node:readline";
 import type { TestContext } from "node:test";
 
@@ -9,11 +11,12 @@ import { parseConfigText } from "../../common/config/load.js";
 import { formatAddress } from "../../common/model/address.js";
 import type { ActionOutcome } from "../../triggers/actions/action.js";
 import { runNotify } from "../../triggers/actions/notify.js";
-import { heloName } from "../../triggers/notices/smtp.js";
+import { heloName, namesInHostsFile } from "../../triggers/notices/helo-name.js";
 import { atEnd } from "../support/at-end.js";
 import { longTest } from "../support/effort.js";
 import { EXIM_PASSWORD, startExim } from "../support/exim.js";
 import { listenForTest } from "../support/listening.js";
+import { replaceSystemFile } from "../support/system-files.js";
 import { createTlsTier } from "../support/tls.js";
 import { until } from "../support/until.js";
 
@@ -122,9 +125,48 @@ longTest("a relay that refuses the EHLO name gets the one in helo", async (t) =>
 
 longTest("the default EHLO name is fully qualified, or the address of the connection", () => {
   assert.equal(heloName("c1.example.com", "192.0.2.7"), "c1.example.com");
-  for (const name of ["c1", "localhost.localdomain", "my_host.example.com", "192.0.2.9"])
+  for (const name of [
+    "c1",
+    "localhost.localdomain",
+    "my_host.example.com",
+    "192.0.2.9",
+    "c1-.example.com",
+    "1.2",
+  ])
     assert.equal(heloName(name, "192.0.2.7"), "[192.0.2.7]");
   assert.equal(heloName("c1", "fe80::1%eth0"), "[IPv6:fe80::1]");
+});
+
+longTest(
+  "a short host name is completed, and a relay that does not know the result gets the address",
+  async (t) => {
+    const acl =
+      "defer local_parts = strict\ncondition = ${if eq{$sender_helo_name}{c1.example.test}}\nmessage = Helo command rejected";
+    const exim = await startExim(t, { acl });
+    replaceSystemFile(t, "/etc/hosts", "127.0.0.1 localhost\n127.0.1.1 c1.example.test c1\n");
+    const { mock } = t.mock.method(os, "hostname", () => "c1");
+    syncBuiltinESMExports();
+    atEnd(t, () => {
+      mock.restore();
+      syncBuiltinESMExports();
+    });
+
+    for (const to of ["ops@example.com", "strict@example.com"])
+      assert.equal((await send({ server: `smtp://127.0.0.1:${exim.port}`, to })).error, "");
+
+    const names = exim.mails().map(({ arrival }) => /\((.*?)\)/.exec(arrival)?.[1]);
+    assert.deepEqual(names, ["c1.example.test", "[127.0.0.1]"]);
+  },
+);
+
+longTest("the hosts file qualifies a short host name, but not with the alias of another service", () => {
+  for (const [text, names] of [
+    ["127.0.0.1 localhost\n127.0.1.1\tc1.example.test c1 # own", ["c1.example.test"]],
+    ["127.0.1.1 c1 c1.example.test.", ["c1", "c1.example.test"]],
+    ["127.0.0.1 localhost c1 shop.example.test", ["localhost"]],
+    ["# 127.0.1.1 c1.example.test c1\n127.0.1.2 c10.example.test c10", []],
+  ] as const)
+    assert.deepEqual(namesInHostsFile("C1", text), names);
 });
 
 longTest("only a 5xx reply to the mail itself ends the retries", async (t) => {

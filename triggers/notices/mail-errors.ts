@@ -58,19 +58,23 @@ function tlsAdvice({ originalCode: code = "", response }: SmtpError, settings: M
 }
 
 function replyAdvice(error: SmtpError, { tls, username }: MailSettings): string | null {
-  const { code, responseCode = 0, response = "", command } = error;
+  const { code, responseCode = 0, response = "" } = error;
   if (error.originalCode?.includes("CERTIFICATE_REQUIRED") === true || /client certificate/i.test(response))
     return "the server requires a client certificate: set tls.cert_file and tls.key_file";
   if (responseCode < 400) return null;
   if (code === "EAUTH" && responseCode === 504) return "the server must offer AUTH PLAIN, LOGIN or CRAM-MD5";
   if (code === "EAUTH" && responseCode === 535) return "check username and password";
   if (tls === false && /STARTTLS|encryption/i.test(response)) return "remove tls: false";
-  if (command === "HELO" || /\b(HELO|EHLO)\b/i.test(response))
-    return "set helo to a name that the server accepts";
+  if (isHeloRefusal(error)) return "set helo to a name that the server accepts";
   if (
     username === undefined &&
     (responseCode === 530 || /\brelay(ing)? (access|not|denied)|unable to relay|authenticat/i.test(response))
   )
     return "set username and password, or allow this host to relay";
   return null;
+}
+
+/** Servers often refuse the name only at RCPT, and then mention the greeting in their reply. */
+export function isHeloRefusal({ command, response = "" }: SmtpError): boolean {
+  return command === "HELO" || /\b(HELO|EHLO)\b/i.test(response);
 }

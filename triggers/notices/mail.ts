@@ -6,7 +6,8 @@ import type { RecipientResult } from "../../common/model/recipient.js";
 import { groupBy } from "../../common/group-by.js";
 import { EMPTY_OUTCOME, failedOutcome } from "../actions/action.js";
 import type { ActionContext, ActionOutcome } from "../actions/action.js";
-import { describeSmtpFailure, isPermanent, sanitizeSmtpText } from "./mail-errors.js";
+import { resolveOwnName } from "./helo-name.js";
+import { describeSmtpFailure, isHeloRefusal, isPermanent, sanitizeSmtpText } from "./mail-errors.js";
 import { composeMail } from "./mail-message.js";
 import type { Notice } from "./notice.js";
 import { SmtpSession, tlsModeOf } from "./smtp.js";
@@ -17,6 +18,9 @@ const QUIT_MAX_MS = 1_000;
 const IMPLICIT_TLS_PORT = 465;
 const ERROR_MAX_CHARACTERS = 2_000;
 
+type MailAction = Extract<NotifyAction, { readonly via: "mail" }>;
+type MailContext = Pick<ActionContext, "key" | "clock" | "signal" | "recipients">;
+
 /** A recipient that does not have the mail. */
 type Failure = { readonly address: string; readonly reason: string };
 
@@ -25,11 +29,25 @@ type Failure = { readonly address: string; readonly reason: string };
  * It succeeds only if the server has accepted the mail for every recipient. Never rejects.
  */
 export async function sendMail(
-  action: Extract<NotifyAction, { readonly via: "mail" }>,
+  action: MailAction,
   password: string,
   notice: Notice,
-  { key, clock, signal, recipients = [] }: Pick<ActionContext, "key" | "clock" | "signal" | "recipients">,
+  context: MailContext,
 ): Promise<ActionOutcome> {
+  const resolved = action.helo === undefined ? await resolveOwnName() : undefined;
+  const first = await runSession({ ...action, helo: action.helo ?? resolved }, password, notice, context);
+  if (resolved === undefined || !first.isNameRefused) return first.outcome;
+  // A relay that looks names up in DNS refuses one that only this host knows, but accepts an address literal.
+  return (await runSession(action, password, notice, context)).outcome;
+}
+
+/** `isNameRefused`: no recipient got the mail, because of the EHLO name. */
+async function runSession(
+  action: MailAction,
+  password: string,
+  notice: Notice,
+  { key, clock, signal, recipients = [] }: MailContext,
+): Promise<{ readonly outcome: ActionOutcome; readonly isNameRefused: boolean }> {
   // A test carries the last log entry's time. Mailboxes would sort it as old and drop a second test as a copy.
   const atMs = notice.isTest ? clock.wallMs() : notice.atMs;
   const id = `${key}.${atMs}`;
@@ -37,6 +55,7 @@ export async function sendMail(
   const stop = new AbortController();
   const onShutdown = (): void => stop.abort(new Error("clusterduck is shutting down"));
   signal.addEventListener("abort", onShutdown);
+  if (signal.aborted) onShutdown();
   const cancelTimeout = clock.deadline(action.timeoutMs, () => stop.abort(timeoutError(action)));
   try {
     const session = await openSession(action, stop.signal);
@@ -56,15 +75,19 @@ export async function sendMail(
     }
     // Other actions of the run keep their results. Those of this action's outdated mails are dropped.
     const others = recipients.filter(({ mail }) => !mail.startsWith(`${key}.`));
-    return {
+    const outcome = {
       ...outcomeOf(action, settled, deferred),
       outputTail: sanitizeSmtpText(sent?.response ?? "", action, password),
       recipients: [...others, ...settled],
     };
+    return {
+      outcome,
+      isNameRefused: sent?.response === null && [...sent.failures.values()].some(isHeloRefusal),
+    };
   } catch (thrown) {
     const cause = (stop.signal.aborted ? stop.signal.reason : thrown) as SmtpError;
     const error = `Cannot send mail through ${serverOf(action)}: ${describeSmtpFailure(cause, action, password)}`;
-    return failedOutcome(error);
+    return { outcome: failedOutcome(error), isNameRefused: isHeloRefusal(cause) };
   } finally {
     cancelTimeout();
     signal.removeEventListener("abort", onShutdown);

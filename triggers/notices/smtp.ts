@@ -1,18 +1,18 @@
 /** One SMTP session: greeting, TLS, login, one mail, QUIT. */
 import { once } from "node:events";
-import { connect, isIP, isIPv6 } from "node:net";
+import { connect, isIP } from "node:net";
 import { hostname } from "node:os";
 import SMTPConnection from "nodemailer/lib/smtp-connection";
 import type { MailSettings } from "../../common/config/model.js";
 import { mailServerOf, mustProtectPassword } from "../../common/config/schema/mail.js";
 import { loadClientTls } from "../../common/tls/client-options.js";
+import { heloName, isQualifiedName } from "./helo-name.js";
 import type { MailMessage } from "./mail-message.js";
 
 /** Limits replies, which are stored in the run's record. One line has at most 512 bytes (RFC 5321, 4.5.3.1.5). */
 const RESPONSE_MAX_BYTES = 8 * 1024;
 /** Disables nodemailer's own timeouts, such as 30 s for the greeting: the receiver's `timeout` is the only limit. */
 const NO_TIMEOUT_MS = 2 ** 31 - 1;
-const QUALIFIED_NAME = /^[a-z\d-]+(\.[a-z\d-]+)+$/i;
 
 export type SmtpError = SMTPConnection.SMTPError;
 
@@ -24,16 +24,6 @@ export function tlsModeOf(settings: MailSettings): TlsMode {
   const isRequired =
     settings.tls !== undefined || mailServerOf(settings).isImplicitTls || mustProtectPassword(settings);
   return isRequired ? "required" : "opportunistic";
-}
-
-/** The name for EHLO. Strict servers refuse a short host name, but accept an address literal (RFC 5321, section 4.1.4). */
-export function heloName(ownName: string, localAddress: string): string {
-  if (isQualified(ownName) && !/^localhost\.|\.localdomain$/i.test(ownName)) return ownName;
-  return isIPv6(localAddress) ? `[IPv6:${localAddress.split("%")[0]}]` : `[${localAddress}]`;
-}
-
-function isQualified(name: string): boolean {
-  return QUALIFIED_NAME.test(name) && isIP(name) === 0;
 }
 
 export type SendResult = {
@@ -101,7 +91,7 @@ export class SmtpSession {
    * name that they announce as a local domain by default.
    */
   get localDomain(): string {
-    if (isQualified(this.#serverName)) return this.#serverName;
+    if (isQualifiedName(this.#serverName)) return this.#serverName;
     const { host } = mailServerOf(this.#settings);
     return isIP(host) === 0 ? host : "localhost";
   }
