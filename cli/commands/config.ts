@@ -9,6 +9,7 @@ import { parseConfigText } from "../../common/config/load.js";
 import { formatWarnings } from "../../common/config/problem.js";
 import { attributeWarnings } from "../../common/config/attribute-warnings.js";
 import { assertNoNewConflicts, sharedAddressWarnings } from "../../common/config/balancer-conflicts.js";
+import { trafficWarnings } from "../../common/config/traffic-warnings.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { PlainObject } from "../../common/wire/plain.js";
 import {
@@ -47,6 +48,7 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
         ...formatWarnings(parsed, fileLabel(file)),
         ...attributeWarnings(replicated),
         ...sharedAddressWarnings(replicated),
+        ...trafficWarnings(replicated),
       ];
       for (const warning of warnings) io.err(`warning: ${warning}\n`);
       const { output } = command.optsWithGlobals<GlobalOptions>();

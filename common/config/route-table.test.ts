@@ -58,6 +58,18 @@ test("the table is normalised and ordered by precedence, whatever the order in t
   assert.deepEqual(rowsOf(routes.toReversed()), expected);
 });
 
+test("strip_prefix needs a path, and is stored only if it is true", () => {
+  const routesOf = (keys: string) => parse(withRoutes(`{cluster: api, ${keys}}`)).frontends["edge"]?.routes;
+
+  assert.deepEqual(routesOf("path: /a, strip_prefix: yes"), [
+    { cluster: "api", path: "/a", stripPrefix: true },
+  ]);
+  assert.deepEqual(routesOf("strip_prefix: false"), [{ cluster: "api" }]);
+  for (const keys of ["strip_prefix: true", "path: /, strip_prefix: true"])
+    assert.throws(() => routesOf(keys), /routes\[0\]\.strip_prefix.*give the route a path/);
+  assert.throws(() => routesOf("path: /a, strip_prefix: /a"), /strip_prefix.*true or false/);
+});
+
 test("certificates apply to the binds with ssl, or to all binds if none has it", () => {
   const bindsOf = (bind: string) =>
     routedFrontendsOf(

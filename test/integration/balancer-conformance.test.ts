@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
+import { Agent } from "node:http";
 import { join } from "node:path";
 import { test } from "node:test";
 
@@ -11,42 +12,57 @@ import { PROXY_PROGRAMS, startBalancer } from "../support/conformance/balancers.
 import type { ProxyProgram } from "../support/conformance/balancers.js";
 import { CASES, DIFFERS } from "../support/conformance/cases.js";
 import { exchange, outcomeOf, send } from "../support/conformance/client.js";
+import { startLiveBalancers } from "../support/conformance/live-balancers.js";
+import { PROTOCOL_CASES } from "../support/conformance/protocol-cases.js";
+import { QUIET_CASES } from "../support/conformance/quiet-cases.js";
 import { startSites } from "../support/conformance/sites.js";
 import { longTest } from "../support/effort.js";
 import { isOlderThan } from "../support/haproxy.js";
+import { until } from "../support/until.js";
 
 const DIFFERENCES = readDifferences();
+const ALL_CASES = [...CASES, ...PROTOCOL_CASES, ...QUIET_CASES];
+const POOLED_TCP = "Open TCP connection to a node that is down or disabled";
 
 /** Shortens the response timeout. Each edit must match, so the test fails if a rendered duration changes. */
-const SHORT_TIMEOUTS: Readonly<Record<ProxyProgram, readonly [string, string]>> = {
-  HAProxy: ["timeout server 1m", "timeout server 1s"],
-  // The default of proxy_read_timeout is 60s.
-  nginx: ["proxy_next_upstream_timeout 20s;", "proxy_next_upstream_timeout 333ms; proxy_read_timeout 1s;"],
-  Envoy: ['"stream_idle_timeout": "3600s"', '"stream_idle_timeout": "1s"'],
+const SHORT_TIMEOUTS: Readonly<Record<ProxyProgram, readonly (readonly [RegExp, string])[]>> = {
+  HAProxy: [
+    [/timeout server 1m/, "timeout server 1s"],
+    [/timeout client 1m/, "timeout client 1500ms"],
+  ],
+  nginx: [
+    [/proxy_next_upstream_timeout 20s;/g, "proxy_next_upstream_timeout 333ms;"],
+    // The default of each is 60s.
+    [
+      /access_log off;/,
+      "$& proxy_read_timeout 1s; grpc_read_timeout 1s; grpc_send_timeout 1s; client_body_timeout 1s;",
+    ],
+  ],
+  // Envoy has one timeout for responses and streams, so only one site gets the short one.
+  Envoy: [[/("stat_prefix": "web",.*?"stream_idle_timeout": )"3600s"/s, '$1"1s"']],
 };
 
 for (const program of PROXY_PROGRAMS) {
   longTest(program, async (t) => {
-    const { sites, handlers } = await startSites(t);
-    const [usual, short] = SHORT_TIMEOUTS[program];
-    const edit = (text: string): string => {
-      assert.ok(text.includes(usual), `${usual} is missing`);
-      // Envoy has one timeout for responses and WebSockets, so only the first site gets the short one.
-      return program === "Envoy" ? text.replace(usual, short) : text.replaceAll(usual, short);
-    };
+    const { sites, ...nodes } = await startSites(t);
+    const edit = (rendered: string): string =>
+      SHORT_TIMEOUTS[program].reduce((text, [usual, short]) => {
+        assert.match(text, usual);
+        return text.replace(usual, short);
+      }, rendered);
     const ports = await startBalancer(t, program, sites);
     const impatient = await startBalancer(
       t,
       program,
-      { web: sites.web, webSockets: sites.upgrading },
+      { web: sites.web, webSockets: sites.upgrading, rpc: sites.rpc, redis: sites.redis, tcp: sites.tcp },
       { edit },
     );
 
-    for (const [title, outcome, run] of CASES) {
+    for (const [title, outcome, run] of ALL_CASES) {
       await t.test(title, { timeout: 60_000 }, async () => {
         const cell = DIFFERENCES.get(title)?.[PROXY_PROGRAMS.indexOf(program)] ?? "missing in the docs";
 
-        const actual = await run({ ports, impatient, handlers });
+        const actual = await run({ ports, impatient, ...nodes });
 
         assert.equal(actual, outcome ?? outcomeIn(cell));
       });
@@ -55,11 +71,77 @@ for (const program of PROXY_PROGRAMS) {
 }
 
 test("the table in the docs lists exactly the cases in which the load balancers differ", () => {
-  const differing = CASES.filter(([, outcome]) => outcome === DIFFERS).map(([title]) => title);
+  const differing = ALL_CASES.filter(([, outcome]) => outcome === DIFFERS).map(([title]) => title);
 
-  assert.deepEqual([...DIFFERENCES.keys()], differing);
+  assert.deepEqual([...DIFFERENCES.keys()], [...differing, POOLED_TCP]);
   for (const [title, cells] of DIFFERENCES) assert.ok(new Set(cells).size > 1, title);
 });
+
+longTest("pooled connections to a node that leaves rotation", async (t) => {
+  const { sites, handlers } = await startSites(t);
+  handlers.set("/", ({ socket }, response) => {
+    // Without its keep-alive timeout, the node never closes a connection itself.
+    response.end(`127.0.0.1:${socket.localPort}`, () => socket.setTimeout(0));
+  });
+  const [leaving = "", other = ""] = sites.web.nodes.map(({ addr }) => addr);
+  const { ports, disable } = await startLiveBalancers(t, [{ addr: leaving }, { addr: other, backup: true }]);
+  const agent = new Agent({ keepAlive: true });
+  t.after(() => agent.destroy());
+  const nodeAt = (port: number) => send(port, { agent }).then(({ body }) => body, String);
+  for (const port of ports.flatMap(({ http, tcp }) => [http, tcp]))
+    await until(async () => (await nodeAt(port)) === leaving, "a pooled connection");
+
+  await disable(leaving);
+
+  for (const [at, { http, tcp }] of ports.entries()) {
+    const moves = (port: number) =>
+      until(async () => (await nodeAt(port)) === other, `${PROXY_PROGRAMS[at]} uses the other node`);
+    await moves(http);
+    assert.equal((await send(tcp)).body, other);
+    if (DIFFERENCES.get(POOLED_TCP)?.[at] === "closed") await moves(tcp);
+    else assert.equal(await nodeAt(tcp), leaving);
+  }
+});
+
+longTest(
+  "nginx sends each header once with included files, and keeps the defaults that they do not set",
+  async (t) => {
+    const { sites, handlers } = await startSites(t);
+    handlers.set("/large", (_, response) => response.setHeader("cookie", "x".repeat(14_000)).end());
+    const folder = await temporaryFolder(t);
+    const include = async (name: string, text: string): Promise<readonly string[]> => {
+      await writeFile(join(folder, name), text);
+      return [`include ${join(folder, name)};`];
+    };
+    const names = ["X-Forwarded-For", "X-Forwarded-Proto", "Host"];
+    const own = names.map((name) => `proxy_set_header ${name} own;`);
+    const ports = await startBalancer(
+      t,
+      "nginx",
+      {
+        included: { ...sites.web, options: await include("headers", own.join("\n")) },
+        oneLine: { ...sites.web, options: [own.join(" ")] },
+        unrelated: { ...sites.web, options: await include("gzip", "gzip on;") },
+        nested: { ...sites.web, options: ["location /own {", "proxy_set_header Host own;", "}"] },
+      },
+      { changes: { defaultsOptions: await include("limits", "client_max_body_size 1k;") } },
+    );
+
+    for (const [site, port] of Object.entries(ports)) {
+      const values = outcomeOf(await send(port, { headers: { host: "shop" } }), ({ rawHeaders }) =>
+        names.map((name) => rawHeaders.filter((_, at) => rawHeaders[at - 1] === name)),
+      );
+
+      assert.equal(
+        values,
+        ["included", "oneLine"].includes(site) ? "own,own,own" : "127.0.0.1,http,shop",
+        site,
+      );
+      assert.equal((await send(port, { path: "/large" })).status, 200, site);
+      assert.equal((await send(port, { method: "POST", body: "x".repeat(2_000) })).status, 413, site);
+    }
+  },
+);
 
 longTest("the user's own lines keep their effect, and conflict with no generated line", async (t) => {
   const { sites, handlers } = await startSites(t);

@@ -1,5 +1,6 @@
 /** Envoy's own copy of an HTTP check with `roles`. Without it, clients would stay connected to a demoted primary. */
 import { httpOptions } from "../../../common/config/checks/http.js";
+import { isPlainHttpCheck } from "../../../common/config/checks/plain-request.js";
 import type { CheckConfig, JsonObject } from "../../../common/config/model.js";
 import { checksForNode } from "../../../common/config/node-checks.js";
 import { formatAddress, publicHost } from "../../../common/model/address.js";
@@ -11,19 +12,10 @@ import { toProtoDuration } from "./balance.js";
 
 /** The check, if Envoy can repeat it. A request that differs could fail, and Envoy would stop all writes. */
 export function repeatableRoleCheck({ roleCheck, nodes }: ClusterSlice): CheckConfig | undefined {
-  const options = roleCheck?.type === "http" ? httpOptions.safeParse(roleCheck.options).data : undefined;
-  if (options === undefined) return undefined;
-  const isPlain =
-    (options.tls ?? false) === false &&
-    (options.basic_auth ?? options.bearer_token_file) === undefined &&
-    Object.keys(options.headers).length === 0 &&
-    options.method === "GET" &&
-    options.http_version === "1.1" &&
-    options.redirects === 0 &&
-    options.status.join() === "200-299";
+  if (!isPlainHttpCheck(roleCheck)) return undefined;
   // Envoy would use a node's TLS settings for the check too.
   const hasTlsNodes = nodes.some(({ attributes }) => booleanOf(attributes["ssl"] ?? false) === true);
-  return isPlain && !hasTlsNodes ? roleCheck : undefined;
+  return hasTlsNodes ? undefined : roleCheck;
 }
 
 /** The health check settings of an Envoy cluster. Envoy applies `fall` to timeouts, but not to a wrong status. */

@@ -11,11 +11,10 @@ import { exchange, openRequest, outcomeOf, responseOf, send, sendRaw } from "./c
 import type { ConformanceRequest } from "./client.js";
 import type { EchoedRequest, Sites } from "./sites.js";
 
-export type ConformanceSetup = {
+export type ConformanceSetup = Omit<Sites, "sites"> & {
   readonly ports: Readonly<Record<SiteName, number>>;
   /** Ports of a second load balancer, whose response timeout is shortened. */
-  readonly impatient: Readonly<Record<"web" | "webSockets", number>>;
-  readonly handlers: Sites["handlers"];
+  readonly impatient: Readonly<Record<"web" | "webSockets" | "rpc" | "redis" | "tcp", number>>;
 };
 type SiteName = keyof Sites["sites"];
 type Run = (setup: ConformanceSetup) => Promise<string>;
@@ -34,8 +33,10 @@ const forwardedFor = ({ headers }: EchoedRequest) => String(headers["x-forwarded
 const forwardedProto = ({ headers }: EchoedRequest) => headers["x-forwarded-proto"];
 const bodyBytes = (received: EchoedRequest) => received.bodyBytes;
 
-/** Each case has a title, the outcome expected from all three proxies, and a function that sends the traffic. */
-export const CASES: readonly (readonly [string, string | typeof DIFFERS, Run])[] = [
+/** A title, the outcome expected from all three proxies, and a function that sends the traffic. */
+export type ConformanceCase = readonly [string, string | typeof DIFFERS, Run];
+
+export const CASES: readonly ConformanceCase[] = [
   ["Request with a 14 KB cookie", PASSES, requestHeaders({ cookie: kilobytes(14) })],
   ["Request with a 20 KB cookie", DIFFERS, requestHeaders({ cookie: kilobytes(20) })],
   [
@@ -295,7 +296,8 @@ async function serverSentEvent({ ports, handlers }: ConformanceSetup): Promise<s
   return chunk.toString();
 }
 
-async function silentNode({ impatient, handlers }: ConformanceSetup): Promise<string> {
+/** Returns once the shortened response timeout has passed. */
+export async function silentNode({ impatient, handlers }: ConformanceSetup): Promise<string> {
   let deliveries = 0;
   handlers.set("/silent", () => deliveries++);
   const { status } = await send(impatient.web, { path: "/silent" });
@@ -303,13 +305,13 @@ async function silentNode({ impatient, handlers }: ConformanceSetup): Promise<st
 }
 
 /** The distinct outcomes of enough requests to reach every node of a site. */
-async function repeated(attempt: () => Promise<string>): Promise<readonly string[]> {
+export async function distinctOutcomes(attempt: () => Promise<string>): Promise<readonly string[]> {
   const outcomes = new Set<string>();
   for (let count = 0; count < 6; count++) outcomes.add(await attempt());
   return [...outcomes].sort();
 }
 
-function forEachMethod(
+export function forEachMethod(
   methods: readonly string[],
   run: (method: string, setup: ConformanceSetup) => Promise<string>,
 ): Run {
@@ -322,7 +324,9 @@ function forEachMethod(
 
 function refused(...methods: readonly string[]): Run {
   return forEachMethod(methods, async (method, { ports }) => {
-    const statuses = await repeated(async () => String((await send(ports.refusing, { method })).status));
+    const statuses = await distinctOutcomes(async () =>
+      String((await send(ports.refusing, { method })).status),
+    );
     return statuses.find((status) => status !== "200") ?? "retried";
   });
 }
@@ -343,7 +347,7 @@ function aborted(...methods: readonly string[]): Run {
 
 function sniAt(site: SiteName): Run {
   return async (setup) =>
-    (await repeated(() => received(site, {}, ({ sni }) => `SNI ${sni}`)(setup))).join(", ");
+    (await distinctOutcomes(() => received(site, {}, ({ sni }) => `SNI ${sni}`)(setup))).join(", ");
 }
 
 function tlsOutcome(site: SiteName): Run {

@@ -20,8 +20,10 @@ import { atEnd, temporaryFolder } from "../at-end.js";
 import { createAuthority } from "../certificates.js";
 import { clusterOf } from "../cluster-config.js";
 import { freePort } from "../free-port.js";
+import { startGrpcServer } from "../grpc-echo.js";
 import { nodeSlice } from "../haproxy-views.js";
 import { listenForTest } from "../listening.js";
+import { startRedis } from "../redis-server.js";
 import type { Site } from "./balancers.js";
 
 /** The request as a node received it. By default, the node returns this as its response body. */
@@ -104,6 +106,30 @@ export async function startSites(t: TestContext) {
     socket.resume().on("end", () => socket.end("response")),
   );
   const refusing = nodeSlice(`127.0.0.1:${await freePort()}`);
+  const rpc = nodeSlice(`127.0.0.1:${(await startGrpcServer(t)).port}`);
+  const redis = await startRedis();
+  atEnd(t, () => redis.stop());
+  const eitherVersionPort = await portOf(
+    createSecureServer({ cert: a.cert, key: a.key, allowHTTP1: true }, (request, response) =>
+      response.end(`HTTP/${request.httpVersion[0]}`),
+    ),
+  );
+  /** The request lines that reached the site `anyMethod`. Node's own HTTP server refuses unknown methods. */
+  const requestLines: string[] = [];
+  const anyMethodNode = () =>
+    nodeOf(
+      createTcpServer((socket) =>
+        socket.once("data", (data) => {
+          const [line = ""] = data.toString().split("\r\n");
+          requestLines.push(line);
+          socket.end(
+            line.includes("/abort")
+              ? ""
+              : "HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n",
+          );
+        }),
+      ),
+    );
 
   const sites = {
     web: { nodes: [first, second] },
@@ -129,8 +155,18 @@ export async function startSites(t: TestContext) {
     grpc: { type: "grpc", nodes: [secure("a.test", grpcPort)], bind: "proto h2", ...checked({ tls: true }) },
     tcp: { type: "tcp", nodes: [await nodeOf(afterEnd)] },
     tlsTcp: { type: "tcp", nodes: [secure("a.test", tlsTcpPort)], ...checked({ tls: true }) },
+    http2: { nodes: [first], bind: `ssl crt ${pem} alpn h2,http/1.1` },
+    onlyHttp2: { nodes: [first], bind: `ssl crt ${pem} proto h2` },
+    eitherVersion: { nodes: [secure("a.test", eitherVersionPort, { sni: "a.test" })] },
+    nodeAlpn: { nodes: [secure("a.test", eitherVersionPort, { sni: "a.test", alpn: "h2" })] },
+    rpc: { type: "grpc", nodes: [rpc, refusing] },
+    rpcTls: { type: "grpc", nodes: [rpc], bind: `ssl crt ${pem}` },
+    tcpAlpn: { type: "tcp", nodes: [rpc], bind: `ssl crt ${pem} alpn h2` },
+    redis: { type: "redis", nodes: [nodeSlice(redis.addr)] },
+    tcpRefusing: { type: "tcp", nodes: [first, refusing] },
+    anyMethod: { nodes: [await anyMethodNode(), await anyMethodNode()] },
   } satisfies Record<string, Site>;
-  return { sites, handlers };
+  return { sites, handlers, requestLines, caFile: authority.caFile };
 }
 
 export type Sites = Awaited<ReturnType<typeof startSites>>;
