@@ -46,6 +46,14 @@ export const PROTOCOL_CASES: readonly ConformanceCase[] = [
     delivered("/", "OPTIONS", "LIST", "BAN", "PURGE", "QUERY", "PROPFIND", "VERSION-CONTROL", "MY_METHOD"),
   ],
   ["Method with digits or lower-case letters", DIFFERS, delivered("/", "list", "LIST2")],
+  [
+    "`QUERY` without `Content-Type`, which RFC 10008 requires",
+    DIFFERS,
+    async ({ ports }) => {
+      const { status } = await send(ports.anyMethod, { method: "QUERY" });
+      return status === 200 ? "passes" : String(status);
+    },
+  ],
   ["`TRACE`", DIFFERS, delivered("/", "TRACE")],
   ["`OPTIONS *`", DIFFERS, delivered("*", "OPTIONS")],
 
@@ -99,7 +107,13 @@ async function strictGrpcCalls({ ports, caFile }: ConformanceSetup): Promise<str
 function delivered(target: string, ...methods: readonly string[]) {
   return forEachMethod(methods, async (method, { ports, requestLines }) => {
     const line = `${method} ${target} HTTP/1.1`;
-    const { status } = await sendRaw(ports.anyMethod, line, "Host: shop", "Connection: close");
+    const { status } = await sendRaw(
+      ports.anyMethod,
+      line,
+      "Host: shop",
+      "Content-Type: text/plain",
+      "Connection: close",
+    );
     return status === 200 && requestLines.at(-1) === line ? "passes" : String(status);
   });
 }
