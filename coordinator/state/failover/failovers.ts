@@ -19,7 +19,7 @@ import type {
   StateView,
 } from "../model.js";
 import { endPredictions } from "./predictions.js";
-import { currentPrimary, primaryRecord } from "./primary.js";
+import { currentPrimary, primaryClaimants, primaryRecord } from "./primary.js";
 import { clusterConfig } from "../state.js";
 
 export function failoverInProgress(
@@ -133,6 +133,8 @@ export function expirePrimaryRecord(context: ApplyContext, { name, failover: bef
   const { state } = context;
   if (!allows(state, "observedFailover") || !leavesRolesAlone(before)) return;
   if (clusterConfig(state, name)?.failover === before) return;
+  // `off` may have been only a pause. Unless a primary is at work, its record is the best evidence there is.
+  if (before === "off" && primaryClaimants(state, name).length !== 1) return;
   const record = primaryRecord(state, name);
   if (record !== undefined) state.failovers.set(record.id, { ...record, isExpired: true });
   endPredictions(context, name, { result: "unknown" });
