@@ -70,7 +70,7 @@ function assemble(
       return toConfigFile([
         `# nginx configuration of clusterduck's balancer "${balancer.name}".`,
         DO_NOT_EDIT,
-        ...mainLines(balancer, upstreams),
+        ...mainLines(view, upstreams),
         ...proxyBlocks(view, upstreams, frontends),
       ]);
     default:
@@ -105,13 +105,18 @@ function markerBlock({ name, servers }: Upstream): string {
 /** Where Debian, Alpine and Fedora list the modules to load. nginx accepts a pattern that matches nothing. */
 const MODULE_FOLDERS = ["/etc/nginx/modules-enabled", "/etc/nginx/modules", "/usr/share/nginx/modules"];
 
-function mainLines(balancer: BalancerConfig, upstreams: readonly Upstream[]): readonly string[] {
+function mainLines(
+  { balancer, hasLegacyProtocols }: BalancerView,
+  upstreams: readonly Upstream[],
+): readonly string[] {
   const { globalOptions } = balancer;
   const hasTcp = upstreams.some(({ protocol }) => protocol === "tcp");
   // Old workers keep their sessions after a reload, even to a demoted Redis primary. Redis clients never disconnect on
   // their own, so waiting for them only prolongs a failover.
   const isOnlyRedis = upstreams.every(({ name }) => frontendOf(balancer, name)?.role !== undefined);
-  const shutdownTimeout = hasTcp ? (isOnlyRedis ? "100ms" : "1s") : "10s";
+  // A drain is a reload, so requests must outlast it. The limit keeps WebSockets from accumulating old workers.
+  const httpTimeout = hasLegacyProtocols ? "10s" : "5m";
+  const shutdownTimeout = hasTcp ? (isOnlyRedis ? "100ms" : "1s") : httpTimeout;
   return [
     ...(hasTcp ? MODULE_FOLDERS.map((folder) => `include ${folder}/*.conf;`) : []),
     ...unlessSet(globalOptions, [
