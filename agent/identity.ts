@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { AgentConfig } from "../common/config/model.js";
+import { nodeKey } from "../common/model/node.js";
 import { updateTimeoutOf } from "../common/config/update-timeout.js";
 import { networkIdentity } from "../common/net/host-identity.js";
 import type { HelloSchema } from "../proto/gen/clusterduck/v1/agent_pb.js";
@@ -37,6 +38,7 @@ export function buildHello(
   addresses: AddressHistory,
   declaration: NodeDeclaration = buildDeclaration(config.nodes, []),
 ): HelloFields {
+  const secretValues = new Map(config.nodes.map((node) => [nodeKey(node), node.secretValues]));
   return {
     agentId: identity.id,
     bootId: identity.bootId,
@@ -48,6 +50,7 @@ export function buildHello(
       node: { cluster, addr },
       attributes,
       tags: [...tags],
+      secretValues: [...(secretValues.get(nodeKey({ cluster, addr })) ?? [])],
     })),
     hasPartialNodes: declaration.isPartial,
     sourceProblems: [...declaration.problems],

@@ -1,4 +1,5 @@
 import { validateNodeAttributes } from "../../common/config/node-attributes.js";
+import { isMaskable, secretValuesField } from "../../common/config/secret-variables.js";
 import { validateTags } from "../../common/config/schema/tags.js";
 import { messageOf } from "../../common/errors.js";
 import { canonicalAddress } from "../../common/model/address.js";
@@ -16,6 +17,7 @@ import type { AgentDescription } from "../state/model.js";
 export type DeclaredNode = NodeRef & {
   readonly attributes: NodeAttributes;
   readonly tags?: readonly string[];
+  readonly secretValues?: readonly string[];
 };
 
 /** The nodes that an agent declares, in its hello or later. */
@@ -152,13 +154,21 @@ export function decodeDeclaration(wire: Hello | Declaration): AgentDeclaration {
   };
 }
 
+/** Twice the size of a node's attributes, because one secret can contain another. */
+const SECRET_CHARS_MAX = 16_384;
+
 /** Declared attributes and tags are validated by the same rules as those in the configuration file. */
 function validateProperties(
   node: NodeRef,
-  { attributes = {}, tags }: Hello["nodes"][number],
+  { attributes = {}, secretValues, tags }: Hello["nodes"][number],
 ): Omit<DeclaredNode, keyof NodeRef> {
+  assertAtMost(secretValues.join("").length, SECRET_CHARS_MAX, "characters of secrets in one node");
   try {
-    return { attributes: validateNodeAttributes(attributes), ...tagsField(validateTags(tags)) };
+    return {
+      attributes: validateNodeAttributes(attributes),
+      ...tagsField(validateTags(tags)),
+      ...secretValuesField(secretValues.filter(isMaskable)),
+    };
   } catch (thrown) {
     throw invalidMessage(`node "${nodeKey(node)}": ${messageOf(thrown)}`);
   }

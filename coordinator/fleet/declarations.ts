@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 
 import type { Clock } from "../../common/async/clock.js";
+import { secretValuesField } from "../../common/config/secret-variables.js";
 import { messageOf } from "../../common/errors.js";
 import { groupBy } from "../../common/group-by.js";
 import type { Logger } from "../../common/logging/logger.js";
@@ -53,7 +54,8 @@ export class Declarations {
       if (command?.type === "applyConfig") this.#onConfig(events);
       if (command?.type === "raiseFeatureLevel")
         for (const [agentId, { nodes }] of this.#latest)
-          if (nodes.some(({ tags }) => tags !== undefined)) void this.#commit(agentId);
+          if (nodes.some(({ tags, secretValues }) => (tags ?? secretValues) !== undefined))
+            void this.#commit(agentId);
       // A node that one agent had declared may now be free for another.
       if (
         command?.type === "declareNodes" ||
@@ -165,8 +167,19 @@ export class Declarations {
     const { state } = this.#options.replica;
     const kept = (isPartial === true ? declaredNodes(state, agent.id) : [])
       .filter((node) => !known.has(nodeKey(node)))
-      .map(({ cluster, addr, attributes, tags }) => ({ cluster, addr, attributes, ...tagsField(tags) }));
-    const accepted = [...nodes, ...kept].filter((node) => obstacleTo(state, agent, node) === null);
+      .map(({ cluster, addr, attributes, secretValues, tags }) => ({
+        cluster,
+        addr,
+        attributes,
+        ...tagsField(tags),
+        ...secretValuesField(secretValues),
+      }));
+    const accepted = [...nodes, ...kept]
+      .filter((node) => obstacleTo(state, agent, node) === null)
+      .map(({ secretValues, ...node }) => ({
+        ...node,
+        ...(allows(state, "secretVariables") && secretValuesField(secretValues)),
+      }));
     // An older coordinator would not store tags. The nodes get them when the feature level rises.
     return allows(state, "tags") ? accepted : accepted.map(({ tags: _tags, ...node }) => node);
   }
@@ -195,6 +208,7 @@ function isCommitted(state: StateView, agentId: string, nodes: readonly Declared
     each.addr,
     each.attributes,
     each.tags,
+    each.secretValues,
   ];
   const committed = declaredNodes(state, agentId).map(summary);
   const declared = nodes

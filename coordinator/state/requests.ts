@@ -44,6 +44,6 @@ export function rememberRequest(
 }
 
 /** Attributes and tags may be large, and there may be thousands of requests. */
-function withoutUserData({ tags: _tags, ...node }: NodeRecord): NodeRecord {
+function withoutUserData({ tags: _tags, secretValues: _secrets, ...node }: NodeRecord): NodeRecord {
   return { ...node, attributes: {} };
 }

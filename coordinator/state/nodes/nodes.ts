@@ -1,5 +1,6 @@
 /** Commands that add, remove and declare nodes, and set their overrides (`overlay` in the state). */
 import { canonicalAddress } from "../../../common/model/address.js";
+import { secretValuesField } from "../../../common/config/secret-variables.js";
 import type { ClusterConfig, NodeConfig } from "../../../common/config/model.js";
 import { messageOf } from "../../../common/errors.js";
 import { nodeKey } from "../../../common/model/node.js";
@@ -17,6 +18,7 @@ export type NewNode = {
   readonly addr: string;
   readonly attributes: NodeAttributes;
   readonly tags?: readonly string[] | undefined;
+  readonly secretValues?: readonly string[];
   readonly source: NodeSource;
   readonly declaredBy: string | null;
   readonly overlay: Overlay | null;
@@ -31,6 +33,7 @@ export function createNode(context: ApplyContext, spec: NewNode): void {
     addr: spec.addr,
     attributes: spec.attributes,
     ...tagsField(spec.tags),
+    ...secretValuesField(spec.secretValues),
     source: spec.source,
     declaredBy: spec.declaredBy,
     epoch: context.index,
@@ -115,7 +118,11 @@ export function removeNode(context: ApplyContext, { node }: RemoveNodeCommand): 
   return ACCEPTED;
 }
 
-type NodeToDeclare = NodeRef & { readonly attributes: NodeAttributes; readonly tags?: readonly string[] };
+type NodeToDeclare = NodeRef &
+  Pick<NodeRecord, "secretValues"> & {
+    readonly attributes: NodeAttributes;
+    readonly tags?: readonly string[];
+  };
 
 /** The complete list of an agent's nodes. Nodes that it declared earlier and omits now are removed. */
 type DeclareNodesCommand = {
@@ -157,12 +164,27 @@ function declareNode(context: ApplyContext, agentId: string, node: NodeToDeclare
   }
   const existing = context.state.nodes.get(nodeKey(node));
   if (existing === undefined) {
-    createNode(context, { cluster, addr, attributes, tags, source: "agent", declaredBy: agentId, overlay });
+    createNode(context, {
+      cluster,
+      addr,
+      attributes,
+      tags,
+      source: "agent",
+      ...secretValuesField(node.secretValues),
+      declaredBy: agentId,
+      overlay,
+    });
     return;
   }
   // An agent cannot take over a node from the file or the API, but can take over another agent's node.
   if (existing.source !== "agent") return;
-  changeAttributes(context, { ...existing, declaredBy: agentId }, attributes, tags);
+  const { secretValues: _former, ...kept } = existing;
+  changeAttributes(
+    context,
+    { ...kept, ...secretValuesField(node.secretValues), declaredBy: agentId },
+    attributes,
+    tags,
+  );
 }
 
 /**
