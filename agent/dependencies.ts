@@ -33,8 +33,10 @@ export type RunningAgent = {
    * agent as lost. Returns false and changes nothing if the change needs a restart (see `config-change.ts`).
    */
   readonly reconfigure: (config: AgentConfig) => boolean;
-  /** Replaces all streams without interruption, so that they use the current certificates. */
-  readonly reconnect: () => void;
+  /** Replaces all streams, or the one to `address`, without interruption, so that they use the current certificates. */
+  readonly reconnect: (address?: string) => void;
+  /** Whether a stream to any coordinator is open. */
+  readonly isConnected: () => boolean;
   /** The addresses of all known coordinators. */
   readonly coordinators: () => readonly string[];
 };

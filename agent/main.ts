@@ -2,6 +2,8 @@ import { createAppliers } from "../appliers/registry.js";
 import { createHealthCheck } from "../checks/registry.js";
 import { createSchedule } from "../checks/schedule/scheduler.js";
 import { openTlsSource } from "../common/tls/source.js";
+import type { TlsSource } from "../common/tls/source.js";
+import { TrustedAuthorities, isJoinedTls } from "./join/trusted-authorities.js";
 import { runCertificateRenewal } from "./join/certificate-renewal.js";
 import type { AgentDeps, RunningAgent } from "./dependencies.js";
 import { runAgentWith } from "./run-agent.js";
@@ -34,28 +36,38 @@ export async function runAgent(options: AgentOptions): Promise<void> {
           clock,
           logger: logger.child("tls"),
         });
+  let running: RunningAgent | undefined;
+  const reconnect = (address: string): void => running?.reconnect(address);
+  const follow =
+    tls === null
+      ? undefined
+      : { tls, trusted: new TrustedAuthorities(tls), reconnect, clock, random, logger };
   try {
     await runAgentWith({
       createSchedule: (onReports) =>
         createSchedule({ clock, random, createCheck: createHealthCheck, execChecks, extensions, onReports }),
       createApplier: createAppliers({ stateDir, clock }),
-      connect: connectGrpc(tls),
+      connect: connectGrpc(tls, follow),
       ...options,
       onStarted: (agent) => {
-        tls?.onChange(() => agent.reconnect());
-        if (tls !== null)
-          void runCertificateRenewal({
-            tls,
-            clock,
-            random,
-            logger,
-            signal,
-            coordinators: agent.coordinators,
-          });
+        running = agent;
+        if (follow !== undefined) {
+          reconnectOnChange(follow.tls, agent);
+          void runCertificateRenewal({ ...follow, signal, coordinators: agent.coordinators });
+        }
         options.onStarted?.({ ...agent, reloadTls: async () => tls?.reload() ?? false });
       },
     });
   } finally {
     tls?.close();
   }
+}
+
+function reconnectOnChange(tls: TlsSource, agent: RunningAgent): void {
+  let presented = tls.material.cert;
+  tls.onChange(({ cert }) => {
+    // All joined agents receive a new CA at the same moment, and must not reconnect together.
+    if (cert !== presented || !isJoinedTls(tls) || !agent.isConnected()) agent.reconnect();
+    presented = cert;
+  });
 }

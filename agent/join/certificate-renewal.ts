@@ -3,14 +3,16 @@ import { ClusterduckError } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { Random } from "../../common/async/random.js";
-import { isSelfSigned } from "../../common/tls/certificate.js";
-import type { Certificate } from "../../common/tls/certificate.js";
+import { isPastHalfLife } from "../../common/tls/renewal.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { AgentJoinService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import { makeOwnCertificate, writeAuthorities, writeOwnCertificate } from "./own-certificate.js";
+import { makeOwnCertificate, writeOwnCertificate } from "./own-certificate.js";
+import { isJoinedTls } from "./trusted-authorities.js";
+import type { TrustedAuthorities } from "./trusted-authorities.js";
 
 export type RenewalOptions = {
   readonly tls: TlsSource;
+  readonly trusted: TrustedAuthorities;
   readonly coordinators: () => readonly string[];
   readonly clock: Clock;
   readonly random: Random;
@@ -24,13 +26,13 @@ const RETRY_DELAY_MS = 600_000;
 const CALL_TIMEOUT_MS = 10_000;
 
 /**
- * Renews a joined agent's certificate after half of its lifetime. Also refreshes the trusted CAs periodically, so that
- * a CA can be rotated without touching each host. Does nothing for a CA-signed certificate. Never rejects.
+ * Renews a joined agent's certificate after half of its lifetime. Also refreshes the trusted CAs periodically, because
+ * older coordinators do not send them on the stream. Does nothing for a CA-signed certificate. Never rejects.
  */
 export async function runCertificateRenewal(options: RenewalOptions): Promise<void> {
   const { tls, clock, random, logger, signal } = options;
-  if (!isSelfSigned(tls.material.own) || tls.config.cert !== tls.config.key) return;
-  let waitMs = isDueForRenewal(tls.material.own, tls.wallMs()) ? 0 : 2 * REFRESH_EVERY_MS * random();
+  if (!isJoinedTls(tls)) return;
+  let waitMs = isPastHalfLife(tls.material.own, tls.wallMs()) ? 0 : 2 * REFRESH_EVERY_MS * random();
   while (!signal.aborted) {
     await clock.sleep(waitMs, signal);
     if (signal.aborted) return;
@@ -45,14 +47,10 @@ export async function runCertificateRenewal(options: RenewalOptions): Promise<vo
   }
 }
 
-export function isDueForRenewal({ notBeforeMs, notAfterMs }: Certificate, wallMs: number): boolean {
-  return wallMs > (notBeforeMs + notAfterMs) / 2;
-}
-
 /** Refreshes the CAs, and the certificate if it is due. @throws ClusterduckError if no coordinator accepts the call. */
-async function renew({ tls, coordinators, signal }: RenewalOptions): Promise<void> {
+async function renew({ tls, trusted, coordinators, signal }: RenewalOptions): Promise<void> {
   const { own, identity } = tls.material;
-  const next = isDueForRenewal(own, tls.wallMs()) ? await makeOwnCertificate(identity, tls.wallMs()) : null;
+  const next = isPastHalfLife(own, tls.wallMs()) ? await makeOwnCertificate(identity, tls.wallMs()) : null;
   let authorities = "";
   let lastError: unknown = new ClusterduckError("UNREACHABLE", "No coordinator address is known");
   // A new certificate goes to every coordinator, so that none rejects it as unknown.
@@ -69,7 +67,7 @@ async function renew({ tls, coordinators, signal }: RenewalOptions): Promise<voi
     }
   }
   if (authorities === "") throw lastError;
-  await writeAuthorities(tls.config.ca, authorities);
+  await trusted.adopt(authorities);
   if (next !== null) await writeOwnCertificate(tls.config.cert, next);
   await tls.reload();
 }

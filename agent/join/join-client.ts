@@ -11,6 +11,7 @@ import type { Random } from "../../common/async/random.js";
 import type { Certificate } from "../../common/tls/certificate.js";
 import { identityUri } from "../../common/tls/identity.js";
 import { UNVERIFIED_BYTES_MAX, pinnedAuthority } from "../../common/tls/pinned-authority.js";
+import { isPastHalfLife } from "../../common/tls/renewal.js";
 import { readTlsOnce } from "../../common/tls/source.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { AgentJoinService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
@@ -21,7 +22,6 @@ import {
   writeOwnCertificate,
 } from "./own-certificate.js";
 import type { OwnCertificate } from "./own-certificate.js";
-import { isDueForRenewal } from "./certificate-renewal.js";
 
 export type AgentJoinOptions = {
   /** Coordinator addresses. One reachable coordinator is enough. */
@@ -140,7 +140,7 @@ async function ensurePendingCertificate(options: AgentJoinOptions, tier: string)
   const saved = await readOwnCertificate(file);
   const isUsable =
     saved?.certificate.uris[0] === identityUri(identity) &&
-    !isDueForRenewal(saved.certificate, clock.wallMs());
+    !isPastHalfLife(saved.certificate, clock.wallMs());
   if (saved !== null && isUsable) return saved;
   const created = await makeOwnCertificate(identity, clock.wallMs());
   await writeOwnCertificate(file, created);

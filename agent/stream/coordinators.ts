@@ -47,9 +47,10 @@ export class CoordinatorStreams {
     for (const { stream } of this.#entries.values()) stream.report(reports, isUrgent);
   }
 
-  /** Sends every coordinator a new hello, on a new stream that replaces the current one. */
-  resendHello(): void {
-    for (const stream of this.streams()) stream.resendHello();
+  /** Sends every coordinator, or the one at `only`, a new hello on a stream that replaces the current one. */
+  resendHello(only?: string): void {
+    for (const [address, { stream }] of this.#entries)
+      if (address === (only ?? address)) stream.resendHello();
   }
 
   /** The addresses learned from coordinators, without the configured ones. */

@@ -38,6 +38,8 @@ import type { RunOrder } from "../../triggers/order.js";
 import type { ReceivedAssignment } from "./assignments.js";
 import { NO_ASSIGNMENT, applyAssignment } from "./assignments.js";
 import type { HelloFields } from "../identity.js";
+import { followTls } from "./follow-tls.js";
+import type { FollowTlsOptions } from "./follow-tls.js";
 import { ObservationBuffer } from "./observation-buffer.js";
 import { StreamSession } from "./stream-session.js";
 import type { AgentRequest, StreamSessionOptions } from "./stream-session.js";
@@ -50,16 +52,23 @@ export type ConnectStream = (
 ) => AsyncIterable<ConnectResponse>;
 
 /** Opens a new connection per attempt, so that each uses the current certificate. `tls` is null for plaintext. */
-export function connectGrpc(tls: TlsSource | null): ConnectStream {
+export function connectGrpc(tls: TlsSource | null, follow?: FollowTlsOptions): ConnectStream {
   return async function* (address, requests, signal) {
     const client = createGrpcClient(AgentService, address, {
       ...STREAM_LIMITS,
       tls,
       protocols: [STREAM_PROTOCOL],
     });
+    const ended = new AbortController();
+    const stream = { address, serverFingerprint: () => client.serverFingerprint(), ended: ended.signal };
+    const onTls = follow === undefined ? undefined : followTls(follow, stream);
     try {
-      yield* client.call.connect(requests, { signal });
+      for await (const response of client.call.connect(requests, { signal })) {
+        if (response.message.case === "coordinatorTls") onTls?.(response.message.value);
+        else yield response;
+      }
     } finally {
+      ended.abort();
       client.close();
     }
   };

@@ -1,3 +1,5 @@
+import { formatRoughDuration } from "../../common/text/duration.js";
+import { isExpiryNear } from "../../common/tls/renewal.js";
 import { resolveConnectionSettings } from "./connection-settings.js";
 import { explainUnreachable } from "./explain-unreachable.js";
 import type { CliIo } from "../io.js";
@@ -13,6 +15,13 @@ export async function withSession<Result>(
   use: (session: CliSession) => Promise<Result>,
 ): Promise<Result> {
   const connection = await resolveConnectionSettings(options, io.env);
+  const own = connection.tls?.material.own;
+  const nowMs = io.nowMs();
+  // No coordinator reports a client's certificate, and an expired one explains itself.
+  if (own !== undefined && own.notAfterMs > nowMs && isExpiryNear(own, nowMs))
+    io.err(
+      `warning: Your client certificate expires in ${formatRoughDuration(own.notAfterMs - nowMs)}: run duckctl tls renew on the host that has the CA key\n`,
+    );
   const client = createTierClient(connection, {
     isStale: options.stale === true,
     onStaleRead: staleWarner(io),

@@ -1,6 +1,6 @@
 /** Implements `duckctl tls init`, `issue` and `renew`. Here, `cluster` is the installation's name. */
-import { ClusterduckError } from "../../common/errors.js";
-import { parseCertificates } from "../../common/tls/certificate.js";
+import { installationOfCa } from "../../common/tls/authority.js";
+import { isSignedBy, parseCertificates } from "../../common/tls/certificate.js";
 import { isRenewalDue } from "../../common/tls/renewal.js";
 import {
   authorityFiles,
@@ -10,13 +10,15 @@ import {
   listCertificates,
   readAuthority,
   readCertificateFile,
-  replaceKeyPairFiles,
+  replaceFile,
   withLoopback,
 } from "../../common/tls/files.js";
-import type { CertificateFile, PairFiles } from "../../common/tls/files.js";
+import type { CertificateFile, PairFiles, SigningCa } from "../../common/tls/files.js";
 import { describeIdentity } from "../../common/tls/identity.js";
 import type { TlsIdentity, TlsRole } from "../../common/tls/identity.js";
 import type { KeyPair } from "../../common/tls/issue.js";
+import { replaceKeyPairFiles } from "../../common/tls/replace-pair.js";
+import { assertTrustedAt, pairFilesOf, requireRenewable } from "./replacement-checks.js";
 import { printCertificates } from "./certificate-listing.js";
 import type { CliIo } from "../io.js";
 import type { GlobalOptions } from "../client/session.js";
@@ -95,13 +97,24 @@ export async function issueOne(
 ): Promise<void> {
   const { issueCertificate } = await loadIssuer();
   const authority = await readAuthority(authorityFiles(options.dir));
+  const files = leafFiles(options.out ?? options.dir, holder);
+  const replaced = options.replace === true ? await readCertificateFile(files.cert).catch(() => null) : null;
+  if (replaced !== null) await assertTrustedAt(files.cert, authority);
+  // A certificate that is still trusted is in use, and its peers accept only its installation's name.
+  if (
+    replaced?.certificate.identity &&
+    isSignedBy(replaced.certificate, parseCertificates(authority.cert, "ca.crt"))
+  )
+    requireRenewable(replaced, authority);
   const pair = await issueCertificate(authority, {
     identity: { ...holder, cluster: authority.cluster },
-    hosts: hostsOf(holder, options.host),
+    hosts: hostsOf(
+      holder,
+      options.host ?? (holder.role === "member" ? replaced?.certificate.hosts : undefined),
+    ),
     wallMs: io.nowMs(),
     ...(options.lifetime === undefined ? {} : { lifetimeMs: options.lifetime }),
   });
-  const files = leafFiles(options.out ?? options.dir, holder);
   if (options.replace === true) await replaceKeyPairFiles(files, pair);
   else {
     await createKeyPairFiles(
@@ -128,32 +141,30 @@ export async function renewCertificates(
   const { issueCertificate, renewAuthority } = await loadIssuer();
   const files = authorityFiles(options.dir);
   const wallMs = io.nowMs();
-  let authority: KeyPair = await readAuthority(files);
+  const stored = await readAuthority(files);
+  const authority =
+    options.authority === true ? { ...stored, ...(await renewAuthority(stored, { wallMs })) } : stored;
   const renewed: { readonly files: PairFiles; readonly pair: KeyPair }[] = [];
-  if (options.authority === true) {
-    authority = await renewAuthority(authority, { wallMs });
-    renewed.push({ files, pair: authority });
-  }
   const selected =
     paths.length > 0
       ? await Promise.all(paths.map((file) => readCertificateFile(file)))
-      : options.authority === true && options.all !== true
-        ? []
-        : (await listCertificates(options.dir)).filter(
-            ({ certificate }) =>
-              certificate.identity !== null && (options.all === true || isRenewalDue(certificate, wallMs)),
-          );
+      : await selectInFolder(options, authority, wallMs);
   for (const found of selected) {
-    const { identity, hosts } = requireRenewable(found, authority);
+    const identity = requireRenewable(found, authority);
+    await assertTrustedAt(found.file, authority);
     const pair = await issueCertificate(authority, {
       identity,
-      hosts,
+      hosts: found.certificate.hosts,
       wallMs,
       ...(options.lifetime === undefined ? {} : { lifetimeMs: options.lifetime }),
     });
-    renewed.push({ files: pairFilesOf(found.file), pair });
+    renewed.push({ files: await pairFilesOf(found.file, identity), pair });
   }
   for (const each of renewed) await replaceKeyPairFiles(each.files, each.pair);
+  if (options.authority === true) {
+    await replaceFile(files.cert, authority.cert, 0o644);
+    renewed.unshift({ files, pair: authority });
+  }
   if (renewed.length === 0) {
     io.err("No certificate expires soon; use --all to renew them anyway\n");
     return;
@@ -166,34 +177,19 @@ export async function renewCertificates(
   io.err("Copy the new files to the hosts that use them; running programs reload them automatically\n");
 }
 
-/** The identity and hosts for the new certificate. @throws ClusterduckError INVALID_ARGUMENT if it is not this CA's. */
-function requireRenewable(
-  { file, certificate }: CertificateFile,
-  authority: KeyPair,
-): { readonly identity: TlsIdentity; readonly hosts: readonly string[] } {
-  const { identity, hosts } = certificate;
-  if (identity === null) {
-    throw new ClusterduckError(
-      "INVALID_ARGUMENT",
-      `Cannot renew "${file}": it contains no clusterduck identity`,
-      { hint: certificate.isAuthority ? "duckctl tls renew --authority" : "duckctl tls issue ROLE NAME" },
-    );
-  }
-  const [caCert] = parseCertificates(authority.cert, "the CA certificate");
-  const cluster = /^clusterduck CA (\S+) /.exec(caCert.commonName)?.[1];
-  if (cluster !== identity.cluster) {
-    throw new ClusterduckError(
-      "INVALID_ARGUMENT",
-      `Cannot renew "${file}": it belongs to installation "${identity.cluster}", but the CA belongs to "${cluster ?? ""}"`,
-      { hint: "give the directory of its CA with --dir" },
-    );
-  }
-  return { identity, hosts };
-}
-
-/** The key has the same path as its certificate, with the extension `.key`. */
-function pairFilesOf(file: string): PairFiles {
-  return { cert: file, key: `${file.replace(/\.(crt|pem|cert)$/, "")}.key` };
+/** Selects what expires soon or is from a replaced CA. Certificates from a third party's CA are left alone. */
+async function selectInFolder(
+  options: RenewOptions,
+  authority: SigningCa,
+  wallMs: number,
+): Promise<readonly CertificateFile[]> {
+  if (options.authority === true && options.all !== true) return [];
+  return (await listCertificates(options.dir)).filter(({ certificate }) => {
+    if (certificate.identity === null || installationOfCa(certificate.issuer) === null) return false;
+    const isFromReplacedCa =
+      certificate.identity.cluster === authority.cluster && !isSignedBy(certificate, [authority.certificate]);
+    return options.all === true || isFromReplacedCa || isRenewalDue(certificate, wallMs);
+  });
 }
 
 function hostsOf(

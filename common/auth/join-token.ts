@@ -1,5 +1,6 @@
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { ClusterduckError } from "../errors.js";
+import { isSelfSigned, isSignedBy, parseCertificates } from "../tls/certificate.js";
 import type { TlsSource } from "../tls/source.js";
 
 /** A signed secret that lets one coordinator join once, or lets agents join. */
@@ -28,9 +29,24 @@ export function signJoinToken(token: JoinToken, secret: string): string {
   return `${body}.${sign(body, secret)}`;
 }
 
-/** The fingerprint of the first trusted CA certificate, as a join token carries it. Empty without TLS. */
+/** The fingerprint that a join token pins: that of the CA that signed this coordinator. Empty without TLS. */
 export function caFingerprintOf(tls: TlsSource | null): string {
-  return tls?.material.authorities[0]?.fingerprint ?? "";
+  if (tls === null) return "";
+  const { cert, authorities } = tls.material;
+  const [own, ...intermediates] = parseCertificates(cert, "the coordinator's certificate");
+  const [root] = authorities
+    .filter(
+      (each) =>
+        isSelfSigned(each) &&
+        isSignedBy(own, [each], [...intermediates, ...authorities.filter((ca) => !isSelfSigned(ca))]),
+    )
+    .sort((left, right) => right.notAfterMs - left.notAfterMs);
+  return (root ?? authorities[0])?.fingerprint ?? "";
+}
+
+/** Whether the CA that a token pins is among the trusted ones. */
+export function trustsPinnedCa(tls: TlsSource | null, fingerprint: string): boolean {
+  return tls?.material.authorities.some((each) => each.fingerprint === fingerprint) ?? fingerprint === "";
 }
 
 /** Whether the text looks like an encoded token, as opposed to a token's ID. */

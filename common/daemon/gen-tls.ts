@@ -19,7 +19,11 @@ export function addGenTlsCommand(
     readonly role: TlsRole;
     /** The name of the program's configuration section. */
     readonly section: string;
-    readonly settings: (config: FileConfig) => { readonly id: string; readonly tls: TlsConfig | null };
+    readonly settings: (config: FileConfig) => {
+      readonly id: string;
+      readonly tls: TlsConfig | null;
+      readonly caKey?: string | null;
+    };
   },
 ): void {
   withCommonFlags(program.command("gen-tls"))
@@ -27,7 +31,7 @@ export function addGenTlsCommand(
       "create certificates at the configured paths, or next to the configuration file; never overwrites",
     )
     .action(async ({ config: file }: CommonFlags) => {
-      const { id, tls: configured } = options.settings(readFileConfig(file));
+      const { id, tls: configured, caKey: configuredKey } = options.settings(readFileConfig(file));
       const tls = configured ?? defaultFiles(file, options.role);
       if (isInlinePem(tls.ca) || isInlinePem(tls.cert)) {
         throw new ClusterduckError(
@@ -35,9 +39,10 @@ export function addGenTlsCommand(
           `Cannot write certificates: ${options.section}.tls contains inline certificates, not file paths`,
         );
       }
-      await createCertificate(tls, { role: options.role, name: id });
+      const caKey = configuredKey ?? `${tls.ca}.key`;
+      await createCertificate({ ...tls, caKey }, { role: options.role, name: id });
       io.out([tls.ca, tls.cert, tls.key].map((each) => `${each}\n`).join(""));
-      if (options.role === "member") await createAdminCert(io, file, tls.ca);
+      if (options.role === "member") await createAdminCert(io, file, { ca: tls.ca, caKey });
       if (configured === null) {
         io.err(
           `Add to ${file}:\n  ${options.section}: {tls: {ca: ${tls.ca}, cert: ${tls.cert}, key: ${tls.key}}}\n`,
@@ -56,8 +61,12 @@ function defaultFiles(configFile: string, role: TlsRole): TlsConfig {
 }
 
 /** With TLS, a coordinator accepts commands only with a client certificate, so this creates one for an admin. */
-async function createAdminCert(io: DaemonCommands["io"], configFile: string, ca: string): Promise<void> {
-  const tls = { ...defaultFiles(configFile, "client"), ca };
+async function createAdminCert(
+  io: DaemonCommands["io"],
+  configFile: string,
+  authority: { readonly ca: string; readonly caKey: string },
+): Promise<void> {
+  const tls = { ...defaultFiles(configFile, "client"), ...authority };
   if ((await readPem(tls.cert)) !== null) return;
   await createCertificate(tls, { role: "client", name: "admin" });
   io.out(`${tls.cert}\n${tls.key}\n`);
@@ -68,12 +77,12 @@ async function createAdminCert(io: DaemonCommands["io"], configFile: string, ca:
 
 /** Writes a certificate and its key. Creates the CA first if there is none. */
 async function createCertificate(
-  tls: TlsConfig,
+  tls: TlsConfig & { readonly caKey: string },
   subject: { readonly role: TlsRole; readonly name: string },
 ): Promise<void> {
   // Imported lazily, because a running daemon rarely needs it.
   const { createAuthority, issueCertificate } = await import("../tls/issue.js");
-  const files = { cert: tls.ca, key: `${tls.ca}.key` };
+  const files = { cert: tls.ca, key: tls.caKey };
   const wallMs = Date.now();
   if ((await readPem(files.cert)) === null) {
     const authority = await createAuthority({ cluster: TIER_NAME, wallMs });

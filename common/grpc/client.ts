@@ -60,6 +60,11 @@ export type GrpcClient<S extends DescService> = {
   readonly call: ServiceClient<S>;
   /** The hex SHA-256 of the last server certificate seen. Empty without TLS or before the first call. */
   serverFingerprint(): string;
+  /**
+   * Aborts when either side has a new certificate. The connection is closed when the old one expires or its CA is
+   * removed, so a long-lived caller should move to a new client.
+   */
+  readonly outdated: AbortSignal;
   /** Closes the connection and cancels the calls in flight. */
   close(): void;
 };
@@ -84,9 +89,10 @@ export function createGrpcClient<S extends DescService>(
 ): GrpcClient<S> {
   const tls = options.tls ?? null;
   const { authority } = options;
+  const outdated = new AbortController();
   const connector =
     tls !== null
-      ? tlsConnector(address, tls, options.member, options.protocols)
+      ? tlsConnector(address, tls, options.member, options.protocols, () => outdated.abort())
       : authority === undefined
         ? null
         : authority === null
@@ -121,6 +127,7 @@ export function createGrpcClient<S extends DescService>(
   return {
     call: Object.fromEntries(stubs) as ServiceClient<S>,
     serverFingerprint: () => connector?.serverFingerprint() ?? "",
+    outdated: outdated.signal,
     close: () => connection.close(),
   };
 }

@@ -22,12 +22,18 @@ export function tlsConnector(
   tls: TlsSource,
   member?: string,
   protocols: readonly string[] = [],
+  onOutdated: () => void = () => undefined,
 ): TlsConnector {
   return verifyingConnector(
     { address, member },
     () => ({ ...tlsContextOptions(tls.material), ALPNProtocols: ["h2", ...protocols] }),
     () => tls.material.identity.cluster,
-    tls,
+    (socket) => {
+      const outbound = { own: tls.material.own, onOutdated };
+      socket.once("secureConnect", () =>
+        watchPeerCertificate(socket, tls, { onEnd: () => undefined, outbound }),
+      );
+    },
   );
 }
 
@@ -60,7 +66,7 @@ function verifyingConnector(
   { address, member }: Pick<Target, "address" | "member">,
   context: () => ConnectionOptions,
   tier: () => string | null,
-  tls: TlsSource | null = null,
+  onOpen?: (socket: TLSSocket) => void,
 ): TlsConnector {
   let lastFingerprint = "";
   return {
@@ -77,8 +83,7 @@ function verifyingConnector(
           return checkServer({ address, host, member }, certificate, tier());
         },
       });
-      if (tls !== null)
-        socket.once("secureConnect", () => watchPeerCertificate(socket, tls, { onEnd: () => undefined }));
+      onOpen?.(socket);
       return socket;
     },
     serverFingerprint: () => lastFingerprint,

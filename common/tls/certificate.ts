@@ -51,6 +51,11 @@ export function parseCertificates(pem: string, source: string): readonly [Certif
   return [parse(first), ...others.map(parse)];
 }
 
+/** The certificates of a PEM text, without duplicates and without the private key that it may contain. */
+export function publicPem(pem: string): string {
+  return [...new Set(pem.match(BLOCK))].map((block) => `${block}\n`).join("");
+}
+
 /** Parsed certificates by hash. Each connection needs one about five times, and parsing is slow in OpenSSL 3. */
 const peerCache = new Map<string, Certificate>();
 const PEER_CACHE_MAX = 256;

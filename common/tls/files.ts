@@ -5,6 +5,7 @@ import { hostname } from "node:os";
 import { dirname, join } from "node:path";
 import { ClusterduckError, messageOf } from "../errors.js";
 import { localAddresses } from "../net/host-identity.js";
+import { installationOfCa, signingAuthority } from "./authority.js";
 import { parseCertificates } from "./certificate.js";
 import type { Certificate } from "./certificate.js";
 import { describeIdentity } from "./identity.js";
@@ -60,12 +61,6 @@ export async function createKeyPairFiles(
   }
 }
 
-/** Replaces the key, then the certificate. A reader may briefly see a mismatch and must retry. */
-export async function replaceKeyPairFiles(files: PairFiles, pair: KeyPair): Promise<void> {
-  await replaceFile(files.key, pair.key, 0o600);
-  await replaceFile(files.cert, pair.cert, 0o644);
-}
-
 /** Writes a file atomically. An existing file keeps its mode and, if possible, its owner: another user may need it. */
 export async function replaceFile(file: string, text: string, mode: number): Promise<void> {
   await makeParentFolder(file);
@@ -74,6 +69,7 @@ export async function replaceFile(file: string, text: string, mode: number): Pro
     if (existing !== null) {
       await chmod(temporary, existing.mode & 0o777);
       if (process.getuid?.() === 0) await chown(temporary, existing.uid, existing.gid);
+      else await chown(temporary, -1, existing.gid).catch(() => undefined);
     }
     await rename(temporary, file);
   });
@@ -88,10 +84,11 @@ async function statOrNull(file: string): Promise<Stats | null> {
   }
 }
 
+/** `cert` has all trusted CAs, and `certificate` is the one that signs. `cluster` is the installation's name. */
+export type SigningCa = KeyPair & { readonly certificate: Certificate; readonly cluster: string };
+
 /** Reads a CA that clusterduck created. @throws ClusterduckError NOT_FOUND, CONFIG_UNREADABLE, CONFIG_INVALID */
-export async function readAuthority(
-  files: PairFiles,
-): Promise<KeyPair & { readonly certificate: Certificate; readonly cluster: string }> {
+export async function readAuthority(files: PairFiles): Promise<SigningCa> {
   const [cert, key] = await Promise.all([readPem(files.cert), readPem(files.key)]);
   if (cert === null) {
     throw new ClusterduckError(
@@ -102,7 +99,6 @@ export async function readAuthority(
       },
     );
   }
-  const [certificate] = parseCertificates(cert, `"${files.cert}"`);
   if (key === null) {
     throw new ClusterduckError(
       "NOT_FOUND",
@@ -110,8 +106,9 @@ export async function readAuthority(
       { hint: "Issue the certificate on the host that has the CA key, and copy the files" },
     );
   }
-  const cluster = /^clusterduck CA (\S+) [0-9a-f]{6}$/.exec(certificate.commonName)?.[1];
-  if (cluster === undefined || !certificate.isAuthority) {
+  const certificate = signingAuthority({ cert, key }, { cert: `"${files.cert}"`, key: `"${files.key}"` });
+  const cluster = installationOfCa(certificate.commonName);
+  if (cluster === null || !certificate.isAuthority) {
     throw new ClusterduckError(
       "CONFIG_INVALID",
       `Cannot issue certificates with "${files.cert}": it is not a CA created by clusterduck`,
@@ -157,7 +154,7 @@ export async function readPem(file: string): Promise<string | null> {
   }
 }
 
-async function makeParentFolder(file: string): Promise<void> {
+export async function makeParentFolder(file: string): Promise<void> {
   try {
     await mkdir(dirname(file), { recursive: true, mode: 0o755 });
   } catch (cause) {
@@ -208,7 +205,7 @@ async function withTemporary(
   }
 }
 
-function unwritable(file: string, cause: unknown): ClusterduckError {
+export function unwritable(file: string, cause: unknown): ClusterduckError {
   const code = (cause as NodeJS.ErrnoException).code;
   const isDenied = code === "EACCES" || code === "EPERM" || code === "EROFS";
   return new ClusterduckError(

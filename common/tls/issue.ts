@@ -17,7 +17,9 @@ import {
 import type { Extension, JsonGeneralName, JsonName } from "@peculiar/x509";
 import { formatDuration, formatRoughDuration, DAY_MS } from "../text/duration.js";
 import { ClusterduckError } from "../errors.js";
-import { SELF_SIGNED_LIFETIME_MS } from "./renewal.js";
+import { isKeyOf, signingAuthority } from "./authority.js";
+import { parseCertificates } from "./certificate.js";
+import { BACKDATED_MS, SELF_SIGNED_LIFETIME_MS } from "./renewal.js";
 import type { TlsIdentity, TlsRole } from "./identity.js";
 import { identityUri } from "./identity.js";
 
@@ -30,8 +32,6 @@ export const AUTHORITY_LIFETIME_MS = 3_650 * DAY_MS;
 export const LEAF_LIFETIME_MS = 397 * DAY_MS;
 /** With a shorter lifetime, clock skew would make hosts disagree about validity. */
 export const LEAF_LIFETIME_MIN_MS = 10 * 60_000;
-/** How long before its issue a certificate becomes valid, for hosts whose clocks are behind. */
-const BACKDATED_MS = 5 * 60_000;
 
 const KEY_ALGORITHM = { name: "ECDSA", namedCurve: "P-256" } as const;
 const SIGNATURE_ALGORITHM = { name: "ECDSA", hash: "SHA-256" } as const;
@@ -51,7 +51,10 @@ export async function createAuthority(request: AuthorityRequest): Promise<KeyPai
   return { cert, key: exportKey(keys.privateKey) };
 }
 
-/** Extends a CA with the same name and key, so that certificates verify against both the old and the new one. */
+/**
+ * Extends a CA with the same name and key, so that certificates verify against both the old and the new one. The other
+ * CAs in `authority.cert` stay.
+ */
 export async function renewAuthority(
   authority: KeyPair,
   request: Omit<AuthorityRequest, "cluster">,
@@ -63,7 +66,10 @@ export async function renewAuthority(
     { publicKey, privateKey: signingKey },
     request,
   );
-  return { cert, key: authority.key };
+  const all = parseCertificates(authority.cert, "the CA certificate").map((each) =>
+    isKeyOf(each, authority.key) ? cert : each.x509.toString(),
+  );
+  return { cert: [...new Set(all)].join(""), key: authority.key };
 }
 
 export type LeafRequest = {
@@ -73,14 +79,16 @@ export type LeafRequest = {
   readonly wallMs: number;
   /** Default: `LEAF_LIFETIME_MS`, capped at the CA's remaining lifetime. */
   readonly lifetimeMs?: number;
+  /** Uses `lifetimeMs` exactly. Each automatic renewal copies the lifetime, so a cap would shorten all later ones. */
+  readonly isAutomatic?: boolean;
 };
 
 /**
- * Issues a certificate with a new key. It never outlives the CA.
+ * Issues a certificate with a new key.
  * @throws ClusterduckError CONFIG_INVALID if the CA cannot sign, INVALID_ARGUMENT for an unusable lifetime.
  */
 export async function issueCertificate(authority: KeyPair, request: LeafRequest): Promise<KeyPair> {
-  const { identity, hosts, wallMs, lifetimeMs = LEAF_LIFETIME_MS } = request;
+  const { identity, hosts, wallMs, lifetimeMs = LEAF_LIFETIME_MS, isAutomatic = false } = request;
   const { certificate, signingKey } = await openAuthority(authority);
   if (certificate.notAfter.getTime() <= wallMs) {
     throw new ClusterduckError(
@@ -89,7 +97,7 @@ export async function issueCertificate(authority: KeyPair, request: LeafRequest)
       { hint: "duckctl tls renew --authority" },
     );
   }
-  if (request.lifetimeMs !== undefined) {
+  if (request.lifetimeMs !== undefined && !isAutomatic) {
     assertLifetime(request.lifetimeMs, { leftMs: certificate.notAfter.getTime() - wallMs });
   }
   const keys = await webcrypto.subtle.generateKey(KEY_ALGORITHM, true, ["sign", "verify"]);
@@ -98,7 +106,9 @@ export async function issueCertificate(authority: KeyPair, request: LeafRequest)
     issuer: certificate.subjectName.toJSON(),
     subject: subjectOf(identity),
     notBefore: new Date(Math.max(wallMs - BACKDATED_MS, certificate.notBefore.getTime())),
-    notAfter: new Date(Math.min(wallMs + lifetimeMs, certificate.notAfter.getTime())),
+    notAfter: new Date(
+      Math.min(wallMs + lifetimeMs, isAutomatic ? Infinity : certificate.notAfter.getTime()),
+    ),
     signingAlgorithm: SIGNATURE_ALGORITHM,
     publicKey: keys.publicKey,
     signingKey,
@@ -194,10 +204,11 @@ async function openAuthority({ cert, key }: KeyPair): Promise<{
   certificate: X509Certificate;
   signingKey: webcrypto.CryptoKey;
 }> {
+  const { x509 } = signingAuthority({ cert, key });
   try {
     const der = createPrivateKey(key).export({ type: "pkcs8", format: "der" });
     const signingKey = await webcrypto.subtle.importKey("pkcs8", der, KEY_ALGORITHM, false, ["sign"]);
-    return { certificate: new X509Certificate(cert), signingKey };
+    return { certificate: new X509Certificate(x509.toString()), signingKey };
   } catch (cause) {
     throw new ClusterduckError(
       "CONFIG_INVALID",

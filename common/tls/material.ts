@@ -2,11 +2,13 @@ import { constants, createPrivateKey } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import type { TlsConfig } from "../config/model.js";
 import { ClusterduckError, messageOf } from "../errors.js";
+import { isKeyOf } from "./authority.js";
 import { describeCertificate, isSelfSigned, isSignedBy, parseCertificates } from "./certificate.js";
 import type { Certificate } from "./certificate.js";
 import type { TlsIdentity, TlsRole } from "./identity.js";
 import { describeIdentity } from "./identity.js";
 import { issueCommand } from "./problems.js";
+import { isRenewalDue } from "./renewal.js";
 
 /** A program's validated CA, certificate and key. */
 export type TlsMaterial = {
@@ -17,7 +19,17 @@ export type TlsMaterial = {
   readonly authorities: readonly Certificate[];
   readonly own: Certificate;
   readonly identity: TlsIdentity;
+  /** Present if a coordinator renews `own` itself. `problem` is null while that works. */
+  readonly renewal?: { readonly problem: string | null } | undefined;
 };
+
+/** Whether an operator must act on a program's own certificate. */
+export function needsOperator(
+  { own, renewal }: Pick<TlsMaterial, "own" | "renewal">,
+  wallMs: number,
+): boolean {
+  return renewal === undefined ? isRenewalDue(own, wallMs) : renewal.problem !== null;
+}
 
 /** The key exchange groups. OpenSSL 3.0's default doubles a handshake's cost; later ones may be post-quantum. */
 export const KEY_EXCHANGES = process.versions.openssl.startsWith("3.0.")
@@ -58,11 +70,17 @@ export async function readTlsMaterial(config: TlsConfig, expected: ExpectedIdent
   // Read in order, so that the error is the same each time if several files are missing.
   const ca = await readPart(config, "ca");
   const cert = await readPart(config, "cert");
-  const key = await readPart(config, "key");
+  const keys = await readPart(config, "key");
   const authorities = parseCertificates(ca, tlsFileLabel(config, "ca"));
   const [own, ...intermediates] = parseCertificates(cert, tlsFileLabel(config, "cert"));
   assertAuthorities(config, authorities);
-  assertKeyMatches(config, own, key);
+  // During a renewal, and after an interrupted one, the file has the old and the new key.
+  const key = keys.split(/(?=-----BEGIN )/).find((block) => isKeyOf(own, block));
+  if (key === undefined) {
+    // A renewal may have finished between the two reads.
+    if ((await readPart(config, "cert")) !== cert) return readTlsMaterial(config, expected);
+    throw keyError(config, keys);
+  }
   const identity = identityFor(config, own, expected);
   // An agent that joined with a token has a self-signed certificate.
   const needsAuthority = identity.role !== "agent" || !isSelfSigned(own);
@@ -107,19 +125,17 @@ function assertAuthorities(config: TlsConfig, authorities: readonly Certificate[
   );
 }
 
-function assertKeyMatches(config: TlsConfig, own: Certificate, key: string): void {
-  let isMatch: boolean;
+function keyError(config: TlsConfig, key: string): ClusterduckError {
   try {
-    isMatch = own.x509.checkPrivateKey(createPrivateKey(key));
+    createPrivateKey(key);
   } catch (cause) {
-    throw new ClusterduckError(
+    return new ClusterduckError(
       "CONFIG_INVALID",
       `Cannot use TLS: ${tlsFileLabel(config, "key")} is not an unencrypted PEM private key`,
       { cause, hint: "Set tls.key to the .key file of the certificate" },
     );
   }
-  if (isMatch) return;
-  throw invalid(
+  return invalid(
     `key ${tlsFileLabel(config, "key")} does not match certificate ${tlsFileLabel(config, "cert")}`,
     "Use the .crt and .key files that have the same name",
   );

@@ -15,6 +15,13 @@ type PeerOptions = {
   readonly onEnd: (certificate: Certificate, reason: "expired" | "untrusted") => void;
   /** Set if the peer is trusted by this check instead of by a CA signature. */
   readonly vouchFor?: (certificate: Certificate) => boolean;
+  /** Set for a connection that this process opened, and can replace before its certificates stop working. */
+  readonly outbound?: {
+    /** The certificate that this process presented. */
+    readonly own: Certificate;
+    /** Called, possibly repeatedly, when either side has another certificate. */
+    readonly onOutdated: () => void;
+  };
 };
 
 const watches = new WeakMap<TlsView, PeerWatch>();
@@ -44,6 +51,7 @@ class PeerWatch {
   add(peer: Peer): void {
     this.#peers.add(peer);
     this.#stop ??= this.#start();
+    if (peer.certificate.identity?.role === "member") this.#reportOutdated(peer.certificate);
     peer.socket.once("close", () => {
       this.#peers.delete(peer);
       if (this.#peers.size > 0) return;
@@ -54,11 +62,27 @@ class PeerWatch {
 
   #start(): () => void {
     const timer = setInterval(() => this.#closeExpiredOrRevoked(), CHECK_INTERVAL_MS).unref();
-    const unsubscribe = this.#tls.onChange(() => this.#closeUntrusted());
+    const unsubscribe = this.#tls.onChange(() => {
+      this.#closeUntrusted();
+      this.#reportOutdated(null);
+    });
     return () => {
       clearInterval(timer);
       unsubscribe();
     };
+  }
+
+  /** A coordinator reconnects after a renewal, which is how the others see its new certificate (`seen`). */
+  #reportOutdated(seen: Certificate | null): void {
+    for (const { certificate, outbound } of this.#peers) {
+      if (outbound === undefined) continue;
+      const isPeerRenewed =
+        seen !== null &&
+        seen.identity?.name === certificate.identity?.name &&
+        seen.fingerprint !== certificate.fingerprint;
+      if (isPeerRenewed || outbound.own.fingerprint !== this.#tls.material.own.fingerprint)
+        outbound.onOutdated();
+    }
   }
 
   #closeExpiredOrRevoked(): void {

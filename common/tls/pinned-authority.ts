@@ -1,4 +1,5 @@
 import { ClusterduckError } from "../errors.js";
+import { TransportError } from "../grpc/transport-error.js";
 import { parseCertificates } from "./certificate.js";
 import type { Certificate } from "./certificate.js";
 
@@ -19,7 +20,17 @@ export function pinnedAuthority(address: string, authorities: string, fingerprin
     "UNAUTHENTICATED",
     `Cannot trust ${address}: its certificate authority (CA) is not the one in the join token`,
     {
-      hint: "The token was not sent. Check the address and the token; if both are right, another server is answering at this address",
+      hint: "The token was not sent. Check the address and the token, which must be newer than the CA; if both are right, another server is answering at this address",
     },
+  );
+}
+
+/** Explains the failure of a connection that trusts only the pinned CA, if another CA has signed the server. */
+export function explainPinnedFailure(thrown: unknown, address: string): unknown {
+  if (!(thrown instanceof TransportError) || thrown.reason !== "unknownIssuer") return thrown;
+  return new ClusterduckError(
+    "UNAUTHENTICATED",
+    `Cannot trust ${address}: its certificate is not signed by the certificate authority (CA) in the join token`,
+    { cause: thrown, hint: "The token was not sent. If the CA was replaced, create a new token" },
   );
 }

@@ -1,11 +1,12 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../async/clock.js";
 import type { TlsConfig } from "../config/model.js";
+import { messageOf } from "../errors.js";
 import type { Logger } from "../logging/logger.js";
 import { isSelfSigned } from "./certificate.js";
 import { isRenewalDue } from "./renewal.js";
 import type { ExpectedIdentity, TlsMaterial } from "./material.js";
-import { tlsFileLabel, readTlsMaterial } from "./material.js";
+import { needsOperator, tlsFileLabel, readTlsMaterial } from "./material.js";
 import { validityProblemOf, formatTimeLeft } from "./problems.js";
 
 /** Provides the latest valid TLS files, and reloads them when they change. */
@@ -29,15 +30,22 @@ export type TlsSourceOptions = {
   readonly expected: ExpectedIdentity;
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly renew?: RenewMaterial | undefined;
 };
+
+/**
+ * Returns the material to use, given the last valid files. Called after every read. Never rejects.
+ * @param fileProblem Why the files on disk are rejected, or null.
+ */
+export type RenewMaterial = (stored: TlsMaterial, fileProblem: string | null) => Promise<TlsMaterial>;
 
 const POLL_INTERVAL_MS = 5_000;
 const EXPIRY_WARNING_INTERVAL_MS = 86_400_000;
 
 /** Reads the TLS files and polls them for changes. @throws ClusterduckError like `readTlsMaterial`. */
 export async function openTlsSource(options: TlsSourceOptions): Promise<TlsSource> {
-  const material = await readTlsMaterial(options.config, options.expected);
-  return new FileTlsSource(options, material);
+  const stored = await readTlsMaterial(options.config, options.expected);
+  return new FileTlsSource(options, stored, (await options.renew?.(stored, null)) ?? stored);
 }
 
 /** Reads the TLS files without polling, for short-lived commands. */
@@ -51,7 +59,11 @@ class FileTlsSource implements TlsSource {
   readonly config: TlsConfig;
   readonly #options: TlsSourceOptions;
   readonly #listeners = new Set<(material: TlsMaterial) => void>();
+  /** The last valid content of the files. */
+  #stored: TlsMaterial;
   #material: TlsMaterial;
+  /** Serializes reloads, so that a slow one cannot bring back older files. */
+  #lastReload: Promise<unknown> = Promise.resolve();
   #cancelTimer: () => void = () => undefined;
   #isClosed = false;
   /** The last poll's error. Logged only if it repeats, because certificate and key mismatch while being replaced. */
@@ -59,7 +71,8 @@ class FileTlsSource implements TlsSource {
   #loggedProblem = "";
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(options: TlsSourceOptions, material: TlsMaterial) {
+  constructor(options: TlsSourceOptions, stored: TlsMaterial, material: TlsMaterial) {
+    this.#stored = stored;
     this.#options = options;
     this.config = options.config;
     this.#material = material;
@@ -80,12 +93,29 @@ class FileTlsSource implements TlsSource {
     return () => void this.#listeners.delete(listener);
   }
 
-  async reload(): Promise<boolean> {
-    const next = await readTlsMaterial(this.config, this.#options.expected);
+  reload(): Promise<boolean> {
+    const reloaded = this.#lastReload.then(() => this.#read());
+    this.#lastReload = reloaded.catch(() => undefined);
+    return reloaded;
+  }
+
+  async #read(): Promise<boolean> {
+    try {
+      this.#stored = await readTlsMaterial(this.config, this.#options.expected);
+    } catch (thrown) {
+      // The certificate in use must not expire because the files are invalid.
+      await this.#update();
+      throw thrown;
+    }
     this.#problem = this.#loggedProblem = "";
+    return this.#update();
+  }
+
+  async #update(): Promise<boolean> {
+    const next = (await this.#options.renew?.(this.#stored, this.#loggedProblem || null)) ?? this.#stored;
     const { ca, cert, key } = this.#material;
-    if (isDeepStrictEqual([ca, cert, key], [next.ca, next.cert, next.key])) return false;
     this.#material = next;
+    if (isDeepStrictEqual([ca, cert, key], [next.ca, next.cert, next.key])) return false;
     this.#warnedAtMs = Number.NEGATIVE_INFINITY;
     this.#options.logger.info("tls.reloaded", {
       certificate: tlsFileLabel(this.config, "cert"),
@@ -112,7 +142,7 @@ class FileTlsSource implements TlsSource {
       await this.reload();
       this.#warnOfExpiry();
     } catch (error) {
-      const problem = String(error);
+      const problem = messageOf(error);
       if (problem === this.#problem && problem !== this.#loggedProblem) {
         this.#loggedProblem = problem;
         this.#options.logger.error("tls.reload_failed", { error });
@@ -137,7 +167,10 @@ class FileTlsSource implements TlsSource {
       const problem = validityProblemOf(certificate, wallMs);
       if (problem !== null) {
         logger.error("tls.not_valid", { file, ...problem });
-      } else if (isRenewalDue(certificate, wallMs)) {
+      } else if (
+        isRenewalDue(certificate, wallMs) &&
+        (part === "ca" || needsOperator(this.#material, wallMs))
+      ) {
         const hint =
           part === "ca"
             ? "duckctl tls renew --authority"

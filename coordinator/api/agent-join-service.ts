@@ -106,7 +106,7 @@ export function agentJoinService(options: AgentJoinServiceOptions): BoundService
             who,
           );
         }
-        return { authorities: material.ca };
+        return { authorities: material.ca, clusterId: replica.state.clusterId };
       },
     },
     "anybody",

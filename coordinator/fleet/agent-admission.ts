@@ -118,7 +118,9 @@ export class AgentAdmission {
     const error = new ClusterduckError(
       "CONFLICT",
       `Coordinator "${coordinatorId}" and agent "${id}" belong to different installations (cluster IDs "${replica.state.clusterId}" and ${JSON.stringify(clusterId)})`,
-      { hint: "To move the agent to these coordinators, stop it, remove its state_dir and start it again" },
+      {
+        hint: "To move the agent to these coordinators, stop it and run duck-agent join, or move its state_dir away",
+      },
     );
     if (this.#foreignAgents.get(id) !== clusterId) {
       if (this.#foreignAgents.size >= FOREIGN_AGENTS_MAX) this.#foreignAgents.clear();

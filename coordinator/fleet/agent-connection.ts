@@ -37,7 +37,7 @@ export type MessageSources = Readonly<
     "primaries" | "poolOrders" | "services" | "catalog" | "assignment" | "members",
     () => AgentResponse | null
   >
-> & { readonly hasLeader: () => boolean };
+> & { readonly hasLeader: () => boolean; readonly tls?: () => AgentResponse | null };
 
 /** One open stream to an agent. Unsent messages are coalesced, so an agent that does not read costs bounded memory. */
 export class AgentConnection {
@@ -84,6 +84,7 @@ export class AgentConnection {
   readonly backups = this.#outbox.addKeyed((order: DatasetOrder) => ({
     message: { case: "backupOrder", value: encodeBackupOrder(order) },
   }));
+  readonly sendTls = this.#outbox.addFlag(() => this.#sources.tls?.() ?? null);
   readonly sendMembers = this.#outbox.addFlag(() => this.#sources.members());
   readonly #sendAcknowledgement = this.#outbox.addFlag(() => {
     const sequence = this.#sequenceToAcknowledge;

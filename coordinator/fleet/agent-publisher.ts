@@ -2,6 +2,8 @@ import { create } from "@bufbuild/protobuf";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Clock } from "../../common/async/clock.js";
 import { RefusalLog } from "../../common/grpc/refusal-log.js";
+import { publicPem } from "../../common/tls/certificate.js";
+import type { TlsView } from "../../common/tls/source.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { PoolOrder } from "../../common/model/pool.js";
 import { encodePoolOrders } from "../../common/wire/pool.js";
@@ -36,11 +38,16 @@ export type PublisherOptions = {
   readonly services: ServicesSource;
   /** Whether this coordinator knows a leader. Without one, agents fall back to their local verdicts. */
   readonly hasLeader: () => boolean;
+  readonly tls?: TlsView | null;
   readonly clock: Clock;
   readonly logger: Logger;
 };
 
-type Topic = "assignment" | "members" | "poolOrders" | "primaries" | "services";
+type Topic = "assignment" | "members" | "poolOrders" | "primaries" | "services" | "tls";
+
+/** After a renewal, agents replace their streams at 50 per second, so that none waits for admission. */
+const RECONNECT_PER_AGENT_MS = 20;
+const RECONNECT_WITHIN_MIN_MS = 1_000;
 
 /** Keeps agents up to date: flags a changed topic for sending on their connections, and builds its message. */
 export class AgentPublisher {
@@ -55,6 +62,7 @@ export class AgentPublisher {
   /** Null until the first agent needs the topic. */
   #unsubscribePrimaries: (() => void) | null = null;
   #unsubscribeServices: (() => void) | null = null;
+  readonly #unsubscribeTls: (() => void) | undefined;
 
   constructor(options: PublisherOptions, plan: AssignmentPlan, agents: ReadonlyMap<string, FleetAgent>) {
     this.#options = options;
@@ -72,7 +80,9 @@ export class AgentPublisher {
         if (hello.answersDiscovery && connection !== null && !this.#awaitingServices.has(connection))
           sendDiscoveryData(hello, connection);
       }),
+      tls: toAll(({ connection }) => connection?.sendTls()),
     };
+    this.#unsubscribeTls = options.tls?.onChange(() => this.#broadcasts.tls.send());
   }
 
   welcome({ heartbeatIntervalMs }: FleetAgent): AgentResponse {
@@ -109,13 +119,26 @@ export class AgentPublisher {
       },
       assignment: () => this.#nextAssignmentMessage(agent),
       members: () => ({ message: { case: "members", value: { members: members() } } }),
+      tls: () => this.#tlsMessage(),
       hasLeader,
     };
+  }
+
+  #tlsMessage(): AgentResponse | null {
+    const material = this.#options.tls?.material;
+    if (material === undefined) return null;
+    const value = {
+      authorities: publicPem(material.ca),
+      certificate: publicPem(material.cert),
+      reconnectWithinMs: RECONNECT_WITHIN_MIN_MS + this.#agents.size * RECONNECT_PER_AGENT_MS,
+    };
+    return { message: { case: "coordinatorTls", value } };
   }
 
   /** Sends a new connection the optional topics that its agent needs. */
   sendInitialState(hello: AgentHello, connection: AgentConnection): void {
     const { primaries, services } = this.#options;
+    connection.sendTls();
     if (hello.serverCommands.length > 0 || this.#poolOrders(hello.id).length > 0) connection.sendPoolOrders();
     if (hello.answersSentinel) {
       this.#unsubscribePrimaries ??= primaries.onChange(() => this.#broadcasts.primaries.send());
@@ -146,6 +169,7 @@ export class AgentPublisher {
     for (const broadcast of Object.values(this.#broadcasts)) broadcast.close();
     this.#unsubscribePrimaries?.();
     this.#unsubscribeServices?.();
+    this.#unsubscribeTls?.();
   }
 
   /** A large state is slow to encode, so agents that connect at about the same time share one message. */

@@ -4,6 +4,8 @@ import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { describeCertificate } from "../../common/tls/certificate.js";
 import type { Certificate } from "../../common/tls/certificate.js";
+import { needsOperator } from "../../common/tls/material.js";
+import type { TlsMaterial } from "../../common/tls/material.js";
 import { isRenewalDue } from "../../common/tls/renewal.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
@@ -48,6 +50,9 @@ export type ConditionInputs = {
   readonly isLeader: boolean;
   readonly members: readonly MemberHealth[];
   readonly ownCertificate: Certificate | null;
+  readonly renewal?: TlsMaterial["renewal"];
+  /** Whether the feature level allows `renewalProblem` in a condition. */
+  readonly recordsProblems?: boolean;
   readonly caCertificates: readonly Certificate[];
   readonly agents: readonly AgentCertificateInfo[];
   /** Unix milliseconds. */
@@ -69,6 +74,8 @@ export function watchConditions(options: ConditionWatchOptions): () => void {
       isLeader,
       members: watch.members(),
       ownCertificate: tls?.material.own ?? null,
+      renewal: tls?.material.renewal,
+      recordsProblems: allows(replica.state, "renewalProblems"),
       caCertificates: tls?.material.authorities ?? [],
       agents: isLeader && allows(replica.state, "agentCertificates") ? agents() : [],
       wallMs: clock.wallMs(),
@@ -117,7 +124,7 @@ function missingMembersOf({ isLeader, members, wallMs }: ConditionInputs): reado
 }
 
 function expiringCertificatesOf(inputs: ConditionInputs): readonly ConditionRecord[] {
-  const { id, isLeader, ownCertificate, caCertificates, wallMs } = inputs;
+  const { id, isLeader, ownCertificate, renewal, caCertificates, wallMs } = inputs;
   const withLabel = (certificate: Certificate, coordinator: string) => ({
     certificate,
     coordinator,
@@ -135,14 +142,19 @@ function expiringCertificatesOf(inputs: ConditionInputs): readonly ConditionReco
       label: `agent "${each.agent}"`,
     })),
   ];
-  return [...(ownCertificate === null ? [] : [withLabel(ownCertificate, id)]), ...(isLeader ? shared : [])]
-    .filter(({ certificate }) => isRenewalDue(certificate, wallMs))
-    .map(({ certificate, label, ...owner }) => ({
+  const renewalProblem = inputs.recordsProblems === true ? (renewal?.problem ?? null) : null;
+  const own =
+    ownCertificate !== null && needsOperator({ own: ownCertificate, renewal }, wallMs)
+      ? [{ ...withLabel(ownCertificate, id), ...(renewalProblem === null ? {} : { renewalProblem }) }]
+      : [];
+  return [...own, ...shared.filter(({ certificate }) => isLeader && isRenewalDue(certificate, wallMs))].map(
+    ({ certificate, label, ...owner }) => ({
       kind: "ending",
       certificate: label,
       endsAtMs: certificate.notAfterMs,
       ...owner,
-    }));
+    }),
+  );
 }
 
 function connectedCertificates(agents: ConditionInputs["agents"]) {

@@ -12,7 +12,7 @@ import type { Founder } from "./bootstrap-protocol.js";
 import { assertCertifiedAs, decodeMember, founderOf } from "./identity.js";
 import type { RunningMember } from "./identity.js";
 import { joinSubject } from "./join-tier.js";
-import { caFingerprintOf, verifyJoinToken } from "../../common/auth/join-token.js";
+import { trustsPinnedCa, verifyJoinToken } from "../../common/auth/join-token.js";
 import type { JoinToken } from "../../common/auth/join-token.js";
 import type { MembershipReconciler } from "./membership-reconciler.js";
 import type { MemberClients } from "./member-clients.js";
@@ -144,7 +144,7 @@ function verifiedTokenFor(
       },
     );
   }
-  if (token.authority !== caFingerprintOf(tls)) {
+  if (!trustsPinnedCa(tls, token.authority)) {
     throw new ClusterduckError(
       "NOT_ADMITTED",
       "The join token was created for a different certificate authority (CA)",

@@ -7,7 +7,7 @@ import type { JoinResponse } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import { FEATURE_LEVEL } from "../state/features.js";
 import type { Founder } from "./bootstrap-protocol.js";
 import type { RunningMember } from "./identity.js";
-import { caFingerprintOf, decodeJoinToken } from "../../common/auth/join-token.js";
+import { decodeJoinToken, trustsPinnedCa } from "../../common/auth/join-token.js";
 import { MemberClients } from "./member-clients.js";
 import { writeTierFile } from "./tier-file.js";
 import type { TierFile } from "./tier-file.js";
@@ -136,7 +136,7 @@ function assertTokenMatches(token: string, member: RunningMember, tls: TlsSource
       { hint: `Set coordinator.id to "${coordinatorId}"` },
     );
   }
-  if (caFingerprint === caFingerprintOf(tls)) return;
+  if (trustsPinnedCa(tls, caFingerprint)) return;
   throw new ClusterduckError(
     "CONFIG_INVALID",
     "This coordinator trusts a different certificate authority (CA) than the coordinators it is joining",

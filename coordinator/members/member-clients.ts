@@ -6,7 +6,10 @@ import type { TlsSource } from "../../common/tls/source.js";
 import { TierService } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 
 export type TierCalls = ServiceClient<typeof TierService> &
-  Pick<GrpcClient<typeof TierService>, "serverFingerprint">;
+  Pick<GrpcClient<typeof TierService>, "serverFingerprint" | "outdated">;
+
+/** How long the calls on a connection with an outdated certificate may continue. */
+const RETIRED_GRACE_MS = 600_000;
 
 /** gRPC clients for the other coordinators: one connection each, opened on first use. */
 export class MemberClients {
@@ -14,6 +17,8 @@ export class MemberClients {
   readonly #tls: TlsSource | null;
   /** Key: the address, prefixed with the expected member ID if there is one. */
   readonly #clients = new Map<string, { readonly calls: TierCalls; readonly close: () => void }>();
+  /** Each function closes a client that a new one has replaced. */
+  readonly #retired = new Set<() => void>();
 
   /** `addressOf` returns a member's Raft address, or null if it is unknown. */
   constructor(addressOf: (id: string) => string | null, tls: TlsSource | null) {
@@ -37,17 +42,29 @@ export class MemberClients {
   #ensureClient(address: string, member: string | null): TierCalls {
     const key = member === null ? address : `${member}@${address}`;
     const known = this.#clients.get(key);
-    if (known !== undefined) return known.calls;
+    if (known?.calls.outdated.aborted === false) return known.calls;
+    if (known !== undefined) this.#retire(known.close);
     const client = createGrpcClient(TierService, address, {
       tls: this.#tls,
       ...(member === null ? {} : { member }),
     });
-    const calls = { ...client.call, serverFingerprint: () => client.serverFingerprint() };
+    const calls = {
+      ...client.call,
+      serverFingerprint: () => client.serverFingerprint(),
+      outdated: client.outdated,
+    };
     this.#clients.set(key, { calls, close: () => client.close() });
     return calls;
   }
 
+  #retire(close: () => void): void {
+    this.#retired.add(close);
+    setTimeout(() => this.#retired.delete(close) && close(), RETIRED_GRACE_MS).unref();
+  }
+
   close(): void {
+    for (const close of this.#retired) close();
+    this.#retired.clear();
     for (const client of this.#clients.values()) client.close();
     this.#clients.clear();
   }

@@ -12,6 +12,7 @@ import { ClusterduckError } from "../../common/errors.js";
 import { createLogger } from "../../common/logging/logger.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { canonicalAddress } from "../../common/model/address.js";
+import { decodeJoinToken, isJoinToken } from "../../common/auth/join-token.js";
 import { readTlsOnce } from "../../common/tls/source.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { VERSION } from "../../common/version.js";
@@ -35,6 +36,7 @@ import { raftAddressOf } from "../members/open-log.js";
 import { joinDurably } from "../members/join-tier.js";
 import { assertTierFileNotLost, newTierFile, readTierFile } from "../members/tier-file.js";
 import type { TierFile } from "../members/tier-file.js";
+import { certificateRenewer } from "../members/certificate-renewer.js";
 import { TierPassphrase } from "../members/tier-passphrase.js";
 
 const DEFAULT_RAFT_PORT = 9910;
@@ -97,6 +99,18 @@ export async function joinConfigured(
   const config = readFileConfig(flags.config).coordinator;
   const { file, address, tls, passphrase } = await prepareNewMember(config);
   if (file.clusterId !== "") {
+    // A repeated join needs no token, and its file may be gone.
+    const given = (await readTokenOption(flags).catch(() => null)) ?? "";
+    const wanted = isJoinToken(given) ? decodeJoinToken(given).clusterId : file.clusterId;
+    if (wanted !== file.clusterId) {
+      throw new ClusterduckError(
+        "CONFLICT",
+        `Cannot join installation ${wanted}: "${config.dataDir}" has the data of installation ${file.clusterId}`,
+        {
+          hint: "Nothing was changed. Stop the coordinator and move the directory away, or set another coordinator.data_dir",
+        },
+      );
+    }
     io.out(`Coordinator "${config.id}" already belongs to coordinator tier ${file.clusterId}\n`);
     return;
   }
@@ -231,9 +245,17 @@ async function prepareNewMember(
   return { file: existing ?? newTierFile(id), address: raftAddressOf(config), tls, passphrase };
 }
 
-export async function loadTls({ tls, id }: CoordinatorConfig, logger: Logger): Promise<TlsSource | null> {
+export async function loadTls(config: CoordinatorConfig, logger: Logger): Promise<TlsSource | null> {
+  const { tls, id } = config;
   if (tls === null) return null;
-  return readTlsOnce({ config: tls, expected: { role: "member", name: id }, clock: systemClock, logger });
+  const renew = certificateRenewer(config, { clock: systemClock, logger, isReadOnly: true });
+  return readTlsOnce({
+    config: tls,
+    expected: { role: "member", name: id },
+    clock: systemClock,
+    logger,
+    renew,
+  });
 }
 
 function errorLogger(): Logger {

@@ -115,15 +115,15 @@ function assertMayEnroll(state: Pick<StateView, "members">, token: JoinToken, me
   );
 }
 
-/** @throws ClusterduckError CONFIG_INVALID unless `caKey` holds the key of the CA that join tokens pin. */
+/** @throws ClusterduckError CONFIG_INVALID unless `caKey` holds the key of a trusted CA. */
 async function readCaKey({ caKey, tls, self }: EnrollOptions): Promise<string> {
   let problem = "the file does not exist";
   try {
     const pem = await readPem(caKey);
     if (pem !== null) {
       const key = createPrivateKey(pem);
-      if (tls.material.authorities[0]?.x509.checkPrivateKey(key) !== true)
-        problem = "it is not the key of the first CA in tls.ca";
+      if (!tls.material.authorities.some(({ x509 }) => x509.checkPrivateKey(key)))
+        problem = "it is not the key of a CA in tls.ca";
       else if (key.asymmetricKeyDetails?.namedCurve !== "prime256v1") problem = "it is not an EC P-256 key";
       else return pem;
     }

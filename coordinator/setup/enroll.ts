@@ -5,7 +5,11 @@ import { ClusterduckError } from "../../common/errors.js";
 import type { ErrorCode } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import { isUnimplemented } from "../../common/grpc/status.js";
-import { UNVERIFIED_BYTES_MAX, pinnedAuthority } from "../../common/tls/pinned-authority.js";
+import {
+  UNVERIFIED_BYTES_MAX,
+  explainPinnedFailure,
+  pinnedAuthority,
+} from "../../common/tls/pinned-authority.js";
 import { VERSION } from "../../common/version.js";
 import { EnrollService } from "../../proto/gen/clusterduck/v1/enroll_pb.js";
 import { joinedFile, joiningMemberOf } from "../members/join-tier.js";
@@ -58,9 +62,15 @@ export async function findTarget(addresses: readonly string[], fingerprint: stri
     });
     try {
       const { authorities } = await client.call.getAuthorities({}, { timeoutMs: FIRST_CONTACT_TIMEOUT_MS });
-      return { address, caPem: pinnedAuthority(address, authorities, fingerprint).x509.toString() };
+      const caPem = pinnedAuthority(address, authorities, fingerprint).x509.toString();
+      // During a CA replacement, a coordinator may trust the pinned CA but have a certificate from the other.
+      const verified = createGrpcClient(EnrollService, address, { authority: caPem });
+      await verified.call
+        .getAuthorities({}, { timeoutMs: FIRST_CONTACT_TIMEOUT_MS })
+        .finally(() => verified.close());
+      return { address, caPem };
     } catch (thrown) {
-      problems.push(addJoinHint(thrown, address));
+      problems.push(addJoinHint(explainPinnedFailure(thrown, address), address));
     } finally {
       client.close();
     }

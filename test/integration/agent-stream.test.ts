@@ -330,7 +330,7 @@ test("an agent of another installation is refused, is not reported as found or l
   assert.deepEqual(theirs.heard.events, []);
   await assert.rejects(exchange(theirs.address, [hello("a3", { clusterId: "cluster-1" })]), {
     code: "CONFLICT",
-    hint: /stop it, remove its state_dir and start it again/,
+    hint: /stop it and run duck-agent join, or move its state_dir away/,
   });
 });
 

@@ -249,6 +249,10 @@ function addCertificateGauge(registry: Registry, { tls }: ControlContext): void 
       Math.min(...authorities.map(({ notAfterMs }) => notAfterMs)) / 1000,
     );
   });
+  const renews = "1 while the coordinator renews the certificate itself, and no renewal fails";
+  addGauge(registry, "cert_auto_renewal", renews, ["certificate"], (self) =>
+    self.set({ certificate: "own" }, tls.material.renewal?.problem === null ? 1 : 0),
+  );
 }
 
 function addEntryCounters(registry: Registry, { replica }: ControlContext): void {

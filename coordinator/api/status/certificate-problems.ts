@@ -2,6 +2,8 @@ import { formatRoughDuration } from "../../../common/text/duration.js";
 import { describeCertificate, validityAt } from "../../../common/tls/certificate.js";
 import { isRenewalDue } from "../../../common/tls/renewal.js";
 import { RENEW_COMMAND } from "../../../common/tls/problems.js";
+import { needsOperator } from "../../../common/tls/material.js";
+import { renewalNote } from "../../state/tier/conditions.js";
 import type { ControlContext, Problem } from "../context.js";
 
 /** Reports expiring and expired certificates of all coordinators and agents. */
@@ -11,7 +13,7 @@ export function certificateProblems(context: ControlContext): Problem[] {
 
 function ownProblems({ tls, coordinatorId }: ControlContext): Problem[] {
   if (tls === null || tls === undefined) return [];
-  const { own, authorities } = tls.material;
+  const { own, authorities, renewal } = tls.material;
   const wallMs = tls.wallMs();
   const subject = `coordinator ${coordinatorId}`;
   const now = new Date(wallMs).toISOString();
@@ -25,10 +27,16 @@ function ownProblems({ tls, coordinatorId }: ControlContext): Problem[] {
     return [{ severity: "error", subject, message, hint }];
   }
   return certificates
-    .filter((certificate) => isRenewalDue(certificate, wallMs))
+    .filter((each) => (each === own ? needsOperator(tls.material, wallMs) : isRenewalDue(each, wallMs)))
     .map((certificate) => {
-      const { severity, message } = expiry(describeCertificate(certificate), certificate.notAfterMs, wallMs);
-      const hint = certificate.isAuthority ? `${RENEW_COMMAND} --authority` : RENEW_COMMAND;
+      const problem = certificate === own ? renewal?.problem : null;
+      const { severity, message } = expiry(
+        describeCertificate(certificate),
+        certificate.notAfterMs,
+        wallMs,
+        problem,
+      );
+      const hint = certificate.isAuthority ? `${RENEW_COMMAND} --authority` : renewalHint(problem);
       if (severity === "warning") return { severity, subject, message, hint };
       // A clock that runs ahead has the same symptom.
       return { severity, subject, message: `${message}; the coordinator's clock shows ${now}`, hint };
@@ -40,28 +48,36 @@ function peerProblems({ replica, coordinatorId, clock }: ControlContext): Proble
   const { conditions, joinedAgents } = replica.state;
   return [...conditions.values()].flatMap((condition): Problem[] => {
     if (condition.kind !== "ending") return [];
-    const { agent, coordinator, certificate, endsAtMs } = condition;
+    const { agent, coordinator, certificate, endsAtMs, renewalProblem } = condition;
     if (agent === undefined && (coordinator === "" || coordinator === coordinatorId)) return [];
     return [
       {
-        ...expiry(certificate, endsAtMs, clock.wallMs()),
+        ...expiry(certificate, endsAtMs, clock.wallMs(), renewalProblem),
         subject: agent === undefined ? `coordinator ${coordinator}` : `agent ${agent}`,
         hint:
           agent !== undefined && joinedAgents.has(agent)
             ? `The agent's log shows why the renewal failed. If the certificate has expired, join again: duckctl agents add ${agent}`
-            : RENEW_COMMAND,
+            : renewalHint(renewalProblem),
       },
     ];
   });
+}
+
+function renewalHint(problem: string | null | undefined): string {
+  return problem ? "Fix the cause on that host; the coordinator retries every few seconds" : RENEW_COMMAND;
 }
 
 function expiry(
   owner: string,
   endsAtMs: number,
   wallMs: number,
+  problem: string | null | undefined,
 ): Pick<Problem, "severity"> & { readonly message: string } {
   const span = formatRoughDuration(Math.abs(endsAtMs - wallMs));
   return endsAtMs <= wallMs
-    ? { severity: "error", message: `The certificate of ${owner} expired ${span} ago` }
-    : { severity: "warning", message: `The certificate of ${owner} expires in ${span}` };
+    ? { severity: "error", message: `The certificate of ${owner} expired ${span} ago${renewalNote(problem)}` }
+    : {
+        severity: "warning",
+        message: `The certificate of ${owner} expires in ${span}${renewalNote(problem)}`,
+      };
 }

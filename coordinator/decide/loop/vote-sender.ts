@@ -85,14 +85,21 @@ export class VoteSender {
   }
 
   /** Runs one stream to the leader until it ends, then schedules a reconnect. Never rejects. */
-  async #run(leaderId: string, term: number): Promise<void> {
+  async #run(leaderId: string, term: number, replaced?: VoteStream): Promise<void> {
     const { clock, logger, clients } = this.#options;
     const stream = new VoteStream(this.#options, leaderId, term);
     this.#stream = stream;
+    // The leader discards a member's votes when its stream ends, so a replaced stream stays open until the welcome.
+    const endReplaced = (): void =>
+      replaced?.end(new ClusterduckError("STOPPING", "The stream was replaced"));
     try {
-      const responses = clients.to(leaderId).report(stream.requests(), { signal: stream.signal });
+      const leader = clients.to(leaderId);
+      const responses = leader.report(stream.requests(), { signal: stream.signal });
       for await (const { message } of responses) {
+        if (leader.outdated.aborted && stream === this.#stream && !stream.signal.aborted)
+          void this.#run(leaderId, term, stream);
         if (message.case !== "welcome") continue;
+        endReplaced();
         this.#lastFailure = "";
         stream.onWelcome();
       }
@@ -103,6 +110,7 @@ export class VoteSender {
         logger.warn("tier.report_failed", { leader: leaderId, term, message });
       this.#lastFailure = message;
     } finally {
+      endReplaced();
       stream.end(new ClusterduckError("STOPPING", "The stream has ended"));
     }
     if (stream !== this.#stream || this.#closing.signal.aborted) return;

@@ -6,7 +6,7 @@ import type { GrpcClient } from "../../../common/grpc/client.js";
 import type { Logger } from "../../../common/logging/logger.js";
 import type { Random } from "../../../common/async/random.js";
 import type { TlsSource } from "../../../common/tls/source.js";
-import { withAnySignal } from "../../../common/async/any-signal.js";
+import { untilAborted, withAnySignal } from "../../../common/async/any-signal.js";
 import { RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type { RaftMessage } from "../raft/message.js";
 import { verifySender } from "./peer-auth.js";
@@ -35,6 +35,13 @@ export type PeerConnectionOptions = {
   readonly onDisconnected: (peer: string) => void;
 };
 
+type StreamControls = {
+  readonly ended: AbortController;
+  /** Ends the stream that this one replaces. */
+  readonly replaced: AbortController | undefined;
+  readonly onOutdated: () => void;
+};
+
 /** The backoff is short because attempts are cheap and a restarted peer should rejoin quickly. */
 const RECONNECT_BACKOFF = { firstMs: 50, maxMs: 1_000, jitter: [0.5, 1] } as const;
 /** Attempts per snapshot transfer before the failure is reported to the core, which may start another. */
@@ -48,6 +55,8 @@ export class PeerConnection {
   readonly #abort = new AbortController();
   readonly #running: Promise<void>;
   #skipBackoff = new AbortController();
+  /** Aborted when a newer stream starts to send, because the queue allows only one reader. */
+  #sending = new AbortController();
   #isConnected = false;
   #isRefused = false;
   #problem: string | null = null;
@@ -144,12 +153,27 @@ export class PeerConnection {
     }
   }
 
-  /** Runs one stream until it closes, and returns the reason. */
+  /**
+   * Runs a stream until it closes, and returns the reason. After a certificate has changed, a new stream takes over
+   * while the old one is still open, because a follower reacts to the loss of the leader's stream with an election.
+   */
   async #exchange(): Promise<ClusterduckError> {
+    let replaced: AbortController | undefined;
+    for (;;) {
+      const ended = new AbortController();
+      const problem = await new Promise<ClusterduckError | null>((resolve) => {
+        void this.#stream({ ended, replaced, onOutdated: () => resolve(null) }).then(resolve);
+      });
+      if (problem !== null) return problem;
+      replaced = ended;
+    }
+  }
+
+  async #stream({ ended, replaced, onOutdated }: StreamControls): Promise<ClusterduckError> {
     const { own, onMessages, onUnknown } = this.#options;
-    const ended = new AbortController();
     return withAnySignal([this.#abort.signal, ended.signal], async (signal) => {
       let client: GrpcClient<typeof RaftService> | null = null;
+      let isConfirmed = false;
       try {
         client = this.#connect();
         for await (const { envelope } of client.call.exchange(this.#frames(signal), { signal })) {
@@ -157,7 +181,12 @@ export class PeerConnection {
           // The peer's certificate was already verified in the TLS handshake.
           verifySender(own, sender, null);
           if (sender.from !== this.#peer.id) throw this.#wrongPeerError(sender.from);
-          this.#onConnected();
+          if (!isConfirmed) {
+            isConfirmed = true;
+            this.#onConnected();
+            replaced?.abort();
+            void untilAborted(client.outdated).then(onOutdated);
+          }
           if (messages.length > 0) onMessages(messages);
           if (unknownKinds.length > 0) onUnknown(sender.from, unknownKinds);
         }
@@ -167,6 +196,7 @@ export class PeerConnection {
         return new ClusterduckError("UNREACHABLE", messageOf(thrown), { cause: thrown });
       } finally {
         ended.abort();
+        replaced?.abort();
         client?.close();
       }
     });
@@ -176,13 +206,18 @@ export class PeerConnection {
     const { own, membershipProof } = this.#options;
     const { memberId: from, ...tier } = own;
     const envelope = { ...tier, from, to: this.#peer.id };
+    this.#sending.abort();
+    this.#sending = new AbortController();
+    const sending = AbortSignal.any([signal, this.#sending.signal]);
     // The first, empty frame identifies this member.
     yield { envelope: encodeEnvelope({ ...envelope, membershipProof: membershipProof(), messages: [] }) };
     for (;;) {
-      await this.#queue.wait(signal);
-      if (signal.aborted) return;
+      await this.#queue.wait(sending);
+      if (sending.aborted) break;
       yield { envelope: encodeEnvelope({ ...envelope, messages: this.#queue.take() }) };
     }
+    // Returning would close the stream, possibly before the peer has accepted its replacement.
+    await untilAborted(signal);
   }
 
   #onConnected(): void {

@@ -83,14 +83,23 @@ function emitConditionEvent(context: ApplyContext, condition: ConditionRecord, i
     );
     return;
   }
-  const { certificate, endsAtMs } = condition;
+  const { certificate, endsAtMs, renewalProblem } = condition;
   const when = endsAtMs > atMs ? `expires in ${formatSpan(endsAtMs - atMs)}` : "has expired";
   const data = { certificate, endsAt: new Date(endsAtMs).toISOString() };
   context.emit(
     isOver
       ? { type: "certificate.renewed", message: `The certificate of ${certificate} was renewed`, data }
-      : { type: "certificate.ending", message: `The certificate of ${certificate} ${when}`, data },
+      : {
+          type: "certificate.ending",
+          message: `The certificate of ${certificate} ${when}${renewalNote(renewalProblem)}`,
+          data,
+        },
   );
+}
+
+/** Ends a message about a certificate's expiry. */
+export function renewalNote(problem: string | null | undefined): string {
+  return problem ? `, and its automatic renewal fails: ${problem}` : "";
 }
 
 function emitNodeCertificateEvent(

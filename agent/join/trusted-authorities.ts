@@ -1,0 +1,45 @@
+import { isSelfSigned, parseCertificates, publicPem } from "../../common/tls/certificate.js";
+import type { TlsSource } from "../../common/tls/source.js";
+import { writeAuthorities } from "./own-certificate.js";
+
+/** Whether `duck-agent join` created these files. The agent rewrites no others. */
+export function isJoinedTls({ material, config }: TlsSource): boolean {
+  return isSelfSigned(material.own) && config.cert === config.key;
+}
+
+/**
+ * Makes a joined agent trust every CA that a connected coordinator trusts. Their lists differ during a CA replacement,
+ * because the operator changes one host at a time.
+ */
+export class TrustedAuthorities {
+  readonly #tls: TlsSource;
+  /** PEM texts, by the connection that reported them. */
+  readonly #reported = new Map<object, string>();
+  #lastWrite: Promise<unknown> = Promise.resolve();
+
+  constructor(tls: TlsSource) {
+    this.#tls = tls;
+  }
+
+  /**
+   * Saves and loads the CAs. Those of a `connection` count until `forget` is called.
+   * @throws ClusterduckError DISK_FAILED, CONFIG_INVALID
+   */
+  async adopt(authorities: string, connection?: object): Promise<void> {
+    if (!isJoinedTls(this.#tls)) return;
+    parseCertificates(authorities, "the coordinator's CA certificates");
+    if (connection !== undefined) this.#reported.set(connection, authorities);
+    const all = publicPem([authorities, ...this.#reported.values()].sort().join("\n"));
+    const written = this.#lastWrite.then(async () => {
+      if (all === this.#tls.material.ca) return;
+      await writeAuthorities(this.#tls.config.ca, all);
+      await this.#tls.reload();
+    });
+    this.#lastWrite = written.catch(() => undefined);
+    await written;
+  }
+
+  forget(connection: object): void {
+    this.#reported.delete(connection);
+  }
+}

@@ -1,0 +1,154 @@
+/**
+ * Renews the certificate of a coordinator that has the CA key. The files may be read-only, as in a container or for the
+ * service user. The new certificate is then kept in memory, and the next start issues another.
+ */
+import { constants } from "node:fs";
+import { access, lstat } from "node:fs/promises";
+import { dirname } from "node:path";
+import type { Clock } from "../../common/async/clock.js";
+import type { CoordinatorConfig, TlsConfig } from "../../common/config/model.js";
+import { ClusterduckError, messageOf } from "../../common/errors.js";
+import type { Logger } from "../../common/logging/logger.js";
+import { installationOfCa, signingAuthority } from "../../common/tls/authority.js";
+import { describeCertificate, isSignedBy, validityAt } from "../../common/tls/certificate.js";
+import { leafFiles, readPem } from "../../common/tls/files.js";
+import type { PairFiles } from "../../common/tls/files.js";
+import { isInlinePem, readTlsMaterial, tlsFileLabel } from "../../common/tls/material.js";
+import type { TlsMaterial } from "../../common/tls/material.js";
+import { isPastHalfLife, issuedLifetimeMs } from "../../common/tls/renewal.js";
+import { replaceKeyPairFiles } from "../../common/tls/replace-pair.js";
+import type { RenewMaterial } from "../../common/tls/source.js";
+
+type RenewerOptions = {
+  readonly clock: Pick<Clock, "wallMs">;
+  readonly logger: Logger;
+  /** For commands that only need a valid certificate to connect with. */
+  readonly isReadOnly?: boolean;
+};
+
+type RenewerConfig = Pick<CoordinatorConfig, "tls" | "caKey" | "sentinel" | "httpTls" | "store">;
+
+/** Half of it must be longer than the interval at which the files are polled. */
+const LIFETIME_MIN_MS = 20_000;
+
+/** Undefined for a coordinator without `ca_key`. */
+export function certificateRenewer(
+  config: RenewerConfig,
+  options: RenewerOptions,
+): RenewMaterial | undefined {
+  const { tls, caKey, sentinel, httpTls, store } = config;
+  if (tls === null || caKey === null) return undefined;
+  const needsFile = JSON.stringify([sentinel, httpTls, store]).includes(JSON.stringify(tls.cert));
+  const renewer = new Renewer({ ...options, tls, caKey, needsFile });
+  return (stored, fileProblem) => renewer.materialFor(stored, fileProblem);
+}
+
+type RenewerSettings = RenewerOptions & {
+  readonly tls: TlsConfig;
+  readonly caKey: string;
+  /** Another setting uses the certificate's file, so a certificate in memory is not enough. */
+  readonly needsFile: boolean;
+};
+
+class Renewer {
+  readonly #settings: RenewerSettings;
+  /** Used for as long as the file has the text `replaces`. */
+  #renewed: { readonly replaces: string; readonly material: TlsMaterial } | null = null;
+  #lastProblem: string | null = null;
+
+  constructor(settings: RenewerSettings) {
+    this.#settings = settings;
+  }
+
+  async materialFor(stored: TlsMaterial, fileProblem: string | null): Promise<TlsMaterial> {
+    if (!isOurs(stored)) return stored;
+    const { tls, logger, needsFile, isReadOnly = false } = this.#settings;
+    let current = this.#newestOf(stored);
+    let problem = fileProblem === null ? null : `${fileProblem}; the coordinator would not start again`;
+    try {
+      if (this.#isDue(current)) {
+        current = await this.#issue(current);
+        this.#renewed = { replaces: stored.cert, material: current };
+      }
+      if (current !== stored && problem === null && !isReadOnly) {
+        if (await mayReplace(tls)) await replaceKeyPairFiles(tls, current, stored.cert);
+        else if (needsFile)
+          problem = `Cannot write "${tls.cert}", which sentinel, http_tls or store uses too`;
+      }
+      if (!isReadOnly) await this.#renewAdmin(stored.ca);
+    } catch (thrown) {
+      problem = messageOf(thrown);
+    }
+    if (problem !== null && problem !== this.#lastProblem)
+      logger.warn("tls.renewal_failed", { message: problem });
+    this.#lastProblem = problem;
+    return { ...current, renewal: { problem } };
+  }
+
+  #newestOf(stored: TlsMaterial): TlsMaterial {
+    const { ca, authorities } = stored;
+    if (this.#renewed?.replaces !== stored.cert) return stored;
+    const { material } = this.#renewed;
+    return isSignedBy(material.own, authorities) ? { ...material, ca, authorities } : stored;
+  }
+
+  /** Renews the admin certificate that `init` and `join` put next to the CA key, if this user owns it. */
+  async #renewAdmin(ca: string): Promise<void> {
+    const files = leafFiles(dirname(this.#settings.caKey), { role: "client", name: "admin" });
+    if (!(await mayReplace(files))) return;
+    const admin = await readTlsMaterial({ ca, ...files }, { role: "client" }).catch(() => null);
+    if (admin !== null && isOurs(admin) && this.#isDue(admin))
+      await replaceKeyPairFiles(files, await this.#issue(admin), admin.cert);
+  }
+
+  #isDue({ own, authorities }: TlsMaterial): boolean {
+    const wallMs = this.#settings.clock.wallMs();
+    if (validityAt(own, wallMs) !== "notYetValid") return isPastHalfLife(own, wallMs);
+    // It was issued while the clock was ahead. If the CA is not valid yet either, the clock is behind now.
+    return authorities.every((each) => validityAt(each, wallMs) !== "notYetValid");
+  }
+
+  /** Issues a certificate with the same identity, hosts and lifetime, and validates it as a start would. */
+  async #issue({ ca, own, identity }: TlsMaterial): Promise<TlsMaterial> {
+    const { tls, caKey, clock, logger } = this.#settings;
+    const key = await readPem(caKey);
+    if (key === null) throw new ClusterduckError("NOT_FOUND", `The CA key "${caKey}" does not exist`);
+    const signer = signingAuthority({ cert: ca, key }, { cert: tlsFileLabel(tls, "ca"), key: `"${caKey}"` });
+    const wallMs = clock.wallMs();
+    if (validityAt(signer, wallMs) === "notYetValid")
+      throw new ClusterduckError("CONFIG_INVALID", "The CA certificate is not valid yet");
+    // Imported lazily, because the library is large and rarely needed.
+    const { issueCertificate } = await import("../../common/tls/issue.js");
+    const lifetimeMs = Math.max(LIFETIME_MIN_MS, issuedLifetimeMs(own));
+    const request = { identity, hosts: own.hosts, wallMs, lifetimeMs, isAutomatic: true };
+    const next = await readTlsMaterial(
+      { ca, ...(await issueCertificate({ cert: ca, key }, request)) },
+      identity,
+    );
+    logger.info("tls.renewed", {
+      certificate: describeCertificate(own),
+      not_after: new Date(next.own.notAfterMs).toISOString(),
+    });
+    return next;
+  }
+}
+
+function isOurs({ own }: TlsMaterial): boolean {
+  return installationOfCa(own.issuer) !== null;
+}
+
+/** False for a symbolic link and for another user's file, because a replacement would take it over. */
+async function mayReplace({ cert, key }: PairFiles): Promise<boolean> {
+  if (isInlinePem(cert)) return false;
+  const uid = process.getuid?.();
+  try {
+    for (const file of [cert, key]) {
+      const stats = await lstat(file);
+      if (!stats.isFile() || (uid !== 0 && stats.uid !== uid)) return false;
+      for (const path of [file, dirname(file)]) await access(path, constants.W_OK);
+    }
+    return true;
+  } catch {
+    return false;
+  }
+}
