@@ -194,7 +194,8 @@ export class Agent {
       });
       onStarted?.({
         reconfigure: (next) => this.#reconfigure(next),
-        reconnect: () => this.#coordinators.resendHello(),
+        reconnect: (address) => this.#coordinators.resendHello(address),
+        isConnected: () => this.#coordinators.streams().some((stream) => stream.isConnected),
         coordinators: () => this.#coordinators.streams().map((stream) => stream.status().address),
       });
       const streams = new AbortController();
@@ -453,7 +454,7 @@ export class Agent {
         "CONFLICT",
         `The coordinator at ${address} belongs to installation ${welcome.clusterId}, but this agent belongs to installation ${this.#clusterId}`,
         {
-          hint: `To move the agent to these coordinators, stop it, delete "${this.#options.config.stateDir}" and start it again`,
+          hint: `To move the agent to these coordinators, stop it and run duck-agent join, or move "${this.#options.config.stateDir}" away`,
         },
       );
     }

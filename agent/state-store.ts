@@ -36,9 +36,9 @@ export type StoredDiscovery = StoredServices & { readonly catalog?: StoredCatalo
 
 /** The file format version. Raise it only for a change that older agents must not ignore: they skip unknown fields. */
 const FORMAT = 1;
-const STATE_FILE = "assignment.json";
+export const STATE_FILE = "assignment.json";
 /** A separate file, because it can be large and changes whenever any node of the installation does. */
-const SERVICES_FILE = "services.json";
+export const SERVICES_FILE = "services.json";
 
 /** A newer coordinator may assign types that this agent does not know. The agent saves them, so it must load them too. */
 const anyType = <Type extends string>(): z.ZodType<Type> => z.string().transform((name) => name as Type);

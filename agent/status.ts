@@ -138,6 +138,16 @@ function socketPathIn(directory: FileHandle): string {
   return `/proc/self/fd/${directory.fd}/${SOCKET}`;
 }
 
+/** Whether an agent uses this state directory, even if it is too busy to respond. The directory must exist. */
+export async function isAgentRunning(stateDir: string): Promise<boolean> {
+  const directory = await open(stateDir);
+  try {
+    return (await probeSocket(socketPathIn(directory))) === "open";
+  } finally {
+    await directory.close();
+  }
+}
+
 /** Queries the agent that uses this state directory. @throws ClusterduckError NOT_RUNNING if it does not respond. */
 export async function readStatus(stateDir: string): Promise<AgentStatus> {
   return (await callAgent(stateDir, {

@@ -3,18 +3,23 @@ import { rename } from "node:fs/promises";
 import { jitteredBackoffMs } from "../../common/async/backoff.js";
 import type { Clock } from "../../common/async/clock.js";
 import type { TlsConfig } from "../../common/config/model.js";
-import { ClusterduckError } from "../../common/errors.js";
+import { ClusterduckError, hasCode } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import { decodeJoinToken } from "../../common/auth/join-token.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import type { Random } from "../../common/async/random.js";
 import type { Certificate } from "../../common/tls/certificate.js";
 import { identityUri } from "../../common/tls/identity.js";
-import { UNVERIFIED_BYTES_MAX, pinnedAuthority } from "../../common/tls/pinned-authority.js";
+import {
+  UNVERIFIED_BYTES_MAX,
+  explainPinnedFailure,
+  pinnedAuthority,
+} from "../../common/tls/pinned-authority.js";
 import { isPastHalfLife } from "../../common/tls/renewal.js";
 import { readTlsOnce } from "../../common/tls/source.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { AgentJoinService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import type { RenewAgentResponse } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import {
   makeOwnCertificate,
   readOwnCertificate,
@@ -37,34 +42,42 @@ const CALL_TIMEOUT_MS = 10_000;
 const RETRY_BACKOFF = { firstMs: 1_000, maxMs: 8_000, jitter: [0.5, 1.5] } as const;
 const ATTEMPTS_MAX = 5;
 
-/** Whether the coordinators already accept this agent's certificate, which makes joining idempotent. */
-export async function hasJoined({ addresses, agentId, files, clock }: AgentJoinOptions): Promise<boolean> {
+/** The response of a coordinator that already accepts this agent's certificate, or null. Makes joining idempotent. */
+export async function findMembership({
+  addresses,
+  agentId,
+  files,
+  clock,
+}: AgentJoinOptions): Promise<RenewAgentResponse | null> {
   const expected = { role: "agent", name: agentId } as const;
   let tls: TlsSource;
   try {
     tls = await readTlsOnce({ config: files, expected, clock, logger: silentLogger });
   } catch {
-    return false;
+    return null;
   }
   for (const address of addresses) {
     const client = createGrpcClient(AgentJoinService, address, { tls });
     try {
-      await client.call.renewAgent({}, { timeoutMs: CALL_TIMEOUT_MS });
-      return true;
+      return await client.call.renewAgent({}, { timeoutMs: CALL_TIMEOUT_MS });
     } catch {
       // Try the next coordinator. If none accepts the certificate, the agent joins with a token.
     } finally {
       client.close();
     }
   }
-  return false;
+  return null;
 }
 
 /**
- * Registers a new certificate and saves it with the CA certificates. Returns all coordinator addresses.
+ * Registers a new certificate and saves it with the CA certificates. Returns all coordinator addresses, or null if the
+ * agent was already registered.
  * @throws ClusterduckError UNREACHABLE, UNAUTHENTICATED for another installation, or the coordinator's error.
  */
-export async function requestAgentJoin(options: AgentJoinOptions, token: string): Promise<readonly string[]> {
+export async function requestAgentJoin(
+  options: AgentJoinOptions,
+  token: string,
+): Promise<readonly string[] | null> {
   const { addresses, clock, random } = options;
   const { coordinatorId } = decodeJoinToken(token);
   if (coordinatorId !== "") {
@@ -77,16 +90,18 @@ export async function requestAgentJoin(options: AgentJoinOptions, token: string)
     );
   }
   for (let attempt = 1; ; attempt++) {
-    let lastError: unknown = null;
+    const errors: unknown[] = [];
     for (const address of addresses) {
       try {
         return await joinAt(address, options, token);
       } catch (thrown) {
-        if (!isRetryable(thrown)) throw thrown;
-        lastError = thrown;
+        // During a CA replacement, only some coordinators have a certificate from the pinned CA.
+        if (!isRetryable(thrown) && !hasCode(thrown, "UNAUTHENTICATED")) throw thrown;
+        errors.push(thrown);
       }
     }
-    if (attempt === ATTEMPTS_MAX) throw lastError;
+    if (attempt === ATTEMPTS_MAX || !errors.some(isRetryable))
+      throw errors.find((each) => !isRetryable(each)) ?? errors.at(-1);
     await clock.sleep(jitteredBackoffMs(RETRY_BACKOFF, attempt, random));
   }
 }
@@ -96,17 +111,30 @@ function isRetryable(thrown: unknown): boolean {
   return code === "UNREACHABLE" || code === "TIMED_OUT" || code === "OVERLOADED" || code === "NOT_LEADER";
 }
 
-async function joinAt(address: string, options: AgentJoinOptions, token: string): Promise<readonly string[]> {
+async function joinAt(
+  address: string,
+  options: AgentJoinOptions,
+  token: string,
+): Promise<readonly string[] | null> {
   const { agentId, files } = options;
   const { tier, trusted } = await fetchPinnedCa(address, decodeJoinToken(token).authority);
+  const ca = trusted.x509.toString();
+  // An agent that missed a CA replacement is still registered, and needs only the new CA.
+  const membership = await findMembership({ ...options, addresses: [address], files: { ...files, ca } });
+  if (membership !== null) {
+    await writeAuthorities(files.ca, membership.authorities);
+    return null;
+  }
   const own = await ensurePendingCertificate(options, tier);
-  const client = createGrpcClient(AgentJoinService, address, { authority: trusted.x509.toString() });
+  const client = createGrpcClient(AgentJoinService, address, { authority: ca });
   try {
     const request = { token, agentId, certificate: own.cert };
     const joined = await client.call.joinAgent(request, { timeoutMs: CALL_TIMEOUT_MS });
     await writeAuthorities(files.ca, joined.authorities);
     await rename(pendingFile(files), files.cert);
     return joined.addresses;
+  } catch (thrown) {
+    throw explainPinnedFailure(thrown, address);
   } finally {
     client.close();
   }

@@ -1,9 +1,10 @@
-import { mkdir } from "node:fs/promises";
+import { lchown, mkdir, stat } from "node:fs/promises";
 import { hostname } from "node:os";
 import { dirname, resolve } from "node:path";
 import { InvalidArgumentError, Option } from "commander";
 import type { Command } from "commander";
 import { systemClock } from "../../common/async/clock.js";
+import { decodeJoinToken } from "../../common/auth/join-token.js";
 import { CONFIG_DEFAULTS, DEFAULT_CONFIG_PATH } from "../../common/config/defaults.js";
 import { parseConfigText } from "../../common/config/load.js";
 import type { CommonFlags, DaemonCommands } from "../../common/daemon/command-line.js";
@@ -17,8 +18,8 @@ import type { NodeRef } from "../../common/model/node.js";
 import { sourceAddressFor } from "../../common/net/source-address.js";
 import { systemRandom } from "../../common/async/random.js";
 import { readPem, replaceFile } from "../../common/tls/files.js";
-import { requestAgentJoin, hasJoined } from "./join-client.js";
-import type { AgentJoinOptions } from "./join-client.js";
+import { requestAgentJoin, findMembership } from "./join-client.js";
+import { findFormerInstallation, setAsideState } from "./former-installation.js";
 import { withJoinSettings } from "./joined-config.js";
 import { joinedTlsFiles } from "./own-certificate.js";
 
@@ -49,19 +50,31 @@ export function addJoinCommand({ program, io, withCommonFlags, launch }: DaemonC
       await makeStateDir(agent.stateDir);
       const files = joinedTlsFiles(agent.stateDir);
       const options = { addresses, agentId, files, clock: systemClock, random: systemRandom };
-      const isJoined = await hasJoined(options);
-      const coordinators = isJoined ? agent.coordinators : await joinWithToken(options, flags);
       const nodes = await Promise.all(
         (flags.node ?? []).map((node) => resolveNode(node, addresses[0] ?? "")),
       );
-      const joined = {
-        id: agentId,
-        coordinators: mergeCoordinators(addresses, coordinators),
-        tls: files,
-        nodes,
-      };
-      const updatedText = withJoinSettings(text, file, joined);
+      const textWith = (coordinators: readonly string[]): string =>
+        withJoinSettings(text, file, {
+          id: agentId,
+          coordinators: mergeCoordinators(addresses, coordinators),
+          tls: files,
+          nodes,
+        });
+      // Invalid settings must fail before the token is used and the certificate is replaced.
+      textWith([]);
+      const membership = await findMembership(options);
+      const token = membership === null ? await requireToken(agentId, flags) : null;
+      const clusterId = token === null ? (membership?.clusterId ?? "") : decodeJoinToken(token).clusterId;
+      const former = await findFormerInstallation(agent.stateDir, clusterId);
+      const reported = token === null ? null : await requestAgentJoin(options, token);
+      const isJoined = reported === null;
+      await giveToOwnerOf(agent.stateDir, [dirname(files.ca), files.ca, files.cert]);
+      const updatedText = textWith(reported ?? (former === null ? agent.coordinators : []));
       if (updatedText !== text) await replaceFile(file, updatedText, 0o644);
+      if (former !== null)
+        io.err(
+          `Moved the state and backups of installation ${former} to ${await setAsideState(agent.stateDir)}\n`,
+        );
       io.out(`Agent "${agentId}" ${isJoined ? "has already joined" : "has joined"}\n`);
       for (const { cluster, addr } of nodes) io.out(`Node ${cluster}/${addr} is declared in ${file}\n`);
       if (!flags.start) {
@@ -85,10 +98,16 @@ async function makeStateDir(stateDir: string): Promise<void> {
   }
 }
 
-async function joinWithToken(options: AgentJoinOptions, flags: TokenFlags): Promise<readonly string[]> {
+/** Root may join for an agent that runs as another user, which must read and renew these files. */
+async function giveToOwnerOf(stateDir: string, paths: readonly string[]): Promise<void> {
+  const { uid, gid } = await stat(stateDir);
+  if (process.getuid?.() === 0 && uid !== 0) for (const path of paths) await lchown(path, uid, gid);
+}
+
+async function requireToken(agentId: string, flags: TokenFlags): Promise<string> {
   const token = await readTokenOption(flags);
-  if (token !== null) return requestAgentJoin(options, token);
-  const name = options.agentId === hostname() ? "" : ` ${options.agentId}`;
+  if (token !== null) return token;
+  const name = agentId === hostname() ? "" : ` ${agentId}`;
   throw new ClusterduckError("INVALID_ARGUMENT", "Cannot join: no join token was given", {
     hint: `Run \`duckctl agents add${name}\` on a coordinator host; it prints the join command with a token`,
   });

@@ -204,11 +204,10 @@ async function openAuthority({ cert, key }: KeyPair): Promise<{
   certificate: X509Certificate;
   signingKey: webcrypto.CryptoKey;
 }> {
-  const { x509 } = signingAuthority({ cert, key });
   try {
     const der = createPrivateKey(key).export({ type: "pkcs8", format: "der" });
     const signingKey = await webcrypto.subtle.importKey("pkcs8", der, KEY_ALGORITHM, false, ["sign"]);
-    return { certificate: new X509Certificate(x509.toString()), signingKey };
+    return { certificate: new X509Certificate(signingAuthority({ cert, key }).x509.toString()), signingKey };
   } catch (cause) {
     throw new ClusterduckError(
       "CONFIG_INVALID",

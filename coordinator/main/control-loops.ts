@@ -274,6 +274,7 @@ function startFleet(
   const { id, version, networkIdentity } = identity.self();
   const { agentHeartbeatMs: heartbeatMs } = options.file.config.coordinator;
   return new FleetServer({
+    tls: opened.tls,
     coordinatorId: id,
     version,
     networkIdentity,

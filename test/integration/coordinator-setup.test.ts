@@ -1,6 +1,5 @@
 /** `duck-coordinator init` and `join`: one command per host, with the built programs. */
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { once } from "node:events";
 import {
   cpSync,
@@ -15,60 +14,17 @@ import {
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { TestContext } from "node:test";
-import { fileURLToPath } from "node:url";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import { decodeJoinToken, signJoinToken } from "../../common/auth/join-token.js";
 import { joiningMemberOf } from "../../coordinator/members/join-tier.js";
 import { newTierFile, readTierFile, writeTierFile } from "../../coordinator/members/tier-file.js";
 import type { TierFile } from "../../coordinator/members/tier-file.js";
 import { EnrollService } from "../../proto/gen/clusterduck/v1/enroll_pb.js";
-import { atEnd, temporaryFolder } from "../support/at-end.js";
-import { runDuckctl, succeed } from "../support/duckctl.js";
+import { atEnd } from "../support/at-end.js";
 import type { CliResult } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
-import { freePorts } from "../support/free-port.js";
-import { RUN_VARIABLE, endProcessesOf, markOf } from "../support/processes.js";
+import { newHost, tokensIn } from "../support/setup-host.js";
 import { until } from "../support/until.js";
-
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-
-/** A host with its own directory, ports and processes. */
-async function newHost(t: TestContext) {
-  const parent = await temporaryFolder(t);
-  const dir = join(parent, "a host");
-  const [port = 0, raftPort = 0] = await freePorts(2);
-  const powerOff = (): Promise<void> => endProcessesOf(markOf(parent));
-  atEnd(t, powerOff);
-  const run = (program: string, ...args: readonly string[]): Promise<CliResult> =>
-    new Promise((resolve) => {
-      const env = { ...process.env, [RUN_VARIABLE]: markOf(parent) };
-      execFile(process.execPath, [join(ROOT, "bin", `${program}.js`), ...args], { env }, (error, out, err) =>
-        resolve({ code: Number(error?.code ?? 0), out, err }),
-      );
-    });
-  const locationFlags = ["--dir", dir, "--port", `${port}`, "--raft-port", `${raftPort}`, "--http-port", "0"];
-  const grpc = `127.0.0.1:${port}`;
-  return {
-    dir,
-    file: join(dir, "clusterduck.yaml"),
-    port,
-    grpc,
-    raft: `127.0.0.1:${raftPort}`,
-    run,
-    powerOff,
-    init: (...args: readonly string[]) =>
-      run("duck-coordinator", "init", "--host", "127.0.0.1", ...locationFlags, ...args),
-    join: (address: string, token: string, ...args: readonly string[]) =>
-      run("duck-coordinator", "join", address, "--token", token, ...locationFlags, ...args),
-    duckctl: (...args: readonly string[]) =>
-      succeed({ duckctl: (...words) => runDuckctl(words, { env: { DUCK_SERVER: grpc } }) }, ...args),
-  };
-}
-
-function tokensIn({ out }: CliResult): readonly string[] {
-  return [...out.matchAll(/^duck-coordinator join \S+ --token (\S+)$/gm)].map(([, token = ""]) => token);
-}
 
 function assertFails({ code, err }: CliResult, expected: number, message: RegExp): void {
   assert.match(err, message);
