@@ -18,13 +18,9 @@ const WARMING_SECRETS_PATH = "/config_dump?resource=dynamic_warming_secrets";
 
 /** Queries the state of Envoy's configuration. Returns an error message if the admin interface is unreachable. */
 export async function queryEnvoy(address: string): Promise<EnvoyAdminStatus | string> {
-  const get = (path: string): Promise<string> =>
-    withDeadline(systemClock, TIMEOUT_MS, async (signal) =>
-      (await fetch(`http://${address}${path}`, { signal })).text(),
-    );
   try {
-    const text = await get(STATS_PATH);
-    const secrets = /^sds\./m.test(text) ? await get(WARMING_SECRETS_PATH) : "";
+    const text = await getFromEnvoy(address, STATS_PATH);
+    const secrets = /^sds\./m.test(text) ? await getFromEnvoy(address, WARMING_SECRETS_PATH) : "";
     const rejections = [...text.matchAll(/^(.*)\.update_rejected: (\d+)$/gm)];
     return {
       versions: new Set([...text.matchAll(/\.version_text: "(.*)"$/gm)].map(([, version = ""]) => version)),
@@ -35,4 +31,11 @@ export async function queryEnvoy(address: string): Promise<EnvoyAdminStatus | st
     const reason = thrown instanceof Error && thrown.cause !== undefined ? thrown.cause : thrown;
     return `Cannot reach Envoy's admin interface at ${address}: ${messageOf(reason)}`;
   }
+}
+
+/** @throws If the admin interface is unreachable. */
+export function getFromEnvoy(address: string, path: string): Promise<string> {
+  return withDeadline(systemClock, TIMEOUT_MS, async (signal) =>
+    (await fetch(`http://${address}${path}`, { signal })).text(),
+  );
 }

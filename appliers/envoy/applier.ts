@@ -18,12 +18,23 @@ export function createEnvoyApplier(options: ApplierOptions): Applier {
   const applier = createFileApplier(
     {
       kind: "envoy",
-      ...createFileXds({ path: target.path, balancer, rendered }),
+      ...createFileXds({ path: target.path, balancer, rendered, clock: options.clock }),
+      isWatchingFiles: true,
+      // Only the bootstrap file can be the user's, and the reload copies it.
+      isGenerated: () => true,
       read: (text) => ({ servers: [], structure: createHash("sha256").update(text).digest("hex") }),
       forHost: (text) => text,
       asRendered: (text) => text,
       withServers: withEndpoints,
-      validate: createEnvoyValidator(target.program, validateTimeoutOf(target)),
+      validate: createEnvoyValidator(target.program, validateTimeoutOf(target), rendered),
+      certificates: {
+        filesOf: (text) =>
+          [...text.matchAll(/"filename": ?("(?:\\.|[^"\\])*")/g)].map(
+            ([, file = ""]) => JSON.parse(file) as string,
+          ),
+        validate: (signal) =>
+          createEnvoyValidator(target.program, validateTimeoutOf(target))(rendered, signal),
+      },
       endpoints: listenerEndpointsOf,
       // Envoy's counters are not reset by an update, so they cannot show the effect of one.
       traffic: null,

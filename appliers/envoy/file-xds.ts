@@ -1,25 +1,31 @@
 import { readdir, unlink } from "node:fs/promises";
 import { join } from "node:path";
 
+import type { Clock } from "../../common/async/clock.js";
 import { withDeadline } from "../../common/async/deadline.js";
 import type { EnvoyResources } from "../../common/model/envoy-resources.js";
 import { formatAddress } from "../../common/model/address.js";
 import { generationOf, markerOf } from "../../common/model/generation.js";
-import type { ProxyLink, ReloadContext, ReloadOutcome, RuntimeStatus } from "../file/driver.js";
+import type { ProxyDriver, ReloadContext, ReloadOutcome, RuntimeStatus } from "../file/driver.js";
 import { readOrNull, stageFile } from "../file/replace-file.js";
-import { queryEnvoy } from "./admin.js";
+import { keepOriginal } from "../file/originals.js";
+import { createFailedHostCheck } from "./failed-hosts.js";
+import { getFromEnvoy, queryEnvoy } from "./admin.js";
 import type { EnvoyAdminStatus } from "./admin.js";
-import { xdsFolderOf, isResourceFile, toXdsFiles } from "./xds-files.js";
+import {
+  xdsFolderOf,
+  isGeneratedBootstrap,
+  isResourceFile,
+  refreshedSecrets,
+  toXdsFiles,
+} from "./xds-files.js";
 import type { XdsFile } from "./xds-files.js";
 
 /** Envoy reads a file within milliseconds, but a listener may have to wait for its certificate. */
 const LOAD_TIMEOUT_MS = 5_000;
 const POLL_MS = 5;
-
-export type FileXds = {
-  readonly link: ProxyLink;
-  readonly reload: (context: ReloadContext) => Promise<ReloadOutcome>;
-};
+/** How long a file stays in place for an Envoy that cannot be queried. */
+const UNVERIFIED_LOAD_MS = 500;
 
 /**
  * File-based xDS: splits the file `rendered` into resource files and moves them to the paths that Envoy watches. Envoy
@@ -30,8 +36,9 @@ export function createFileXds(options: {
   readonly path: string;
   readonly balancer: string;
   readonly rendered: string;
-}): FileXds {
-  const { path, rendered } = options;
+  readonly clock: Clock;
+}): Pick<ProxyDriver, "link" | "reload" | "faultChecks"> {
+  const { path, rendered, clock } = options;
 
   /** Reads and splits the rendered file. Null if it is missing or cannot be parsed. */
   async function readRendered(): Promise<{
@@ -82,27 +89,47 @@ export function createFileXds(options: {
     };
   }
 
-  async function reload({ clock }: ReloadContext): Promise<ReloadOutcome> {
+  async function reload({ isForced = false }: ReloadContext): Promise<ReloadOutcome> {
     const wanted = await readRendered();
     if (wanted === null)
       return { kind: "rejected", problem: `"${rendered}" was modified while it was being applied` };
     const { steps, admin } = wanted;
     const files = steps.flat();
+    const refusal = isForced ? await refreshSecrets(admin, files) : null;
     const before = admin === "" ? null : await queryEnvoy(admin);
     const isUnreachable = typeof before === "string";
     const stale = new Set(await changedOnDisk(files));
     if (before !== null && !isUnreachable) for (const file of notLoadedBy(before, files)) stale.add(file);
-    // A reload without any stale file is a forced reload, so all files are rewritten.
-    const isForced = stale.size === 0 && !isUnreachable;
-    for (const step of steps) await moveAll(step.filter((file) => isForced || stale.has(file)));
+    if (!isGeneratedBootstrap((await readOrNull(path)) ?? "", path)) await keepOriginal(path);
+    for (const step of steps) await moveAll(step.filter((file) => stale.has(file)));
     await removeUnusedFiles(path, files);
 
+    if (refusal !== null) return refusal;
     if (before === null) return { kind: "reloaded", isVerified: true };
     if (isUnreachable)
       return {
         kind: "notRunning",
         problem: `${before}; check that Envoy was started with "envoy -c ${path}"`,
       };
+    return awaitLoaded(admin, before, files);
+  }
+
+  /** Makes Envoy read its certificates again. Returns the failure, if any. */
+  async function refreshSecrets(admin: string, files: readonly XdsFile[]): Promise<ReloadOutcome | null> {
+    const variants = refreshedSecrets(files);
+    if (variants.length === 0) return null;
+    const before = admin === "" ? "" : await queryEnvoy(admin);
+    await moveAll(variants);
+    if (typeof before === "string") return clock.sleep(UNVERIFIED_LOAD_MS).then(() => null);
+    const outcome = await awaitLoaded(admin, before, variants);
+    return outcome.kind === "rejected" ? outcome : null;
+  }
+
+  function awaitLoaded(
+    admin: string,
+    before: EnvoyAdminStatus,
+    files: readonly XdsFile[],
+  ): Promise<ReloadOutcome> {
     return withDeadline(clock, LOAD_TIMEOUT_MS, async (expired) => {
       for (;;) {
         const current = await queryEnvoy(admin);
@@ -130,7 +157,18 @@ export function createFileXds(options: {
     });
   }
 
-  return { link: { inspect, reconcile: inspect, worker: async () => null }, reload };
+  const findFailedHosts = createFailedHostCheck(clock);
+  async function checkHosts(): Promise<readonly string[]> {
+    const text = await readOrNull(rendered);
+    const admin = text?.includes('"health_checks"') === true ? adminAddressOf(text) : "";
+    return admin === "" ? [] : findFailedHosts(await getFromEnvoy(admin, "/clusters"));
+  }
+
+  return {
+    link: { inspect, reconcile: inspect, worker: async () => null },
+    reload,
+    faultChecks: [checkHosts],
+  };
 }
 
 function adminAddressOf(text: string): string {

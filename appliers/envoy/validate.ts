@@ -1,4 +1,6 @@
+import { randomUUID } from "node:crypto";
 import { readFile, unlink, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
 
 import type { JsonObject } from "../../common/config/model.js";
 import type { EnvoyResources } from "../../common/model/envoy-resources.js";
@@ -11,23 +13,31 @@ const OUTPUT_BYTES = 16_384;
 /**
  * Validates a rendering with `envoy --mode validate`, if Envoy is installed on this host. Endpoints are generated from
  * typed values, so a change of endpoints alone skips validation.
+ * @param installedPath The rendering in use. After a restart, a broken certificate must not block its endpoints.
  */
 export function createEnvoyValidator(
   program: string,
   timeoutMs: number,
+  installedPath?: string,
 ): (path: string, signal: AbortSignal) => Promise<Validation> {
   let lastValidText = "";
   return async (path, signal) => {
-    const resources = JSON.parse(await readFile(path, "utf8")) as EnvoyResources;
-    const text = JSON.stringify(staticConfig({ ...resources, endpoints: [] }));
+    const text = await readWithoutEndpoints(path);
+    if (installedPath !== undefined)
+      lastValidText ||= await readWithoutEndpoints(installedPath).catch(() => "");
     if (text === lastValidText) return { kind: "valid", warnings: [] };
-    // Envoy chooses the parser by the file extension.
-    const file = `${path}.json`;
+    // Envoy chooses the parser by the file extension. An update and the certificate watch may validate concurrently.
+    const file = join(dirname(path), `.validate-${randomUUID()}.json`);
     await writeFile(file, text, { mode: 0o600 });
     const validation = await runValidation(program, file, timeoutMs, signal).finally(() => unlink(file));
     if (validation.kind === "valid") lastValidText = text;
     return validation;
   };
+}
+
+async function readWithoutEndpoints(path: string): Promise<string> {
+  const resources = JSON.parse(await readFile(path, "utf8")) as EnvoyResources;
+  return JSON.stringify(staticConfig({ ...resources, endpoints: [] }));
 }
 
 async function runValidation(

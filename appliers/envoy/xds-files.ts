@@ -1,7 +1,8 @@
-import { createHash } from "node:crypto";
+import { createHash, randomUUID } from "node:crypto";
+import { basename } from "node:path";
 
 import type { JsonObject, JsonValue } from "../../common/config/model.js";
-import { XDS_TYPES, packAny, formatEnvoyJson } from "../../common/model/envoy-resources.js";
+import { XDS_TYPES, packAny, formatEnvoyJson, withSecretNonce } from "../../common/model/envoy-resources.js";
 import type { EnvoyResources, XdsKind } from "../../common/model/envoy-resources.js";
 
 export type XdsFile = {
@@ -73,6 +74,32 @@ export function toXdsFiles(
     [toFile("listeners", "listeners", listeners)],
     [{ path, text: formatEnvoyJson(bootstrap), version: "" }],
   ];
+}
+
+/** Variants of the SDS files among `files` that make Envoy read the certificates again. */
+export function refreshedSecrets(files: readonly XdsFile[]): readonly XdsFile[] {
+  return files
+    .filter(({ path, version }) => version !== "" && basename(path).startsWith("secrets-"))
+    .map(({ path, text }) => {
+      const version = randomUUID();
+      const resources = (JSON.parse(text) as { resources: JsonObject[] }).resources.map((each) =>
+        withSecretNonce(each, version),
+      );
+      return { path, version, text: formatEnvoyJson({ version_info: version, resources }) };
+    });
+}
+
+/** Whether a bootstrap file has only what `toXdsFiles` writes. */
+export function isGeneratedBootstrap(text: string, path: string): boolean {
+  try {
+    const keys = Object.keys(JSON.parse(text) as JsonObject).filter((key) => key !== "admin");
+    return (
+      keys.join() === "node,dynamic_resources" &&
+      text.includes(JSON.stringify(`${xdsFolderOf(path)}/clusters.json`))
+    );
+  } catch {
+    return false;
+  }
 }
 
 /** File names have at most 255 bytes, including ".json" and the affixes of the temporary file in `stageFile`. */

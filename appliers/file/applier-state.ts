@@ -31,6 +31,10 @@ const stateSchema = z.object({
   adopted: z.array(z.string()).nullable(),
   /** The file names in the last bundle. Empty for a single unnamed file, and before the first bundle. */
   files: z.array(z.string()).default([]),
+  /** The paths that have been written, so that their content is not the user's. */
+  written: z.array(z.string()).optional(),
+  /** Why the reload that an operator requested has failed. Every update repeats it until it succeeds. */
+  reloadError: z.string().optional(),
 });
 
 export type ApplierState = Readonly<z.infer<typeof stateSchema>>;

@@ -5,6 +5,9 @@ import { composeFile } from "./desired-file.js";
 import { canQuery } from "./driver.js";
 import type { ProxyDriver } from "./driver.js";
 import { createProxyHealthCheck } from "./health.js";
+import { createFaultCheck } from "./faults.js";
+import { readOrEmpty } from "./process-table.js";
+import { readKeptLines } from "./takeover.js";
 import { fileOwner } from "./file-owner.js";
 import { managedFiles, pathsOf, pathMismatchOf } from "./managed-files.js";
 import { statePathPrefix, applierStateStore } from "./applier-state.js";
@@ -15,7 +18,7 @@ import { isRunningStructure, parseDiskState } from "./disk-state.js";
 import { updateServersOnly } from "./servers-only.js";
 
 /** Each retry omits the lines that the validator rejected. It reports many per run, so a few attempts are enough. */
-const ATTEMPTS_MAX = 5;
+const ATTEMPTS_MAX = 8;
 
 /**
  * Applies bundles (rendered files) to one proxy that is configured by a file. An update first changes servers through
@@ -29,14 +32,14 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
   const files = managedFiles(target, statePrefix);
   const owners = pathsOf(target).map((path) => fileOwner(path, options.stateDir, clock));
   const reloads = { lastMs: null as number | null };
+  let last: { readonly bundle: Bundle; readonly signal: AbortSignal; readonly error: string } | null = null;
+  let omitted: readonly string[] = [];
 
   async function execute(bundle: Bundle, signal: AbortSignal): Promise<ApplyOutcome> {
     const startedMs = clock.monotonicMs();
     let result: AttemptResult;
     try {
-      result = await attempt(bundle, signal);
-      for (let attempts = 1; attempts < ATTEMPTS_MAX && shouldRetry(result, signal); attempts++)
-        result = await attempt(bundle, signal);
+      result = await update(bundle, signal);
     } catch (thrown) {
       const onDisk = await observe().catch(() => null);
       result = {
@@ -47,6 +50,8 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
         warnings: [],
       };
     }
+    last = { bundle: { ...bundle, mustReload: false }, signal, error: result.error };
+    omitted = proxy.omissions?.describe() ?? [];
     return {
       balancer,
       wantedGeneration: bundle.generation,
@@ -54,6 +59,23 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
       durationMs: clock.monotonicMs() - startedMs,
       fencing: bundle.fencing,
     };
+  }
+
+  /** Applies the files first, so that a forced reload that keeps failing cannot block server changes. */
+  async function update(bundle: Bundle, signal: AbortSignal): Promise<AttemptResult> {
+    const isForced = bundle.mustReload === true || (await store.load()).reloadError !== undefined;
+    proxy.beginUpdate?.(isForced);
+    const unforced = { ...bundle, mustReload: false };
+    let result = await attempt(unforced, signal);
+    for (let attempts = 1; attempts < ATTEMPTS_MAX && shouldRetry(result, signal); attempts++)
+      result = await attempt(unforced, signal);
+    if (!isForced) return result;
+
+    const needsReload =
+      proxy.isWatchingFiles ?? (target.reload.kind !== "none" && result.method !== "reload");
+    if (result.error === "" && needsReload) result = await attempt({ ...bundle, mustReload: true }, signal);
+    await store.save({ ...(await store.load()), reloadError: result.error || undefined });
+    return result;
   }
 
   function shouldRetry({ method }: AttemptResult, signal: AbortSignal): boolean {
@@ -80,7 +102,8 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
       await reconcileWithoutFile(bundle, stored);
       throw thrown;
     });
-    const desired = composeFile(bundle, onDisk, target.path, stored, proxy);
+    const kept = bundle.files[0]?.role === "config" ? await readKeptLines(target.path, onDisk, proxy) : [];
+    const desired = composeFile(bundle, onDisk, target.path, stored, proxy, kept);
     if (desired.kind === "refused") throw new ClusterduckError("CONFLICT", desired.problem);
     const preemption = queue.preemption();
     const tools = {
@@ -96,7 +119,7 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
     const job = { bundle, stored, onDisk, desired, signal };
     const result = await updateProxy(tools, job);
     const isRejected = result.method === "refused" || result.method === "restored";
-    return isRejected ? updateServersOnly(tools, job, result) : result;
+    return isRejected && bundle.mustReload !== true ? updateServersOnly(tools, job, result) : result;
   }
 
   /** Takes dead servers out of rotation even if the file is unreadable. Marker mode cannot work without the file. */
@@ -116,6 +139,8 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
 
       const disk = parseDiskState(onDisk, owned, stored, proxy);
       const appliedGeneration = disk.generation;
+      if (stored.reloadError !== undefined)
+        return { appliedGeneration, observedGeneration: "", error: stored.reloadError };
       const status = await proxy.link.inspect(disk.servers);
       if (!canQuery(status)) {
         // The proxy cannot be queried, so use the stored state. The process may have died between write and reload.
@@ -143,14 +168,35 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
     }
   }
 
+  /** Offers omitted servers again. Their cause, such as a missing CA file, can be fixed without a new generation. */
+  async function retryAndObserve(): ReturnType<Applier["observe"]> {
+    const observed = await observe();
+    if (observed.error !== "" || proxy.omissions?.isRetryDue(await readOrEmpty(target.path)) !== true)
+      return observed;
+    // After a restart there is no bundle. The error makes the leader send it.
+    if (last === null) return { ...observed, error: "The file omits settings that the proxy has rejected" };
+    if (last.bundle.generation !== observed.appliedGeneration) return observed;
+    const { appliedGeneration, observedGeneration, error } = await execute(last.bundle, last.signal);
+    return { appliedGeneration, observedGeneration, error };
+  }
+
+  const checkHealth = createProxyHealthCheck(proxy, options);
+  const checkFaults = createFaultCheck(proxy, options);
   const queue = createApplyQueue({ clock, quietMs: target.quietMs, quietMaxMs: target.quietMaxMs, execute });
   return {
     apply: async (bundle, signal) => {
-      proxy.beginUpdate?.();
       const outcome = await queue.submit(bundle, signal);
       return { ...outcome, warnings: [...(proxy.warnings?.() ?? []), ...outcome.warnings] };
     },
-    observe: () => queue.whenIdle(observe),
-    health: createProxyHealthCheck(proxy, options),
+    observe: () => queue.whenIdle(retryAndObserve),
+    health: async () => {
+      // A failed update is reported already, and the checks would repeat its cause.
+      const [health, found] = await Promise.all([
+        checkHealth(),
+        last === null || last.error === "" ? checkFaults() : [],
+      ]);
+      const faults = [...omitted, ...found];
+      return faults.length === 0 ? health : { ...health, faults };
+    },
   };
 }

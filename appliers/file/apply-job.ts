@@ -3,6 +3,7 @@ import type { ProxyTargetConfig } from "../../common/config/model.js";
 import type { ApplyOutcome, Bundle } from "../applier.js";
 import type { DesiredFile } from "./desired-file.js";
 import type { ProxyDriver, RuntimeStatus, SocketOutage } from "./driver.js";
+import { pathsOf } from "./managed-files.js";
 import type { ManagedFiles } from "./managed-files.js";
 import type { ApplierState, ApplierStateStore } from "./applier-state.js";
 
@@ -51,7 +52,14 @@ export async function storeLoaded(
     structure: desired.parsed.structure,
     ...(await processesOf(tools, status, outage)),
   };
-  const next = { ...stored, fencing: bundle.fencing, validated, loaded, adopted: adoptedOf(job) };
+  const next = {
+    ...stored,
+    written: [...pathsOf(tools.target)],
+    fencing: bundle.fencing,
+    validated,
+    loaded,
+    adopted: adoptedOf(job),
+  };
   if (JSON.stringify(next) !== JSON.stringify(stored)) await tools.store.save(next);
 }
 

@@ -94,7 +94,7 @@ export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQ
           };
         } else {
           if (!isOlderToken(bundle.fencing, waiting.bundle.fencing)) {
-            waiting.bundle = bundle;
+            waiting.bundle = waiting.bundle.mustReload === true ? { ...bundle, mustReload: true } : bundle;
             waiting.signal = signal;
           }
           waiting.isUrgent ||= bundle.isUrgent;

@@ -33,6 +33,7 @@ export function composeFile(
   path: string,
   stored: ApplierState,
   proxy: TextDriver,
+  kept: readonly string[] = [],
 ): DesiredFile {
   const [file] = bundle.files;
   if (file === undefined)
@@ -45,7 +46,7 @@ export function composeFile(
   if (bundle.files.some((each) => CONTROL_CHARACTER.test(each.text))) {
     return refused(`Cannot apply generation ${bundle.generation}: the content contains control characters`);
   }
-  if (file.role === "config") return toDesiredFile(proxy.forHost(text), "all", null, proxy);
+  if (file.role === "config") return toDesiredFile(proxy.forHost(text, kept), "all", null, proxy);
 
   if (onDisk === null) {
     return refused(

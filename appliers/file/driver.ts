@@ -13,14 +13,34 @@ export type ProxyDriver = {
   readonly newFileMode?: number;
   /** Parses a file. With `markers`, clusterduck manages only the lines inside marker blocks. */
   readonly read: (text: string, owned: "all" | "markers") => ParsedProxyConfig;
-  /** Adapts rendered text, which is the same for all hosts, to this host. */
-  readonly forHost: (text: string) => string;
+  /** Adapts rendered text, which is the same for all hosts, to this host. `kept` comes from `linesToKeep`. */
+  readonly forHost: (text: string, kept?: readonly string[]) => string;
+  /** Whether clusterduck generated a whole file. Absent if the content does not show that. */
+  readonly isGenerated?: (text: string) => boolean;
+  /** The lines of a hand-written file that a takeover must not drop. */
+  readonly linesToKeep?: (text: string) => readonly string[];
   /** The inverse of `forHost`. The hash of its result is the generation. */
   readonly asRendered: (text: string) => string;
   /** Whether the last validation found lines that `forHost` will now omit, so that a retry may succeed. */
   readonly canRetry?: () => boolean;
-  /** Called when a bundle arrives, before it is queued. */
-  readonly beginUpdate?: () => void;
+  /** Called before each update. `isForced` is set for an operator's reload. */
+  readonly beginUpdate?: (isForced: boolean) => void;
+  /** The servers that `forHost` omits because the proxy has rejected them. */
+  readonly omissions?: {
+    readonly describe: () => readonly string[];
+    /** Whether the file omits something that should be offered to the proxy again. */
+    readonly isRetryDue: (onDisk: string) => boolean;
+  };
+  /** The proxy watches its files, so `reload` does not apply. Only a forced reload makes it read its certificates. */
+  readonly isWatchingFiles?: true;
+  readonly certificates?: {
+    /** The paths of the certificates, keys and CAs that a file names. */
+    readonly filesOf: (text: string) => readonly string[];
+    /** Validates the installed file, without any cache. */
+    readonly validate: (signal: AbortSignal) => Promise<Validation>;
+  };
+  /** Checks for `ProxyHealth.faults`. They may throw or hang like `traffic`. */
+  readonly faultChecks?: readonly (() => Promise<readonly string[]>)[];
   /** Warnings about what `forHost` omitted, for the outcome of the update. */
   readonly warnings?: () => readonly string[];
   /** Returns the text `lastGood` with the servers of `wanted`. Null if the driver cannot identify servers. */
@@ -163,6 +183,8 @@ export type ReloadContext = {
   readonly signal: AbortSignal;
   /** Identifies the current worker. Null if it is unknown. */
   readonly worker: () => Promise<string | null>;
+  /** An operator requested the reload. */
+  readonly isForced?: boolean;
   /** How long a new worker must stay alive to verify the reload. Default: 0. */
   readonly settleMs?: number;
 };

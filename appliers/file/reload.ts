@@ -40,7 +40,7 @@ export async function reloadAndVerify(
     const problem = "The reload was skipped because a newer update arrived or clusterduck is stopping";
     return { ...refusedResult(problem), appliedGeneration: bundle.generation, warnings: pending.warnings };
   }
-  const outcome = await reloadNow(tools, job.signal, pending.outage);
+  const outcome = await reloadNow(tools, job, pending.outage);
   if (outcome.kind === "skipped") {
     const result = appliedResult(bundle, "unchanged", pending.status, false, pending.warnings);
     return canQuery(pending.status)
@@ -144,11 +144,14 @@ async function awaitRateLimit(
 
 async function reloadNow(
   { proxy, clock, reloads }: ApplyTools,
-  signal: AbortSignal,
+  { signal, bundle }: ApplyJob,
   outage: SocketOutage | null,
 ): Promise<ReloadOutcome> {
   reloads.lastMs = clock.monotonicMs();
-  return proxy.reload({ clock, signal, worker: () => proxy.link.worker() }, outage);
+  return proxy.reload(
+    { clock, signal, isForced: bundle.mustReload === true, worker: () => proxy.link.worker() },
+    outage,
+  );
 }
 
 async function restore(
@@ -162,13 +165,14 @@ async function restore(
   const warnings = pending.warnings;
   const lastGood = await chooseFileToRestore(tools, job);
   if (lastGood === null || lastGood === desired.text) {
-    const error = `${problem}; there is no previous file to restore`;
+    const error =
+      job.bundle.mustReload === true ? problem : `${problem}; there is no previous file to restore`;
     return { ...refusedResult(error), appliedGeneration: job.bundle.generation, method: "reload", warnings };
   }
   const staged = await files.stage(lastGood, tools.proxy.newFileMode ?? NEW_FILE_MODE);
   await staged.commit();
   // After a failed reload, the master keeps the broken configuration until it is reloaded with a good one.
-  const outcome = await reloadNow(tools, job.signal, pending.outage);
+  const outcome = await reloadNow(tools, job, pending.outage);
   // The restored file has stale servers, so apply the wanted ones again through the runtime API.
   const status = await proxy.link.reconcile(desired.parsed.servers, pending.before);
   const { checksum, structure, generation } = parseDiskState(lastGood, desired.owned, stored, proxy);

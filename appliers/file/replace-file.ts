@@ -39,16 +39,17 @@ export async function readOrNull(path: string): Promise<string | null> {
  * Writes the new content next to the file and syncs it. It gets the mode, owner, ACL and extended attributes of the
  * existing file. A symbolic link stays, and its target is replaced.
  * @param options.isPrivate For clusterduck's own state files, which skip the cost of copying attributes.
+ * @param options.attributesOf The file to take them from instead.
  * @throws ClusterduckError DISK_FAILED with the file untouched.
  */
 export async function stageFile(
   path: string,
   text: string,
   modeWhenNew: number,
-  { isPrivate = false }: { readonly isPrivate?: boolean } = {},
+  { isPrivate = false, attributesOf }: { readonly isPrivate?: boolean; readonly attributesOf?: string } = {},
 ): Promise<StagedFile> {
   try {
-    return await stage(await resolveLinks(path), text, modeWhenNew, isPrivate);
+    return await stage(await resolveLinks(path), text, modeWhenNew, isPrivate, attributesOf);
   } catch (thrown) {
     throw toWriteError(path, thrown);
   }
@@ -70,19 +71,20 @@ async function stage(
   text: string,
   modeWhenNew: number,
   isPrivate: boolean,
+  model = target,
 ): Promise<StagedFile> {
   const directory = dirname(target);
   // Each file has one writer, so a fixed name is safe, and leftovers from crashes do not accumulate.
   const temporaryPath = join(directory, `.${basename(target)}.clusterduck-new`);
   const discard = (): Promise<void> => unlink(temporaryPath).catch(() => undefined);
-  const old = await stat(target).catch(() => null);
+  const old = await stat(model).catch(() => null);
   const warnings: string[] = [];
   await discard();
   const file = await open(temporaryPath, "wx", 0o600);
   try {
     await file.writeFile(encodeFile(text));
-    if (old !== null) warnings.push(...(await copyOwner(target, old, file)));
-    if (old?.isFile() === true && !isPrivate) warnings.push(...(await copyExtendedAttributes(target, file)));
+    if (old !== null) warnings.push(...(await copyOwner(model, old, file)));
+    if (old?.isFile() === true && !isPrivate) warnings.push(...(await copyExtendedAttributes(model, file)));
     await file.chmod(old === null ? modeWhenNew : old.mode & 0o7777);
     await file.sync();
   } catch (thrown) {

@@ -1,5 +1,6 @@
 import { generationOf, withMarker } from "../../common/model/generation.js";
 import type { ApplyJob, ApplyTools, AttemptResult } from "./apply-job.js";
+import { isForeignFile } from "./takeover.js";
 import { updateProxy } from "./update-proxy.js";
 import { checksumOf, toDesiredFile } from "./desired-file.js";
 
@@ -23,7 +24,7 @@ export async function updateServersOnly(
   // A proxy that started after we wrote its first file has no recorded reload, but that file passed validation.
   const firstFile = stored.validated === "" ? null : onDisk;
   const lastGood = isLoaded ? onDisk : ((await store.loadLastGood()) ?? firstFile);
-  if (lastGood === null) return result;
+  if (lastGood === null || isForeignFile(lastGood, proxy)) return result;
   const unmarked = withServers(lastGood, job.desired.text);
   const generation = generationOf(proxy.asRendered(unmarked));
   const serverUpdate = await updateProxy(tools, {

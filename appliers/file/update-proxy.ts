@@ -10,7 +10,9 @@ import type { ApplyJob, ApplyTools, AttemptResult } from "./apply-job.js";
 import { isRunningStructure, parseDiskState } from "./disk-state.js";
 import { canQuery } from "./driver.js";
 import type { RuntimeStatus, SocketOutage, Validation } from "./driver.js";
+import { pathsOf } from "./managed-files.js";
 import { reloadAndVerify } from "./reload.js";
+import { isForeignFile, keepOriginals } from "./takeover.js";
 
 /** Well above the validation time of the largest known file (10,000 servers: 1.1 s). */
 const SLOW_VALIDATION_MS = 5_000;
@@ -21,7 +23,8 @@ export async function updateProxy(tools: ApplyTools, job: ApplyJob): Promise<Att
   const { proxy, target, store } = tools;
   const { bundle, stored, onDisk, desired } = job;
   const disk = onDisk === null ? null : parseDiskState(onDisk, desired.owned, stored, proxy);
-  const before = disk?.servers ?? [];
+  // The servers of a hand-written file must keep their traffic, because the proxy may yet reject the new file.
+  const before = desired.owned === "all" && isForeignFile(onDisk, proxy) ? [] : (disk?.servers ?? []);
 
   const status = await proxy.link.reconcile(desired.parsed.servers, before);
   const isCurrent =
@@ -51,6 +54,11 @@ export async function updateProxy(tools: ApplyTools, job: ApplyJob): Promise<Att
       };
     }
     ({ warnings, validated } = written);
+  } else if (bundle.mustReload === true) {
+    // The validator names the cause, such as a bad certificate. A failed reload shows only after a timeout.
+    const validation = await proxy.certificates?.validate(job.signal);
+    if (validation?.kind === "invalid")
+      return { ...refusedResult(validation.problem), appliedGeneration: bundle.generation };
   }
   if (isCurrent) {
     await Promise.all([storeLoaded(tools, job, validated, status), store.saveLastGood(desired.text)]);
@@ -107,8 +115,10 @@ async function writeIfValid(tools: ApplyTools, job: ApplyJob, isCurrent: boolean
       await staged.discard();
       return { kind: "refused", problem: `Applying generation ${bundle.generation} was cancelled` };
     }
+    await keepOriginals(tools, job);
     await store.save({
       ...stored,
+      written: [...pathsOf(target)],
       fencing: bundle.fencing,
       validated: key,
       adopted: adoptedOf(job),

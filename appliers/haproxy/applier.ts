@@ -1,12 +1,16 @@
+import { GENERATION_VARIABLE } from "../../common/model/generation.js";
+import { withoutKept } from "../file/takeover.js";
 import { createFileApplier } from "../file/applier.js";
 import type { ProxyDriver } from "../file/driver.js";
 import { reloadByProcess } from "../reload-by-process.js";
 import { replaceServerLines } from "../replace-server-lines.js";
 import type { Applier, ApplierOptions } from "../applier.js";
 import { runtimeChannelOf } from "./cli.js";
-import { bindEndpointsOf, parseHaproxyConfig } from "./config-parser.js";
+import { bindEndpointsOf, haproxyTlsFilesOf, parseHaproxyConfig } from "./config-parser.js";
 import { createDrainCounter } from "./draining.js";
-import { reloadByMaster } from "./master-reload.js";
+import { excludedServers } from "./excluded-servers.js";
+import { failedReloads, reloadByMaster } from "./master-reload.js";
+import { privilegeLinesOf, withPrivileges } from "./privileges.js";
 import { haproxyProcesses, findNewestWorker } from "./processes.js";
 import { createProxyLink } from "./proxy-link.js";
 import { RejectedServers, uncommentRejected } from "./rejected-servers.js";
@@ -36,10 +40,14 @@ export function haproxyDriver({ target, clock }: Pick<ApplierOptions, "target" |
     link,
     processes: haproxyProcesses(reload),
     read: parseHaproxyConfig,
-    forHost: (text) => withStatsSocket(rejected.commentOut(text), target.statsSocket),
-    asRendered: (text) => withoutStatsSocket(uncommentRejected(text)),
+    forHost: (text, kept = []) =>
+      withPrivileges(withStatsSocket(rejected.commentOut(text), target.statsSocket), kept),
+    isGenerated: (text) => text.includes(`setenv ${GENERATION_VARIABLE} `),
+    linesToKeep: privilegeLinesOf,
+    asRendered: (text) => withoutStatsSocket(uncommentRejected(withoutKept(text))),
     canRetry: () => rejected.hasNewRejections,
-    beginUpdate: () => rejected.forgetIfExpired(),
+    beginUpdate: (isForced) => rejected.forgetIfExpired(isForced),
+    omissions: { describe: () => rejected.omitted, isRetryDue: (onDisk) => rejected.isRetryDue(onDisk) },
     warnings: () => rejected.warnings,
     withServers: (lastGood, wanted) => replaceServerLines(lastGood, wanted, BACKEND),
     validate: async (temporaryPath, signal) =>
@@ -50,6 +58,15 @@ export function haproxyDriver({ target, clock }: Pick<ApplierOptions, "target" |
         worker: await link.worker(),
         signal,
       }),
+    certificates: {
+      filesOf: haproxyTlsFilesOf,
+      validate: async (signal) =>
+        validateHaproxyConfig({ ...target, temporaryPath: target.path, worker: await link.worker(), signal }),
+    },
+    faultChecks: [
+      ...(channel === null ? [] : [() => excludedServers(channel, target.path)]),
+      ...(reload.kind === "master" ? [() => failedReloads(reload.socket)] : []),
+    ],
     endpoints: bindEndpointsOf,
     traffic: channel === null ? null : () => queryTraffic(channel),
     unreachableServers: channel === null ? null : createUnreachableCheck(channel, clock),

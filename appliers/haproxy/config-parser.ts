@@ -6,12 +6,14 @@
  * disk has the previous servers. State files store the structure hash, so its input must not change.
  */
 import { createHash } from "node:crypto";
+import { resolve } from "node:path";
 
 import { GENERATION_VARIABLE } from "../../common/model/generation.js";
+import { haproxyWords } from "../../common/text/haproxy-quote.js";
 import type { ParsedProxyConfig, Endpoint, OwnedServer } from "../file/driver.js";
 import { isHeaderLine, readMarker } from "../file/marker-block.js";
 
-const SECTIONS = new Set(
+export const HAPROXY_SECTIONS = new Set(
   (
     "global defaults frontend backend listen peers resolvers mailers userlist cache program http-errors " +
     "ring fcgi-app log-forward crt-store traces"
@@ -32,7 +34,7 @@ export function parseHaproxyConfig(text: string, owned: "all" | "markers"): Pars
     const marker = owned === "markers" ? readMarker(line) : null;
     if (marker !== null) isInBlock = marker.kind === "open";
     const word = firstWord(line);
-    if (SECTIONS.has(word)) section = word === "backend" || word === "listen" ? nameOf(line) : "";
+    if (HAPROXY_SECTIONS.has(word)) section = word === "backend" || word === "listen" ? nameOf(line) : "";
 
     const isManaged = owned === "all" || isInBlock;
     if (word === "server" && isManaged) {
@@ -72,9 +74,11 @@ function parseServerLine(line: string, backend: string): readonly [OwnedServer, 
   const structuralPart: string[] = [];
   for (let at = 0; at < words.length; at++) {
     const word = words[at] ?? "";
-    if (at > 2 && word === "weight") {
+    // Both directly follow the address. Later, these words are values, as in `cookie disabled`.
+    const isKeyword = structuralPart.length === 3;
+    if (isKeyword && word === "weight") {
       weight = Number(words[++at]);
-    } else if (at > 2 && word === "disabled") {
+    } else if (isKeyword && word === "disabled") {
       isDisabled = true;
     } else {
       structuralPart.push(at === 2 ? word.replace(IP, "ip") : word);
@@ -111,4 +115,17 @@ function endpointOf(address: string): Endpoint | null {
   if (match === null || port < 1 || port > 65_535) return null;
   const host = (match[1] ?? "").replace(/^\[|\]$/g, "");
   return { host: host === "" || host === "*" ? "0.0.0.0" : host, port };
+}
+
+/** The files that the TLS parameters name. HAProxy looks for a certificate's key in `FILE.key`, too. */
+export function haproxyTlsFilesOf(text: string): readonly string[] {
+  const words = text
+    .split("\n")
+    .filter((line) => /crt|-file/.test(line))
+    .flatMap(haproxyWords);
+  const valuesOf = (...keywords: string[]): string[] =>
+    words.filter((_, at) => keywords.includes(words[at - 1] ?? ""));
+  const [base = ""] = valuesOf("crt-base");
+  const certificates = valuesOf("crt").flatMap((file) => [resolve(base, file), resolve(base, `${file}.key`)]);
+  return [...certificates, ...valuesOf("crt-list", "ca-file", "crl-file")];
 }

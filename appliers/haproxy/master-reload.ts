@@ -91,6 +91,15 @@ function showProcWithRetry(socket: string, clock: Clock, signal: AbortSignal): P
   });
 }
 
+/** Reports a failed reload, also one that another program requested. @throws ClusterduckError UNREACHABLE or TIMED_OUT. */
+export async function failedReloads(socket: string): Promise<readonly string[]> {
+  return ((await showProc(socket)).failed ?? 0) === 0
+    ? []
+    : [
+        "HAProxy's last reload failed, so it keeps its previous configuration and certificates; see its log for the reason",
+      ];
+}
+
 async function showProc(socket: string): Promise<MasterStatus> {
   return parseShowProc(await queryHaproxy(socket, "show proc"));
 }

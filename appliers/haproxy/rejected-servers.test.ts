@@ -69,3 +69,21 @@ backend web
   );
   assert.match(rejected.warnings.join(), /^server a is omitted.*unable to find required resolvers 'nobody'$/);
 });
+
+test("a rejected parameter that may be a label is dropped, and any other omits its server", () => {
+  const rejected = new RejectedServers(new VirtualClock());
+  const text =
+    "backend w\n  server a a:1 weight 2 ssl source git # x\n  server b b:1 source 10.0.0.1:x\n  server c c:1 proto h1\n";
+  rejected.commentOut(text);
+
+  rejected.recordAlerts(
+    text,
+    `[ALERT] (7) : config : [/h.cfg:2] : 'server w/a' : \n  'source git' : invalid address
+[ALERT] (7) : config : [/h.cfg:3] : 'server w/b' : \n  'source 10.0.0.1:x' : invalid character
+[ALERT] (7) : config : proxy 'w' : MUX protocol 'h1' is not usable for server 'c' at [/h.cfg:4].`,
+  );
+
+  assert.match(rejected.commentOut(text), /^ {2}server a a:1 weight 2 ssl # x/m);
+  assert.equal(uncommentRejected(rejected.commentOut(text)), text);
+  assert.match(rejected.omitted.join(), /^server b is omitted.*invalid character,server c is omitted.*MUX/);
+});

@@ -6,7 +6,7 @@ import { GENERATION_VARIABLE } from "../../common/model/generation.js";
  * change needs a reload. Released versions wrote this comment to disk, so its text must not change.
  */
 const HOST_MARK = "# of this host: proxies.stats_socket";
-const HOST_LINE = new RegExp(`^.* ${HOST_MARK}\\n`, "m");
+const HOST_LINE = new RegExp(`^[ \\t]*stats socket .* ${HOST_MARK}\\n`, "m");
 const GENERATION_LINE = new RegExp(`^([ \\t]*)setenv ${GENERATION_VARIABLE} .*\\n`, "m");
 
 export function withStatsSocket(text: string, socket: string | null): string {

@@ -4,6 +4,8 @@ import { resolve } from "node:path";
 
 import { runCommand } from "../../common/process/run-command.js";
 import { hasCode } from "../../common/errors.js";
+import { haproxyWords } from "../../common/text/haproxy-quote.js";
+import { readOrEmpty } from "../file/process-table.js";
 import { invalid, type Validation } from "../file/driver.js";
 import { interruptedValidation, outputSuffix, validateTimeoutOf } from "../file/user-command.js";
 import type { RejectedServers } from "./rejected-servers.js";
@@ -30,7 +32,7 @@ export async function validateHaproxyConfig(options: {
   /** The running worker as reported by the runtime API. Null if unknown. */
   readonly worker: string | null;
   /** Receives the servers that the validator rejects. */
-  readonly rejected: RejectedServers;
+  readonly rejected?: RejectedServers;
   readonly signal: AbortSignal;
 }): Promise<Validation> {
   const { program, temporaryPath, path, extraFiles, worker, rejected, signal } = options;
@@ -55,8 +57,12 @@ export async function validateHaproxyConfig(options: {
   const relevant = outcome.output
     .split("\n")
     .filter((line) => line.includes(`[${temporaryPath}:`) || !LOCATION.test(line));
-  rejected.recordAlerts(await readFile(temporaryPath, "utf8").catch(() => ""), relevant.join("\n"));
-  const output = outcome.output.replaceAll(temporaryPath, path);
+  // Some alerts are not fatal.
+  if (outcome.kind === "exited" && outcome.code !== 0) {
+    const running = worker === null ? "" : await readOrEmpty(path);
+    rejected?.recordAlerts(await readOrEmpty(temporaryPath), relevant.join("\n"), running);
+  }
+  const output = outcome.output.replaceAll(temporaryPath, () => path);
   switch (outcome.kind) {
     case "exited":
       if (outcome.code === 0) return { kind: "valid", warnings: linesOf(output, "[WARNING]") };
@@ -76,8 +82,9 @@ export async function validateHaproxyConfig(options: {
 async function chrootProblem(files: readonly string[], folder: string): Promise<string> {
   for (const file of files) {
     const text = await readFile(file, "utf8").catch(() => "");
-    const chroot = /^[ \t]*chroot[ \t]+"?([^\s"#$]+)"?[ \t]*(?:#.*)?$/m.exec(text)?.[1];
-    if (chroot === undefined) continue;
+    const [, chroot] = haproxyWords(/^[ \t]*chroot[ \t].*/m.exec(text)?.[0] ?? "");
+    // Only HAProxy can evaluate variables and conditionals.
+    if (chroot === undefined || chroot.includes("$") || /^[ \t]*\.if\s/m.test(text)) continue;
     const stats = await stat(resolve(folder, chroot)).catch((thrown: unknown) => thrown);
     const isMissing = hasCode(stats, "ENOENT") || (stats instanceof Stats && !stats.isDirectory());
     if (isMissing)

@@ -1,3 +1,6 @@
+import { dirname, resolve } from "node:path";
+
+import { directivesOf } from "../../common/config/nginx-directives.js";
 import type { ProxyTargetConfig } from "../../common/config/model.js";
 import type { Applier, ApplierOptions } from "../applier.js";
 import { createFileApplier } from "../file/applier.js";
@@ -14,7 +17,7 @@ import { reloadByProcess } from "../reload-by-process.js";
 import { replaceServerLines } from "../replace-server-lines.js";
 import { validateStagedFile, validateIncludedFile } from "./validate.js";
 import { HalfClose } from "./half-close.js";
-import { hostLines } from "./host-lines.js";
+import { hostLines, processLinesOf } from "./host-lines.js";
 import { findUnresolved, readDnsError, restoreNames, disableNames } from "./host-names.js";
 import { checkNginxAlive, createProcessLink, notRunningError } from "./process-link.js";
 
@@ -47,7 +50,9 @@ function driverOf(options: ApplierOptions, unresolved: () => ReadonlySet<string>
     kind: "nginx",
     link: createProcessLink(options),
     read: parseConfig,
-    forHost: (text) => halfClose.forHost(lines.forHost(disableNames(text, unresolved()))),
+    forHost: (text, kept) => halfClose.forHost(lines.forHost(disableNames(text, unresolved()), kept)),
+    isGenerated: (text) => /^# (nginx configuration|Upstreams) of clusterduck's balancer /m.test(text),
+    linesToKeep: (text) => processLinesOf(text, target),
     asRendered: (text) => lines.asRendered(halfClose.asRendered(restoreNames(text))),
     canRetry: () => halfClose.needsRetry,
     withServers: (good, wanted) => replaceServerLines(good, wanted, UPSTREAM),
@@ -55,6 +60,18 @@ function driverOf(options: ApplierOptions, unresolved: () => ReadonlySet<string>
       const validation = await validateStagedFile(target, temporaryPath, signal);
       halfClose.learnFrom(validation);
       return validation;
+    },
+    certificates: {
+      filesOf: (text) =>
+        directivesOf([text]).flatMap(([name = "", file = ""]) =>
+          /_certificate(_key)?$/.test(name)
+            ? resolve(dirname(target.extraFiles[0] ?? target.path), file)
+            : [],
+        ),
+      validate: async (signal) => {
+        const main = await validateStagedFile(target, target.path, signal);
+        return main.kind === "invalid" ? main : validateIncludedFile(target);
+      },
     },
     endpoints: listenEndpointsOf,
     // nginx has no error counters, and counts connections only if configured to, so only check that it is alive.

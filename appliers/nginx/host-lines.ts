@@ -1,14 +1,18 @@
 import { basename, dirname, join } from "node:path";
 
+import { directivesOf } from "../../common/config/nginx-directives.js";
 import type { ProxyTargetConfig } from "../../common/config/model.js";
+import { nginxQuote } from "../../common/text/nginx-quote.js";
 import type { ProxyDriver } from "../file/driver.js";
+import { markKept, withoutKept } from "../file/takeover.js";
+import { includedDirectives } from "./included-files.js";
 import { applyIncludeOverrides, revertIncludeOverrides } from "./include-overrides.js";
 
 /* Adapts a rendered nginx main file to its host: the pid file, temporary paths, and what included files override. */
 
 /** Parsed back from files that released versions wrote, so the text must not change. */
 const HOST_MARK = "# of this host";
-const HOST_LINE = new RegExp(`^.* ${HOST_MARK}\\n`, "gm");
+const HOST_LINE = new RegExp(`^(?:pid|  client_body_temp_path) .* ${HOST_MARK}\\n`, "gm");
 const TEMP_PATH_PREFIXES = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
 
 /** Only a main configuration file has an `events` block. */
@@ -21,8 +25,9 @@ export function hostLines({
   reload,
 }: Pick<ProxyTargetConfig, "path" | "reload">): Pick<ProxyDriver, "forHost" | "asRendered"> {
   return {
-    forHost: (text) => {
-      if (!isNginxMainFile(text)) return text;
+    forHost: (rendered, kept = []) => {
+      if (!isNginxMainFile(rendered)) return rendered;
+      const text = markKept(missingIn(rendered, kept)) + rendered;
       // nginx's compiled-in default paths are writable only by root.
       const isRoot = process.getuid?.() === 0;
       const pidFile = reload.kind === "pidFile" ? reload.path : isRoot ? null : `${path}.pid`;
@@ -34,8 +39,24 @@ export function hostLines({
         isRoot ? line : `${line}  ${folders} ${HOST_MARK}\n`,
       );
     },
-    asRendered: (text) => revertIncludeOverrides(text.replace(HOST_LINE, "")),
+    asRendered: (text) => revertIncludeOverrides(withoutKept(text).replace(HOST_LINE, "")),
   };
+}
+
+/** The `user` of a hand-written main file, and its `pid` if a reload command may depend on it. */
+export function processLinesOf(
+  text: string,
+  { path, reload }: Pick<ProxyTargetConfig, "path" | "reload">,
+): readonly string[] {
+  return [...directivesOf([text], 0), ...(includedDirectives([text], dirname(path), 0) ?? [])]
+    .filter(([name]) => name === "user" || (name === "pid" && reload.kind === "command"))
+    .map((words) => `${words.map(nginxQuote).join(" ")};`);
+}
+
+/** The lines whose directive the text does not have. */
+function missingIn(text: string, lines: readonly string[]): readonly string[] {
+  const own = lines.length === 0 ? [] : directivesOf([text], 0);
+  return lines.filter((line) => !own.some(([name]) => line.startsWith(`${name} `)));
 }
 
 function quoted(path: string): string {

@@ -13,6 +13,8 @@ import { hasCode } from "../../common/errors.js";
 
 /** Parsed back from files that released versions wrote, so the text must not change. */
 const PLACEHOLDER = "server 127.0.0.1:1 down; # unknown to this host: ";
+/** A node's comment may contain the same text. */
+const PLACED = new RegExp(`${PLACEHOLDER}(?<=^[ \\t]*${PLACEHOLDER})`, "gm");
 const SERVER = /^([ \t]*)(server ([A-Za-z0-9_][\w.-]*):\d+[ ;].*)$/gm;
 const TIMEOUT_MS = 2_000;
 
@@ -40,13 +42,13 @@ export function disableNames(text: string, unresolved: ReadonlySet<string>): str
 }
 
 export function restoreNames(text: string): string {
-  return text.replaceAll(PLACEHOLDER, "");
+  return text.replaceAll(PLACED, "");
 }
 
 /** An error that lists the commented-out servers of a file, or empty. */
 export async function readDnsError(path: string): Promise<string> {
   const text = await readFile(path, "utf8").catch(() => "");
-  const servers = text.split(PLACEHOLDER).slice(1);
+  const servers = text.split(PLACED).slice(1);
   if (servers.length === 0) return "";
   const names = servers.slice(0, 3).map((rest) => /^server ([^ ;]+)/.exec(rest)?.[1]);
   return `nginx is running without ${names.join(", ")}${servers.length > 3 ? ", …" : ""}: host name not found on this host`;

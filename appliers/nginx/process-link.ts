@@ -1,6 +1,7 @@
 import { readFile, readlink, realpath, stat } from "node:fs/promises";
 import { resolve } from "node:path";
 
+import { directivesOf } from "../../common/config/nginx-directives.js";
 import { identifyProcess } from "../../common/process/processes.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { runCommand } from "../../common/process/run-command.js";
@@ -95,9 +96,8 @@ async function findMaster(target: PidSource): Promise<{ pidFile: string; master:
 async function findPidFile({ reload, path, extraFiles }: PidSource): Promise<string> {
   if (reload.kind === "pidFile") return reload.path;
   const text = await readFile(extraFiles[0] ?? path, "utf8").catch(() => "");
-  const [, doubleQuoted, singleQuoted, bare] =
-    /^[ \t]*pid\s+(?:"([^"\n]+)"|'([^'\n]+)'|([^\s"';]+))/m.exec(text) ?? [];
-  return doubleQuoted ?? singleQuoted ?? bare ?? DEFAULT_PID_FILE;
+  const [directive] = directivesOf([/^[ \t]*pid\s[^;]*;.*/m.exec(text)?.[0] ?? ""]);
+  return directive?.[1] ?? DEFAULT_PID_FILE;
 }
 
 /** The master's title joins its arguments without quotes, so a value extends to the next option. */

@@ -5,6 +5,8 @@ import { createFileApplier } from "../file/applier.js";
 import { invalid, type RuntimeStatus } from "../file/driver.js";
 import { reloadByProcess } from "../reload-by-process.js";
 import { runUserCommand, validateTimeoutOf } from "../file/user-command.js";
+import { pathsOf } from "../file/managed-files.js";
+import { droppedPrivileges } from "./dropped-privileges.js";
 import { withModule } from "./module-applier.js";
 
 const UNKNOWN: RuntimeStatus = {
@@ -44,6 +46,7 @@ export function createTemplateApplier(options: ApplierOptions): Applier {
       },
       endpoints: () => [],
       traffic: null,
+      faultChecks: pathsOf(options.target).map((path) => () => droppedPrivileges(path)),
       reload: async (context) => {
         if (reload.kind === "master") return { kind: "skipped" };
         const outcome = await reloadByProcess("template", reload, context);

@@ -32,7 +32,7 @@ export function directivesOf(lines: readonly string[], depthMax = Infinity): rea
     if (token === "}") depth--;
     if (/^[;{}]$/.test(token)) directives.push([]);
     else if (depth <= depthMax && !token.startsWith("#"))
-      directives.at(-1)?.push(token.replace(/^(["'])(.*)\1$/, "$2"));
+      directives.at(-1)?.push(token.replace(/^(["'])(.*)\1$/, "$2").replaceAll(/\\(["'\\])/g, "$1"));
   }
   return directives;
 }

@@ -50,6 +50,8 @@ export type ProxyHealth = {
   readonly problem: string;
   /** The servers in use that do not respond to the proxy, by its own names for them. */
   readonly unanswered: readonly string[];
+  /** What the proxy has refused or does not use, although it runs the wanted generation. These cause no rollback. */
+  readonly faults?: readonly string[];
   /** When an unresponsive proxy last responded, in monotonic time. Null if it responds or cannot be queried. */
   readonly silentSinceMs: number | null;
   /** Request counters since the proxy's workers started. Null if unknown. */

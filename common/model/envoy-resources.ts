@@ -65,3 +65,12 @@ function format(value: JsonValue, indent: string): string {
 
 /** The static cluster through which a bootstrap file reaches the coordinators. Envoy ignores xDS clusters of that name. */
 export const COORDINATORS_CLUSTER = "clusterduck";
+
+/**
+ * Makes Envoy read the files of an SDS secret again. It acknowledges a secret that equals the last one without reading
+ * them, even if it rejected that one. So this sets a new password, which has no effect on an unencrypted key.
+ */
+export function withSecretNonce(secret: JsonObject, nonce: string): JsonObject {
+  const certificate = secret["tls_certificate"] as JsonObject;
+  return { ...secret, tls_certificate: { ...certificate, password: { inline_string: nonce } } };
+}

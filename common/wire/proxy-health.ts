@@ -11,13 +11,14 @@ import { mapValues } from "../map-values.js";
 /** Encodes a proxy's health, with timestamps as ages. @param nowMs Monotonic time. */
 export function proxyHealthToWire(
   balancer: string,
-  { problem, unanswered, silentSinceMs, connections, traffic, leaving }: ProxyHealth,
+  { problem, unanswered, faults, silentSinceMs, connections, traffic, leaving }: ProxyHealth,
   nowMs: number,
 ): MessageInitShape<typeof ProxyHealthSchema> {
   return {
     balancer,
     problem,
     unanswered: [...unanswered],
+    faults: [...(faults ?? [])],
     silentMs: silentSinceMs === null ? 0 : nowMs - silentSinceMs,
     ...(connections === null ? {} : { connections: toUint64(connections) }),
     ...(leaving === undefined
@@ -40,11 +41,12 @@ export function proxyHealthsFromWire(
   nowMs: number,
 ): ReadonlyMap<string, ProxyHealth> {
   return new Map(
-    wire.map(({ balancer, problem, unanswered, silentMs, connections, traffic, leaving }) => [
+    wire.map(({ balancer, problem, unanswered, faults, silentMs, connections, traffic, leaving }) => [
       fromName(balancer, "a proxy's balancer"),
       {
         problem: fromText(problem),
         unanswered: fromTexts(unanswered),
+        ...(faults.length === 0 ? {} : { faults: fromTexts(faults) }),
         silentSinceMs:
           silentMs === 0 ? null : nowMs - fromDuration(silentMs, "the time since a proxy responded"),
         connections: connections === undefined ? null : fromUint64(connections, "a proxy's connections"),

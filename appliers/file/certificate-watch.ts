@@ -1,0 +1,60 @@
+import { stat } from "node:fs/promises";
+
+import type { ApplierOptions } from "../applier.js";
+import type { ProxyDriver } from "./driver.js";
+import { readOrEmpty } from "./process-table.js";
+
+/** The fix may be in a file that is not watched, so a failed validation is repeated. */
+const RECHECK_MS = 30_000;
+
+/**
+ * Returns a check that validates the installed configuration again when one of its TLS files changes. A renewal
+ * changes no generation, and the proxy serves the old certificate until it expires or a restart fails.
+ */
+export function createCertificateWatch(
+  { certificates }: Pick<ProxyDriver, "certificates">,
+  { target, clock }: Pick<ApplierOptions, "target" | "clock">,
+): () => Promise<readonly string[]> {
+  const configs = [target.path, ...target.extraFiles];
+  let listed = { stamp: "", files: [] as readonly string[] };
+  let checked = { stamp: "", atMs: 0, faults: [] as readonly string[] };
+  let polled = "";
+  let isValidating = false;
+
+  async function validate(stamp: string): Promise<void> {
+    isValidating = true;
+    const result = await certificates?.validate(new AbortController().signal).catch(() => null);
+    const faults =
+      result?.kind === "invalid"
+        ? [`The proxy cannot reload or restart with the files on disk: ${result.problem}`]
+        : [];
+    checked = { stamp, atMs: clock.monotonicMs(), faults };
+    isValidating = false;
+  }
+
+  return async () => {
+    if (certificates === undefined) return [];
+    const configStamp = await stampOf(configs);
+    if (configStamp !== listed.stamp) {
+      const texts = await Promise.all(configs.map(readOrEmpty));
+      listed = {
+        stamp: configStamp,
+        files: texts[0] === "" ? [] : [...new Set(texts.flatMap(certificates.filesOf))],
+      };
+    }
+    if (listed.files.length === 0) return [];
+    const stamp = await stampOf(listed.files);
+    const isDue =
+      stamp !== checked.stamp ||
+      (checked.faults.length > 0 && clock.monotonicMs() - checked.atMs >= RECHECK_MS);
+    // A renewal writes in several steps, so the files must be unchanged for one poll. A slow validator delays no poll.
+    if (isDue && stamp === polled && !isValidating) void validate(stamp);
+    polled = stamp;
+    return stamp === checked.stamp ? checked.faults : [];
+  };
+}
+
+async function stampOf(files: readonly string[]): Promise<string> {
+  const stats = await Promise.all(files.map((file) => stat(file).catch(() => null)));
+  return stats.map((each) => `${each?.ino} ${each?.size} ${each?.ctimeMs}`).join();
+}
