@@ -45,7 +45,7 @@ test("parseBind() rejects invalid and HAProxy-only syntax with a reason", () => 
     [":80 interface eth0", /has the parameter "interface", which only HAProxy supports/],
     [":443 ssl", /needs both "ssl" and "crt FILE"/],
     [":443 crt /x.pem", /needs both/],
-    [":443 ssl crt /a;b.pem", /has an invalid certificate path/],
+    [":443 ssl crt /a\u0085b.pem", /has an invalid certificate path/],
     [":443 ssl crt /a.pem crt /b.pem", /has two certificates/],
     ...["", "80", ":0", ":70000", ":80-90", "host.example:80", "fd@3", "ipv4@[::1]:80", ":80;evil"].map(
       (text) => [text, /is not a valid listen address/] as const,

@@ -1,5 +1,7 @@
 import ipaddr from "ipaddr.js";
 
+import { haproxyWords } from "../text/haproxy-quote.js";
+
 /** Listener settings, parsed from HAProxy's `bind` syntax for use by other proxy types. */
 export type Bind = {
   readonly endpoints: readonly BindAddress[];
@@ -31,11 +33,11 @@ const IGNORED_PARAMETERS: ReadonlyMap<string, number> = new Map([
   ["defer-accept", 0],
 ]);
 
-export const CERTIFICATE_PATH = /^\/[A-Za-z0-9_.@+\-/]+$/;
+export const CERTIFICATE_PATH = /^\/[^\u0000-\u001f\u007f-\u009f\u2028\u2029]+$/;
 
 /** Parses `:80`, `*:443 ssl crt /site.pem alpn h2,http/1.1`, `[::1]:80,10.0.0.1:80` or `unix@/run/x.sock`. */
 export function parseBind(text: string): BindParseResult {
-  const [addressList = "", ...words] = text.trim().split(/\s+/);
+  const [addressList = "", ...words] = haproxyWords(text);
   const options = { isTls: false, certificate: "", hasHttp2: false, isBehindProxy: false, isIpv6Only: false };
   for (let word = words.shift(); word !== undefined; word = words.shift()) {
     if (word === "ssl") options.isTls = true;
@@ -54,9 +56,7 @@ export function parseBind(text: string): BindParseResult {
   const { isTls, certificate, hasHttp2, isBehindProxy, isIpv6Only } = options;
   if (isTls !== (certificate !== "")) return invalid('needs both "ssl" and "crt FILE" for TLS');
   if (isTls && !CERTIFICATE_PATH.test(certificate))
-    return invalid(
-      "has an invalid certificate path: use an absolute path with letters, digits, _ . @ + - and /",
-    );
+    return invalid("has an invalid certificate path: use an absolute path without control characters");
   const endpoints: BindAddress[] = [];
   for (const address of addressList.split(",")) {
     const endpoint = parseBindAddress(address, isIpv6Only);

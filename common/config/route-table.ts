@@ -1,5 +1,6 @@
 /** Defines what a frontend's routes mean. The renderers only translate the table that this module builds. */
 import { compareText } from "../text/compare-text.js";
+import { haproxyQuote, haproxyWords } from "../text/haproxy-quote.js";
 import type { BalancerConfig, FrontendConfig, RouteConfig } from "./model.js";
 
 /** A route in normal form. A request takes the first row that matches both its host and its path. */
@@ -99,9 +100,18 @@ export function effectiveBindsOf({
   const [first] = certificates;
   if (first === undefined) return bind;
   const marked = bind.some(isTlsBind) ? bind : bind.map((text) => `${text} ssl`);
-  return marked.map((text) => (isTlsBind(text) ? `${text} crt ${first.file}` : text));
+  return marked.map((text) => (isTlsBind(text) ? `${text} crt ${haproxyQuote(first.file)}` : text));
 }
 
 export function isTlsBind(text: string): boolean {
   return /\sssl(\s|$)/.test(text);
+}
+
+/** The certificate files of a frontend, from `certificates` or from its binds. */
+export function certificateFilesOf({
+  bind,
+  certificates = [],
+}: Parameters<typeof effectiveBindsOf>[0]): readonly string[] {
+  const words = bind.flatMap(haproxyWords);
+  return [...certificates.map(({ file }) => file), ...words.filter((_, at) => words[at - 1] === "crt")];
 }

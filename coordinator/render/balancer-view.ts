@@ -26,6 +26,8 @@ export type BalancerView = {
   readonly hasLegacyComments?: true;
   /** Likewise below feature level `alignedProxies`: directives that older coordinators lack are omitted. */
   readonly hasLegacySettings?: true;
+  /** Likewise below `quotedPaths`: paths that need quotes are ignored, and nginx may pick a backup that is down. */
+  readonly hasLegacyAttributes?: true;
   /** Likewise below feature level `alignedProtocols`. */
   readonly hasLegacyProtocols?: true;
 };
@@ -118,6 +120,7 @@ export function balancerView(state: StateView, balancer: BalancerConfig): Balanc
     clusters: clusterSlices,
     missing,
     ...(!allows(state, "rewordedComments") && { hasLegacyComments: true }),
+    ...(!allows(state, "quotedPaths") && { hasLegacyAttributes: true }),
     ...(!allows(state, "alignedProxies") && { hasLegacySettings: true }),
     ...(!allows(state, "alignedProtocols") && { hasLegacyProtocols: true }),
   };

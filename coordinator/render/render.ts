@@ -17,5 +17,12 @@ const RENDERERS: Readonly<Record<ProxyType, (view: BalancerView) => Rendering>> 
 
 /** Renders a load balancer. `settings` may differ from those in the state, for example during a rollout. */
 export function renderBalancer(state: StateView, settings: BalancerConfig): Rendering {
-  return RENDERERS[settings.type](balancerView(state, settings));
+  const view = balancerView(state, settings);
+  const rendering = RENDERERS[settings.type](view);
+  if (rendering.kind === "refused" || rendering.warnings.length === 0) return rendering;
+  const used = new Set([...rendering.routable].map((key) => key.slice(key.indexOf("/") + 1)));
+  const omitted = view.clusters.flatMap(({ nodes }) =>
+    nodes.filter(({ place, addr }) => place === "in" && !used.has(addr)),
+  );
+  return { ...rendering, omitted: [...new Set(omitted.map(({ addr }) => addr))] };
 }

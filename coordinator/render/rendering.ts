@@ -10,6 +10,8 @@ export type Rendering =
       readonly files: readonly RenderedFile[];
       /** `cluster/addr` of every node that gets new traffic. Losing one makes a delivery urgent. */
       readonly routable: ReadonlySet<string>;
+      /** The addresses in rotation that this type of proxy cannot use. `warnings` has the reasons. */
+      readonly omitted?: readonly string[];
       /** What was omitted, and why. */
       readonly warnings: readonly string[];
     }

@@ -4,7 +4,7 @@ import { parseBind } from "../bind.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
 import type { EnvoyConfig, ProxyType, ProxyTargetConfig, ReloadConfig } from "../model.js";
 import { PROXY_RULES } from "../proxy-rules.js";
-import { effectiveBindsOf } from "../route-table.js";
+import { certificateFilesOf, effectiveBindsOf } from "../route-table.js";
 import { frontendBind, frontendSchema, toFrontend } from "./frontend.js";
 import {
   TIMER,
@@ -307,6 +307,13 @@ function checkBalancer(value: BalancerInput, context: z.RefinementCtx): void {
       checkDirectives(["frontends", key, "options"], frontend.options);
     }
   }
+  const listeners =
+    value.type === "nginx" ? [{ bind: value.bind ?? [] }, ...Object.values(value.frontends)] : [];
+  for (const file of listeners.flatMap(certificateFilesOf).filter((each) => each.includes("$")))
+    report(
+      value.bind === undefined ? "frontends" : "bind",
+      `has the certificate ${JSON.stringify(file)}, but nginx reads "$" as a variable: use a symbolic link without it`,
+    );
   for (const [key, { certificates = [] }] of value.type === "haproxy" ? Object.entries(value.frontends) : [])
     if (certificates.length > HAPROXY_CERTIFICATES_MAX)
       report(

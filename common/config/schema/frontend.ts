@@ -61,10 +61,7 @@ const route = z.strictObject({
 
 const certificateFile = z
   .string()
-  .regex(
-    CERTIFICATE_PATH,
-    "is not a valid certificate path: use an absolute path with letters, digits, _ . @ + - and /",
-  )
+  .regex(CERTIFICATE_PATH, "is not a valid certificate path: use an absolute path without control characters")
   .describe("PEM file with the certificate, its chain and its key, on the proxy's host");
 
 const certificate = z.union(

@@ -1,5 +1,6 @@
 import type {
   ActionConfig,
+  BalancerConfig,
   CheckConfig,
   ProxyTargetConfig,
   ReplicatedConfig,
@@ -73,9 +74,23 @@ function gatedSettings(config: ReplicatedConfig): readonly GatedSetting[] {
       frontends.some(({ routes }) => routes?.some(({ stripPrefix }) => stripPrefix)),
       "strip_prefix in a route",
     ],
+    [
+      "quotedPaths",
+      Object.values(config.balancers).some(hasQuotedPath),
+      "spaces or special characters in a certificate's path",
+    ],
     ["checkedRoles", checks.some(hasRoleOptions), "roles, port or port_attribute in a health check"],
     ["triggerActions", triggerKeys.size > 0, `triggers with ${[...triggerKeys].join(", ")}`],
   ];
+}
+
+/** HAProxy gets a bind as the user wrote it, at every level. */
+function hasQuotedPath({ type, frontends }: BalancerConfig): boolean {
+  return Object.values(frontends).some(
+    ({ bind, certificates = [] }) =>
+      certificates.some(({ file }) => /[^\w.@+/-]/.test(file)) ||
+      (type !== "haproxy" && bind.some((text) => /\scrt\s+[\w.@+/-]*[^\s\w.@+/-]/.test(text))),
+  );
 }
 
 function hasRelaySettings(action: ActionConfig): boolean {

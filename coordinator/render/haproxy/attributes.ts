@@ -1,3 +1,5 @@
+import { CERTIFICATE_PATH } from "../../../common/config/bind.js";
+import { haproxyQuote } from "../../../common/text/haproxy-quote.js";
 import { booleanOf, integerOf } from "../attribute-values.js";
 import { isPlainToken } from "../text.js";
 
@@ -83,6 +85,8 @@ export const SERVER_PARAMETERS: ReadonlyMap<string, Parameter> = new Map<string,
   ["resolve-net", TOKEN],
 ]);
 
+const FILE_PARAMETERS = new Set(["ca-file", "crl-file", "crt"]);
+
 /** HAProxy's time format: `500`, `2s`, `1500ms`, `1m`. */
 const TIME_PATTERN = /^\d{1,9}(us|ms|s|m|h|d)?$/;
 
@@ -91,8 +95,12 @@ export type FormattedParameter =
   | { readonly kind: "absent" }
   | { readonly kind: "refused"; readonly expected: string };
 
-/** Formats one parameter, or returns what was expected if its value is invalid. */
-export function formatParameter(name: string, value: string | number | boolean): FormattedParameter {
+/** Formats one parameter, or returns what was expected if its value is invalid. `mayQuote` needs `quotedPaths`. */
+export function formatParameter(
+  name: string,
+  value: string | number | boolean,
+  mayQuote = true,
+): FormattedParameter {
   const parameter = SERVER_PARAMETERS.get(name);
   if (parameter === undefined) return { kind: "absent" };
   switch (parameter.kind) {
@@ -121,6 +129,8 @@ export function formatParameter(name: string, value: string | number | boolean):
     case "token":
       // `false` turns the parameter off, as in `cookie: false`. `true` is not a usable value.
       if (value === false) return { kind: "absent" };
+      if (mayQuote && FILE_PARAMETERS.has(name) && CERTIFICATE_PATH.test(String(value)))
+        return { kind: "written", text: `${name} ${haproxyQuote(String(value))}` };
       if (value === true || !isPlainToken(String(value))) {
         return { kind: "refused", expected: "text without spaces, quotes, # or $" };
       }

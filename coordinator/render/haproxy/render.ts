@@ -54,15 +54,23 @@ type Block = {
 };
 
 function serverLines(view: BalancerView, cluster: ClusterSlice, notes: RenderNotes): readonly string[] {
-  const { balancer, hasLegacySettings = false } = view;
+  const { balancer, hasLegacySettings = false, hasLegacyAttributes } = view;
   const { name, checkedTls, patienceMs } = cluster;
   const protocol = protocolOf(balancer, cluster.type);
-  const context = { cluster: name, balancer, protocol, checkedTls, hasLegacySettings, patienceMs };
+  const context = {
+    cluster: name,
+    balancer,
+    protocol,
+    checkedTls,
+    hasLegacySettings,
+    hasLegacyAttributes,
+    patienceMs,
+  };
   return renderNodes(
     cluster,
     {
       balancer,
-      variant: JSON.stringify([protocol, checkedTls, hasLegacySettings, patienceMs]),
+      variant: JSON.stringify([protocol, checkedTls, hasLegacySettings, hasLegacyAttributes, patienceMs]),
       make: (node, address, warn) => haproxyServerLine(node, address, context, warn),
     },
     notes,

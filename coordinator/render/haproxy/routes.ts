@@ -1,4 +1,5 @@
 import { withAlpn } from "../../../common/config/alpn.js";
+import { haproxyQuote } from "../../../common/text/haproxy-quote.js";
 import { isTlsBind } from "../../../common/config/route-table.js";
 import type { RouteRow, RoutedFrontend } from "../../../common/config/route-table.js";
 import type { BalancerView } from "../balancer-view.js";
@@ -20,7 +21,7 @@ export function routedSections(
   const { options, routes, certificates } = frontend;
   const bind = hasLegacyProtocols ? frontend.bind : frontend.bind.map((text) => withAlpn(text, "http"));
   const fallback = routes.find(({ host, path }) => host === "" && path === "");
-  const others = certificates.slice(1).map(({ file }) => ` crt ${file}`);
+  const others = certificates.slice(1).map(({ file }) => ` crt ${haproxyQuote(file)}`);
   const rows = routes.filter((row) => row !== fallback);
   const strips = rows.some(({ stripPrefix }) => stripPrefix);
   // `use_backend` runs after all `http-request` rules, so the route is chosen before the user's can rewrite the request.

@@ -35,6 +35,7 @@ export type ServerLineContext = {
   readonly protocol: Protocol;
   readonly checkedTls: CheckedTls | undefined;
   readonly hasLegacySettings: boolean;
+  readonly hasLegacyAttributes?: true | undefined;
   readonly patienceMs?: number | undefined;
 };
 
@@ -121,7 +122,7 @@ function parametersOf(
 
   const ordered = values.size === 1 ? values : [...values].sort(byParameterOrder);
   for (const [name, value] of ordered) {
-    const parameter = formatParameter(name, value);
+    const parameter = formatParameter(name, value, !context.hasLegacyAttributes);
     if (parameter.kind === "written") written.push(parameter.text);
     if (parameter.kind === "refused") warnInvalid(name, value, parameter.expected, warn);
   }

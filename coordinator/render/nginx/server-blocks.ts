@@ -1,4 +1,5 @@
 import { sharedAlpnOf } from "../../../common/config/alpn.js";
+import { nginxQuote } from "../../../common/text/nginx-quote.js";
 import { parseBind } from "../../../common/config/bind.js";
 import type { Bind, BindAddress } from "../../../common/config/bind.js";
 import { routedFrontendsOf } from "../../../common/config/route-table.js";
@@ -100,7 +101,7 @@ export function serverBlocks(
     const tls =
       certificate === undefined
         ? []
-        : [`ssl_certificate ${certificate};`, `ssl_certificate_key ${certificate};`];
+        : [`ssl_certificate ${nginxQuote(certificate)};`, `ssl_certificate_key ${nginxQuote(certificate)};`];
     const { upstream, options } = frontend;
     const listen = binds.flatMap((bind) => listenLines(bind, upstream, all));
     return [

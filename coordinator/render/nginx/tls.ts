@@ -1,5 +1,7 @@
 /** TLS from nginx to the nodes. nginx configures it per `proxy_pass`, so one set of settings applies to a whole cluster. */
 import { PROXY_RULES } from "../../../common/config/proxy-rules.js";
+import { CERTIFICATE_PATH } from "../../../common/config/bind.js";
+import { nginxQuote } from "../../../common/text/nginx-quote.js";
 import { routedFrontendsOf } from "../../../common/config/route-table.js";
 import { formatAddress, parseAddress } from "../../../common/model/address.js";
 import type { Address } from "../../../common/model/address.js";
@@ -19,9 +21,6 @@ export type UpstreamTls = {
 };
 
 type TlsNode = { readonly addr: string; readonly target: Address; readonly tls: NodeTls | null };
-
-/** Characters that need no quoting in a directive. */
-const PLAIN_WORD = /^[\w.@+/:*-]+$/;
 
 /** The TLS directives for an upstream. Null if nginx connects in plain text, or if the user's lines configure TLS. */
 export function upstreamTlsOf(
@@ -47,17 +46,25 @@ export function upstreamTlsOf(
     return null;
   }
   const prefix = protocol === "grpc" ? "grpc" : "proxy";
-  return majorityTlsOf(cluster, { prefix, variable: `$duck_sni_${index}` }, warn);
+  return majorityTlsOf(
+    cluster,
+    { prefix, variable: `$duck_sni_${index}`, mayQuote: !view.hasLegacyAttributes },
+    warn,
+  );
 }
 
 /** Uses the settings that most nodes have, and warns about the other nodes. In a tie, plain text wins. */
 function majorityTlsOf(
   cluster: ClusterSlice,
-  { prefix, variable }: { readonly prefix: "proxy" | "grpc"; readonly variable: string },
+  {
+    prefix,
+    variable,
+    mayQuote,
+  }: { readonly prefix: "proxy" | "grpc"; readonly variable: string; readonly mayQuote: boolean },
   warn: (problem: string) => void,
 ): UpstreamTls | null {
   const groups = new Map<string, TlsNode[]>([[keyOf(null), []]]);
-  for (const node of cluster.nodes.flatMap((each) => tlsNodeOf(each, cluster, warn))) {
+  for (const node of cluster.nodes.flatMap((each) => tlsNodeOf(each, cluster, mayQuote, warn))) {
     const group = groups.get(keyOf(node.tls)) ?? [];
     groups.set(keyOf(node.tls), group);
     group.push(node);
@@ -86,10 +93,12 @@ function majorityTlsOf(
     "protocols TLSv1.2 TLSv1.3",
     ...(name === undefined ? [] : ["server_name on", `name ${name}`]),
     // nginx's default depth allows only one intermediate CA.
-    ...(tls.isVerified ? ["verify on", "verify_depth 10", `trusted_certificate ${tls.caFile}`] : []),
+    ...(tls.isVerified
+      ? ["verify on", "verify_depth 10", `trusted_certificate ${nginxQuote(tls.caFile)}`]
+      : []),
     ...(tls.certificate === null
       ? []
-      : [`certificate ${tls.certificate}`, `certificate_key ${tls.certificate}`]),
+      : [`certificate ${nginxQuote(tls.certificate)}`, `certificate_key ${nginxQuote(tls.certificate)}`]),
   ];
   return { directives: settings.map((setting) => `${prefix}_ssl_${setting};`), map };
 }
@@ -97,6 +106,7 @@ function majorityTlsOf(
 function tlsNodeOf(
   node: NodeSlice,
   cluster: ClusterSlice,
+  mayQuote: boolean,
   warn: (problem: string) => void,
 ): readonly TlsNode[] {
   let address: Address;
@@ -108,10 +118,12 @@ function tlsNodeOf(
   }
   const tls = nodeTlsOf(node.attributes, address, cluster.checkedTls);
   const paths = [tls?.caFile, tls?.certificate];
-  if (paths.every((path) => path == null || PLAIN_WORD.test(path)))
+  const isUsable = (path: string): boolean =>
+    nginxQuote(path) === path || (mayQuote && CERTIFICATE_PATH.test(path));
+  if (paths.every((path) => path == null || isUsable(path)) && tls?.certificate?.includes("$") !== true)
     return [{ addr: node.addr, target: resolvedAddressOf(node, address), tls }];
   warn(
-    `TLS attributes of ${node.addr} are ignored: "ca_file" and "crt" may contain only letters, digits and _ . @ + / : * -`,
+    `TLS attributes of ${node.addr} are ignored: "ca_file" and "crt" must be absolute paths, and nginx reads a "$" in "crt" as a variable`,
   );
   return [];
 }

@@ -3,7 +3,7 @@ import type { HashKey } from "../../../common/config/algorithm.js";
 import type { BalancerConfig } from "../../../common/config/model.js";
 import { protocolOf } from "../../../common/config/protocol.js";
 import type { Protocol } from "../../../common/config/protocol.js";
-import { integerOf } from "../attribute-values.js";
+import { booleanOf, integerOf } from "../attribute-values.js";
 import { resolvedAddressOf } from "../balancer-view.js";
 import type { BalancerView, ClusterSlice, NodeSlice } from "../balancer-view.js";
 import { renderNodes } from "../render-nodes.js";
@@ -37,7 +37,10 @@ export function upstreamOf(view: BalancerView, cluster: ClusterSlice, notes: Ren
     );
   // nginx rejects `backup` with these methods, and in an upstream that has only backups.
   const allowsBackups = !/^(hash|random)/.test(method ?? "") && !cluster.nodes.every(isBackup);
-  const active = cluster.nodes.find((node) => isBackup(node) && node.place === "in")?.addr ?? null;
+  const active =
+    cluster.nodes.find(
+      (node) => isBackup(node) && node.place === "in" && (view.hasLegacyAttributes ?? acceptsTraffic(node)),
+    )?.addr ?? null;
   const backups = { isAllowed: allowsBackups, active };
   const isHashRing = [method ?? "", ...balancer.backendOptions].some((line) => /\sconsistent\s*;/.test(line));
   const divisor = isHashRing && !hasLegacySettings ? weightDivisorOf(cluster.nodes) : 1;
@@ -65,6 +68,13 @@ export function upstreamOf(view: BalancerView, cluster: ClusterSlice, notes: Ren
     patienceMs: cluster.patienceMs,
     servers: servers.length === 0 ? [PLACEHOLDER_SERVER] : servers,
   };
+}
+
+function acceptsTraffic(node: NodeSlice): boolean {
+  return (
+    weightOf(node) > 0 &&
+    ["down", "drain"].every((name) => booleanOf(node.attributes[name] ?? false) !== true)
+  );
 }
 
 /** A consistent hash has 160 points per unit of weight. At this total, they take 80 MiB. */
