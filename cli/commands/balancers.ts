@@ -6,6 +6,7 @@ import { BALANCER_LIST, BALANCER_STATS, perProxy } from "../output/listings.js";
 import { printData, printList, printOne } from "../output/print.js";
 import { balancerLines } from "./balancer-lines.js";
 import { defineBootstrap } from "./balancer-bootstrap.js";
+import { defineBalancerReload } from "./balancer-reload.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 import { notFound } from "./print-named.js";
@@ -50,16 +51,7 @@ export function addBalancerCommands(balancers: Command, context: CommandContext)
       }),
     );
 
-  balancers
-    .command("reload")
-    .argument("<balancer>")
-    .description("reload all proxies of a load balancer, even if nothing has changed")
-    .action((name: string, _options, command: Command) =>
-      inSession(context, command, async (session) => {
-        await session.control.reloadBalancer({ name }, session.call);
-        session.io.out(`load balancer ${name} is reloading\n`);
-      }),
-    );
+  defineBalancerReload(balancers.command("reload"), context);
 
   balancers
     .command("stats")

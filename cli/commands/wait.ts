@@ -5,6 +5,7 @@ import type { Command } from "commander";
 import { ClusterduckError } from "../../common/errors.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { EXIT } from "../../common/exit-code.js";
+import type { Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { rotationLabel, stateName } from "../output/listings.js";
 import { resolveScope } from "../input/node-argument.js";
 import type { CliSession } from "../client/session.js";
@@ -43,7 +44,9 @@ export function defineWait(wait: Command, context: CommandContext): void {
           const skipsStandby =
             scope.addr === "" && options.for === "in" && nodes.some(({ rotation }) => rotation === "in");
           return nodes
-            .filter((node) => stateName(node.state) !== options.for && node.rotation !== options.for)
+            .filter(
+              (node) => stateName(node.state) !== options.for && checkedRotationOf(node) !== options.for,
+            )
             .filter(({ rotationRule }) => !skipsStandby || rotationRule !== "standby")
             .map(
               (node) =>
@@ -80,6 +83,12 @@ export function defineWait(wait: Command, context: CommandContext): void {
         for (const each of names) session.io.err(`load balancer ${each} is in sync\n`);
       }),
     );
+}
+
+/** The rotation that checks and overrides give a node. No wait changes a weight of 0, and an unchecked node is not ready. */
+function checkedRotationOf({ rotation, rotationRule }: Node): string {
+  if (rotationRule === "unchecked") return "out";
+  return rotationRule === "weight" || rotationRule === "attribute" ? "in" : rotation;
 }
 
 /** Treats NOT_FOUND as an unmet condition while the coordinators have no configuration yet. Rethrows otherwise. */

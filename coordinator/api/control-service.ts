@@ -33,6 +33,7 @@ import { listEventsMethod } from "./methods/list-events-method.js";
 import { measurementsMethod } from "./methods/measurements-method.js";
 import { renderedConfigMethod } from "./methods/rendered-config-method.js";
 import { restartMethods } from "./methods/restart-methods.js";
+import { reloadProxies } from "./methods/reload-method.js";
 import { rollBackMethod } from "./methods/roll-back-method.js";
 import { runCheckMethod } from "./methods/run-check-method.js";
 import { runTriggerMethod } from "./methods/run-trigger-method.js";
@@ -67,7 +68,7 @@ export function controlService(context: ControlContext): BoundService {
 
     listClusters: async (request) => {
       await syncUnlessStale(replica, request);
-      return { clusters: clusterViews(replica.state) };
+      return { clusters: clusterViews(replica.state, context.clock.wallMs()) };
     },
 
     listChecks: async (request) => {
@@ -132,14 +133,10 @@ export function controlService(context: ControlContext): BoundService {
       return { balancers: balancers.filter((each) => request.name === "" || each.name === request.name) };
     },
 
-    reloadBalancer: async ({ name }) => {
+    reloadBalancer: async (request, { signal }) => {
       await replica.readBarrier();
-      requireBalancer(replica.state, name);
-      if (!context.balancers.reload(name)) {
-        const message = `Cannot reload load balancer "${name}": no configuration has been rendered for it yet`;
-        throw new ClusterduckError("CONFLICT", message, { hint: `duckctl balancers get ${name}` });
-      }
-      return {};
+      requireBalancer(replica.state, request.name);
+      return { proxies: await reloadProxies(context, request, signal) };
     },
 
     getRenderedConfig: renderedConfigMethod(context),

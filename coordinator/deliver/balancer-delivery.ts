@@ -40,7 +40,7 @@ export type BalancerDependencies = {
   readonly logger: Logger;
   readonly random: Random;
   readonly createApplier: ApplierFactory;
-  readonly envoys: Pick<EnvoyService, "setBundles" | "retry" | "forget" | "statuses">;
+  readonly envoys: Pick<EnvoyService, "setBundles" | "reload" | "forget" | "statuses">;
   readonly recorder: DeliveryRecorder;
   readonly history: Pick<RenderedHistory, "setWanted" | "remember">;
   /** Removes and returns the state that an agent reported before its proxy had a `ProxyDelivery`. */
@@ -107,6 +107,7 @@ export class BalancerDelivery {
         ...proxies.flatMap((status) => status.warnings.map((warning) => `${status.target}: ${warning}`)),
       ],
       refusals,
+      omitted: rendered?.omitted ?? [],
       proxies,
       unclaimed,
     };
@@ -145,7 +146,7 @@ export class BalancerDelivery {
   /** Forces a reload of all proxies. False if nothing has been rendered yet. */
   reload(): boolean {
     if (this.#current.bundle === null) return false;
-    this.#deps.envoys.retry(this.#config.name);
+    this.#deps.envoys.reload(this.#config.name);
     // Only the leader sends updates to agents.
     if (this.#config.deliver === "agents" && !this.#deps.log.leadership().isLeader) return true;
     for (const target of this.#targets.values()) target.reload();
@@ -224,9 +225,7 @@ export class BalancerDelivery {
     const sessions = new Map(fleet.sessions().map((session) => [session.id, session]));
     const healthOf = (name: string): ProxyHealth | null | undefined =>
       name === LOCAL_TARGET ? this.#local?.health : sessions.get(name)?.proxyHealth?.get(balancer);
-    return [...this.#targets].map(([name, target]) =>
-      withHealth({ ...target.status(), health: healthOf(name) ?? null }, nowMs),
-    );
+    return [...this.#targets].map(([name, target]) => withHealth(target.status(healthOf(name)), nowMs));
   }
 
   async checkLocalHealth(): Promise<void> {

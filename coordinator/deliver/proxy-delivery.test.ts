@@ -53,6 +53,21 @@ test("a failed update is retried with exponential backoff of up to 30 s", () => 
   assert.equal(settled.at(-1)?.error, "disk full");
 });
 
+test("a forced reload waits for the update in flight, and its failure stays until a retry succeeds", () => {
+  const { target, sent, run } = harness();
+  target.setBundle(bundle("A"));
+
+  target.reload();
+  target.onOutcome(outcome("A"));
+  assert.deepEqual([target.status().state, sent], ["pending", ["A", "A"]]);
+
+  target.onOutcome(outcome("A", { error: "wrong key", method: "refused" }));
+  assert.equal(target.status().state, "failed");
+  run();
+  target.onOutcome(outcome("A"));
+  assert.equal(target.status().state, "converged");
+});
+
 test("an error that quotes a secret of the files is masked", () => {
   const { target, settled } = harness();
   const text =

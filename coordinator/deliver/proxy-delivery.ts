@@ -2,7 +2,7 @@ import { jitteredBackoffMs } from "../../common/async/backoff.js";
 import type { Clock } from "../../common/async/clock.js";
 import type { Random } from "../../common/async/random.js";
 import { secretWordsOf } from "../../common/config/secrets.js";
-import type { ApplyOutcome, Bundle } from "../../appliers/applier.js";
+import type { ApplyOutcome, Bundle, ProxyHealth } from "../../appliers/applier.js";
 import { waitingState } from "./sync-status.js";
 import type { ProxySyncStatus } from "./sync-status.js";
 
@@ -43,6 +43,8 @@ export class ProxyDelivery {
   #lagSinceMs: number | null = null;
   #cancelTimer: () => void = () => undefined;
   #isClosed = false;
+  /** An operator's reload that has not succeeded yet. */
+  #reload: "requested" | "sent" | null = null;
 
   constructor(options: ProxyDeliveryOptions) {
     this.#options = options;
@@ -59,7 +61,8 @@ export class ProxyDelivery {
     this.#isDrifted = false;
     this.#hasConverged = false;
     // While another update is in flight, the proxy's last report is stale.
-    if (!this.#isInFlight && this.#runsGeneration(bundle.generation)) this.#markConverged();
+    if (!this.#isInFlight && this.#reload === null && this.#runsGeneration(bundle.generation))
+      this.#markConverged();
     else this.#dispatch();
   }
 
@@ -70,10 +73,16 @@ export class ProxyDelivery {
     if (this.#wanted !== null) this.#dispatch();
   }
 
-  /** Like `resend`, and forces a reload. */
+  /** Like `resend`, and forces a reload. The proxy is out of sync until one has succeeded. */
   reload(): void {
-    if (this.#wanted !== null) this.#wanted = { ...this.#wanted, mustReload: true, isUrgent: true };
-    this.resend();
+    if (this.#wanted === null) return;
+    this.#reload = "requested";
+    this.#hasConverged = false;
+    this.#isDrifted = false;
+    this.#error = "";
+    this.#lagSinceMs ??= this.#options.clock.monotonicMs();
+    // The outcome of an update in flight would be mistaken for the result of the reload.
+    if (!this.#isInFlight) this.resend();
   }
 
   /** Takes the same generation with the new leader's fencing token, and resends it if it is not confirmed. */
@@ -88,7 +97,7 @@ export class ProxyDelivery {
     // An update in flight was lost with the old stream.
     this.#isInFlight = false;
     if (this.#wanted?.generation !== wanted.generation) this.setBundle(wanted);
-    else if (this.#runsGeneration(wanted.generation)) this.#markConverged();
+    else if (this.#reload === null && this.#runsGeneration(wanted.generation)) this.#markConverged();
     else this.resend();
   }
 
@@ -126,6 +135,12 @@ export class ProxyDelivery {
     this.#isInFlight = false;
     this.#cancelTimer();
     this.#isReachable = true;
+    if (this.#reload === "requested") return this.resend();
+    // With `reload: none`, older agents report an error for as long as the reload is forced.
+    if (outcome.method === "unchanged") this.#reload = null;
+    // The reload worked, so retries for another error need not repeat it.
+    if (outcome.method === "reload" && outcome.observedGeneration === outcome.wantedGeneration)
+      this.#reload = null;
     if (outcome.error === "" && this.#runsGeneration(this.#wanted.generation)) this.#markConverged();
     else
       this.#fail(
@@ -156,7 +171,9 @@ export class ProxyDelivery {
     return this.#wanted?.generation ?? "";
   }
 
-  status(): ProxySyncStatus {
+  status(health: ProxyHealth | null = null): ProxySyncStatus {
+    const files = this.#wanted?.files ?? [];
+    const faults = health?.faults?.map((fault) => maskError(fault, { files }));
     return {
       target: this.#options.target,
       wantedGeneration: this.wantedGeneration,
@@ -169,7 +186,7 @@ export class ProxyDelivery {
       lagMs: this.#lagMs(),
       method: this.#lastOutcome?.method ?? "",
       durationMs: this.#lastOutcome?.durationMs ?? 0,
-      health: null,
+      health: health === null || faults === undefined ? health : { ...health, faults },
     };
   }
 
@@ -205,7 +222,9 @@ export class ProxyDelivery {
   #dispatch(): void {
     this.#cancelTimer();
     if (this.#isClosed || this.#wanted === null) return;
-    const bundle = this.#wanted;
+    const bundle =
+      this.#reload === null ? this.#wanted : { ...this.#wanted, mustReload: true, isUrgent: true };
+    if (this.#reload !== null) this.#reload = "sent";
     if (!this.#options.send(bundle)) {
       this.#isReachable = false;
       this.#isInFlight = false;
@@ -228,7 +247,7 @@ export class ProxyDelivery {
   #markConverged(): void {
     this.#hasConverged = true;
     this.#lagSinceMs = null;
-    if (this.#wanted !== null) this.#wanted = { ...this.#wanted, mustReload: false };
+    this.#reload = null;
     this.#isDrifted = false;
     this.#failures = 0;
     this.#error = "";
@@ -236,6 +255,8 @@ export class ProxyDelivery {
   }
 
   #fail(error: string): void {
+    this.#hasConverged = false;
+    this.#lagSinceMs ??= this.#options.clock.monotonicMs();
     this.#isDrifted = false;
     this.#error = error;
     this.#failures++;
@@ -253,7 +274,7 @@ export class ProxyDelivery {
 const secretWords = new WeakMap<Bundle["files"], readonly string[]>();
 
 /** A proxy's error can quote a secret of its files, and guests see errors. */
-function maskError(error: string, { files }: Bundle): string {
+function maskError(error: string, { files }: Pick<Bundle, "files">): string {
   if (error === "") return "";
   const words = secretWords.get(files) ?? secretWordsOf(files.map(({ text }) => text).join("\n"));
   secretWords.set(files, words);

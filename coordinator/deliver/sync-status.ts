@@ -33,6 +33,8 @@ export type ProxySyncStatus = {
   readonly durationMs: number;
   /** The proxy's own health, at most a few seconds old. Null if unknown. */
   readonly health: ProxyHealth | null;
+  /** Whether an xDS response is unsent or unacknowledged. Set only for an Envoy that is connected to this coordinator. */
+  readonly isAwaitingAck?: boolean;
 };
 
 export type BalancerSyncStatus = {
@@ -44,6 +46,8 @@ export type BalancerSyncStatus = {
   readonly warnings: readonly string[];
   /** Render errors. While there are any, the proxies keep their configuration. */
   readonly refusals: readonly string[];
+  /** See `Rendering`. */
+  readonly omitted?: readonly string[];
   readonly proxies: readonly ProxySyncStatus[];
   /** Why the load balancer has no proxies. Empty if it has some. */
   readonly unclaimed: string;

@@ -165,7 +165,7 @@ longTest("a missing certificate file stays an error across reloads, until the fi
   const yaml = webYaml([server], port).replace(`:${port}"`, `:${port} ssl crt ${site}"`);
   const { tier } = await startWithEnvoy(t, yaml, (text) => text, "failed");
   for (let time = 0; time < 3; time++) {
-    await succeed(tier, "balancers", "reload", "edge");
+    assert.equal((await tier.duckctl("balancers", "reload", "edge", "--timeout", "1m")).code, 1);
     await assert.rejects(certificatesAt(port));
     const listed = await until(async () => {
       const { out } = await tier.duckctl("balancers", "list", "edge");

@@ -20,7 +20,7 @@ export function explainClusterMethod(context: ControlContext): ControlHandlers["
     const { state } = replica;
     const { name } = requireCluster(state, request.name);
     const balancers = balancerViews(context, { withConfig: false });
-    const cluster = clusterViews(state).find((each) => each.name === name);
+    const cluster = clusterViews(state, context.clock.wallMs()).find((each) => each.name === name);
     return {
       ...(cluster === undefined ? {} : { cluster }),
       nodes: nodesInOrder(state, name).map((node) => nodeView(node, context)),

@@ -31,7 +31,7 @@ export function statusMethod(context: ControlContext): ControlHandlers["getStatu
       commitIndex: BigInt(log.status().commitIndex),
       appliedIndex: BigInt(state.index),
       configRevision: BigInt(state.config.revision),
-      clusters: clusterViews(state),
+      clusters: clusterViews(state, context.clock.wallMs()),
       agents: agentViews(context),
       balancers: balancerViews(context, { withConfig: false }),
       problems,

@@ -16,9 +16,14 @@ test("a reload reaches the proxies of every reachable coordinator", async () => 
   const { reloaded, members } = setUp(["c1", "c2", "c3", "c4"], "c2", { dead: "c3" });
   const reload = members.get("c2")?.control.handlers["reloadBalancer"] as UnaryControlHandler;
 
-  await reload(create(ReloadBalancerRequestSchema, { name: "edge" }), CALL);
+  const response = await reload(create(ReloadBalancerRequestSchema, { name: "edge", waitMs: 1_000 }), CALL);
 
   assert.deepEqual(reloaded.sort(), ["c1 edge", "c2 edge", "c4 edge"]);
+  const { proxies } = response as { proxies: { result: string }[] };
+  assert.deepEqual(
+    proxies.map(({ result }) => result),
+    ["reloaded", "reloaded", "unconfirmed", "reloaded"],
+  );
 });
 
 test("a follower accepts a forwarded reload only from its leader", async () => {
@@ -50,7 +55,9 @@ function setUp(ids: readonly string[], leaderId: string, { dead }: { readonly de
       const handlers: Partial<ServiceHandlers<typeof ControlService>> = {
         reloadBalancer: async ({ name }) => {
           reloaded.push(`${id} ${name}`);
-          return {};
+          return {
+            proxies: ids.map((target) => ({ target, result: target === id ? "reloaded" : "unconfirmed" })),
+          };
         },
       };
       const own = bindService(ControlService, handlers as ServiceHandlers<typeof ControlService>);

@@ -4,6 +4,7 @@ import type { ProxySyncStatus } from "../../deliver/sync-status.js";
 import type { NodeRecord, RunRecord } from "../../state/model.js";
 import { isActive } from "../../state/state.js";
 import type { ControlContext } from "../context.js";
+import { effectiveRotationOf, getsTraffic } from "./effective-rotation.js";
 import { rotationReasonText } from "./rotation-text.js";
 import { routedRole } from "./routed-role.js";
 
@@ -30,9 +31,12 @@ export function trafficText(nodes: readonly [NodeRecord, ...NodeRecord[]], conte
   const primary = nodes.find((node) => routedRole(context.replica.state, node) === "primary");
   if (primary !== undefined)
     return `Clients that ask for the primary are still routed to ${nodes.length === 1 ? "it" : primary.addr}`;
-  const active = nodes.filter(isActive);
+  const [{ state }, nowMs] = [context.replica, context.clock.wallMs()];
+  const active = nodes.filter((node) => getsTraffic(node, state, nowMs));
   if (active.length === 0) return outOfRotationText(nodes, context);
-  const reason = rotationReasonText(active[0] ?? first, context);
+  const reason =
+    effectiveRotationOf(active[0] ?? first, state, nowMs)?.reason ??
+    rotationReasonText(active[0] ?? first, context);
   const which =
     active.length === nodes.length
       ? "Still"

@@ -13,6 +13,7 @@ import { checkedRoleProblems } from "./checked-role-problems.js";
 import { consequenceOfState } from "./consequences.js";
 import type { ControlContext, Problem } from "../context.js";
 import { failoverProblems, fenceProblems, replicaProblems } from "./role-problems.js";
+import { effectiveRotationOf, getsTraffic } from "./effective-rotation.js";
 import { rotationReasonText } from "./rotation-text.js";
 import { routedRole } from "./routed-role.js";
 import { isInSwitchoverGap } from "./switchover-gap.js";
@@ -83,7 +84,13 @@ function outageProblems(
   nodes: readonly NodeRecord[],
   context: ControlContext,
 ): Problem[] {
-  if (nodes.some(isActive) || !nodes.some(isAssessed)) return [];
+  const [{ state }, nowMs] = [context.replica, context.clock.wallMs()];
+  if (nodes.some((node) => getsTraffic(node, state, nowMs)) || !nodes.some(isAssessed)) return [];
+  const unused = nodes.find(isActive);
+  if (unused !== undefined) {
+    const message = `No nodes in rotation. ${unused.addr} is ${unused.state}, but ${effectiveRotationOf(unused, state, nowMs)?.reason}`;
+    return [{ severity: "error", subject: `cluster ${name}`, message, hint: `duckctl nodes list ${name}` }];
+  }
   if (isInSwitchoverGap(context.replica.state, name, context.clock.wallMs())) return [];
   const isSetAside = nodes.every((node) => node.overlay !== null);
   const successor = successorOf(nodes);

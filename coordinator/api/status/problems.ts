@@ -179,7 +179,7 @@ function fileProblems({ fileTroubles, fleet, clock, replica }: ControlContext): 
 }
 
 function balancerProblems(
-  { name, refusals, proxies, unclaimed, wantedGeneration }: BalancerSyncStatus,
+  { name, refusals, omitted = [], proxies, unclaimed, wantedGeneration }: BalancerSyncStatus,
   context: ControlContext,
 ): Problem[] {
   const hint = `duckctl balancers list ${name}`;
@@ -220,6 +220,23 @@ function balancerProblems(
       "Test the connection from the proxy's host, as the proxy's user: a chroot, network namespace or firewall may block it";
     return [{ severity: "error", subject: `balancer ${name} at ${target}`, message, hint: help }];
   });
+  const faults = proxies.flatMap(({ target, health }) =>
+    (health?.faults ?? []).map((message): Problem => ({
+      severity: "error",
+      subject: `balancer ${name} at ${target}`,
+      message,
+      hint: `Fix the cause, then run duckctl balancers reload ${name}`,
+    })),
+  );
+  if (omitted.length > 0) {
+    const message = `Its configuration omits ${counted(omitted.length, "node")} in rotation: ${quoteList(omitted)}`;
+    faults.push({
+      severity: "error",
+      subject: `balancer ${name}`,
+      message,
+      hint: `duckctl balancers get ${name}`,
+    });
+  }
   const isIdle = unclaimed !== "" && wantedGeneration !== "";
   const usesAds = context.replica.state.config.value.balancers[name]?.deliver === "ads";
   const idle: Problem = {
@@ -230,7 +247,7 @@ function balancerProblems(
       ? `duckctl balancers bootstrap ${name} prints a bootstrap file for Envoy`
       : "Add the load balancer to `proxies` of the agent on the proxy's host, or change the labels",
   };
-  return [...refused, ...failed, ...unhealthy, ...unreachableServers, ...(isIdle ? [idle] : [])];
+  return [...refused, ...failed, ...unhealthy, ...faults, ...unreachableServers, ...(isIdle ? [idle] : [])];
 }
 
 function lagText({ state, error }: ProxySyncStatus): string {

@@ -35,13 +35,13 @@ function machineWith(...states: readonly NodeState[]): StateMachine {
 }
 
 test("a node that became unknown still counts as active, as it still gets traffic", () => {
-  const [cluster] = clusterViews(machineWith("healthy", "unknown").view);
+  const [cluster] = clusterViews(machineWith("healthy", "unknown").view, 0);
 
   assert.deepEqual([cluster?.unknown, cluster?.healthy, cluster?.active], [1, 0, 1]);
 });
 
 test("a node that was down before it became unknown does not count as active", () => {
-  const [cluster] = clusterViews(machineWith("down", "unknown").view);
+  const [cluster] = clusterViews(machineWith("down", "unknown").view, 0);
 
   assert.deepEqual([cluster?.unknown, cluster?.active], [1, 0]);
 });

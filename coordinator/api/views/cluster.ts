@@ -4,11 +4,15 @@ import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
 import type { ClusterSummarySchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { clusterAvailability } from "../../state/availability/status.js";
 import { currentPrimary } from "../../state/failover/primary.js";
-import { clusterNodes, isActive } from "../../state/state.js";
+import { clusterNodes } from "../../state/state.js";
 import type { StateView } from "../../state/model.js";
+import { getsTraffic } from "../status/effective-rotation.js";
 
 /** A summary of every configured cluster, with its node counts by state. */
-export function clusterViews(state: StateView): MessageInitShape<typeof ClusterSummarySchema>[] {
+export function clusterViews(
+  state: StateView,
+  nowMs: number,
+): MessageInitShape<typeof ClusterSummarySchema>[] {
   const balancers = Object.values(state.config.value.balancers);
   return Object.values(state.config.value.clusters).map((cluster) => {
     const nodes = clusterNodes(state, cluster.name);
@@ -23,7 +27,7 @@ export function clusterViews(state: StateView): MessageInitShape<typeof ClusterS
       degraded: count("degraded"),
       down: count("down"),
       unknown: count("unknown"),
-      active: nodes.filter(isActive).length,
+      active: nodes.filter((node) => getsTraffic(node, state, nowMs)).length,
       isInPanic: state.panics.has(cluster.name),
       checks: cluster.checks.length,
       triggers: cluster.triggers.length,

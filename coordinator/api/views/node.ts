@@ -5,10 +5,11 @@ import { effectiveTags, ownTags } from "../../../common/model/tags.js";
 import { nodeStateToWire } from "../../../common/wire/ballot.js";
 import type { NodeSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { returnAtMs } from "../../state/nodes/damping.js";
-import { clusterConfig, isActive } from "../../state/state.js";
+import { clusterConfig } from "../../state/state.js";
 import type { NodeRecord } from "../../state/model.js";
 import type { ControlContext } from "../context.js";
 import { roleAnomalyOf } from "../status/role-anomaly.js";
+import { effectiveRotationOf } from "../status/effective-rotation.js";
 import { rotationReasonText } from "../status/rotation-text.js";
 import { routedRole } from "../status/routed-role.js";
 
@@ -16,6 +17,8 @@ import { routedRole } from "../status/routed-role.js";
 export function nodeView(node: NodeRecord, context: ControlContext): MessageInitShape<typeof NodeSchema> {
   const evidence = context.knowledge.evidenceOf(node);
   const latencies = evidence.filter((each) => each.outcome === "passed").map((each) => each.latencyMs);
+  const effective = effectiveRotationOf(node, context.replica.state, context.clock.wallMs());
+  const { place } = effective ?? node.rotation;
   return {
     cluster: node.cluster,
     addr: node.addr,
@@ -23,7 +26,7 @@ export function nodeView(node: NodeRecord, context: ControlContext): MessageInit
     cause: currentCauseOf(node, context),
     since: timestampFromMs(node.sinceMs),
     cutIndex: BigInt(node.cutIndex),
-    active: isActive(node),
+    active: place === "in",
     overlay: node.overlay?.kind ?? "",
     overlayReason: node.overlay?.reason ?? "",
     ...(node.overlay?.untilMs == null ? {} : { overlayUntil: timestampFromMs(node.overlay.untilMs) }),
@@ -39,9 +42,9 @@ export function nodeView(node: NodeRecord, context: ControlContext): MessageInit
     warnings: [...context.knowledge.warningsOf(node)],
     latencyMs: latencies.length === 0 ? 0 : Math.min(...latencies),
     agent: context.fleet.localAgentOf(node) ?? "",
-    rotation: node.rotation.place,
-    rotationRule: node.overlay?.kind ?? node.rotation.rule,
-    rotationReason: rotationReasonText(node, context),
+    rotation: place,
+    rotationRule: node.overlay?.kind ?? effective?.rule ?? node.rotation.rule,
+    rotationReason: effective?.reason ?? rotationReasonText(node, context),
     rotationSince: timestampFromMs(node.rotation.sinceMs),
     ...(node.rotation.rule === "damping" ? { rotationUntil: timestampFromMs(returnAtMs(node.damping)) } : {}),
     role: node.role ?? "",

@@ -137,9 +137,9 @@ export class EnvoyService {
     for (const stream of this.#streamsOf(balancer)) pushSnapshot(stream, wanted);
   }
 
-  /** Resends the resources that a load balancer's Envoys have rejected (NACK). */
-  retry(balancer: string): void {
-    for (const stream of this.#streamsOf(balancer)) stream.retry();
+  /** Makes a load balancer's Envoys read their certificates again, and resends what they have rejected (NACK). */
+  reload(balancer: string): void {
+    for (const stream of this.#streamsOf(balancer)) stream.reload();
   }
 
   /** Stops serving a load balancer. Its Envoys keep their configuration. */

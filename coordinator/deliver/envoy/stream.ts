@@ -69,6 +69,12 @@ export class EnvoyStream {
     this.#wakeup.wake();
   }
 
+  reload(): void {
+    if (this.#isConverged()) this.#lagSinceMs = this.#options.clock.monotonicMs();
+    this.#subscriptions.resendSecrets();
+    this.retry();
+  }
+
   /** Resends rejected resources. */
   retry(): void {
     this.#subscriptions.retry();
@@ -115,6 +121,7 @@ export class EnvoyStream {
       method: acknowledged === "" ? "" : "stream",
       durationMs: this.#durationMs,
       health: null,
+      isAwaitingAck: this.#subscriptions.isAwaitingAck,
     };
   }
 

@@ -1,7 +1,6 @@
-import { dirname } from "node:path";
+import { randomUUID } from "node:crypto";
 
-import type { JsonObject } from "../../../common/config/model.js";
-import { XDS_KINDS } from "../../../common/model/envoy-resources.js";
+import { XDS_KINDS, withSecretNonce } from "../../../common/model/envoy-resources.js";
 import type { XdsKind } from "../../../common/model/envoy-resources.js";
 import { counted } from "../../../common/text/plural.js";
 import { invalidMessage } from "../../../common/wire/values.js";
@@ -101,6 +100,17 @@ export class XdsSubscriptions {
     this.#snapshot = snapshot;
   }
 
+  get isAwaitingAck(): boolean {
+    return [...this.#subscriptions.values()].some(
+      ({ forceSend, unacked }) => forceSend.size + unacked.length > 0,
+    );
+  }
+
+  resendSecrets(): void {
+    const secrets = this.#subscriptions.get("secrets");
+    for (const name of secrets?.names ?? []) secrets?.forceSend.add(name);
+  }
+
   /** Marks the rejected resources to be sent again. */
   retry(): void {
     for (const { rejected, forceSend } of this.#subscriptions.values())
@@ -181,10 +191,9 @@ export class XdsSubscriptions {
       // Envoy may have applied only part of a rejected response, so resend all of it.
       return isSame && (forceSend.has(name) || (changed.length > 0 && rejected.has(name)));
     });
-    const resources = [
-      ...changed,
-      ...resent.map((each) => (rejected.has(each.name) ? varyForRetry(each, sent) : each)),
-    ];
+    const resources = [...changed, ...resent].map((each) =>
+      kind === "secrets" ? { ...each, json: withSecretNonce(each.json, randomUUID()) } : each,
+    );
     this.#markDependents(kind, changed);
     if (this.#variant === "delta")
       return this.#respond(kind, subscription, wanted, {
@@ -267,18 +276,6 @@ function newSubscription(
     lastNonce: "",
     rejected: new Map(),
   };
-}
-
-/**
- * Envoy ACKs a rejected certificate without loading it if the same resource arrives again. So retries alternate between
- * two equivalent forms: with and without `watched_directory`.
- */
-function varyForRetry(resource: XdsResource, sent: Subscription["sent"]): XdsResource {
-  const certificate = resource.json["tls_certificate"] as JsonObject | undefined;
-  if (certificate === undefined || sent.get(resource.name)?.resource !== resource) return resource;
-  const watched = { path: dirname(resource.name) };
-  const json = { ...resource.json, tls_certificate: { ...certificate, watched_directory: watched } };
-  return { ...resource, json };
 }
 
 /** Handles an ACK or NACK. It also covers all earlier responses, because Envoy may coalesce them. */
