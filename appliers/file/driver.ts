@@ -57,7 +57,9 @@ export type ProxyDriver = {
   /** Lists the servers in rotation that do not respond to the proxy. @throws Like `traffic`. */
   readonly unreachableServers?: (() => Promise<readonly string[]>) | null;
   /** Counts the open connections of draining and disabled servers. @throws Like `traffic`. */
-  readonly drainingConnections?: (() => Promise<LeavingServers>) | null;
+  readonly drainingConnections?: ((worker: string) => Promise<LeavingServers | null>) | null;
+  /** The other files that can hold global settings, given the text of the managed one. */
+  readonly otherFiles?: (text: string) => readonly string[];
   /** What the operator should check if the proxy reports another generation after a reload. */
   readonly wrongFileHint?: string;
   /** Reloads the proxy and, where possible, waits until the reload is verified. */

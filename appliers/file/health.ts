@@ -8,6 +8,7 @@ import type { ApplierOptions } from "../applier.js";
 import { readPortUsage } from "./connections.js";
 import type { ProxyDriver, RunningTraffic } from "./driver.js";
 import { readOrNull } from "./replace-file.js";
+import { shutdownTimeoutMsIn } from "./shutdown-timeout.js";
 import { runUserCommand } from "./user-command.js";
 
 /** An error rate over fewer requests is not significant. */
@@ -72,6 +73,16 @@ export function createProxyHealthCheck(
     for (const { port } of endpoints) if (!closed.has(port)) openedPorts.add(port);
     return { lost, connections: usage.connections };
   });
+  const readShutdownTimeout = throttleByCost(
+    clock,
+    async () => {
+      const read = async (path: string): Promise<string> => (await readOrNull(path).catch(() => null)) ?? "";
+      const text = await read(target.path);
+      const others = await Promise.all((proxy.otherFiles?.(text) ?? []).map(read));
+      return shutdownTimeoutMsIn([text, ...others].join("\n"));
+    },
+    COMMAND_PAUSE_MAX_MS,
+  );
   const runHealthCommand = throttleByCost(
     clock,
     // Skip the command until the file exists. Its failure would be cached beyond the first write.
@@ -87,16 +98,18 @@ export function createProxyHealthCheck(
   );
 
   return async () => {
-    const [running, { lost, connections }, failure] = await Promise.all([
+    const [running, { lost, connections }, failure, shutdownTimeoutMs] = await Promise.all([
       queryTraffic(),
       checkPorts(),
       runHealthCommand(),
+      readShutdownTimeout(),
     ]);
     if (running !== null && latest !== null && running.worker !== latest.worker) previous = latest.traffic;
     latest = running ?? latest;
     // Skip further queries if the proxy did not respond.
     const unanswered = running === null ? [] : await (proxy.unreachableServers?.().catch(() => []) ?? []);
-    if (running !== null) leaving = (await proxy.drainingConnections?.().catch(() => null)) ?? leaving;
+    if (running !== null)
+      leaving = (await proxy.drainingConnections?.(running.worker).catch(() => leaving)) ?? null;
     const problems = [
       lost.length === 0
         ? ""
@@ -111,6 +124,7 @@ export function createProxyHealthCheck(
       traffic: running?.traffic ?? null,
       connections: running?.connections ?? connections,
       ...(leaving === null ? {} : { leaving }),
+      ...(shutdownTimeoutMs > 0 && { shutdownTimeoutMs }),
     };
   };
 }

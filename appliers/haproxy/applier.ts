@@ -71,6 +71,7 @@ export function haproxyDriver({ target, clock }: Pick<ApplierOptions, "target" |
     traffic: channel === null ? null : () => queryTraffic(channel),
     unreachableServers: channel === null ? null : createUnreachableCheck(channel, clock),
     drainingConnections: channel === null ? null : createDrainCounter(channel, target, clock),
+    otherFiles: () => target.extraFiles,
     wrongFileHint: `check that it was started with "-f ${target.path}". In a container, mount the directory instead of the file`,
     reload: (context, outage) => {
       if (reload.kind === "master") return reloadByMaster(reload.socket, context, reload.timeoutMs);

@@ -5,6 +5,7 @@ import { throttleByCost } from "../file/health.js";
 import { queryHaproxy } from "./cli.js";
 import type { RuntimeChannel } from "./cli.js";
 import { oldWorkersIn } from "./master-reload.js";
+import { hasOldWorkers } from "./processes.js";
 import { parseStats } from "./stats.js";
 
 /** The type mask of `show stat` that selects servers. Source: management manual. */
@@ -15,14 +16,15 @@ const SHOW_SERVERS = `show stat -1 ${SERVERS} -1`;
 
 /**
  * Returns a function that counts the open connections of draining and disabled servers, by server name. With a master
- * socket it includes old workers, which keep their connections after a reload.
+ * socket it includes old workers, which keep their connections after a reload. Without one, the count is null
+ * while an old worker runs.
  */
 export function createDrainCounter(
   channel: RuntimeChannel,
   { reload }: Pick<ProxyTargetConfig, "reload">,
   clock: Pick<Clock, "monotonicMs">,
-): () => Promise<LeavingServers> {
-  return throttleByCost(
+): (worker: string) => Promise<LeavingServers | null> {
+  const count = throttleByCost(
     clock,
     async () => {
       const askedMs = clock.monotonicMs();
@@ -32,6 +34,7 @@ export function createDrainCounter(
     },
     PAUSE_MAX_MS,
   );
+  return async (worker) => (reload.kind !== "master" && (await hasOldWorkers(worker)) ? null : count());
 }
 
 async function oldWorkerStats(socket: string): Promise<readonly string[]> {

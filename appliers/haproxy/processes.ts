@@ -62,6 +62,14 @@ export async function findNewestWorker(master: ProcessId): Promise<string | null
   return newest === undefined ? null : `process ${newest.pid} ${newest.start}`;
 }
 
+/** Whether a worker from before a reload still runs beside this one. */
+export async function hasOldWorkers(worker: string): Promise<boolean> {
+  const newest = await readWorkerInfo(worker);
+  if (newest === null) return false;
+  const siblings = await childProcessesOf(newest.parent);
+  return siblings.some(({ name, pid, isZombie }) => name === newest.name && pid !== newest.pid && !isZombie);
+}
+
 /** Resumes old workers that were suspended during a reload. They missed the signal to exit and keep their ports. */
 async function resumeOldWorkers(worker: string | null): Promise<readonly string[]> {
   const newest = await readWorkerInfo(worker);

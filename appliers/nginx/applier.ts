@@ -17,7 +17,7 @@ import { reloadByProcess } from "../reload-by-process.js";
 import { replaceServerLines } from "../replace-server-lines.js";
 import { validateStagedFile, validateIncludedFile } from "./validate.js";
 import { HalfClose } from "./half-close.js";
-import { hostLines, processLinesOf } from "./host-lines.js";
+import { hostLines, isNginxMainFile, processLinesOf } from "./host-lines.js";
 import { findUnresolved, readDnsError, restoreNames, disableNames } from "./host-names.js";
 import { checkNginxAlive, createProcessLink, notRunningError } from "./process-link.js";
 
@@ -74,12 +74,15 @@ function driverOf(options: ApplierOptions, unresolved: () => ReadonlySet<string>
       },
     },
     endpoints: listenEndpointsOf,
+    otherFiles: (text) =>
+      text === "" || isNginxMainFile(text) ? [] : [target.extraFiles[0] ?? USUAL_MAIN_FILE],
     // nginx has no error counters, and counts connections only if configured to, so only check that it is alive.
     traffic: () => checkNginxAlive(target),
     reload: (context) => reload(target, context),
   };
 }
 
+const USUAL_MAIN_FILE = "/etc/nginx/nginx.conf";
 const UPSTREAM = /^[ \t]*upstream[ \t]+(\S+)[ \t]*\{\n(?:(?![ \t]*\}).*\n)*/gm;
 
 async function reload(target: ProxyTargetConfig, context: ReloadContext): Promise<ReloadOutcome> {

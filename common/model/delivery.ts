@@ -60,6 +60,8 @@ export type ProxyHealth = {
   readonly connections: number | null;
   /** The open connections to servers that are out of rotation or draining. Absent if unknown. */
   readonly leaving?: LeavingServers;
+  /** After a reload, old workers close their connections after this time. Absent if they never do or it is unknown. */
+  readonly shutdownTimeoutMs?: number;
 };
 
 /** The servers that get no new traffic. */

@@ -11,13 +11,23 @@ import { mapValues } from "../map-values.js";
 /** Encodes a proxy's health, with timestamps as ages. @param nowMs Monotonic time. */
 export function proxyHealthToWire(
   balancer: string,
-  { problem, unanswered, faults, silentSinceMs, connections, traffic, leaving }: ProxyHealth,
+  {
+    problem,
+    unanswered,
+    faults,
+    silentSinceMs,
+    connections,
+    traffic,
+    shutdownTimeoutMs,
+    leaving,
+  }: ProxyHealth,
   nowMs: number,
 ): MessageInitShape<typeof ProxyHealthSchema> {
   return {
     balancer,
     problem,
     unanswered: [...unanswered],
+    shutdownTimeoutMs: shutdownTimeoutMs ?? 0,
     faults: [...(faults ?? [])],
     silentMs: silentSinceMs === null ? 0 : nowMs - silentSinceMs,
     ...(connections === null ? {} : { connections: toUint64(connections) }),
@@ -41,33 +51,46 @@ export function proxyHealthsFromWire(
   nowMs: number,
 ): ReadonlyMap<string, ProxyHealth> {
   return new Map(
-    wire.map(({ balancer, problem, unanswered, faults, silentMs, connections, traffic, leaving }) => [
-      fromName(balancer, "a proxy's balancer"),
-      {
-        problem: fromText(problem),
-        unanswered: fromTexts(unanswered),
-        ...(faults.length === 0 ? {} : { faults: fromTexts(faults) }),
-        silentSinceMs:
-          silentMs === 0 ? null : nowMs - fromDuration(silentMs, "the time since a proxy responded"),
-        connections: connections === undefined ? null : fromUint64(connections, "a proxy's connections"),
-        ...(leaving === undefined
-          ? {}
-          : {
-              leaving: {
-                connections: mapValues(leaving.connections, (count) =>
-                  fromUint64(count, "a server's connections"),
-                ),
-                askedMs: nowMs - fromDuration(leaving.ageMs, "the age of a server's connections"),
-              },
-            }),
-        traffic:
-          traffic === undefined
-            ? null
+    wire.map(
+      ({
+        balancer,
+        problem,
+        unanswered,
+        faults,
+        silentMs,
+        connections,
+        traffic,
+        shutdownTimeoutMs,
+        leaving,
+      }) => [
+        fromName(balancer, "a proxy's balancer"),
+        {
+          problem: fromText(problem),
+          unanswered: fromTexts(unanswered),
+          ...(shutdownTimeoutMs > 0 && { shutdownTimeoutMs }),
+          ...(faults.length === 0 ? {} : { faults: fromTexts(faults) }),
+          silentSinceMs:
+            silentMs === 0 ? null : nowMs - fromDuration(silentMs, "the time since a proxy responded"),
+          connections: connections === undefined ? null : fromUint64(connections, "a proxy's connections"),
+          ...(leaving === undefined
+            ? {}
             : {
-                requests: fromUint64(traffic.requests, "a proxy's requests"),
-                errors: fromUint64(traffic.errors, "a proxy's errors"),
-              },
-      },
-    ]),
+                leaving: {
+                  connections: mapValues(leaving.connections, (count) =>
+                    fromUint64(count, "a server's connections"),
+                  ),
+                  askedMs: nowMs - fromDuration(leaving.ageMs, "the age of a server's connections"),
+                },
+              }),
+          traffic:
+            traffic === undefined
+              ? null
+              : {
+                  requests: fromUint64(traffic.requests, "a proxy's requests"),
+                  errors: fromUint64(traffic.errors, "a proxy's errors"),
+                },
+        },
+      ],
+    ),
   );
 }

@@ -1,5 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
+import { SHUTDOWN_TIMEOUT_PATTERN } from "../../../appliers/file/shutdown-timeout.js";
 import { displayText } from "../../../common/model/file-texts.js";
 import type { BalancerChangeSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { predictApplyMethod } from "../../deliver/apply-method.js";
@@ -28,15 +29,13 @@ export function balancerChanges(
     const isReplaced = former.type !== type || (former.deliver === "ads") !== (config.deliver === "ads");
     if (isReplaced) return [{ name, type, price: "replaced", ...texts }];
     if (old.kind === "refused") return [{ name, type, price: "reload", ...texts }];
-    const [, patience = ""] = DRAIN_TIMEOUT_PATTERN.exec(textOf(old)) ?? [];
+    // The wire field `patience` is the time that old workers get to finish their connections.
+    const [, , patience = ""] = SHUTDOWN_TIMEOUT_PATTERN.exec(textOf(old)) ?? [];
     return old.generation === next.generation
       ? []
       : [{ name, type, price: predictApplyMethod(config, old, next), patience, ...texts }];
   });
 }
-
-/** The time that HAProxy or nginx gives old workers to finish their connections (the wire field `patience`). */
-const DRAIN_TIMEOUT_PATTERN = /^[ \t]*(?:hard-stop-after|worker_shutdown_timeout)\s+([^\s;]+)/m;
 
 function textOf(rendering: Rendering): string {
   return rendering.kind === "refused" ? "" : displayText(rendering.files);
