@@ -27,7 +27,7 @@ import type { LocalVerdict } from "./proxies/local-verdict.js";
 import type { AgentDeps } from "./dependencies.js";
 import { HostServers } from "./servers/host-servers.js";
 import { PoolServers } from "./servers/pool-servers.js";
-import { buildDeclaration, isSameDeclaration } from "./sources/declaration.js";
+import { buildDeclaration, isSameDeclaration, isSameExceptStops } from "./sources/declaration.js";
 import type { NodeDeclaration } from "./sources/declaration.js";
 import { NodeSources } from "./sources/node-sources.js";
 import { reportProcesses } from "./sources/process-reports.js";
@@ -390,7 +390,8 @@ export class Agent {
     const before = this.#declaration;
     this.#declaration = this.#buildDeclaration();
     if (isSameDeclaration(before, this.#declaration)) return;
-    for (const stream of this.#coordinators.streams()) stream.redeclare();
+    const isOnlyStops = isSameExceptStops(before, this.#declaration);
+    for (const stream of this.#coordinators.streams()) stream.redeclare(isOnlyStops);
   }
 
   #findNode(key: string): ScheduledNode | null {

@@ -46,10 +46,11 @@ export function buildHello(
     zone: config.zone,
     labels: { ...config.labels },
     version: identity.version,
-    nodes: declaration.nodes.map(({ cluster, addr, attributes, tags = [] }) => ({
+    nodes: declaration.nodes.map(({ cluster, addr, attributes, tags = [], isStopped = false }) => ({
       node: { cluster, addr },
       attributes,
       tags: [...tags],
+      isStopped,
       secretValues: [...(secretValues.get(nodeKey({ cluster, addr })) ?? [])],
     })),
     hasPartialNodes: declaration.isPartial,

@@ -217,11 +217,12 @@ export class CoordinatorStream {
   }
 
   /** Sends the agent's changed nodes on the open stream. Only an older coordinator needs a new stream. */
-  redeclare(): void {
+  redeclare(isOnlyStops = false): void {
     this.#hasNewDeclaration = !this.isConnected;
     if (!this.isConnected) return;
     if (this.#acceptsDeclarations) this.#session?.sendDeclaration(this.#options.handlers.hello());
-    else this.resendHello();
+    // A coordinator that accepts no declarations also ignores which containers are stopped.
+    else if (!isOnlyStops) this.resendHello();
   }
 
   status(): StreamStatus {

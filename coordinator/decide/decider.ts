@@ -296,7 +296,8 @@ export class Decider {
     { to, isConclusive }: Pick<NodeStateChange, "to" | "isConclusive">,
     nowMs: number,
   ): string | null {
-    if (to === "healthy" || isConclusive || record.heldState === "unknown") return null;
+    if (to === "healthy" || isConclusive || record.isStopped === true || record.heldState === "unknown")
+      return null;
     const roundsMs = cluster.checks.map((check) => Math.max(freshnessMs(check, 0), 2 * check.everyMs));
     const remainingMs = Math.max(this.#leaderSinceMs + Math.max(0, ...roundsMs), this.#graceUntilMs) - nowMs;
     if (remainingMs <= 0) return null;

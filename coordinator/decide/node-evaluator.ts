@@ -13,7 +13,7 @@ import { toBallotEvidence, toEvidence } from "./evidence.js";
 import type { Evidence, ObserverRole } from "./evidence.js";
 import { expectedRunId, verifyProcess } from "./process-identity.js";
 import type { ReportStore } from "./report-store.js";
-import { evaluateNode, evaluateUnchecked } from "./verdict.js";
+import { evaluateNode, evaluateUnchecked, stoppedVerdict } from "./verdict.js";
 import type { Verdict } from "./verdict.js";
 import { coordinatorObserverId } from "./context.js";
 import type { DeciderContext, MemberVote } from "./context.js";
@@ -36,6 +36,18 @@ export class NodeEvaluator {
 
   /** Computes the verdict. `knownSinceMs`: when this coordinator first saw the node in the state. */
   evaluate(record: NodeRecord, cluster: ClusterConfig, knownSinceMs: number, nowMs: number): EvaluatedNode {
+    const evaluated = this.#evaluateReports(record, cluster, knownSinceMs, nowMs);
+    return record.isStopped === true
+      ? { ...evaluated, verdict: stoppedVerdict(evaluated.verdict) }
+      : evaluated;
+  }
+
+  #evaluateReports(
+    record: NodeRecord,
+    cluster: ClusterConfig,
+    knownSinceMs: number,
+    nowMs: number,
+  ): EvaluatedNode {
     const agent = this.#context.localAgentOf(record);
     const evidence = this.evidenceOf(record, cluster, nowMs, agent);
     if (cluster.checks.length === 0) {

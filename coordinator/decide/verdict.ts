@@ -82,6 +82,15 @@ export function evaluateNode(evidence: readonly Evidence[], context: VerdictCont
 }
 
 /**
+ * The verdict on a stopped container: a check that passes has reached another program. Only the evidence can make it
+ * conclusive, because failover then skips fencing, and the container may have started since its agent's last report.
+ */
+export function stoppedVerdict({ isConclusive, isProbeWanted }: Verdict): Verdict {
+  const rule = "its agent reports that its container is not running";
+  return { ...CONCLUSIVELY_DOWN, isConclusive, isProbeWanted, rule, cause: "its container is not running" };
+}
+
+/**
  * A failure is conclusive, without waiting for `fall`, if an observer on the node's host saw the process exit, or if
  * connections are refused for the local agent and one remote observer, or for three remote observers. Refusals at a
  * single observer may come from a firewall. Any later response refutes the evidence.

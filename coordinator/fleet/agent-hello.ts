@@ -17,6 +17,7 @@ import type { AgentDescription } from "../state/model.js";
 export type DeclaredNode = NodeRef & {
   readonly attributes: NodeAttributes;
   readonly tags?: readonly string[];
+  readonly isStopped?: true;
   readonly secretValues?: readonly string[];
 };
 
@@ -140,6 +141,7 @@ export function decodeDeclaration(wire: Hello | Declaration): AgentDeclaration {
       cluster: node.cluster,
       addr: canonicalAddress(node.addr),
       ...validateProperties(node, declared),
+      ...(declared.isStopped && { isStopped: true as const }),
     };
   });
   return {

@@ -29,12 +29,14 @@ export type DeclarationObstacle = "noCluster" | "notAllowed" | "notCertified" | 
 export function obstacleTo(
   state: Pick<StateView, "config" | "nodes" | "agents" | "poolServers">,
   agent: Declarer,
-  node: NodeRef,
+  node: NodeRef & { readonly isStopped?: true },
 ): DeclarationObstacle | null {
   if (clusterConfig(state, node.cluster) === undefined) return "noCluster";
   if (!mayAccessCluster(agent, node.cluster)) return "notCertified";
   if (agent.isCertified && !clusterAcceptsAgent(state, agent.id, node.cluster)) return "notAllowed";
-  const { source, declaredBy } = state.nodes.get(nodeKey(node)) ?? {};
+  const { source, declaredBy, isStopped } = state.nodes.get(nodeKey(node)) ?? {};
+  // In a network that spans hosts, a container can get the address of one that is stopped on another host.
+  if (isStopped === true && node.isStopped !== true) return null;
   const isTaken = source === "agent" && declaredBy != null && declaredBy !== agent.id;
   return isTaken && state.agents.get(declaredBy)?.state === "connected" ? "taken" : null;
 }

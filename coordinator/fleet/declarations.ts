@@ -180,8 +180,10 @@ export class Declarations {
         ...node,
         ...(allows(state, "secretVariables") && secretValuesField(secretValues)),
       }));
-    // An older coordinator would not store tags. The nodes get them when the feature level rises.
-    return allows(state, "tags") ? accepted : accepted.map(({ tags: _tags, ...node }) => node);
+    if (allows(state, "stoppedContainers")) return accepted;
+    // An older coordinator would not store these fields. The nodes get them when the feature level rises.
+    const older = accepted.map(({ isStopped: _isStopped, ...node }) => node);
+    return allows(state, "tags") ? older : older.map(({ tags: _tags, ...node }) => node);
   }
 
   /** On the leader, logs the agent's waiting nodes if they or their obstacles changed. Returns whether they did. */
@@ -208,6 +210,7 @@ function isCommitted(state: StateView, agentId: string, nodes: readonly Declared
     each.addr,
     each.attributes,
     each.tags,
+    each.isStopped,
     each.secretValues,
   ];
   const committed = declaredNodes(state, agentId).map(summary);

@@ -80,9 +80,9 @@ export function heldStateOf(node: Pick<NodeRecord, "state" | "heldState">): Node
   return node.state === "unknown" ? node.heldState : node.state;
 }
 
-/** Whether the node has had a decision, has an override, or is healthy without checks. */
-export function isAssessed(node: Pick<NodeRecord, "cutIndex" | "overlay" | "state">): boolean {
-  return node.cutIndex > 0 || node.overlay !== null || node.state !== "unknown";
+/** Whether the node has had a decision, has an override, is stopped, or is healthy without checks. */
+export function isAssessed(node: Pick<NodeRecord, "cutIndex" | "overlay" | "state" | "isStopped">): boolean {
+  return node.cutIndex > 0 || node.overlay !== null || node.state !== "unknown" || node.isStopped === true;
 }
 
 /** Whether the node is in rotation. */

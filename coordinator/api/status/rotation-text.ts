@@ -19,6 +19,7 @@ export function rotationReasonText(
         ? `its state is unknown, so it stays ${place === "in" ? "in" : "out of"} rotation`
         : "";
     case "certain":
+      if (node.isStopped === true) return "its container is not running";
       if (node.symptom === "foreign") return "another Redis process responds at its address";
       return "its failure is conclusive (process exited or connections refused)";
     case "new":

@@ -21,6 +21,7 @@ export type NewNode = {
   readonly secretValues?: readonly string[];
   readonly source: NodeSource;
   readonly declaredBy: string | null;
+  readonly isStopped?: true;
   readonly overlay: Overlay | null;
 };
 
@@ -36,6 +37,7 @@ export function createNode(context: ApplyContext, spec: NewNode): void {
     ...secretValuesField(spec.secretValues),
     source: spec.source,
     declaredBy: spec.declaredBy,
+    ...(spec.isStopped && { isStopped: true }),
     epoch: context.index,
     state,
     heldState: state,
@@ -147,7 +149,8 @@ export function declareNodes(context: ApplyContext, command: DeclareNodesCommand
 }
 
 function declareNode(context: ApplyContext, agentId: string, node: NodeToDeclare): void {
-  const { addr, tags } = node;
+  const { addr, tags, isStopped } = node;
+  const origin = { declaredBy: agentId, ...(isStopped && { isStopped }) };
   const { attributes, overlay: own } = splitAttributes(node.attributes, `as declared by agent "${agentId}"`);
   const agent = context.state.agents.get(agentId);
   const overlay = own ?? (agent === undefined ? null : hostOverlay(agent));

@@ -112,10 +112,17 @@ export function placeOfOverlay({ kind }: Overlay): Place {
 }
 
 function placeOf(node: NodeRecord, inputs: RotationInputs): Place {
+  if (node.isStopped === true) return placeOfStopped(node);
   if (node.overlay !== null) return placeOfOverlay(node.overlay);
   if (node.standby !== "" || isRivalPrimary(node, inputs)) return { place: "out", rule: "standby" };
   if (node.state === "unknown") return placeOfUnknown(node);
   return node.state === "healthy" ? placeOfHealthy(node, inputs) : placeOfUnhealthy(node, inputs);
+}
+
+/** Another program may have a stopped container's address, so no safeguard or drain keeps traffic on it. */
+function placeOfStopped({ overlay, rotation }: NodeRecord): Place {
+  if (overlay !== null) return { place: "out", rule: "overlay" };
+  return { place: "out", rule: rotation.rule === "new" ? "new" : "certain" };
 }
 
 /**
