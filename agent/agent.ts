@@ -16,6 +16,7 @@ import { isSameAssignment, mergeAssignments } from "./stream/assignments.js";
 import { reloadActionFor } from "./config-change.js";
 import { RefusedWriteLog } from "./consul/refused-writes.js";
 import { CoordinatorStreams } from "./stream/coordinators.js";
+import { ClientTracker } from "./discovery/client-tracker.js";
 import { KnownServices } from "./discovery/known-services.js";
 import { FenceLog } from "./fence-log.js";
 import { Fencers } from "./fencing/fencers.js";
@@ -46,6 +47,7 @@ const FENCE_POLL_MS = 1_000;
 /** Connects the agent's components to each other and to the coordinators' streams. `run-agent.ts` starts it. */
 export class Agent {
   readonly services: KnownServices;
+  readonly clients: ClientTracker;
   readonly refusedWrites: RefusedWriteLog;
   readonly #options: AgentDeps;
   readonly #identity;
@@ -84,6 +86,7 @@ export class Agent {
     this.#identity = agentIdentity(config, VERSION);
     const catalog = config.consulApi === null ? null : (services?.catalog ?? null);
     this.services = new KnownServices(this.#identity.networkIdentity, services, catalog);
+    this.clients = new ClientTracker(this.services, clock);
     this.refusedWrites = new RefusedWriteLog(clock, logger);
     this.#saver = new StateSaver({
       store,
@@ -321,6 +324,7 @@ export class Agent {
           selfDoubt: this.#schedule.selfDoubt(),
           fileTrouble: this.#options.fileTrouble?.() ?? null,
           refusedWrites: this.refusedWrites.current,
+          discoveryUsage: this.clients.usage(),
           proxies: this.#proxies.health,
           poolReports: this.#pool.reports(),
         };

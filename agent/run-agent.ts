@@ -43,13 +43,23 @@ export async function runAgentWith(dependencies: AgentDeps): Promise<void> {
           datacenter: config.datacenter,
           catalog: agent.services.catalog,
           hasLeader: () => agent.hasLeader,
+          noteQuery: agent.clients.noteCatalogQuery,
           refusedWrites: agent.refusedWrites,
           clock,
           logger,
         }),
       );
     }
-    listeners.push(...(await serveDiscovery({ config, clock, random, logger, services: agent.services })));
+    listeners.push(
+      ...(await serveDiscovery({
+        config,
+        clock,
+        random,
+        logger,
+        services: agent.services,
+        noteQuery: agent.clients.noteServicesQuery,
+      })),
+    );
     await agent.run();
   } finally {
     await Promise.all(listeners.map((listener) => listener.close()));

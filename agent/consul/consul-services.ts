@@ -57,7 +57,7 @@ export class ConsulServices {
   /** Grows whenever the instances of the service may have changed. Null stands for all services. */
   versionOf(service: string | null): number {
     if (service === null) return this.#version;
-    return Math.max(this.#namesVersion, this.#services.get(this.#resolve(service))?.version ?? 0);
+    return Math.max(this.#namesVersion, this.#services.get(this.resolve(service))?.version ?? 0);
   }
 
   /**
@@ -68,12 +68,12 @@ export class ConsulServices {
     requested: string | null,
   ): readonly (readonly [name: string, instances: Iterable<ConsulInstance>])[] {
     const services =
-      requested === null ? [...this.#services.values()] : [this.#services.get(this.#resolve(requested))];
+      requested === null ? [...this.#services.values()] : [this.#services.get(this.resolve(requested))];
     return services.filter((each) => each !== undefined).map((each) => [each.name, this.#instancesOf(each)]);
   }
 
   /** Ignores case unless the name matches exactly. Consul would merge "Web" and "web", and so mix their traffic. */
-  #resolve(name: string): string {
+  resolve(name: string): string {
     return this.#services.has(name) ? name : (this.#namesByLowerCase.get(name.toLowerCase()) ?? name);
   }
 

@@ -10,6 +10,8 @@ import type { ConsulRead, ConsulRefusal } from "./request.js";
 import { describeSelf } from "./self.js";
 import type { TokenCheck } from "./tokens.js";
 import type { UnsentBodies } from "./unsent-bodies.js";
+import { httpClientName } from "../discovery/client-tracker.js";
+import type { NoteQuery } from "../discovery/client-tracker.js";
 
 type Options = {
   readonly id: string;
@@ -18,6 +20,7 @@ type Options = {
   readonly results: QueryResults;
   readonly unsent: UnsentBodies;
   readonly refusedWrites: RefusedWriteLog;
+  readonly noteQuery: NoteQuery;
   readonly waitingMax: number;
   readonly hasData: () => boolean;
   readonly hasLeader: () => boolean;
@@ -92,7 +95,7 @@ export class ConsulHandler {
   }
 
   #query(exchange: Exchange, read: Extract<ConsulRead, { kind: "catalog" }>): void {
-    const { results, waitingMax, hasLeader, onFull } = this.#options;
+    const { results, waitingMax, hasLeader, onFull, noteQuery } = this.#options;
     const { socket } = exchange.request;
     const slots = read.index === 0 ? 0 : 1;
     if (this.#waiting + slots > waitingMax) {
@@ -110,6 +113,7 @@ export class ConsulHandler {
     socket.once("close", release);
     const cancel = results.watch(read, ({ index, body }) => {
       release();
+      if (read.query.service !== null) noteQuery(read.query.service, httpClientName(exchange.request));
       this.#sendJson(exchange, body, {
         "X-Consul-Index": index,
         "X-Consul-KnownLeader": String(hasLeader()),

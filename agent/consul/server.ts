@@ -19,6 +19,7 @@ import { ConsulServices } from "./consul-services.js";
 import { openTokenCheck } from "./tokens.js";
 import { TurnQueue } from "./turn-queue.js";
 import { UnsentBodies } from "./unsent-bodies.js";
+import type { NoteQuery } from "../discovery/client-tracker.js";
 
 export type ConsulApiOptions = {
   readonly config: ConsulApiConfig;
@@ -28,6 +29,7 @@ export type ConsulApiOptions = {
   readonly catalog: Pick<KnownCatalog, "current" | "onChange">;
   readonly hasLeader: () => boolean;
   readonly refusedWrites: RefusedWriteLog;
+  readonly noteQuery?: NoteQuery;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Default: a share of the open file limit. */
@@ -70,6 +72,7 @@ export async function serveConsulApi(options: ConsulApiOptions): Promise<{ close
     ...options,
     checkToken: await openTokenCheck(config, clock),
     results,
+    noteQuery: (service, client) => options.noteQuery?.(services.resolve(service), client),
     unsent: new UnsentBodies(clock, UNSENT_BYTES_MAX),
     waitingMax: Math.floor(connectionsMax * WAITING_SHARE),
     hasData: () => catalog.current !== null,

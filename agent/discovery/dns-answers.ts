@@ -10,6 +10,7 @@ import { preferredNodes } from "./known-services.js";
 import type { KnownServices } from "./known-services.js";
 import { parseZoneName, nameOfAddress } from "./service-names.js";
 import type { Domain, NameTarget } from "./service-names.js";
+import type { NoteQuery } from "./client-tracker.js";
 
 /** Seconds. A query to the local agent is cheap, and a cached answer would send clients to a dead node. */
 const TTL_S = 0;
@@ -21,6 +22,7 @@ const ANY = "ANY" as Question["type"];
 
 export type DnsZone = {
   readonly services: KnownServices;
+  readonly noteQuery?: NoteQuery | undefined;
   /** The addresses of the zone's name server. */
   readonly ownIps: readonly string[];
   /** Resolves the host name of a node; empty if that fails. */
@@ -78,6 +80,8 @@ async function buildRecords(
       return addresses([target.ip]);
     case "service": {
       const { cluster, role, tag } = target;
+      // Resolvers hide their clients.
+      zone.noteQuery?.(cluster, "DNS");
       const usable = zone.services.nodesOf(cluster, role);
       const tagged = tag === null ? usable : usable.filter(({ tags }) => tags?.includes(tag));
       const nodes = weightedShuffle(tagged, zone.random);

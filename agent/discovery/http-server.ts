@@ -10,6 +10,8 @@ import { limitConnections } from "../../common/net/connection-limit.js";
 import { isLoopbackHost, isRebindSafeHost } from "../../common/net/loopback.js";
 import { admitPipelined } from "../../common/net/pipelining.js";
 import type { KnownServices, ServiceRole } from "./known-services.js";
+import { httpClientName } from "./client-tracker.js";
+import type { NoteQuery } from "./client-tracker.js";
 
 /** Limits of a blocking query, the same as Consul's. */
 const WAIT_DEFAULT_MS = 300_000;
@@ -17,7 +19,11 @@ const WAIT_MAX_MS = 600_000;
 /** The version of the cluster's node list. A client passes it back as `index` to wait for a change. */
 const INDEX_HEADER = "clusterduck-index";
 
-type Deps = { readonly services: KnownServices; readonly clock: Clock };
+type Deps = {
+  readonly services: KnownServices;
+  readonly noteQuery?: NoteQuery | undefined;
+  readonly clock: Clock;
+};
 type JsonResponse = { readonly status: number; readonly body: unknown; readonly index?: number };
 
 /** Serves the agent's discovery API (`docs/reference/http-api.md`). @throws Error if the port cannot be bound. */
@@ -47,7 +53,7 @@ export async function serveDiscoveryHttp(
 /** Builds the response, after waiting if it is a blocking query. Returns null if the client has disconnected. */
 async function handleRequest(
   request: IncomingMessage,
-  { services, clock }: Deps,
+  { services, noteQuery, clock }: Deps,
 ): Promise<JsonResponse | null> {
   const { host = "" } = request.headers;
   if (!isRebindSafeHost(host))
@@ -79,6 +85,7 @@ async function handleRequest(
   if (!services.hasData) return noDataYet();
   if (!services.all.has(cluster))
     return problem(404, `Cluster "${cluster}" does not exist`, "GET /v1/clusters lists the clusters");
+  noteQuery?.(cluster, httpClientName(request));
   // The agent learns of nodes in the order in which they enter rotation, which differs from host to host.
   const sorted = services.nodesOf(cluster, role).toSorted((a, b) => (a.addr < b.addr ? -1 : 1));
   const nodes = sorted.map(({ addr, ip, weight, isBackup }) => ({

@@ -12,6 +12,7 @@ import { formatAddress } from "../../common/model/address.js";
 import { localAddresses } from "../../common/net/host-identity.js";
 import type { Random } from "../../common/async/random.js";
 import type { KnownServices } from "./known-services.js";
+import type { NoteQuery } from "./client-tracker.js";
 
 /** How long a DNS query waits for the host name of a node to resolve. */
 const NAME_TIMEOUT_MS = 1_000;
@@ -22,6 +23,7 @@ type Options = {
     "dns" | "http" | "recursors" | "dnsTrustedClients" | "datacenter" | "dnsConsulDomain"
   >;
   readonly services: KnownServices;
+  readonly noteQuery?: NoteQuery;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -29,7 +31,7 @@ type Options = {
 
 /** @throws ClusterduckError LISTEN_FAILED */
 export async function serveDiscovery(options: Options): Promise<readonly { close(): Promise<void> }[]> {
-  const { config, services, clock, random, logger } = options;
+  const { config, services, noteQuery, clock, random, logger } = options;
   const names = new DnsCache(clock);
   const ipsOf = (name: string): Promise<readonly string[]> =>
     raceDeadline(clock, NAME_TIMEOUT_MS, names.resolveIps(name), []);
@@ -37,7 +39,7 @@ export async function serveDiscovery(options: Options): Promise<readonly { close
     await listen("dns", config.dns, options, async (listener) => {
       const { serveDns } = await import("./dns-server.js");
       return serveDns(listener, {
-        zone: { services, ownIps: ipsOfListener(listener), ipsOf, random },
+        zone: { services, noteQuery, ownIps: ipsOfListener(listener), ipsOf, random },
         config,
         clock,
         logger,
@@ -48,7 +50,7 @@ export async function serveDiscovery(options: Options): Promise<readonly { close
     servers.push(
       await listen("http", config.http, options, async (listener) => {
         const { serveDiscoveryHttp } = await import("./http-server.js");
-        return serveDiscoveryHttp(listener, { services, clock });
+        return serveDiscoveryHttp(listener, { services, noteQuery, clock });
       }),
     );
   } catch (thrown) {

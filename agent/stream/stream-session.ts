@@ -1,6 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { Outbox } from "../../common/async/outbox.js";
 import { RunningTime } from "../../common/async/deadline.js";
+import type { DiscoveryUsage } from "../../common/model/discovery-usage.js";
 import type { RefusedWrites } from "../../common/model/refused-writes.js";
 import { encodeRefusedWrites } from "../../common/wire/refused-writes.js";
 import { encodeFileTrouble } from "../../common/wire/file-trouble.js";
@@ -54,6 +55,7 @@ export type StreamSessionOptions = {
     readonly checks: number;
     readonly latenessP99Ms: number;
     readonly fileTrouble: FileTrouble | null;
+    readonly discoveryUsage?: DiscoveryUsage;
     readonly refusedWrites?: RefusedWrites | null;
     readonly proxies: ReadonlyMap<string, ProxyHealth>;
     /** The state of each pool server. Null until a coordinator has sent pool orders. */
@@ -243,8 +245,16 @@ export class StreamSession {
   }
 
   #buildHeartbeat(): AgentRequest {
-    const { selfDoubt, checks, latenessP99Ms, fileTrouble, refusedWrites, proxies, poolReports } =
-      this.#options.heartbeat();
+    const {
+      selfDoubt,
+      checks,
+      latenessP99Ms,
+      fileTrouble,
+      refusedWrites,
+      discoveryUsage,
+      proxies,
+      poolReports,
+    } = this.#options.heartbeat();
     const nowMs = this.#options.clock.monotonicMs();
     this.#heartbeatSequence += 1;
     return {
@@ -260,6 +270,12 @@ export class StreamSession {
           checkLatenessP99Ms: latenessP99Ms,
           proxies: [...proxies].map(([balancer, health]) => proxyHealthToWire(balancer, health, nowMs)),
           ...encodeFileTrouble(fileTrouble, nowMs),
+          ...(discoveryUsage && {
+            discoveryUsage: {
+              clusters: [...discoveryUsage.clusters],
+              cachedNodes: [...discoveryUsage.cachedNodes],
+            },
+          }),
           ...encodeRefusedWrites(refusedWrites ?? null, nowMs),
           ...(poolReports === null ? {} : { poolWords: encodePoolReports(poolReports) }),
         },

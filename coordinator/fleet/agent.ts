@@ -1,3 +1,4 @@
+import type { DiscoveryUsage } from "../../common/model/discovery-usage.js";
 import type { RefusedWrites } from "../../common/model/refused-writes.js";
 import { decodeRefusedWrites } from "../../common/wire/refused-writes.js";
 import { decodeFileTrouble } from "../../common/wire/file-trouble.js";
@@ -34,6 +35,7 @@ export class FleetAgent {
   hasGoneSilent = false;
   selfDoubt: ObserverOverload = NOT_OVERLOADED;
   fileTrouble: FileTrouble | null = null;
+  discoveryUsage: DiscoveryUsage | undefined;
   refusedWrites: RefusedWrites | null = null;
   proxyHealth: ReadonlyMap<string, ProxyHealth> = new Map();
   /** The Redis servers that the agent can fence. Null until it has reported them. */
@@ -136,6 +138,7 @@ export class FleetAgent {
       cpuPressure: heartbeat.cpuPressure,
     };
     this.fileTrouble = decodeFileTrouble(heartbeat.fileTrouble, this.lastMessageAtMs);
+    this.discoveryUsage = heartbeat.discoveryUsage;
     this.refusedWrites = decodeRefusedWrites(heartbeat.refusedConsulWrites, this.lastMessageAtMs);
     this.proxyHealth = proxyHealthsFromWire(heartbeat.proxies, this.lastMessageAtMs);
     this.poolServers = decodePoolReports(heartbeat.poolWords);
@@ -211,6 +214,8 @@ export class FleetAgent {
       lastHeartbeatMs: this.lastMessageAtMs,
       selfDoubt: this.selfDoubt,
       fileTrouble: this.fileTrouble,
+      discoveryUsage: this.discoveryUsage,
+      servesConsul: this.hello.catalogDigest !== undefined,
       refusedWrites: this.refusedWrites,
       proxies: proxies.map(({ balancer }) => balancer),
       commands,

@@ -1,3 +1,4 @@
+import type { DiscoveryUsage } from "../../common/model/discovery-usage.js";
 import type { RefusedWrites } from "../../common/model/refused-writes.js";
 import type { FileTrouble } from "../../common/config/file-trouble.js";
 import type { ApplyOutcome, Bundle } from "../../appliers/applier.js";
@@ -40,6 +41,9 @@ export type AgentSession = {
   readonly selfDoubt: ObserverOverload;
   /** The problem that the agent reports with its configuration file, if any. */
   readonly fileTrouble?: FileTrouble | null;
+  /** Undefined for an older agent, and before the first heartbeat. */
+  readonly discoveryUsage?: DiscoveryUsage | undefined;
+  readonly servesConsul?: boolean;
   /** The writes that the agent's Consul API has refused, if any. */
   readonly refusedWrites?: RefusedWrites | null;
   /** The certificate of the agent's connection. Absent without TLS. */
