@@ -57,7 +57,8 @@ test("each alert links to its own section of the troubleshooting page, which giv
 
 longTest("each alerting rule fires in its test scenario and in no other", async () => {
   needProgram("prometheus");
-  await promisify(execFile)("promtool", ["test", "rules", join(ROOT, "test/support/alerts.yaml")]);
+  const files = ["alerts.yaml", "alerts-days.yaml"].map((name) => join(ROOT, "test/support", name));
+  await promisify(execFile)("promtool", ["test", "rules", ...files]);
 });
 
 longTest(

@@ -226,3 +226,68 @@ tests:
               summary: "Coordinator c2 cannot write its log: disk-full"
               description: "Check the disk that holds its `data_dir`, or its connection to etcd."
               runbook: docs/troubleshooting.md#clusterduckcoordinatorintrouble
+  - name: nothing was ever scraped
+    interval: 1m
+    input_series:
+      - { series: 'up{job="other", instance="x"}', values: 0x9 }
+    promql_expr_test:
+      - expr: group without (alertstate, severity) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="ClusterduckAllCoordinatorsDown"}', value: 1 }
+  - name: a healthy installation hides no other one
+    interval: 1m
+    input_series:
+      - { series: 'clusterduck_raft_has_leader{job="good", instance="c1"}', values: 1x20 }
+      - { series: 'up{job="unrelated", instance="x"}', values: 0x20 }
+      - { series: 'up{job="clusterduck", instance="c1"}', values: 0x20 }
+      - { series: 'clusterduck_raft_has_leader{job="vanished", instance="c1"}', values: 1x2 stale _x7 1x9 }
+      - { series: 'clusterduck_raft_has_leader{job="good", instance="c4", installation="lab"}', values: 0x20 }
+    promql_expr_test:
+      - expr: group without (alertstate, severity) (ALERTS{alertstate="firing"})
+        eval_time: 9m
+        exp_samples:
+          - { labels: '{alertname="ClusterduckAllCoordinatorsDown", job="clusterduck"}', value: 1 }
+          - { labels: '{alertname="ClusterduckAllCoordinatorsDown", job="vanished"}', value: 1 }
+          - { labels: '{alertname="ClusterduckNoLeader", job="good", installation="lab"}', value: 1 }
+      - expr: group without (alertstate, severity) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{alertname="ClusterduckAllCoordinatorsDown", job="clusterduck"}', value: 1 }
+          - { labels: '{alertname="ClusterduckNoLeader", job="good", installation="lab"}', value: 1 }
+  - name: one coordinator is down, has left discovery, or was removed
+    interval: 1m
+    input_series:
+      - { series: 'clusterduck_raft_has_leader{job="down", instance="c1"}', values: 1x20 }
+      - { series: 'clusterduck_raft_has_leader{job="down", instance="c2"}', values: 1x2 stale }
+      - { series: 'clusterduck_raft_members{job="down", instance="c1", role="voter"}', values: 2x20 }
+      - { series: 'clusterduck_raft_has_leader{job="left", instance="c1"}', values: 1x20 }
+      - { series: 'clusterduck_raft_has_leader{job="left", instance="c2"}', values: 1x2 stale }
+      - { series: 'clusterduck_raft_members{job="left", instance="c1", role="voter"}', values: 2x20 }
+      - { series: 'clusterduck_raft_has_leader{job="removed", instance="c1"}', values: 1x20 }
+      - { series: 'clusterduck_raft_has_leader{job="removed", instance="c2"}', values: 1x2 stale }
+      - { series: 'clusterduck_raft_members{job="removed", instance="c1", role="voter"}', values: 2x2 1x17 }
+      - { series: 'up{job="down", instance="c2"}', values: 1x2 0x17 }
+    promql_expr_test:
+      - expr: group without (alertstate, severity) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+      - expr: group without (alertstate, severity) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{alertname="ClusterduckCoordinatorDown", job="down", instance="c2"}', value: 1 }
+          - { labels: '{alertname="ClusterduckCoordinatorDown", job="left"}', value: 1 }
+  - name: the first failure of a trigger alerts
+    interval: 1m
+    input_series:
+      - { series: 'clusterduck_raft_has_leader{job="a", instance="c1"}', values: 1x40 }
+      - {
+          series: 'clusterduck_trigger_runs_total{job="a", instance="c1", outcome="failed"}',
+          values: _x20 1x20,
+        }
+    promql_expr_test:
+      - expr: group without (alertstate, severity) (ALERTS{alertstate="firing"})
+        eval_time: 21m
+        exp_samples:
+          - { labels: '{alertname="ClusterduckTriggerFails", job="a"}', value: 1 }
+      - expr: group without (alertstate, severity) (ALERTS{alertstate="firing"})
+        eval_time: 39m
