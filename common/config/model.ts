@@ -198,6 +198,8 @@ export type NotifyAction = {
   /** Timeout of one attempt. */
   readonly timeoutMs: number;
   readonly retries: number;
+  /** Whether lost agents are reported. Default: true. */
+  readonly lost_agents?: boolean | undefined;
 } & Receiver;
 
 /** Receiver settings keep their YAML key names, as check options do. */

@@ -7,6 +7,7 @@ import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { COMMIT, VERSION } from "../../common/version.js";
+import { LostAgentWatch } from "../decide/lost-agent-watch.js";
 import { NodeCertificateWatch } from "../decide/certificate-watch.js";
 import { ensureInitialised, raiseFeatureLevel } from "../replica/log-replica.js";
 import type { Replica } from "../replica/replica.js";
@@ -108,7 +109,14 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
   const agents = () => loops.fleet.sessions();
   const nodeCertificates = new NodeCertificateWatch((node) => loops.decisions.certificatesOf(node));
   closers.add(
-    watchConditions({ ...opened, id: config.id, agents, nodeCertificates, logger: logger.child("tier") }),
+    watchConditions({
+      ...opened,
+      id: config.id,
+      agents,
+      nodeCertificates,
+      lostAgents: new LostAgentWatch(),
+      logger: logger.child("tier"),
+    }),
   );
   // The state is empty until a leader is elected, and a converted standalone coordinator has the ID only there.
   const clusterId = replica.state.clusterId || (membership?.file.clusterId ?? "");

@@ -24,6 +24,11 @@ export type AgentCertificateInfo = {
   readonly certificate?: Pick<Certificate, "notBeforeMs" | "notAfterMs">;
 };
 
+type LeaderWatch = {
+  changes(state: StateView, wallMs: number): readonly Command[];
+  reset(): void;
+};
+
 export type ConditionWatchOptions = {
   readonly id: string;
   readonly log: Pick<ReplicatedLog, "leadership">;
@@ -32,10 +37,8 @@ export type ConditionWatchOptions = {
   readonly agents: () => readonly AgentCertificateInfo[];
   readonly tls: Pick<TlsSource, "material"> | null;
   /** Finds the expiring and renewed certificates of nodes. */
-  readonly nodeCertificates: {
-    changes(state: StateView, wallMs: number): readonly Command[];
-    reset(): void;
-  };
+  readonly nodeCertificates: LeaderWatch;
+  readonly lostAgents: LeaderWatch;
   readonly clock: Clock;
   readonly logger: Logger;
 };
@@ -64,10 +67,11 @@ export type ConditionInputs = {
  * its own certificate, and the leader reports everything else. Returns a function that stops the watch.
  */
 export function watchConditions(options: ConditionWatchOptions): () => void {
-  const { id, log, replica, watch, agents, tls, nodeCertificates, clock, logger } = options;
+  const { id, log, replica, watch, agents, tls, nodeCertificates, lostAgents, clock, logger } = options;
+  const leaderWatches = [nodeCertificates, lostAgents];
   const check = async (): Promise<void> => {
     const { leaderId, isLeader } = log.leadership();
-    if (!isLeader) nodeCertificates.reset();
+    if (!isLeader) for (const each of leaderWatches) each.reset();
     if (leaderId === null || !allows(replica.state, "conditions")) return;
     const command = nextConditionCommand(replica.state, {
       id,
@@ -82,7 +86,7 @@ export function watchConditions(options: ConditionWatchOptions): () => void {
     });
     if (command !== null) await replica.propose(command, `coordinator:${id}`);
     if (!isLeader || !allows(replica.state, "nodeCertificates")) return;
-    for (const change of nodeCertificates.changes(replica.state, clock.wallMs()))
+    for (const change of leaderWatches.flatMap((each) => each.changes(replica.state, clock.wallMs())))
       await replica.propose(change, `coordinator:${id}`);
   };
   return repeatWithPause(clock, POLL_MS, () =>
@@ -177,7 +181,7 @@ function newestByName(caCertificates: readonly Certificate[]): readonly Certific
 /** Whether this coordinator may declare a recorded condition resolved, given that it does not observe it. */
 function mayResolve(condition: ConditionRecord, { id, isLeader, members, agents }: ConditionInputs): boolean {
   const { kind, coordinator } = condition;
-  if (kind === "nodeCertificate") return false;
+  if (kind === "nodeCertificate" || kind === "lostAgents") return false;
   if (kind === "ending" && condition.agent !== undefined)
     return isLeader && connectedCertificates(agents).some(({ agent }) => agent === condition.agent);
   if (kind === "ending") return coordinator === "" ? isLeader : coordinator === id;

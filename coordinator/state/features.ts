@@ -147,6 +147,8 @@ export const SINCE = {
   templateTags: 20,
   /** Configurations and declared nodes record which of their values come from secret variables. */
   secretVariables: 20,
+  /** Lost agents are conditions and notify, and receivers have `lost_agents`. */
+  lostAgentReports: 20,
 } as const;
 
 export type Feature = keyof typeof SINCE;

@@ -27,6 +27,7 @@ import type {
   Rotation,
 } from "../../common/model/node.js";
 import type { PoolOrder } from "../../common/model/pool.js";
+import type { LostAgentsReport } from "../../common/model/lost-agents.js";
 import type { CertificateExpiry, CertificateReport } from "../../common/model/node-certificate.js";
 import type { RecipientResult } from "../../common/model/recipient.js";
 
@@ -134,7 +135,17 @@ export type ConditionRecord =
       /** Why the coordinator's automatic renewal fails. */
       readonly renewalProblem?: string;
     }
-  | NodeCertificateCondition;
+  | NodeCertificateCondition
+  | LostAgentsCondition;
+
+/** Agents whose loss was reported together, and that have not returned. */
+export type LostAgentsCondition = {
+  readonly kind: "lostAgents";
+  readonly coordinator: "";
+  /** Unix milliseconds. It identifies the condition. */
+  readonly reportedMs: number;
+  readonly agents: readonly string[];
+};
 
 /** Certificates that health checks see on nodes expire soon. */
 export type NodeCertificateCondition = CertificateExpiry & {
@@ -342,7 +353,16 @@ export type RunRecord = {
 
 /** The event that a trigger's actions receive, as environment variables and as JSON. */
 export type TriggerEventData = {
-  readonly type: "nodes" | "active" | "state" | "primary" | "incident" | "failover" | "certificate" | "fence";
+  readonly type:
+    | "nodes"
+    | "active"
+    | "state"
+    | "primary"
+    | "incident"
+    | "failover"
+    | "certificate"
+    | "fence"
+    | "agents";
   readonly cluster: string;
   readonly index: number;
   readonly atMs: number;
@@ -358,6 +378,7 @@ export type TriggerEventData = {
   readonly failover?: FailoverReport;
   readonly certificate?: CertificateReport;
   readonly fence?: FenceReport;
+  readonly agents?: LostAgentsReport;
 };
 
 /** The committed delivery status of one proxy (`target`), so that a new leader knows it. */

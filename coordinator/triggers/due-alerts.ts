@@ -1,8 +1,15 @@
 /** Derives the Alertmanager alerts to resend from the replicated state, so that a new leader can continue. Pure. */
 import type { AlertmanagerAction, ActionConfig } from "../../common/config/model.js";
-import { ALERT_VALID_MS, alertOf, certificateAlert, incidentAlert } from "../../triggers/notices/alerts.js";
+import {
+  ALERT_VALID_MS,
+  alertOf,
+  certificateAlert,
+  incidentAlert,
+  lostAgentsAlert,
+} from "../../triggers/notices/alerts.js";
 import type { Alert } from "../../triggers/notices/alerts.js";
 import { noticeOf } from "../../triggers/notices/notice.js";
+import { lostAgentReceivers, lostAgentsReport } from "../state/agents/lost-agents.js";
 import { allows } from "../state/features.js";
 import { currentIncidentReport, homeClusterOf, incidentTriggers } from "../state/triggers/incidents.js";
 import type { StateView } from "../state/model.js";
@@ -23,7 +30,12 @@ export type DueAlert = {
 };
 
 export function dueAlerts(state: StateView, nowMs: number): readonly DueAlert[] {
-  return [...incidentAlerts(state, nowMs), ...certificateAlerts(state, nowMs), ...eventAlerts(state, nowMs)];
+  return [
+    ...incidentAlerts(state, nowMs),
+    ...certificateAlerts(state, nowMs),
+    ...agentAlerts(state, nowMs),
+    ...eventAlerts(state, nowMs),
+  ];
 }
 
 function* incidentAlerts(state: StateView, nowMs: number): Iterable<DueAlert> {
@@ -68,6 +80,22 @@ function* certificateAlerts(state: StateView, nowMs: number): Iterable<DueAlert>
   }
 }
 
+function* agentAlerts(state: StateView, nowMs: number): Iterable<DueAlert> {
+  for (const condition of state.conditions.values()) {
+    if (condition.kind !== "lostAgents") continue;
+    const report = lostAgentsReport(state, condition);
+    for (const { cluster, trigger, receiver: action } of lostAgentReceivers(state))
+      if (isAlertmanager(action))
+        yield { cluster, trigger, action, alert: lostAgentsAlert(report, nowMs, action.labels) };
+  }
+  for (const run of state.runs.values()) {
+    const { cluster, trigger, event } = run;
+    if (event.agents?.phase !== "resolved" || event.atMs + RESOLVED_RESEND_MS <= nowMs) continue;
+    for (const action of actionsOf(run, triggerOf({ state }, run)).filter(isAlertmanager))
+      yield { cluster, trigger, action, alert: lostAgentsAlert(event.agents, event.atMs, action.labels) };
+  }
+}
+
 /** Alerts for failovers and other events that are never resolved. They fire for a fixed time after delivery. */
 function* eventAlerts(state: StateView, nowMs: number): Iterable<DueAlert> {
   // An older coordinator may have sent the event with other labels.
@@ -81,7 +109,7 @@ function* eventAlerts(state: StateView, nowMs: number): Iterable<DueAlert> {
     const { cluster, trigger, event, outcome, finishedAtMs } = run;
     const expiresInMs = (finishedAtMs ?? -Infinity) + ALERT_VALID_MS - nowMs;
     if (outcome !== "succeeded" || expiresInMs <= 0 || event.incident !== undefined) continue;
-    if (event.certificate !== undefined) continue;
+    if (event.certificate !== undefined || event.agents !== undefined) continue;
     // A finished run drops its node addresses, so the current ones are used. Their counts are right only for the newest
     // event.
     const hasCounts = event.type === "active" || event.type === "nodes";

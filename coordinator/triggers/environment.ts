@@ -71,7 +71,7 @@ export function sanitizeVariable(value: string): string {
 
 /** The whole event, for the command's standard input. */
 export function eventJson(run: RunRecord): string {
-  // Only `notify` actions get events of the types "failover", "fence" and "certificate", so these are not in the extension API.
+  // Only `notify` actions get "failover", "fence", "certificate" and "agents" events, so the extension API lacks them.
   const event: Omit<TriggerEvent, "type"> = {
     run: run.id,
     trigger: run.trigger,

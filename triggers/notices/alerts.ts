@@ -1,6 +1,8 @@
 /** Converts notices to alerts of Alertmanager's API v2. Pure. */
 import { certificateText } from "../../common/display/certificate-text.js";
 import { callerName, incidentText } from "../../common/display/incident-text.js";
+import { lostAgentsText } from "../../common/display/lost-agents-text.js";
+import type { LostAgentsReport } from "../../common/model/lost-agents.js";
 import type { IncidentReport } from "../../common/model/incident.js";
 import { expiryDay } from "../../common/model/node-certificate.js";
 import type { CertificateReport } from "../../common/model/node-certificate.js";
@@ -28,6 +30,7 @@ export function alertOf(notice: Notice, configured: Labels, nowMs: number): Aler
   const { title, text, cluster, incident, failover, event, isTest } = notice;
   if (incident !== null) return incidentAlert(incident, { cluster, atMs: notice.atMs }, configured);
   if (notice.certificate !== undefined) return certificateAlert(notice.certificate, notice.atMs, configured);
+  if (notice.agents !== undefined) return lostAgentsAlert(notice.agents, notice.atMs, configured);
   // A test carries the time of the last log entry, which may be days old.
   const sinceMs = isTest ? nowMs : notice.atMs;
   const identity = isTest
@@ -90,6 +93,17 @@ export function certificateAlert(report: CertificateReport, atMs: number, config
     annotations: { summary: title, description: text },
     sinceMs,
     end: phase === "resolved" ? { resolvedAtMs: atMs } : { expiresInMs: ALERT_VALID_MS },
+  };
+}
+
+/** The alert for lost agents. It has no `cluster` label, because agents belong to no cluster. */
+export function lostAgentsAlert(report: LostAgentsReport, atMs: number, configured: Labels): Alert {
+  const { title, text } = lostAgentsText(report);
+  return {
+    labels: labelsOf(configured, { alertname: "ClusterduckAgentLost" }, { reported: iso(report.reportedMs) }),
+    annotations: { summary: title, description: text },
+    sinceMs: report.reportedMs,
+    end: report.phase === "resolved" ? { resolvedAtMs: atMs } : { expiresInMs: ALERT_VALID_MS },
   };
 }
 

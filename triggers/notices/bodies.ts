@@ -74,11 +74,13 @@ function pagerdutyActions({
   failover,
   certificate,
   fence,
+  agents,
   isTest,
 }: Notice): readonly PagerdutyAction[] {
   // Resolving an alert that was never triggered validates the routing key without paging.
   if (isTest) return ["resolve"];
-  if (certificate !== undefined) return [certificate.phase === "resolved" ? "resolve" : "trigger"];
+  const lasting = certificate ?? agents;
+  if (lasting !== undefined) return [lasting.phase === "resolved" ? "resolve" : "trigger"];
   // PagerDuty alerts do not expire, and no later notice would resolve this one.
   if (failover !== undefined || fence !== undefined) return ["trigger", "resolve"];
   return [PAGERDUTY_ACTIONS[incident?.phase ?? "opened"]];
@@ -94,7 +96,7 @@ function pagerdutyBody(routingKey: string, action: PagerdutyAction, notice: Noti
     client: "clusterduck",
     payload: {
       summary: truncate(text, SUMMARY_MAX),
-      source: cluster,
+      source: notice.agents === undefined ? cluster : "clusterduck",
       severity: severityOf(notice),
       timestamp: new Date(atMs).toISOString(),
       custom_details: {
@@ -106,8 +108,8 @@ function pagerdutyBody(routingKey: string, action: PagerdutyAction, notice: Noti
   };
 }
 
-function severityOf({ incident, failover, certificate }: Notice): string {
-  if (certificate !== undefined) return "warning";
+function severityOf({ incident, failover, certificate, agents }: Notice): string {
+  if (certificate !== undefined || agents !== undefined) return "warning";
   if (failover !== undefined) return (failover.lostBytes ?? 0) > 0 ? "error" : "warning";
   return incident?.clusters.some(({ nodes, lost }) => lost === nodes) === true ? "critical" : "error";
 }

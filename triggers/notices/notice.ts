@@ -4,6 +4,8 @@ import { fenceText } from "../../common/display/fence-text.js";
 import { shortList, shortCause, incidentText } from "../../common/display/incident-text.js";
 import type { FailoverReport } from "../../common/model/failover.js";
 import type { FenceReport } from "../../common/model/fence.js";
+import { lostAgentsText } from "../../common/display/lost-agents-text.js";
+import type { LostAgentsReport } from "../../common/model/lost-agents.js";
 import type { IncidentReport } from "../../common/model/incident.js";
 import type { CertificateReport } from "../../common/model/node-certificate.js";
 import { counted } from "../../common/text/plural.js";
@@ -24,6 +26,8 @@ export type Notice = {
   readonly certificate?: CertificateReport;
   /** Set when the notice reports that the primary is or was fenced. */
   readonly fence?: FenceReport;
+  /** Set when the notice reports that agents are lost, or have returned. */
+  readonly agents?: LostAgentsReport;
   readonly isTest: boolean;
   /** Groups all notifications about one incident. Unique across installations. */
   readonly thread: string;
@@ -47,6 +51,7 @@ type ActionEvent = {
   readonly failover?: FailoverReport;
   readonly certificate?: CertificateReport;
   readonly fence?: FenceReport;
+  readonly agents?: LostAgentsReport;
   /** The text of a test notification. */
   readonly test?: string;
 };
@@ -64,7 +69,7 @@ export function noticeOf(input: string): Notice {
 }
 
 function contentOf(event: ActionEvent): Omit<Notice, "event" | "addrs"> {
-  const { atMs, incident, failover, certificate, fence } = event;
+  const { atMs, incident, failover, certificate, fence, agents } = event;
   // Receivers identify an incident by the cluster in which it began, so the notice always names that one.
   const cluster = incident?.began ?? event.cluster;
   if (failover !== undefined && event.test === undefined) {
@@ -72,6 +77,10 @@ function contentOf(event: ActionEvent): Omit<Notice, "event" | "addrs"> {
     const text = failoverText(failover, atMs);
     const thread = `clusterduck-${cluster}-failover-${failover.id}-${failover.atMs}`;
     return { title, text, cluster, atMs, incident: null, failover, isTest: false, thread };
+  }
+  if (agents !== undefined) {
+    const thread = `clusterduck-agents-${agents.reportedMs}`;
+    return { ...lostAgentsText(agents), cluster, atMs, incident: null, agents, isTest: false, thread };
   }
   if (fence !== undefined) {
     const thread = `clusterduck-${cluster}-fence-${fence.id}`;
@@ -133,7 +142,9 @@ function textOf(event: ActionEvent): Pick<Notice, "title" | "text"> {
 }
 
 /** The command that the reader can run next. */
-export function hintOf({ incident, failover }: Notice, quote = ""): readonly string[] {
+export function hintOf({ incident, failover, agents }: Notice, quote = ""): readonly string[] {
+  if (agents !== undefined && agents.phase !== "resolved")
+    return [`Details: ${quote}duckctl agents list${quote}`];
   if (failover !== undefined) return [`Details: ${quote}duckctl failovers show ${failover.id}${quote}`];
   const needsAck = incident !== null && incident.phase !== "over" && incident.phase !== "acknowledged";
   return needsAck ? [`To acknowledge: ${quote}duckctl incidents ack ${incident.id}${quote}`] : [];

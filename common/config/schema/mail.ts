@@ -33,7 +33,7 @@ export const mailKeys = {
       "is not a valid EHLO name: use a host name such as duck.example.com, or [192.0.2.1]",
     )
     .optional()
-    .describe("Name sent in EHLO. Default: the host name if it is fully qualified, otherwise the IP address"),
+    .describe("Name sent in EHLO. Default: the fully qualified host name, or else the IP address"),
   username: line.min(1).optional().describe("SMTP user name"),
   password: line.min(1).optional().describe("SMTP password. Treated as a secret"),
   password_file: absolutePath.optional().describe("File that contains the password"),

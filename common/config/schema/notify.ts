@@ -18,6 +18,7 @@ const common = {
     .max(100)
     .default(DEFAULTS.retries)
     .describe("Number of retries after a failed attempt"),
+  lost_agents: z.boolean().optional().describe("Report agents that disconnect and return. Default: true"),
 };
 
 const httpUrl = z.string().refine(isHttpUrl, { message: "is not a valid URL: use https://HOST/PATH" });

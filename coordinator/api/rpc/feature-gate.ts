@@ -55,6 +55,7 @@ function gatedSettings(config: ReplicatedConfig): readonly GatedSetting[] {
       receivers.some(hasRelaySettings),
       "tls, helo, allow_insecure_auth or local users in a mail receiver",
     ],
+    ["lostAgentReports", receivers.some((each) => "lost_agents" in each), "lost_agents in a receiver"],
     ["receiverHeaders", receivers.some(hasRequestOptions), "headers, headers_file or tls in a receiver"],
     ["nodeCertificates", checks.some(hasExpiryDays), "certificate_expiry_days in a Redis or gRPC check"],
     [

@@ -1,14 +1,15 @@
-/** Tracks ongoing problems: unavailable coordinators (`missing`) and expiring certificates (`ending`). */
+/** Tracks ongoing problems: unavailable coordinators (`missing`), lost agents and expiring certificates (`ending`). */
 import { certificateText } from "../../../common/display/certificate-text.js";
 import { formatSpan } from "../../../common/text/duration.js";
 import { expiryDay } from "../../../common/model/node-certificate.js";
 import type { CertificateReport } from "../../../common/model/node-certificate.js";
 import { formatUtcTime } from "../../../common/text/time-format.js";
+import { lostAgentsReport } from "../agents/lost-agents.js";
 import { ACCEPTED } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import type { CommandResult, ConditionRecord, NodeCertificateCondition } from "../model.js";
 import type { State } from "../state.js";
-import { createCertificateRuns } from "../triggers/create-runs.js";
+import { createCertificateRuns, createLostAgentRuns } from "../triggers/create-runs.js";
 
 type NoteConditionCommand = {
   readonly type: "noteCondition";
@@ -28,12 +29,17 @@ export function noteCondition(
   if (isOver ? stored === undefined : isReported(stored, condition)) return ACCEPTED;
   if (isOver) conditions.delete(key);
   else conditions.set(key, condition);
+  if (condition.kind === "lostAgents") {
+    const before = stored?.kind === "lostAgents" ? stored.agents : [];
+    createLostAgentRuns(context, lostAgentsReport(context.state, condition, before));
+  }
   emitConditionEvent(context, isOver ? (stored ?? condition) : condition, isOver);
   return ACCEPTED;
 }
 
 /** Identifies the subject of a condition. A subject has at most one condition at a time. */
 export function conditionKey(condition: ConditionRecord): string {
+  if (condition.kind === "lostAgents") return `agents ${condition.reportedMs}`;
   if (condition.kind === "nodeCertificate") return nodeCertificateKey(condition.cluster, condition.endsAtMs);
   return condition.kind === "missing"
     ? `coordinator ${condition.coordinator}`
@@ -46,6 +52,8 @@ export function nodeCertificateKey(cluster: string, endsAtMs: number): string {
 
 /** Whether a condition is already reported. A replacement certificate that also expires soon is a new condition. */
 export function isReported(stored: ConditionRecord | undefined, condition: ConditionRecord): boolean {
+  if (stored?.kind === "lostAgents" && condition.kind === "lostAgents")
+    return stored.agents.length <= condition.agents.length;
   if (stored?.kind !== "ending" || condition.kind !== "ending") return stored !== undefined;
   return stored.endsAtMs === condition.endsAtMs;
 }
@@ -62,6 +70,8 @@ export function forgetCertificateOf({ conditions }: State, agent: string): void 
 }
 
 function emitConditionEvent(context: ApplyContext, condition: ConditionRecord, isOver: boolean): void {
+  // Each agent has its own events.
+  if (condition.kind === "lostAgents") return;
   if (condition.kind === "nodeCertificate") return emitNodeCertificateEvent(context, condition, isOver);
   const { atMs } = context;
   if (condition.kind === "missing") {

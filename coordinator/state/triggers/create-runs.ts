@@ -2,10 +2,12 @@
 import type { TriggerConfig } from "../../../common/config/model.js";
 import type { FailoverReport } from "../../../common/model/failover.js";
 import type { FenceReport } from "../../../common/model/fence.js";
+import type { LostAgentsReport } from "../../../common/model/lost-agents.js";
 import type { IncidentReport } from "../../../common/model/incident.js";
 import type { CertificateReport } from "../../../common/model/node-certificate.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
+import { lostAgentReceivers } from "../agents/lost-agents.js";
 import { MAX_PENDING_TRIGGER_RUNS } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
@@ -147,7 +149,7 @@ export function createIncidentRuns(
     const isNotifyOnly = actions.every(({ type }) => type === "notify");
     for (const action of isNotifyOnly ? actions.keys() : [undefined]) {
       const queue = pendingRuns(state, { cluster, trigger, action }).filter(
-        ({ event: { type } }) => type !== "failover" && type !== "certificate" && type !== "fence",
+        ({ event: { type } }) => !["failover", "certificate", "fence", "agents"].includes(type),
       );
       const last = queue.at(-1);
       const isSuperseded = isNotifyOnly && last?.event.incident?.id === incident.id;
@@ -201,6 +203,20 @@ export function createCertificateRuns(context: ApplyContext, certificate: Certif
       ({ event: { certificate: other } }) => other?.sinceMs === sinceMs && other.endsAtMs === endsAtMs,
     ),
   );
+}
+
+/** Reports lost agents, or their return, once to each receiver. */
+export function createLostAgentRuns(context: ApplyContext, agents: LostAgentsReport): void {
+  const { state, atMs, index } = context;
+  const newId = runIds(context);
+  for (const { cluster, trigger, action } of lostAgentReceivers(state)) {
+    const event = { ...newEvent(context, { type: "agents", cluster }), agents };
+    const outdated = pendingRuns(state, { cluster, trigger, action }).findLast(
+      (run) => run.event.agents?.reportedMs === agents.reportedMs,
+    );
+    const run = outdated ?? { ...newRun({ id: newId(), trigger }, event, atMs), action };
+    state.runs.set(run.id, { ...run, event, eventIndex: index });
+  }
 }
 
 /** Creates one run per `notify` action. `outdatedOf` picks the pending run, if any, whose event is replaced instead. */

@@ -72,7 +72,7 @@ ${since(18, '    tags: [v2, "rule=Host(`a`, `b`)"]\n')}    health_checks: [{ typ
       - { type: grpc${since(17, ", certificate_expiry_days: 7")} }
       - { type: websocket, flow: [{ send: ping }, { expect: { contains: pong } }] }
       - { type: exec, command: probe }${since(18, LEVEL_18_ROLES)}
-${since(14, `    pool: { start: server${since(17, ", start_timeout: 2m")} }\n${LEVEL_14_CLUSTER}`)}${since(17, LEVEL_17_MAIL)}${since(17, LEVEL_17_HEADERS)}balancers:
+${since(14, `    pool: { start: server${since(17, ", start_timeout: 2m")} }\n${LEVEL_14_CLUSTER}`)}${since(17, LEVEL_17_MAIL)}${since(17, LEVEL_17_HEADERS)}${since(20, LEVEL_20_RECEIVER)}balancers:
   remote: { type: haproxy, clusters: [cache, other], deliver: agents, may_be_empty: true }
 ${since(14, LEVEL_14_BALANCERS)}${since(18, LEVEL_18_ROUTES)}${since(20, LEVEL_20_STRIP_PREFIX)}`;
 }
@@ -95,6 +95,10 @@ const LEVEL_14_CLUSTER = `    agents: "pool-*"
 const LEVEL_17_MAIL = `      - name: relay
         on: [state]
         do: { type: notify, via: mail, from: root, to: root, helo: duck.invalid, tls: { server_name: box }, allow_insecure_auth: false }
+`;
+
+const LEVEL_20_RECEIVER = `      - name: nodes-only
+        do: { type: notify, via: url, url_file: /absent, lost_agents: false }
 `;
 
 const LEVEL_17_HEADERS = `      - name: authenticated
