@@ -103,6 +103,10 @@ for (const level of FIXTURE_LEVELS.filter((each) => each >= 14)) {
     assert.equal(record?.replication?.replicas[FORMER_PRIMARY]?.exclusion, null);
     assert.equal(record?.backups?.[0]?.addr, FORMER_PRIMARY);
     assert.deepEqual(fencing[`cache/${FORMER_PRIMARY}`]?.upstream, { addr: PRIMARY, runId: record?.end.run });
+    if (level < 20) return;
+    assert.equal(primaryRecord(state, "trial")?.to, PRIMARY);
+    assert.equal(state.predictions[0]?.end?.result, "recovered");
+    assert.deepEqual(nodes.at(-1)?.observedGuard, { others: [FORMER_PRIMARY] });
   });
 }
 

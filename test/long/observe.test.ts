@@ -21,7 +21,7 @@ import { startRedis } from "../support/redis-server.js";
 import { until } from "../support/until.js";
 
 const READ_RIGHTS =
-  "+info +ping +subscribe &__sentinel__:hello +client|info +config|get +acl|dryrun +client|setname +pubsub|numsub";
+  "+info +ping +role +subscribe &__sentinel__:hello +client|info +config|get +acl|dryrun +client|setname +pubsub|numsub";
 
 function call({ port }, ...command) {
   const client = new Redis(port, "127.0.0.1", { enableReadyCheck: false }).on("error", () => undefined);
@@ -132,7 +132,6 @@ agent: {id: a1, state_dir: agent, coordinators: ["${listen}"], dns: false, http:
   await card.getByText("1 real failover, 0 missed, 2 false alarms.").waitFor();
   assert.equal(await card.getByRole("row").count(), history.length + 1);
   assert.deepEqual([await axeViolations(page), page.complaints], [[], []]);
-  if (process.env.SHOT) await page.screenshot({ path: process.env.SHOT, fullPage: true });
 
   await sentinel.kill();
   await duckctl("failovers", "check", "cache");

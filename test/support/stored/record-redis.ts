@@ -5,14 +5,18 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Recorder } from "./recorder.js";
 
-const YAML = `clusters:
+const OBSERVED_LEVEL = 20;
+/** Observes the same servers, with a shorter `down_after`. */
+const OBSERVED = `  trial: { type: redis, failover: observe, failover_policy: { down_after: 1s }, nodes: [127.0.0.1:6401, 127.0.0.1:6402], health_checks: [{ type: info }] }\n`;
+
+const yamlOf = (level: number): string => `clusters:
   cache: { type: redis, failover: auto, nodes: [127.0.0.1:6401, 127.0.0.1:6402], health_checks: [{ type: info }] }
-coordinator: { id: c1, data_dir: coordinator }
+${level >= OBSERVED_LEVEL ? OBSERVED : ""}coordinator: { id: c1, data_dir: coordinator }
 agent: { id: a1, state_dir: agent }
 `;
 
 /** Records a backup and an agent's state after a failover from port 6401 to 6402 and the former primary's return. */
-export async function recordRedisFailover(recorder: Recorder): Promise<void> {
+export async function recordRedisFailover(recorder: Recorder, level: number): Promise<void> {
   const redis = (port: string, ...more: readonly string[]): ChildProcess => {
     const dir = join(recorder.folder, port);
     mkdirSync(dir, { recursive: true });
@@ -21,11 +25,16 @@ export async function recordRedisFailover(recorder: Recorder): Promise<void> {
   };
   const primary = redis("6401");
   const replica = redis("6402", "--replicaof", "127.0.0.1", "6401");
-  recorder.write("clusterduck.yaml", YAML);
+  recorder.write("clusterduck.yaml", yamlOf(level));
   await recorder.start("duck-coordinator");
   await recorder.start("duck-agent");
   // Versions report their progress differently, so each step gets ample time. The tests verify the result.
   await delay(10_000);
+  if (level >= OBSERVED_LEVEL) {
+    primary.kill("SIGSTOP");
+    await delay(3_000);
+    primary.kill("SIGCONT");
+  }
   execFileSync("redis-cli", ["-p", "6401", "set", "key", "value"]);
   await delay(2_000);
   primary.kill("SIGKILL");

@@ -71,7 +71,7 @@ export function FailoverHistory({ failovers }: { readonly failovers: Loaded<read
 function FailoverDetails({ failover }: { readonly failover: FailoverJson }) {
   const { id, kind, from, to, by, began, ended, outcome, reason, note, pauseMs, lostBytes, backups } =
     failover;
-  const waterfall = waterfallOf(failover);
+  const waterfall = by === BY_OBSERVATION ? null : waterfallOf(failover);
   const facts: Fact[] = [
     ["Started by", INITIATORS[by] ?? callerName(by)],
     ["Reason", reason],
