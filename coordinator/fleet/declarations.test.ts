@@ -115,3 +115,21 @@ test("declared tags wait for the feature level, and changing them keeps the node
   assert.equal((await committed())?.tags, undefined);
   assert.equal(replica.state.events.length, events);
 });
+
+test("a stop is stored once all coordinators know it, outlasts an unreadable source, and ends with a start", async () => {
+  const { replica, apply, declarations, addrs } = await setUp();
+  const isStopped = async () => replica.state.nodes.get((await addrs()).join())?.isStopped;
+  await apply("clusters: {web: {type: http}}");
+
+  declarations.declare(A1, { nodes: [{ ...NODE, isStopped: true }] });
+  assert.equal(await isStopped(), undefined);
+  await replica.propose(
+    { type: "raiseFeatureLevel", level: SINCE.stoppedContainers, version: "1" },
+    "leader",
+  );
+  assert.equal(await isStopped(), true);
+  declarations.declare(A1, { nodes: [], isPartial: true });
+  assert.equal(await isStopped(), true);
+  declarations.declare(A1, { nodes: [NODE] });
+  assert.equal(await isStopped(), undefined);
+});

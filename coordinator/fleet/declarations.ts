@@ -54,7 +54,11 @@ export class Declarations {
       if (command?.type === "applyConfig") this.#onConfig(events);
       if (command?.type === "raiseFeatureLevel")
         for (const [agentId, { nodes }] of this.#latest)
-          if (nodes.some(({ tags, secretValues }) => (tags ?? secretValues) !== undefined))
+          if (
+            nodes.some(
+              ({ tags, secretValues, isStopped }) => (tags ?? secretValues ?? isStopped) !== undefined,
+            )
+          )
             void this.#commit(agentId);
       // A node that one agent had declared may now be free for another.
       if (
@@ -167,11 +171,12 @@ export class Declarations {
     const { state } = this.#options.replica;
     const kept = (isPartial === true ? declaredNodes(state, agent.id) : [])
       .filter((node) => !known.has(nodeKey(node)))
-      .map(({ cluster, addr, attributes, secretValues, tags }) => ({
+      .map(({ cluster, addr, attributes, secretValues, tags, isStopped }) => ({
         cluster,
         addr,
         attributes,
         ...tagsField(tags),
+        ...(isStopped && { isStopped }),
         ...secretValuesField(secretValues),
       }));
     const accepted = [...nodes, ...kept]

@@ -158,20 +158,24 @@ test("the agent responds as Consul does", async (t) => {
               Tags: node.tags,
               Weights: { Passing: node.weight ?? 1, Warning: 1 },
             },
-            Check: {
-              Name: "up",
-              ServiceID: "moving",
-              ServiceName: "moving",
-              ServiceTags: node.tags,
-              Status: node.isInRotation === false ? "critical" : "passing",
-            },
+            // Consul 1.7 moves the index of all checks for any write of one, even without a change.
+            Check:
+              node.weight !== undefined
+                ? undefined
+                : {
+                    Name: "up",
+                    ServiceID: "moving",
+                    ServiceName: "moving",
+                    ServiceTags: node.tags,
+                    Status: node.isInRotation === false ? "critical" : "passing",
+                  },
           });
     const publish = (node: Change) =>
       api.publish({ moving: catalogClusterOf({ "a:1": { tags: ["x"] }, ...(node && { "b:1": node }) }) });
     await put("a", { tags: ["x"] });
     publish(null);
 
-    for (const node of [{}, {}, { isInRotation: false }, {}, { weight: 2 }, { tags: ["x"] }, null])
+    for (const node of [{}, { isInRotation: false }, {}, { weight: 2 }, { tags: ["x"] }, null])
       assert.deepEqual(
         await movedBy(`http://127.0.0.1:${api.port}`, () => publish(node)),
         await movedBy(consul.url, () => put("b", node)),

@@ -121,7 +121,7 @@ export function removeNode(context: ApplyContext, { node }: RemoveNodeCommand): 
 }
 
 type NodeToDeclare = NodeRef &
-  Pick<NodeRecord, "secretValues"> & {
+  Pick<NodeRecord, "secretValues" | "isStopped"> & {
     readonly attributes: NodeAttributes;
     readonly tags?: readonly string[];
   };
@@ -174,17 +174,17 @@ function declareNode(context: ApplyContext, agentId: string, node: NodeToDeclare
       tags,
       source: "agent",
       ...secretValuesField(node.secretValues),
-      declaredBy: agentId,
+      ...origin,
       overlay,
     });
     return;
   }
   // An agent cannot take over a node from the file or the API, but can take over another agent's node.
   if (existing.source !== "agent") return;
-  const { secretValues: _former, ...kept } = existing;
+  const { secretValues: _former, isStopped: _wasStopped, ...kept } = existing;
   changeAttributes(
     context,
-    { ...kept, ...secretValuesField(node.secretValues), declaredBy: agentId },
+    { ...kept, ...secretValuesField(node.secretValues), ...origin },
     attributes,
     tags,
   );

@@ -5,6 +5,7 @@ import type { Rotation } from "../../../common/model/node.js";
 import { POLICY, aCheck, aCluster, aNode, aRecord, aState } from "../../../test/support/decision-fixtures.js";
 import type { NodeRecord } from "../model.js";
 import { clustersToRotate, protectedNodes, rotationChanges, firstRotation } from "./rotation.js";
+import { ScriptedState } from "../../../test/support/scripted-state.js";
 
 const NOW_MS = 1_000_000;
 
@@ -240,4 +241,26 @@ test("a node that is down and reports no role is not kept in rotation, and does 
   assert.deepEqual(pool.settle(), ["in/state", "out/state", "out/state"]);
   assert.deepEqual(protectedNodes(records, aCluster({ checks })), records.slice(0, 1));
   assert.deepEqual(protectedNodes(records, aCluster()), records);
+});
+
+test("a stopped container is out of rotation although it is healthy, draining or in panic mode", () => {
+  const script = new ScriptedState("{web: {type: http, health_checks: [{type: tcp}]}}");
+  const node = { cluster: "web", addr: "a:1", attributes: {} };
+  const declare = (stop: { isStopped?: true }) =>
+    script.apply({
+      type: "declareNodes",
+      agentId: "a1",
+      nodes: [
+        { ...node, ...stop },
+        { ...node, addr: "b:1" },
+      ],
+    });
+  const places = ({ state }: ScriptedState) =>
+    [...state.nodes.values()].map(({ rotation }) => rotation.place).join();
+  declare({}).decide(["web/a:1", "web/b:1"], "healthy");
+
+  assert.equal(places(declare({ isStopped: true })), "out,in");
+  assert.equal(places(script.override("web/a:1", "drain")), "out,in");
+  assert.equal(places(script.override("web/a:1", null).decide(["web/a:1", "web/b:1"], "down")), "out,in");
+  assert.equal(places(declare({})), "in,in");
 });
