@@ -23,6 +23,7 @@ type DrainOptions = {
   readonly reason?: string;
   readonly for?: number;
   readonly within: number;
+  readonly drainTimeout?: number;
   readonly force?: true;
   readonly dryRun?: true;
 };
@@ -42,6 +43,12 @@ export function addDrainCommands(agents: Command, context: CommandContext): void
       durationOption("--within <duration>", "how long to wait for the drain to finish").default(
         DEFAULT_WAIT_MS,
         "10m",
+      ),
+    )
+    .addOption(
+      durationOption(
+        "--drain-timeout <duration>",
+        "how long to wait for requests that no proxy counts (default: 30s)",
       ),
     )
     .option("--force", "drain even if a cluster loses its last node or its primary")
@@ -76,12 +83,13 @@ async function drain(session: CliSession, host: string, options: DrainOptions): 
     durationMs: options.for ?? 0,
     isForced: options.force === true,
     isDryRun,
+    ...(options.drainTimeout === undefined ? {} : { drainTimeoutMs: options.drainTimeout }),
   };
   const result = await control.drainAgent(request, call);
   const print = (text: string): void => (isDryRun ? io.out(text) : io.err(text));
   if (format === "table" || format === "wide") {
     for (const node of result.nodes) print(`${nameOf(node)}: ${describePlannedStep(node)}\n`);
-    for (const loss of result.losses) io.err(`warning: ${loss}\n`);
+    for (const warning of [...result.losses, ...result.warnings]) io.err(`warning: ${warning}\n`);
     if (isDryRun) io.err("Nothing was done (--dry-run)\n");
   }
   const drained = isDryRun ? result.nodes : await waitForDrain(session, result.id, options.within);

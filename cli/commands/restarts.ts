@@ -134,6 +134,7 @@ async function start(session: CliSession, cluster: string, options: RestartOptio
     ...(drainTimeout === undefined ? {} : { drainTimeoutMs: drainTimeout }),
   };
   const restart = present((await session.control.startRestart(request, session.call)).restart, cluster);
+  for (const warning of restart.warnings) session.io.err(`warning: ${warning}\n`);
   if (isDryRun) {
     print(session, restart, describeRestart);
     session.io.err("Nothing was done (--dry-run)\n");

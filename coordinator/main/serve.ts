@@ -20,7 +20,7 @@ import { Sessions } from "../api/access/sessions.js";
 import { CredentialWatcher } from "../api/access/credential-watcher.js";
 import type { ControlContext } from "../api/context.js";
 import { controlService } from "../api/control-service.js";
-import { drainStatusOf } from "../api/views/host-drain.js";
+import { drainStatusOf } from "../api/views/drain-status.js";
 import { RestartLoop } from "../restart/restart-loop.js";
 import { sentinelOperations } from "../sentinel/operations.js";
 import { sentinelTierOf } from "../sentinel/sentinel-peers.js";

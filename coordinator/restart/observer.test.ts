@@ -93,6 +93,9 @@ test("a drain is timed and counted from a late confirmation, and a later update 
   assert.deepEqual(drainAt(9_000, {}), [false, 0, 0]);
   assert.deepEqual(drainAt(9_500, { unconfirmed: ["lb"] }), [false, 500, 500]);
   assert.deepEqual(drainAt(10_000, { countedAtMs: 9_900 }), [true, 1_000, 0]);
+  // A client that polls sends new requests until it has seen the drain.
+  assert.deepEqual(drainAt(20_000, { isCached: true }), [false, 0, 0]);
+  assert.deepEqual(drainAt(21_000, {}), [false, 0, 0]);
 });
 
 test("reports do not scan the restart's nodes each time", () => {

@@ -150,6 +150,7 @@ function observeDrain(
     // Later, a proxy is unconfirmed during every unrelated update, which must not extend the drain.
     watch.firstConfirmedMs = null;
   }
+  if (status.isCached === true) watch.firstConfirmedMs = null;
   const confirmedAtMs = watch.firstConfirmedMs ?? nowMs;
   return {
     ...status,

@@ -199,3 +199,9 @@ test("a primary is not restarted without a switchover if its replica was unknown
   assert.equal(script.after({ ...ALL_WELL, idleMs: RESTART_TIMEOUT_MS }), "stopped: done pending");
   assert.match(script.restart.problem, /a replica has appeared/);
 });
+
+test("a node with weight 0 cannot take the traffic of the node that restarts", () => {
+  const script = new ScriptedRestart("type: http, nodes: [{addr: a:1, weight: 0}, b:1]").start();
+
+  assert.equal(script.after(ALL_WELL), "running: done pending");
+});

@@ -115,7 +115,10 @@ function riskOf(
 ): string | null {
   if (replication?.primary === null) return "the cluster has no working primary";
   if (replication?.primary === node.addr) return "it is the primary";
-  return unavailabilityRisk(state, restart, node, isSpare);
+  const risk = unavailabilityRisk(state, restart, node, isSpare);
+  const hasWeight = ({ attributes }: NodeRecord): boolean => attributes["weight"] !== 0;
+  if (risk !== null || isSpare || node.state !== "healthy" || !hasWeight(node)) return risk;
+  return otherHealthyNodes(state, node).some(hasWeight) ? null : "all other healthy nodes have weight 0";
 }
 
 function planNodeInProgress(view: RestartView, entry: RestartNode): Next {
@@ -136,6 +139,8 @@ function planDraining(view: RestartView, entry: RestartNode): Next {
     const note = `${andList(drain.unconfirmed)} may still send requests to it`;
     return drain.unconfirmedMs >= blockedLimitMs(restart) ? { kind: "stop", note } : note;
   }
+  if (drain.isCached === true && restart.drainTimeoutMs > 0)
+    return "discovery clients may still send requests to it";
   if (drain.isSettled && drain.isCounted && drain.connections === 0) return { kind: "run", note: "" };
   const open = drain.connections === 0 ? "" : `${counted(drain.connections, "connection")} open`;
   if (!drain.isSettled || drain.confirmedMs < restart.drainTimeoutMs) return open;

@@ -34,10 +34,12 @@ export type NodeObservation = {
 export type DrainStatus = {
   /** The proxies that may still send new traffic to the node. */
   readonly unconfirmed: readonly string[];
+  /** A discovery client may still have the node in its cache. That ends by itself, so it never stops a restart. */
+  readonly isCached?: boolean;
   /** The node left rotation long enough ago for the proxies' statuses to reflect it. */
   readonly isSettled: boolean;
   readonly connections: number;
-  /** When the oldest count was taken, on the monotonic clock. -Infinity if a proxy has none, as nginx and Envoy. */
+  /** When the oldest count was taken, on the monotonic clock. -Infinity unless the counts cover all requests. */
   readonly countedAtMs: number;
 };
 

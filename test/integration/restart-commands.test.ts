@@ -64,7 +64,7 @@ test("a restart survives its agent's restart, follows a moved node, and stops at
   assert.deepEqual(await post("restart", { command: "deploy", healthTimeoutMs: -1 }, admin), [400, 400]);
   assert.deepEqual(await post("restart/pause", {}), [409, 409]);
 
-  const start = ["clusters", "restart", "web", "--command", "deploy"];
+  const start = ["clusters", "restart", "web", "--command", "deploy", "--drain-timeout", "1s"];
   await succeed(patient, ...start, "--reason", "v2", "--no-wait");
   await until(() => existsSync(pathOf("ran")), "the first command");
   assert.deepEqual(await post("restart/pause", {}), [200, "paused"]);

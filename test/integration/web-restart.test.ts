@@ -41,9 +41,12 @@ clusters:
     await page.getByRole("table", { name: "Clusters" }).getByRole("link", { name: "web" }).click();
     await page.getByRole("button", { name: "Rolling restart" }).click();
     await dialog.getByLabel("Command").fill("deploy");
+    await dialog.getByLabel("Drain timeout").fill("1");
     await confirm("Show the plan");
     await dialog.getByText(/^Order: 127/).waitFor();
-    await dialog.getByText("duckctl clusters restart web --command deploy", { exact: true }).waitFor();
+    await dialog
+      .getByText("duckctl clusters restart web --command deploy --drain-timeout 1s", { exact: true })
+      .waitFor();
     await confirm("Start");
 
     await card.getByText("Stopped", { exact: true }).waitFor();

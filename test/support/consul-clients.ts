@@ -50,7 +50,7 @@ export const CONSUL_CLIENTS: readonly ConsulClientKind[] = [
 ];
 
 /** Each node must respond with its port. A failed request is listed by its status, such as `HTTP 502`. */
-async function startTraefik(t: TestContext, endpoint: ConsulEndpoint): Promise<ConsulClient> {
+export async function startTraefik(t: TestContext, endpoint: ConsulEndpoint): Promise<ConsulClient> {
   const port = await freePort();
   const file = await copyExample(await temporaryFolder(t), "traefik.yaml", {
     8500: endpoint.port,

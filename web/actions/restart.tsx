@@ -1,6 +1,7 @@
 /** Starts, pauses, resumes and cancels a rolling restart. */
 import { useState } from "preact/hooks";
 
+import { DEFAULT_DRAIN_TIMEOUT_MS } from "../../common/model/restart.js";
 import { commaList } from "../../common/text/name-list.js";
 import { duckctlCommand } from "../components/cli-command.js";
 import { apiSend } from "../live/api.js";
@@ -27,7 +28,11 @@ export function StartRestartButton({ cluster }: { readonly cluster: string }) {
 
 /** The first confirmation shows the plan, and the second starts it. */
 function StartDialog({ cluster }: { readonly cluster: string }) {
-  const [settings, setSettings] = useState({ command: "", parallel: 1 });
+  const [settings, setSettings] = useState({
+    command: "",
+    parallel: 1,
+    drainTimeoutMs: DEFAULT_DRAIN_TIMEOUT_MS,
+  });
   const [planned, setPlanned] = useState<typeof settings | null>(null);
   const [reason, setReason] = useState("");
   const isPlanned = planned === settings;
@@ -43,6 +48,9 @@ function StartDialog({ cluster }: { readonly cluster: string }) {
   const flags = [
     ...["--command", settings.command || "NAME"],
     ...(settings.parallel === 1 ? [] : ["--parallel", String(settings.parallel)]),
+    ...(settings.drainTimeoutMs === DEFAULT_DRAIN_TIMEOUT_MS
+      ? []
+      : ["--drain-timeout", `${settings.drainTimeoutMs / 1_000}s`]),
     ...(reason === "" ? [] : ["--reason", reason]),
   ];
   return (
@@ -74,6 +82,18 @@ function StartDialog({ cluster }: { readonly cluster: string }) {
           onInput={({ currentTarget }) => setSettings({ ...settings, parallel: Number(currentTarget.value) })}
         />
       </label>
+      <label>
+        Drain timeout in seconds
+        <input
+          type="number"
+          required
+          min={0}
+          defaultValue={String(DEFAULT_DRAIN_TIMEOUT_MS / 1_000)}
+          onInput={({ currentTarget }) =>
+            setSettings({ ...settings, drainTimeoutMs: Number(currentTarget.value) * 1_000 })
+          }
+        />
+      </label>
       <ReasonField onChange={setReason} />
       {isPlanned && <PendingOrRefused dryRun={dryRun} />}
       {isPlanned && dryRun.plan !== undefined && <Plan {...dryRun.plan} />}
@@ -81,9 +101,16 @@ function StartDialog({ cluster }: { readonly cluster: string }) {
   );
 }
 
-function Plan({ nodes }: RestartJson) {
+function Plan({ nodes, warnings }: RestartJson) {
   const names = nodes.map(({ addr, phase }) => (phase === "skipped" ? `${addr} (skipped)` : addr));
-  return <p>Order: {commaList(names, ORDER_SHOWN)}.</p>;
+  return (
+    <>
+      <p>Order: {commaList(names, ORDER_SHOWN)}.</p>
+      {warnings.map((warning) => (
+        <p key={warning}>Warning: {warning}.</p>
+      ))}
+    </>
+  );
 }
 
 const CONTROLS = [

@@ -1,4 +1,5 @@
 import { ClusterduckError } from "../../../common/errors.js";
+import { DEFAULT_DRAIN_TIMEOUT_MS } from "../../../common/model/restart.js";
 import { drainRefusalText, planDrain } from "../../state/agents/host-drains.js";
 import type { AgentRecord } from "../../state/model.js";
 import { quoteList } from "../../state/state.js";
@@ -7,6 +8,8 @@ import { requireFeature } from "../rpc/feature-gate.js";
 import { requesterOf, oncePerRequest, proposeFor } from "../rpc/propose.js";
 import { readExpiry, readReason } from "../rpc/reason-and-expiry.js";
 import { drainedNodeView } from "../views/host-drain.js";
+import { drainWarnings } from "../views/drain-status.js";
+import { readTimeout } from "./restart-methods.js";
 
 /** Drains all nodes on an agent's host before maintenance, and undrains them afterwards. */
 export function hostDrainMethods(context: ControlContext): ControlHandlers<"drainAgent" | "undrainAgent"> {
@@ -16,17 +19,28 @@ export function hostDrainMethods(context: ControlContext): ControlHandlers<"drai
       const requester = requesterOf(request, call);
       const reason = readReason(request);
       const untilMs = readExpiry(request, clock.wallMs());
+      const drainTimeoutMs = readTimeout(
+        "drain timeout",
+        request.drainTimeoutMs ?? DEFAULT_DRAIN_TIMEOUT_MS,
+        0,
+      );
+      const hasOwnTimeout = drainTimeoutMs !== DEFAULT_DRAIN_TIMEOUT_MS;
       await replica.readBarrier();
       return oncePerRequest(
         replica,
         { ...requester, type: "drainAgent" },
         async () => {
           await requireFeature(context, "hostDrains", "host drains");
+          if (hasOwnTimeout) await requireFeature(context, "drainTimeouts", "drain timeouts for hosts");
           const { id: agentId } = requireAgent(context, request.id);
           const nodes = nodesOnHost(context, agentId);
           const { drained, primaries, kept, losses } = planDrain(replica.state, agentId, nodes);
+          const clusters = new Set([...drained, ...primaries].map(({ cluster }) => cluster));
           const plan = {
             id: agentId,
+            warnings: [
+              ...new Set([...clusters].flatMap((cluster) => drainWarnings(cluster, drainTimeoutMs, context))),
+            ],
             nodes: [
               ...primaries.map((node) => drainedNodeView(node, "leads")),
               ...drained.map((node) => drainedNodeView(node, "draining")),
@@ -41,13 +55,22 @@ export function hostDrainMethods(context: ControlContext): ControlHandlers<"drai
             throw new ClusterduckError("CONFLICT", drainRefusalText(agentId, losses), {
               hint: `Add nodes on other hosts first, or drain anyway: duckctl agents drain ${agentId} --force`,
             });
-          const command = { type: "drainAgent", agentId, nodes, reason, untilMs, isForced } as const;
+          const command = {
+            type: "drainAgent",
+            agentId,
+            nodes,
+            reason,
+            untilMs,
+            isForced,
+            ...(hasOwnTimeout && { drainTimeoutMs }),
+          } as const;
           return { ...plan, losses: [], index: BigInt(await proposeFor(context, requester, command)) };
         },
         ({ index }) => ({
           id: requireAgent(context, request.id).id,
           nodes: [],
           losses: [],
+          warnings: [],
           index: BigInt(index),
         }),
       );

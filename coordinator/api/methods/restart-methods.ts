@@ -1,5 +1,5 @@
 import { ClusterduckError } from "../../../common/errors.js";
-import { RESTART_PARALLEL_MAX } from "../../../common/model/restart.js";
+import { DEFAULT_DRAIN_TIMEOUT_MS, RESTART_PARALLEL_MAX } from "../../../common/model/restart.js";
 import { DAY_MS, formatDuration } from "../../../common/text/duration.js";
 import type { StartRestartRequest } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { RestartRecord, RestartSettings } from "../../state/model.js";
@@ -10,17 +10,20 @@ import { clusterFilter, requireCluster } from "../rpc/lookup.js";
 import { oncePerRequest, proposeFor, proposeOnce, requesterOf } from "../rpc/propose.js";
 import { syncUnlessStale } from "../rpc/read-barrier.js";
 import { readReason } from "../rpc/reason-and-expiry.js";
+import { drainWarnings } from "../views/drain-status.js";
 import { restartView } from "../views/restart.js";
 
 const DEFAULT_HEALTH_TIMEOUT_MS = 300_000;
-const DEFAULT_DRAIN_TIMEOUT_MS = 30_000;
 
 /** The control methods that start, pause, resume, cancel and list rolling restarts. */
 export function restartMethods(
   context: ControlContext,
 ): ControlHandlers<"startRestart" | "controlRestart" | "listRestarts"> {
   const { replica, restarts, clock } = context;
-  const viewOf = (record: RestartRecord) => restartView(record, restarts.waitingOf(record.id));
+  const viewOf = (record: RestartRecord, details = restarts.waitingOf(record.id)) => ({
+    ...restartView(record, details),
+    warnings: record.endedAtMs === null ? drainWarnings(record.cluster, record.drainTimeoutMs, context) : [],
+  });
   const respond = (record: RestartRecord | undefined) =>
     record === undefined ? {} : { restart: viewOf(record) };
   return {
@@ -38,7 +41,7 @@ export function restartMethods(
           if (!request.isDryRun)
             return respond(replica.state.restarts.get(String(await proposeFor(context, requester, command))));
           const plan = newRestart(command, { index: 0, atMs: clock.wallMs(), by: requester.by });
-          return { restart: { ...restartView(plan, remarks), id: "", status: "planned" } };
+          return { restart: { ...viewOf(plan, remarks), id: "", status: "planned" } };
         },
         ({ index }) => respond(replica.state.restarts.get(String(index))),
       );
@@ -62,7 +65,7 @@ export function restartMethods(
       await syncUnlessStale(replica, request);
       const matchesCluster = clusterFilter(replica.state, request.cluster);
       const matching = [...replica.state.restarts.values()].filter(({ cluster }) => matchesCluster(cluster));
-      return { restarts: matching.reverse().map(viewOf) };
+      return { restarts: matching.reverse().map((each) => viewOf(each)) };
     },
   };
 }
@@ -86,7 +89,8 @@ function readSettings(request: StartRestartRequest): RestartSettings {
   };
 }
 
-function readTimeout(name: string, timeoutMs: number, minSeconds: number): number {
+/** @throws ClusterduckError INVALID_ARGUMENT */
+export function readTimeout(name: string, timeoutMs: number, minSeconds: number): number {
   if (timeoutMs >= minSeconds * 1_000 && timeoutMs <= DAY_MS) return Math.round(timeoutMs);
   const given = Number.isFinite(timeoutMs) ? formatDuration(timeoutMs) : timeoutMs;
   throw invalid(`${name} ${given}`, `${minSeconds}s to 24h`);

@@ -87,12 +87,13 @@ type DrainAgentCommand = {
   readonly untilMs: number | null;
   /** Also drain the last nodes of a cluster. */
   readonly isForced: boolean;
+  readonly drainTimeoutMs?: number;
 };
 
 /** Starts a host drain. Repeating the command also drains the nodes that were added since. */
 export function drainAgent(
   context: ApplyContext,
-  { agentId, nodes, reason, untilMs, isForced }: DrainAgentCommand,
+  { agentId, nodes, reason, untilMs, isForced, drainTimeoutMs }: DrainAgentCommand,
 ): CommandResult {
   const { state, atMs, by } = context;
   const agent = state.agents.get(agentId);
@@ -103,7 +104,14 @@ export function drainAgent(
   // Checked in the state machine, because other hosts may be drained concurrently.
   if (losses.length > 0 && !isForced) return refused("CONFLICT", drainRefusalText(agentId, losses));
   const waiting = Object.fromEntries(primaries.map((node) => [nodeKey(node), ""]));
-  const drain: HostDrain = { sinceMs: agent.drain?.sinceMs ?? atMs, by, reason, untilMs, waiting };
+  const drain: HostDrain = {
+    sinceMs: agent.drain?.sinceMs ?? atMs,
+    by,
+    reason,
+    untilMs,
+    waiting,
+    ...(drainTimeoutMs !== undefined && { drainTimeoutMs }),
+  };
   state.agents.set(agentId, { ...agent, drain });
   for (const node of drained) setNodeOverlay(context, node, hostOverlay({ ...agent, drain }), reason);
   const all = [...drained, ...primaries].map(nodeKey).sort();
