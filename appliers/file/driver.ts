@@ -56,7 +56,7 @@ export type ProxyDriver = {
   readonly traffic: (() => Promise<RunningTraffic | null>) | null;
   /** Lists the servers in rotation that do not respond to the proxy. @throws Like `traffic`. */
   readonly unreachableServers?: (() => Promise<readonly string[]>) | null;
-  /** Counts the open connections of draining and disabled servers. @throws Like `traffic`. */
+  /** Counts the open connections of draining and disabled servers. Null if it cannot count all. @throws Like `traffic`. */
   readonly drainingConnections?: ((worker: string) => Promise<LeavingServers | null>) | null;
   /** The other files that can hold global settings, given the text of the managed one. */
   readonly otherFiles?: (text: string) => readonly string[];

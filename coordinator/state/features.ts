@@ -139,7 +139,7 @@ export const SINCE = {
   renewalProblems: 20,
   /** A node records that its container is stopped, which keeps it down whatever responds at its address. */
   stoppedContainers: 20,
-  /** A host drain stores its drain timeout, and old nginx workers get more time to finish HTTP requests. */
+  /** A host drain stores its drain timeout. */
   drainTimeouts: 20,
   /** Paths of certificates may contain any character, and are quoted in the proxies' files. */
   quotedPaths: 20,
