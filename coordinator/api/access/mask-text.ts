@@ -19,7 +19,7 @@ export type MaskContext = {
 };
 
 /** These fields hold free text even if it is one word. In other fields, one word is a name or a state. */
-const TEXT_FIELD = /^(error|detail|message|cause|problem|warnings|facts|lines)$/;
+const TEXT_FIELD = /^(error|detail|message|cause|problem|warnings|lines)$/;
 /** The fields whose text can be about any cluster, unless their message belongs to one. */
 const SHARED_TEXT =
   /^(Balancer\.warnings|ProxyDelivery\.error|ProxyHealth\.(problem|unanswered)|Problem\.(message|hint|consequence)|Event\.(message|data)|GetStatusResponse\.headline|HostDrain\.reason)$/;

@@ -1,15 +1,16 @@
 import { LEASE_MS } from "../../../common/model/lease.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { clusterNodes } from "../../state/state.js";
+import { scopedContext } from "../access/scoped-context.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireCluster } from "../rpc/lookup.js";
 
 /** Reports whether an automatic failover of a cluster would work, as a checklist. */
 export function checkFailoverMethod(context: ControlContext): ControlHandlers["checkFailover"] {
-  return async (request) => {
+  return async (request, { who }) => {
     const { replica, readiness } = context;
     await replica.readBarrier();
-    const cluster = requireCluster(replica.state, request.cluster);
+    const cluster = requireCluster(scopedContext(who, context).replica.state, request.cluster);
     const { primary, wouldPromote, items } = await readiness.check(cluster);
     return {
       cluster: cluster.name,

@@ -1,4 +1,5 @@
 import { formatUtcTime } from "../../../common/text/time-format.js";
+import { scopedContext } from "../access/scoped-context.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { clusterNodes } from "../../state/state.js";
 import { nodesInOrder, requireCluster } from "../rpc/lookup.js";
@@ -15,10 +16,10 @@ const EVENTS_SHOWN = 10;
 /** Explains a cluster: its nodes, the safeguards in effect, its load balancers and its recent events. */
 export function explainClusterMethod(context: ControlContext): ControlHandlers["explainCluster"] {
   const { replica } = context;
-  return async (request) => {
+  return async (request, { who }) => {
     await syncUnlessStale(replica, request);
     const { state } = replica;
-    const { name } = requireCluster(state, request.name);
+    const { name } = requireCluster(scopedContext(who, context).replica.state, request.name);
     const balancers = balancerViews(context, { withConfig: false });
     const cluster = clusterViews(state, context.clock.wallMs()).find((each) => each.name === name);
     return {
