@@ -39,7 +39,12 @@ for (const name of Object.keys(envoyGoldenViews)) {
     const { stdout, stderr } = await promisify(execFile)("envoy", args);
 
     assert.match(stdout, /configuration '.*' OK/);
-    assert.equal(stderr, "");
+    // docs/how-to/envoy.md explains this warning. Without the field, Envoy refuses methods that it does not know.
+    const documented = "allow_custom_methods' is marked as work-in-progress";
+    assert.deepEqual(
+      stderr.split("\n").filter((line) => line !== "" && !line.includes(documented)),
+      [],
+    );
     const encode = await loadEncoder();
     const snapshot = toXdsSnapshot("g", text, null);
     for (const kind of XDS_KINDS)

@@ -83,6 +83,19 @@ balancers: {edge: {type: envoy, frontends: {edge: {bind: 80, routes: [{cluster: 
   await requireConfigFeatures({ clock, replica }, replicated);
 });
 
+test("strip_prefix is refused while a coordinator would ignore it", async () => {
+  const { clock, replica, reportLevel } = await setUp();
+  const text = `clusters: {web: {type: http}}
+balancers: {edge: {type: envoy, frontends: {edge: {bind: 80, routes: [{path: /a, cluster: web, strip_prefix: true}]}}}}`;
+  const { replicated } = parseConfigText(text, "a.yaml", {});
+  await reportLevel(19);
+
+  await assert.rejects(requireConfigFeatures({ clock, replica }, replicated), /strip_prefix in a route/);
+
+  await reportLevel(FEATURE_LEVEL);
+  await requireConfigFeatures({ clock, replica }, replicated);
+});
+
 test("process timeouts are refused while a coordinator would ignore them", async () => {
   const { clock, replica, reportLevel } = await setUp();
   const balancer = (keys: string): string => `balancers: [{type: nginx, path: /a.conf, ${keys}}]`;

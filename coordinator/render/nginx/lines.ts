@@ -43,7 +43,7 @@ export function optionalLines(
 export function requiredLines(
   userLines: readonly string[],
   lines: readonly string[],
-  { hasLegacyProtocols }: { readonly hasLegacyProtocols: boolean },
+  { hasLegacyProtocols }: { readonly hasLegacyProtocols: boolean | undefined },
 ): readonly string[] {
   if (hasLegacyProtocols) return unlessSet(userLines, lines);
   const taken = new Set(directivesOf([userLines.join("\n")], 0).map(directiveKey));

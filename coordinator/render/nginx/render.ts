@@ -155,7 +155,7 @@ const STREAM_DEFAULTS: readonly string[] = ["proxy_connect_timeout 5s;", "proxy_
 
 function block(
   kind: "http" | "stream",
-  { balancer, hasLegacySettings, hasLegacyProtocols = false }: BalancerView,
+  { balancer, hasLegacySettings, hasLegacyProtocols }: BalancerView,
   upstreams: readonly Upstream[],
   frontends: readonly Frontend[],
 ): readonly string[] {
