@@ -241,6 +241,12 @@ export class ClusterObserver {
 
   #identify(addr: string, status: ServerStatus): ProbeFailure | null {
     const { cluster, replica, clock } = this.#options;
+    // Reconfiguring the server that has taken a stopped container's address would erase its data.
+    if (replica.state.nodes.get(nodeKey({ cluster, addr }))?.isStopped === true)
+      return {
+        kind: "unidentified",
+        message: "its container is not running, so another server has its address",
+      };
     const record = primaryRecord(replica.state, cluster);
     const evidence = record?.id === this.#tracker?.recordId ? this.#tracker?.evidence : record?.replication;
     const node = { addr, agent: this.#agentOf(addr), lastRunId: this.#servers.get(addr)?.runId ?? "" };
