@@ -1,30 +1,42 @@
 import type { Command } from "commander";
 
-import { readText } from "../input/read-text.js";
+import { fileLabel, readText } from "../input/read-text.js";
 import { adopt } from "../sentinels/adopt.js";
-import { loginsIn } from "../sentinels/logins.js";
 import { restore } from "../sentinels/restore.js";
+import { loadSentinelConf } from "../sentinels/sentinel-conf.js";
+import type { SentinelConf } from "../sentinels/sentinel-conf.js";
 import { planTls } from "../sentinels/tls.js";
 import type { TlsFlags } from "../sentinels/tls.js";
 import { inSession } from "./command.js";
 import type { CommandContext } from "./command.js";
 
-type AdoptFlags = TlsFlags & {
-  readonly dryRun?: true;
-  readonly force?: true;
-  readonly sentinelConf?: string;
-  readonly save: string;
-};
+type SharedFlags = { readonly force?: true; readonly sentinelConf?: readonly string[] };
+
+type AdoptFlags = SharedFlags &
+  TlsFlags & {
+    readonly dryRun?: true;
+    readonly observe?: true;
+    readonly save: string;
+  };
 
 /** `duckctl sentinels`: `adopt` takes over failover from Redis Sentinel, and `restore` gives it back. */
 export function addSentinelCommands(sentinels: Command, context: CommandContext): void {
   const { io } = context;
+  const readConfs = ({ sentinelConf = [] }: SharedFlags): Promise<readonly SentinelConf[]> =>
+    Promise.all(
+      sentinelConf.map(async (file) => loadSentinelConf(await readText(file, io), fileLabel(file))),
+    );
   sentinels
     .command("adopt")
     .argument("<address...>", "host:port of one Sentinel; the others are discovered")
     .option("--dry-run", "show what would be adopted, and change nothing")
-    .option("--force", "continue even if the failover checklist fails")
-    .option("--sentinel-conf <file>", "a sentinel.conf to read passwords and TLS settings from")
+    .option("--observe", "add the clusters with failover: observe, and leave the Sentinels in charge")
+    .option("--force", "continue even if the failover checklist fails, or nothing serves Sentinel clients")
+    .option(
+      "--sentinel-conf <file>",
+      "a sentinel.conf to read passwords and other settings from; repeatable",
+      appendFile,
+    )
     .option("--tls", "use TLS for the Sentinels and the Redis servers")
     .option("--tls-ca <file>", "CA certificates of the Sentinels and the Redis servers")
     .option("--tls-cert <file>", "client certificate for the Sentinels and the Redis servers")
@@ -35,13 +47,14 @@ export function addSentinelCommands(sentinels: Command, context: CommandContext)
     .description("take over the Redis clusters that Sentinels monitor, and remove them from the Sentinels")
     .action((addresses: string[], flags: AdoptFlags, command: Command) =>
       inSession(context, command, async (session) => {
-        const conf = flags.sentinelConf === undefined ? "" : await readText(flags.sentinelConf, io);
+        const confs = await readConfs(flags);
         await adopt(session, {
           addresses,
-          logins: loginsIn(conf),
-          tls: planTls(conf, flags),
+          confs,
+          tls: planTls(confs[0] ?? [], flags),
           file: flags.save,
           isDryRun: flags.dryRun === true,
+          isObserving: flags.observe === true,
           isForced: flags.force === true,
         });
       }),
@@ -49,8 +62,20 @@ export function addSentinelCommands(sentinels: Command, context: CommandContext)
   sentinels
     .command("restore")
     .argument("<file>", "the file saved by `sentinels adopt`")
+    .option(
+      "--sentinel-conf <file>",
+      "a sentinel.conf with passwords that have changed; repeatable",
+      appendFile,
+    )
+    .option("--force", "continue even if a Sentinel is missing or could not fail over")
     .description("make the Sentinels monitor the clusters again, with the current primaries")
-    .action((file: string, _flags, command: Command) =>
-      inSession(context, command, (session) => restore(session, file)),
+    .action((file: string, flags: SharedFlags, command: Command) =>
+      inSession(context, command, async (session) =>
+        restore(session, { file, confs: await readConfs(flags), isForced: flags.force === true }),
+      ),
     );
+}
+
+function appendFile(file: string, earlier: readonly string[] = []): readonly string[] {
+  return [...earlier, file];
 }

@@ -1,194 +1,167 @@
-/** Moves Redis clusters from Sentinel to the coordinators. At no time do both perform failovers. */
-import { rm } from "node:fs/promises";
-import { setTimeout as delay } from "node:timers/promises";
-
-import { systemClock } from "../../common/async/clock.js";
-import { withDeadline } from "../../common/async/deadline.js";
-import { ClusterduckError, messageOf } from "../../common/errors.js";
-import { printReadiness } from "../output/print-readiness.js";
+/** Plans the move of Redis clusters from Sentinel to the coordinators, and reports it before anything changes. */
 import type { CliSession } from "../client/session.js";
+import { droppedDirectives, droppedSettings, removalWarnings, unreportedOptions } from "./carry-over.js";
+import { reportEndpoints } from "./client-endpoints.js";
 import { policyIn, timeoutsFor, withClusters, withFailover } from "./clusters-yaml.js";
-import type { FoundCluster } from "./clusters-yaml.js";
-import { discoverClusters, connectAll } from "./discover.js";
-import type { Logins } from "./logins.js";
-import { monitorAgain } from "./restore.js";
-import { writeSaved } from "./saved-settings.js";
-import type { SavedSettings } from "./saved-settings.js";
+import { discoverClusters, listWatches } from "./discover.js";
+import type { DiscoveredCluster, SentinelWatch } from "./discover.js";
+import { connectAll } from "./find-sentinels.js";
+import { authOptions, sentinelLogins } from "./logins.js";
+import { newLoginHint } from "./monitoring.js";
+import type { MonitoredPrimary, SavedSettings } from "./saved-settings.js";
+import { globalSetting, primarySettings } from "./sentinel-conf.js";
+import type { SentinelConf } from "./sentinel-conf.js";
+import { toMonitored } from "./sentinel-connection.js";
 import type { SentinelLink } from "./sentinel-connection.js";
+import { forcibleGate, warnOf } from "./steps.js";
+import { NOT_ADOPTED, startObserving, takeOver } from "./take-over.js";
+import type { Takeover } from "./take-over.js";
 import type { TlsPlan } from "./tls.js";
-
-const POLL_INTERVAL_MS = 200;
-/** The time that health checks get to reach every node with the generated settings. */
-const ROLES_TIMEOUT_MS = 30_000;
 
 export type AdoptOptions = {
   readonly addresses: readonly string[];
-  readonly logins: Logins;
+  readonly confs: readonly SentinelConf[];
   readonly tls: TlsPlan;
   /** Where the Sentinels' settings are saved for `sentinels restore`. */
   readonly file: string;
   readonly isDryRun: boolean;
-  /** Continue even if the readiness checklist fails. */
+  /** Add the clusters with `failover: observe`, and leave the Sentinels in charge. */
+  readonly isObserving: boolean;
+  /** Continue even if a verification fails. */
   readonly isForced: boolean;
 };
 
 /** Takes over the clusters. On failure, undoes its changes or prints what remains. @throws ClusterduckError */
 export async function adopt(session: CliSession, options: AdoptOptions): Promise<void> {
   const { control, call, io } = session;
-  const { addresses, logins, tls, file } = options;
-  const sentinels = await connectAll(addresses, logins, tls);
+  const { addresses, confs, tls, file, isDryRun, isObserving } = options;
+  const isReadOnly = isDryRun || isObserving;
+  const { sentinels, leftOut } = await connectAll(
+    addresses,
+    { logins: sentinelLogins(confs), isReadOnly },
+    tls,
+  );
   try {
-    const saved: SavedSettings = { version: 1, logins, sentinels: [] };
-    for (const sentinel of sentinels)
-      saved.sentinels.push({
-        address: sentinel.address,
-        tls: sentinel.tls,
-        watches: [...(await sentinel.monitored())],
-      });
-    const config = await control.getConfig({}, call);
-    const clusters = await discoverClusters(sentinels, saved, tls, config.yaml);
-    const staged = withClusters(config.yaml, clusters);
-    const final = withFailover(
-      staged,
-      clusters.map(({ name }) => name),
-      "auto",
+    const plan = await planTakeover(session, sentinels, options);
+    const { clusters, names, status, staged, config } = plan;
+    printPlan(session, plan, options);
+    warnOf(session, leftOut);
+    const noEndpoint = reportEndpoints(session, status, names, sentinels);
+    // A configured cluster has its own login, but restore needs the one that SENTINEL REMOVE erases.
+    const denials = clusters.flatMap(({ name, denial, isNew }) =>
+      denial === undefined || (isObserving && !isNew) ? [] : { message: denial, hint: newLoginHint(name) },
     );
-    for (const cluster of clusters) io.out(formatCluster(cluster, staged));
-    io.out(`monitored by Sentinel at ${sentinels.map(({ address }) => address).join(", ")}\n`);
     // An invalid final configuration is refused before anything changes.
-    await control.applyConfig({ yaml: final, isDryRun: true, ifRevision: config.revision }, call);
-    if (options.isDryRun) {
+    const yaml = isObserving ? staged : withFailover(staged, names, "auto");
+    await control.applyConfig({ yaml, isDryRun: true, ifRevision: config.revision }, call);
+    const gate = forcibleGate(session, NOT_ADOPTED, options.isForced);
+    if (isDryRun) {
+      warnOf(session, [...denials, ...noEndpoint]);
       io.err("Nothing was done (--dry-run)\n");
-      return;
+    } else if (isObserving) {
+      warnOf(session, noEndpoint);
+      gate(denials);
+      await startObserving(session, plan);
+      io.err(
+        "The coordinators now observe, and the Sentinels still handle failover. To take over, run this command without --observe\n",
+      );
+    } else {
+      gate([...denials, ...noEndpoint]);
+      await takeOver(session, plan, file, gate);
+      io.err(`The coordinators now handle failover. To undo this, run: duckctl sentinels restore ${file}\n`);
     }
-    await takeOver(session, { sentinels, saved, clusters, config, staged, final }, options);
-    io.err(`The coordinators now handle failover. To undo this, run: duckctl sentinels restore ${file}\n`);
   } finally {
     for (const sentinel of sentinels) sentinel.close();
   }
 }
 
-type Takeover = {
-  readonly sentinels: readonly SentinelLink[];
-  readonly saved: SavedSettings;
-  readonly clusters: readonly FoundCluster[];
-  /** The configuration before the takeover. */
-  readonly config: { readonly yaml: string; readonly revision: bigint };
-  /** The configuration with the clusters and `failover: off`. */
-  readonly staged: string;
-  /** The same with `failover: auto`. */
-  readonly final: string;
-};
-
-async function takeOver(
-  session: CliSession,
-  { sentinels, saved, clusters, config, staged, final }: Takeover,
-  { file, isForced }: AdoptOptions,
-): Promise<void> {
-  const { control, call, io } = session;
-  // The undo steps also run after Ctrl-C, which aborts `call.signal`.
-  const undoCall = { ...call, signal: new AbortController().signal };
-  const undo: { readonly step: string; readonly run: () => Promise<unknown> }[] = [];
-  try {
-    await writeSaved(file, saved);
-    undo.push({ step: `remove ${file}`, run: () => rm(file) });
-
-    const { revision } = await control.applyConfig({ yaml: staged, ifRevision: config.revision }, call);
-    undo.push({
-      step: `restore revision ${config.revision} of the configuration`,
-      run: () => control.applyConfig({ yaml: config.yaml, ifRevision: revision }, undoCall),
-    });
-    await withDeadline(systemClock, ROLES_TIMEOUT_MS, (expired) => waitForRoles(session, clusters, expired));
-    await requireReadiness(session, clusters, isForced);
-
-    undo.push({
-      step: "restore monitoring on the Sentinels",
-      run: () => monitorAgain(sentinels, saved, new Map()),
-    });
-    for (const [at, { watches }] of saved.sentinels.entries())
-      for (const { name } of watches) await sentinels[at]?.remove(name);
-    // No undo from here on: the next request may enable failover even if it fails, and Sentinel must not also run it.
-    undo.splice(0);
-    await control.applyConfig({ yaml: final, ifRevision: revision }, call).catch((thrown: unknown) => {
-      io.err(
-        `The Sentinels have stopped monitoring, but automatic failover may still be off. Set failover: auto (duckctl config edit), or run: duckctl sentinels restore ${file}\n`,
-      );
-      throw thrown;
-    });
-  } catch (thrown) {
-    for (const { step, run } of undo.toReversed()) {
-      try {
-        await run();
-      } catch (cause) {
-        io.err(`Could not ${step}: ${messageOf(cause)}. The Sentinels' settings are in ${file}\n`);
-        break;
-      }
-    }
-    throw thrown;
-  }
+async function planTakeover(
+  { control, call }: CliSession,
+  sentinels: readonly SentinelLink[],
+  { confs, tls, isObserving }: AdoptOptions,
+): Promise<Takeover> {
+  const watches = await listWatches(sentinels);
+  const config = await control.getConfig({}, call);
+  const status = await control.getStatus({}, call);
+  const { nodes } = await control.listNodes({}, call);
+  const clusters = await discoverClusters(watches, {
+    confs,
+    tls: tls.toRedis,
+    clusters: status.clusters,
+    nodes,
+  });
+  const names = clusters.map(({ name }) => name);
+  const saved: SavedSettings = {
+    version: 1,
+    logins: {
+      sentinel: sentinels[0]?.login ?? {},
+      redis: Object.fromEntries(clusters.map(({ name, login }) => [name, authOptions(login)])),
+    },
+    redisTls: tls.toRedis,
+    observed: names.filter((name) =>
+      status.clusters.some((each) => each.name === name && each.failover === "observe"),
+    ),
+    sentinels: sentinels.map((link) => ({
+      address: link.address,
+      tls: link.tls,
+      login: link.login,
+      watches: watches.filter(({ sentinel }) => sentinel === link).map((watch) => toSaved(watch, confs)),
+    })),
+  };
+  // With `observe`, the checklist would not probe the commands that a failover needs.
+  const staged = withFailover(withClusters(config.yaml, clusters), names, isObserving ? "observe" : "off");
+  return { sentinels, watches, saved, clusters, names, status, config, staged };
 }
 
-function formatCluster({ name, nodes, duplicates, downAfterMs }: FoundCluster, yaml: string): string {
+/** Takes what the Sentinel does not report from its own file, or else from the first file with this master name. */
+function toSaved({ sentinel, primary }: SentinelWatch, confs: readonly SentinelConf[]): MonitoredPrimary {
+  const relevant = confs.filter((conf) => primarySettings(conf, primary.name).length > 0);
+  const conf = relevant.find((each) => globalSetting(each, "sentinel myid") === sentinel.id) ?? relevant[0];
+  const reported = toMonitored(primary);
+  return { ...reported, options: [...reported.options, ...unreportedOptions(conf ?? [], primary.name)] };
+}
+
+function printPlan(
+  { io }: CliSession,
+  { saved, clusters, names, staged }: Takeover,
+  { confs, tls }: AdoptOptions,
+): void {
+  const watches = saved.sentinels.flatMap((each) => each.watches);
+  const section = (title: string, lines: readonly string[]): void =>
+    io.out(`${[title, ...lines].join("\n  ")}\n`);
+  for (const cluster of clusters)
+    section(`cluster ${cluster.name} with nodes ${cluster.nodes.join(", ")}`, [
+      ...describeCluster(cluster, staged),
+      ...droppedSettings(watches.filter(({ name }) => name === cluster.name)),
+    ]);
+  section(
+    `monitored by Sentinel at ${saved.sentinels.map(({ address }) => address).join(", ")}`,
+    droppedDirectives(confs, { names, usesTls: tls.toRedis !== false }),
+  );
+  for (const warning of removalWarnings(confs, watches)) io.err(`warning: ${warning}\n`);
+}
+
+function describeCluster(cluster: DiscoveredCluster, yaml: string): readonly string[] {
+  const { name, nodes, duplicates, down, downAfterMs, login, tls, isNew } = cluster;
   const policy = policyIn(yaml, name);
   const timeouts = Object.entries(timeoutsFor(downAfterMs)).map(([key, value]) =>
     policy[key] === value ? `${key} ${value}` : `${key} ${String(policy[key])} (already configured)`,
   );
-  return (
-    `cluster ${name} with nodes ${nodes.join(", ")}\n` +
-    [...(duplicates ?? [])]
-      .map(([addr, kept]) => `  ${addr} is left out: it is the same Redis server as ${kept}\n`)
-      .join("") +
-    `  down-after-milliseconds ${downAfterMs} becomes failover_policy: ${timeouts.join(", ")}\n`
-  );
-}
-
-/** Waits until health checks have found each node's Redis role. @throws ClusterduckError COMMAND_FAILED */
-async function waitForRoles(
-  { control, call }: CliSession,
-  clusters: readonly FoundCluster[],
-  expired: AbortSignal,
-): Promise<void> {
-  for (const { name, nodes } of clusters) {
-    for (;;) {
-      const { nodes: listed } = await control.listNodes({ cluster: name }, call);
-      const unknown = nodes.filter((addr) => !listed.some((node) => node.addr === addr && node.role !== ""));
-      if (unknown.length === 0) break;
-      if (expired.aborted) {
-        const causes = unknown.map(
-          (addr) =>
-            `${addr} (${listed.find((node) => node.addr === addr)?.cause ?? `not a node of ${name}`})`,
-        );
-        throw new ClusterduckError(
-          "COMMAND_FAILED",
-          `The coordinators cannot determine the role of ${causes.join(", ")}`,
-          {
-            hint: "Pass the passwords and certificates with --sentinel-conf FILE. Certificate files must exist on the hosts of the coordinators and agents",
-          },
-        );
-      }
-      await delay(POLL_INTERVAL_MS, undefined, { signal: call.signal });
-    }
-  }
-}
-
-/** Prints each cluster's checklist. @throws ClusterduckError CONFLICT if an item fails */
-async function requireReadiness(
-  session: CliSession,
-  clusters: readonly FoundCluster[],
-  isForced: boolean,
-): Promise<void> {
-  const { control, call, io } = session;
-  const failed: string[] = [];
-  for (const { name } of clusters) {
-    const report = await control.checkFailover({ cluster: name }, call);
-    // The checklist evaluates the mode that the cluster is about to get.
-    printReadiness(io, "table", { ...report, mode: "auto" });
-    if (!report.isReady) failed.push(name);
-  }
-  if (failed.length === 0) return;
-  const problem = `the failover checklist failed for ${failed.join(", ")}`;
-  if (isForced) return io.err(`warning: ${problem}; continuing because of --force\n`);
-  throw new ClusterduckError("CONFLICT", `Failover stays with the Sentinels: ${problem}`, {
-    hint: "Fix the failed items and run the command again, or accept the risk with --force",
-  });
+  const access = [...Object.keys(authOptions(login)), ...(tls === false ? [] : ["TLS"])].join(", ");
+  return [
+    ...[...duplicates].map(([addr, kept]) => `${addr} is left out: it is the same Redis server as ${kept}`),
+    ...down.map((addr) =>
+      nodes.includes(addr)
+        ? `${addr} is down: if it will not return, delete it afterwards with duckctl config edit`
+        : `${addr} is left out: it is down, and not in the configured cluster`,
+    ),
+    `down-after-milliseconds ${downAfterMs} becomes failover_policy: ${timeouts.join(", ")}`,
+    ...(access === ""
+      ? []
+      : [
+          isNew
+            ? `carried over to the health check: ${access}`
+            : `not carried over: ${access} (the configured health checks stay)`,
+        ]),
+  ];
 }

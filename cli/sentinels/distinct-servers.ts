@@ -42,6 +42,13 @@ export function distinctServers(
   };
 }
 
+export function isSameServer(
+  left: Omit<ListedServer, "isDown">,
+  right: Omit<ListedServer, "isDown">,
+): boolean {
+  return left.addr === right.addr || (left.runId !== "" && left.runId === right.runId);
+}
+
 function hasHostName({ addr }: ListedServer): boolean {
   const address = parseAddress(addr);
   return address.kind === "tcp" && isIP(address.host) === 0;

@@ -1,30 +1,53 @@
-import { splitArguments } from "../../redis/resp/split-arguments.js";
+/** The credentials in sentinel.conf. */
+import { ClusterduckError } from "../../common/errors.js";
+import { globalSetting, primarySettings } from "./sentinel-conf.js";
+import type { SentinelConf } from "./sentinel-conf.js";
 
-/** The credentials in sentinel.conf. No Sentinel command reveals them. */
-export type Logins = {
-  /** For connecting to the Sentinels. */
-  readonly sentinel: { readonly username?: string; readonly password?: string };
-  /** For the Redis servers, by primary name. The keys are the option names of `SENTINEL SET`. */
-  readonly redis: Readonly<Record<string, { readonly "auth-user"?: string; readonly "auth-pass"?: string }>>;
-};
+/** Without a password, no AUTH is sent. */
+export type RedisLogin = { readonly username?: string; readonly password?: string };
 
-export function loginsIn(text: string): Logins {
-  let sentinel: Logins["sentinel"] = {};
-  const redis: Record<string, Logins["redis"][string]> = {};
-  for (const [first = "", second = "", third = "", fourth = ""] of directivesIn(text)) {
-    const key = first.toLowerCase() === "sentinel" ? second.toLowerCase() : first.toLowerCase();
-    if (key === "requirepass") sentinel = { ...sentinel, password: second };
-    else if (key === "sentinel-pass") sentinel = { ...sentinel, password: third };
-    else if (key === "sentinel-user") sentinel = { ...sentinel, username: third };
-    else if (key === "auth-pass" || key === "auth-user") redis[third] = { ...redis[third], [key]: fourth };
-  }
-  return { sentinel, redis };
+/** The logins to try on a Sentinel. The one that Sentinels use among themselves is first, because it has all rights. */
+export function sentinelLogins(confs: readonly SentinelConf[]): readonly RedisLogin[] {
+  const logins = confs.flatMap((conf) => [
+    toLogin(globalSetting(conf, "sentinel sentinel-user"), globalSetting(conf, "sentinel sentinel-pass")),
+    toLogin(undefined, globalSetting(conf, "requirepass")),
+    ...conf
+      .filter(({ name }) => name === "user")
+      .flatMap(({ args: [username, ...rules] }) =>
+        rules.filter((rule) => rule.startsWith(">")).map((rule) => toLogin(username, rule.slice(1))),
+      ),
+  ]);
+  const distinct = new Map(logins.map((login) => [JSON.stringify(login), login]));
+  return [...distinct.values()].filter(({ password }) => password !== undefined);
 }
 
-/** The directives of a Redis configuration file, each as its name and arguments. */
-export function directivesIn(text: string): readonly (readonly string[])[] {
-  return text.split("\n").flatMap((line) => {
-    const words = line.trim().startsWith("#") ? null : splitArguments(line);
-    return words === null || words.length === 0 ? [] : [words];
-  });
+/** The login for the servers of a master name, from the first file that has one. @throws ClusterduckError */
+export function serverLogin(confs: readonly SentinelConf[], primary: string): RedisLogin | undefined {
+  for (const conf of confs) {
+    const settings = primarySettings(conf, primary);
+    const login = toLogin(globalSetting(settings, "auth-user"), globalSetting(settings, "auth-pass"));
+    if (login.password === undefined) continue;
+    if (!JSON.stringify(login).includes("\uFFFD")) return login;
+    const place = settings.findLast(({ name }) => name === "auth-pass")?.place;
+    throw new ClusterduckError("CONFIG_INVALID", `${place}: the login for ${primary} is not UTF-8 text`, {
+      hint: `Add a text password with ACL SETUSER on each server, and run SENTINEL SET ${primary} auth-pass PASSWORD`,
+    });
+  }
+  return undefined;
+}
+
+/** Like Sentinel, ignores a user without a password. */
+export function toLogin(username: string | undefined, password: string | undefined): RedisLogin {
+  return password ? { ...(username ? { username } : {}), password } : {};
+}
+
+/** A login by the option names of `SENTINEL SET`. */
+export function authOptions({ username, password }: RedisLogin): {
+  "auth-user"?: string;
+  "auth-pass"?: string;
+} {
+  return {
+    ...(username === undefined ? {} : { "auth-user": username }),
+    ...(password === undefined ? {} : { "auth-pass": password }),
+  };
 }

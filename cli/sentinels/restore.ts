@@ -1,65 +1,194 @@
-/** Gives Redis clusters back to the Sentinels that monitored them. */
+/**
+ * Gives Redis clusters back to the Sentinels. They first monitor with a quorum that they cannot reach, so that the
+ * coordinators stay in charge until the Sentinels have shown that they could fail over.
+ */
 import { ClusterduckError } from "../../common/errors.js";
 import type { CliSession } from "../client/session.js";
-import { withFailover } from "./clusters-yaml.js";
-import { readSaved } from "./saved-settings.js";
-import type { MonitoredPrimary, SavedSettings } from "./saved-settings.js";
-import { connectSentinel } from "./sentinel-connection.js";
+import { sentinelLogins, serverLogin } from "./logins.js";
+import { applySettings, failoverObstacles, restoreOptions, startMonitoring } from "./monitoring.js";
+import { NOT_RESTORED, planHandback, unfinishedChanges } from "./restore-plan.js";
+import type { Handback, SavedWatch } from "./restore-plan.js";
+import { readSaved, savedLogin } from "./saved-settings.js";
+import type { SavedSettings } from "./saved-settings.js";
+import type { SentinelConf } from "./sentinel-conf.js";
+import { connectSentinel, requireSaving, stopMonitoring } from "./sentinel-connection.js";
 import type { SentinelLink } from "./sentinel-connection.js";
+import { allFinished, failOn, forcibleGate, setModes, waitUntilClear, warnOf, withUndo } from "./steps.js";
+import type { Gate, Obstacle, OnFailure } from "./steps.js";
 
-/** Turns automatic failover off, then makes the Sentinels monitor the current primaries. @throws ClusterduckError */
-export async function restore(session: CliSession, file: string): Promise<void> {
+const UNREACHABLE_QUORUM = 1_000_000;
+
+export type RestoreOptions = {
+  readonly file: string;
+  /** Their passwords replace the saved ones. */
+  readonly confs: readonly SentinelConf[];
+  readonly isForced: boolean;
+};
+
+/** On failure, undoes its changes or prints what remains. It can be repeated. @throws ClusterduckError */
+export async function restore(session: CliSession, options: RestoreOptions): Promise<void> {
   const { control, call, io } = session;
+  const { file, confs } = options;
   const saved = await readSaved(file);
-  const sentinels: SentinelLink[] = [];
+  const gate = forcibleGate(session, NOT_RESTORED, options.isForced);
+  const links: SentinelLink[] = [];
   try {
-    for (const { address, tls } of saved.sentinels)
-      sentinels.push(await connectSentinel(address, saved.logins.sentinel, () => tls));
-    // An unreachable Sentinel would silently monitor nothing.
-    await Promise.all(sentinels.map((sentinel) => sentinel.monitored()));
-    const names = new Set(saved.sentinels.flatMap(({ watches }) => watches.map(({ name }) => name)));
-    const primaries = new Map<string, string>();
-    for (const name of names) primaries.set(name, await fetchPrimary(session, name));
-    const { yaml, revision } = await control.getConfig({}, call);
-    await control.applyConfig({ yaml: withFailover(yaml, [...names], "off"), ifRevision: revision }, call);
-    await monitorAgain(sentinels, saved, primaries);
-    for (const [name, primary] of primaries) io.out(`cluster ${name} with primary ${primary}\n`);
+    const watches = await connectSaved(saved, options, gate, links);
+    await requireSaving(links);
+    const status = await control.getStatus({}, call);
+    const all = [...new Set(saved.sentinels.flatMap((each) => each.watches.map(({ name }) => name)))];
+    const names = all.filter((name) => status.clusters.some((each) => each.name === name));
+    if (names.length === 0)
+      throw new ClusterduckError(
+        "NOT_FOUND",
+        `The coordinators have none of the clusters in ${file}: ${all.join(", ")}`,
+      );
+    for (const name of all)
+      if (!names.includes(name)) io.err(`warning: ${name} is left out: the cluster does not exist\n`);
+    const clusters = await Promise.all(
+      names.map((name) =>
+        planHandback(
+          session,
+          status,
+          name,
+          watches.filter(({ watch }) => watch.name === name),
+          {
+            login: serverLogin(confs, name) ?? savedLogin(saved, name),
+            tls: saved.redisTls ?? links[0]?.tls ?? false,
+          },
+        ),
+      ),
+    );
+    gate(clusters.flatMap(({ obstacles }) => obstacles));
+    await withUndo(session, "Run this command again", async (onFailure) => {
+      await monitorPassively(clusters, confs, onFailure);
+      gate(await verifySentinels(session, clusters));
+      onFailure("set the failover mode back", () =>
+        setModes(
+          session,
+          clusters.map(({ name, mode }) => [name, mode]),
+        ),
+      );
+      await setModes(
+        session,
+        clusters.map(({ name, mode }) => [
+          name,
+          mode === "observe" || saved.observed.includes(name) ? "observe" : "off",
+        ]),
+      );
+      for (const cluster of clusters) gate(await verifyReleased(session, cluster));
+    });
+    await activate(session, clusters);
+    for (const { name, primary, warnings } of clusters) {
+      io.out(`cluster ${name} with primary ${primary}\n`);
+      warnOf(session, warnings);
+    }
+    io.out(`Sentinel clients can ask ${links.map(({ address }) => address).join(", ")}\n`);
+    io.err(
+      "If Redis starts fenced (--replicaof 127.0.0.1 0, as in the systemd drop-in), remove that option now\n",
+    );
     io.err("The Sentinels handle failover again\n");
   } finally {
-    for (const sentinel of sentinels) sentinel.close();
+    for (const link of links) link.close();
   }
 }
 
-/** Restores monitoring. @param primaries The current primary by cluster; the default is the saved one. */
-export async function monitorAgain(
-  sentinels: readonly SentinelLink[],
-  { sentinels: saved, logins }: SavedSettings,
-  primaries: ReadonlyMap<string, string>,
-): Promise<void> {
-  for (const [at, { watches }] of saved.entries()) {
-    const sentinel = sentinels[at] as SentinelLink;
-    const present = new Set((await sentinel.monitored()).map(({ name }) => name));
-    for (const each of watches) {
-      if (present.has(each.name)) continue;
-      await sentinel.monitor(withAddress(primaries.get(each.name), each), logins.redis[each.name]);
+/** Connects once to each Sentinel process, and adds the connections to `links`. */
+async function connectSaved(
+  saved: SavedSettings,
+  { file, confs, isForced }: RestoreOptions,
+  gate: Gate,
+  links: SentinelLink[],
+): Promise<readonly SavedWatch[]> {
+  const found: SavedWatch[] = [];
+  for (const { address, tls, watches, login = saved.logins.sentinel } of saved.sentinels) {
+    if (watches.length === 0) continue;
+    try {
+      const sentinel = await connectSentinel(address, tls, {
+        logins: [...sentinelLogins(confs), login],
+        isReadOnly: false,
+      });
+      if (links.some(({ runId }) => runId === sentinel.runId)) sentinel.close();
+      else {
+        links.push(sentinel);
+        found.push(...watches.map((watch) => ({ sentinel, watch })));
+      }
+    } catch (cause) {
+      if (!(cause instanceof ClusterduckError)) throw cause;
+      const hint = `${cause.hint ?? "Check the address"}. If this Sentinel has moved, edit ${file}; --force continues without it`;
+      if (!isForced) throw new ClusterduckError(cause.code, cause.message, { cause, hint });
+      gate([{ message: cause.message, hint }]);
     }
   }
+  return found;
 }
 
-/** The current primary. Prefers the newest failover record, because health checks may lag behind it. */
-async function fetchPrimary({ control, call }: CliSession, cluster: string): Promise<string> {
-  const { failovers } = await control.listFailovers({ cluster }, call);
-  const latest = failovers.find(({ outcome }) => outcome === "done");
-  if (latest !== undefined) return latest.to;
-  const { nodes } = await control.listNodes({ cluster }, call);
-  const primary = nodes.find(({ role }) => role === "primary");
-  if (primary !== undefined) return primary.addr;
-  throw new ClusterduckError("CONFLICT", `Cluster "${cluster}" has no primary now`, {
-    hint: `duckctl nodes list ${cluster}`,
+async function monitorPassively(
+  clusters: readonly Handback[],
+  confs: readonly SentinelConf[],
+  onFailure: OnFailure,
+): Promise<void> {
+  const added = clusters.flatMap(({ watches }) => watches.filter(({ kept }) => kept === undefined));
+  const remove = (): Promise<void> =>
+    allFinished(added.map(({ sentinel, watch }) => stopMonitoring(sentinel, watch.name)));
+  // Outdated entries go first, because their higher epoch would spread to the other Sentinels.
+  await remove();
+  onFailure("remove the clusters from the Sentinels", remove);
+  for (const { name, watches, login } of clusters)
+    for (const { sentinel, watch, kept } of watches) {
+      if (kept === undefined)
+        await startMonitoring(sentinel, { ...watch, quorum: UNREACHABLE_QUORUM }, login);
+      else if (kept.isDown || kept.runId === "" || serverLogin(confs, name) !== undefined)
+        await applySettings(sentinel, watch, login);
+    }
+}
+
+async function verifySentinels(
+  session: CliSession,
+  clusters: readonly Handback[],
+): Promise<readonly Obstacle[]> {
+  const results = clusters.flatMap(({ watches, hasReplica }) =>
+    watches.map(({ sentinel, watch }) =>
+      waitUntilClear(session, () =>
+        failoverObstacles(sentinel, watch, { sentinels: watches.length, hasReplica }),
+      ),
+    ),
+  );
+  return (await Promise.all(results)).flat();
+}
+
+/** Waits until no agent fences, because an agent would fence the replica that Sentinel promotes. */
+async function verifyReleased(
+  session: CliSession,
+  { name, primary, withLostAgent }: Handback,
+): Promise<readonly Obstacle[]> {
+  const guarded = await waitUntilClear(session, async () => {
+    const report = await session.control.checkFailover({ cluster: name }, session.call);
+    if (report.primary !== primary)
+      failOn(
+        [{ message: `the primary of ${name} has just changed`, hint: "Run the command again" }],
+        NOT_RESTORED,
+      );
+    return report.guardedNodes
+      .filter((addr) => !withLostAgent.includes(addr))
+      .map((addr) => ({
+        message: `the agent of ${addr} has not stopped fencing`,
+        hint: "Run duckctl agents list",
+      }));
   });
+  return [...guarded, ...(await unfinishedChanges(session, name))];
 }
 
-function withAddress(addr: string | undefined, monitored: MonitoredPrimary): MonitoredPrimary {
-  const [, host, port] = /^\[?(.+?)\]?:(\d+)$/.exec(addr ?? "") ?? [];
-  return host === undefined ? monitored : { ...monitored, host, port: Number(port) };
+/** Sets the real quorums. No undo from here on, because a Sentinel may already be failing over. */
+async function activate(session: CliSession, clusters: readonly Handback[]): Promise<void> {
+  const watches = clusters.flatMap((cluster) => cluster.watches);
+  await allFinished(
+    watches.map(({ sentinel, watch }) => sentinel.send("set", watch.name, "quorum", String(watch.quorum))),
+  ).catch((thrown: unknown) => {
+    session.io.err(
+      "The coordinators have stopped handling failover, but not every Sentinel has started. Run this command again\n",
+    );
+    throw thrown;
+  });
+  for (const { sentinel, watch } of watches) warnOf(session, await restoreOptions(sentinel, watch));
 }

@@ -1,140 +1,157 @@
-import { Redis } from "ioredis";
+import { randomUUID } from "node:crypto";
 
-import { systemClock } from "../../common/async/clock.js";
 import type { TlsOption } from "../../common/config/checks/common-options.js";
-import { raceDeadline } from "../../common/async/deadline.js";
-import { loadClientTls } from "../../common/tls/client-options.js";
-import { parseAddress, formatAddress } from "../../common/model/address.js";
-import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { ClusterduckError, tryOr } from "../../common/errors.js";
+import { canonicalAddress, formatAddress } from "../../common/model/address.js";
+import { parseInfo } from "../../redis/info-text.js";
+import { SCRIPT_OPTIONS } from "./carry-over.js";
 import type { ListedServer } from "./distinct-servers.js";
-import type { Logins } from "./logins.js";
+import type { RedisLogin } from "./logins.js";
+import { errorReplyOf, isAccessDenied, openClient } from "./resp-client.js";
+import type { RespClient, RespTarget } from "./resp-client.js";
 import type { MonitoredPrimary } from "./saved-settings.js";
 
 const SETTINGS = ["down-after-milliseconds", "failover-timeout", "parallel-syncs"];
-const REPLY_TIMEOUT_MS = 3_000;
-const TIMED_OUT = Symbol("timed out");
 
-type Fields = ReadonlyMap<string, string>;
+/** A primary, a replica or another Sentinel, as one Sentinel lists it. A Sentinel's `runId` is its `myid`. */
+export type SentinelEntry = ListedServer & {
+  readonly name: string;
+  readonly fields: ReadonlyMap<string, string>;
+};
 
 /** A connection to a Redis Sentinel. Methods throw COMMAND_FAILED on an error reply or a timeout. */
-export interface SentinelLink {
-  readonly address: string;
-  readonly tls: TlsOption;
-  monitored(): Promise<readonly MonitoredPrimary[]>;
-  /** Identifies the Sentinel under any address. Before Redis 6.2, this is its address. */
-  id(): Promise<string>;
-  /** The primary, followed by its replicas. */
-  servers(name: string): Promise<readonly ListedServer[]>;
-  /** The addresses of the other Sentinels that monitor this primary. */
-  peers(name: string): Promise<readonly string[]>;
-  /** Stops monitoring the primary, and with it this Sentinel's failovers. */
-  remove(name: string): Promise<void>;
-  /** Starts monitoring the primary with the given settings. */
-  monitor(primary: MonitoredPrimary, login: Logins["redis"][string] | undefined): Promise<void>;
+export interface SentinelLink extends RespTarget {
+  /** The ID under which other Sentinels list it. Empty before Redis 6.2. */
+  readonly id: string;
+  /** Identifies the process. `id` does not, because a copied sentinel.conf has the same `myid`. */
+  readonly runId: string;
+  primaries(): Promise<readonly SentinelEntry[]>;
+  replicas(name: string): Promise<readonly SentinelEntry[]>;
+  peers(name: string): Promise<readonly SentinelEntry[]>;
+  /** Sends a subcommand of SENTINEL. */
+  send(...args: readonly string[]): Promise<unknown>;
   close(): void;
 }
 
-/** Creates a link that connects at its first command. @throws ClusterduckError INVALID_ARGUMENT, CONFIG_UNREADABLE */
+export type SentinelAccess = {
+  readonly logins: readonly RedisLogin[];
+  /** False also verifies that the Sentinel would accept changes. */
+  readonly isReadOnly: boolean;
+};
+
+/** Connects with the first login that has the rights, or without one. @throws ClusterduckError */
 export async function connectSentinel(
-  text: string,
-  login: Logins["sentinel"],
-  tlsForPort: (port: number) => TlsOption,
+  address: string,
+  tls: TlsOption,
+  { logins, isReadOnly }: SentinelAccess,
 ): Promise<SentinelLink> {
-  const target = parseAddress(text);
-  const address = formatAddress(target);
-  if (target.kind === "unix")
-    throw new ClusterduckError("INVALID_ARGUMENT", `Invalid Sentinel address ${address}: expected HOST:PORT`);
-  const tls = tlsForPort(target.port);
-  const material = await loadClientTls(tls, target);
-  const client = new Redis(target.port, target.host, {
-    ...login,
-    ...(material === undefined ? {} : { tls: material }),
-    lazyConnect: true,
-    enableReadyCheck: false,
-    retryStrategy: () => null,
-    // The deadline of the first command covers connecting.
-    connectTimeout: 0,
-    maxRetriesPerRequest: 0,
-  });
-  let lastError = "";
-  client.on("error", (error: Error) => (lastError = messageOf(error)));
-  const send = async (...args: readonly (string | number)[]): Promise<unknown> => {
+  const denials: unknown[] = [];
+  for (const login of [...logins, {}]) {
+    let client: RespClient | undefined;
     try {
-      const reply = await raceDeadline(
-        systemClock,
-        REPLY_TIMEOUT_MS,
-        client.call("SENTINEL", ...args.map(String)),
-        TIMED_OUT,
-      );
-      if (reply === TIMED_OUT) throw new Error("Command timed out");
-      return reply;
-    } catch (cause) {
-      const isRefused = cause instanceof Error && cause.name === "ReplyError";
-      const failure = isRefused
-        ? `rejected SENTINEL ${args[0]}: ${messageOf(cause)}`
-        : `does not respond: ${lastError || messageOf(cause)}`;
-      const hint = isRefused
-        ? "If it needs a password, pass its configuration file with --sentinel-conf FILE"
-        : connectionHint(lastError, tls);
-      throw new ClusterduckError("COMMAND_FAILED", `Sentinel ${address} ${failure}`, { cause, hint });
+      client = await openClient("Sentinel", { address, tls, login });
+      const link = await identify(client, { address, tls, login });
+      if (!isReadOnly) await requireWritable(link);
+      return link;
+    } catch (thrown) {
+      client?.close();
+      if (!isAccessDenied(thrown)) throw thrown;
+      denials.push(thrown);
     }
-  };
-  const records = async (...args: readonly string[]): Promise<readonly Fields[]> =>
-    ((await send(...args)) as readonly (readonly string[])[]).map(fieldsOf);
+  }
+  throw denials.find((each) => errorReplyOf(each).startsWith("NOPERM")) ?? denials[0];
+}
+
+async function identify(client: RespClient, target: RespTarget): Promise<SentinelLink> {
+  const { address } = target;
+  const info = parseInfo(
+    await client.send("INFO", "server").then(String, ignoring(/^(NOPERM|ERR unknown)/i)),
+  );
+  if (info.size > 0 && info.get("redis_mode") !== "sentinel")
+    throw new ClusterduckError("COMMAND_FAILED", `${address} is a Redis server, not a Sentinel`, {
+      hint: "Use the address of a Sentinel. Its default port is 26379",
+    });
+  // Every Redis and Valkey reports this field, and no version of clusterduck does.
+  if (info.size > 0 && !info.has("process_id"))
+    throw new ClusterduckError(
+      "CONFLICT",
+      `${address} is a Sentinel endpoint of clusterduck, not a Sentinel`,
+      {
+        hint: "Use the address of a real Sentinel. To run one on this port, first move agent.sentinel or coordinator.sentinel to another port",
+      },
+    );
+  const send: SentinelLink["send"] = (...args) => client.send("SENTINEL", ...args);
+  const entries = async (...args: readonly string[]): Promise<readonly SentinelEntry[]> =>
+    ((await send(...args)) as readonly (readonly string[])[]).map(toEntry);
+  await entries("masters");
+  const id = await send("myid").then(String, ignoring(/^(NOPERM|ERR unknown)/i));
   return {
-    address,
-    tls,
-    monitored: async () => (await records("masters")).map(toMonitored),
-    id: () => send("myid").then(String, () => address),
-    servers: async (name) => {
-      const primary = (await records("masters")).filter((fields) => fields.get("name") === name);
-      return [...primary, ...(await records("replicas", name))].map(toListedServer);
-    },
-    peers: async (name) => (await records("sentinels", name)).map(addressOf),
-    remove: async (name) => void (await send("remove", name)),
-    monitor: async ({ name, host, port, quorum, settings }, redis) => {
-      await send("monitor", name, host, port, quorum);
-      const options = Object.entries({ ...settings, ...redis }).flat();
-      if (options.length > 0) await send("set", name, ...options);
-    },
-    close: () => client.disconnect(),
+    ...target,
+    id,
+    runId: info.get("run_id") ?? (id || address),
+    primaries: () => entries("masters"),
+    replicas: (name) => entries("replicas", name),
+    peers: (name) => entries("sentinels", name),
+    send,
+    close: () => client.close(),
   };
 }
 
-function connectionHint(lastError: string, tls: TlsOption): string {
-  if (/ECONNREFUSED|UNREACH|ENOTFOUND/.test(lastError) || (tls === false && /ETIMEDOUT/.test(lastError)))
-    return "Start this Sentinel, or run SENTINEL RESET NAME on each of the others so that they forget it";
-  if (tls === false) return "If it uses TLS, pass --sentinel-conf FILE, or --tls with --tls-ca FILE";
-  return /altnames|does not match/.test(lastError)
-    ? "Unlike Redis, clusterduck verifies host names. Pass --tls-server-name NAME with a name from the certificate"
-    : "Check that this port uses TLS, and that --tls-ca, --tls-cert and --tls-key are correct";
+/** Sentinel applies its ACL before it rejects the unknown name or the quorum of 0, so these probes change no setting. */
+async function requireWritable(link: SentinelLink): Promise<void> {
+  const name = randomUUID();
+  for (const probe of [
+    ["remove", name],
+    ["set", name, "quorum", "0"],
+    ["monitor", name, "127.0.0.1", "0", "0"],
+  ])
+    await link.send(...probe).catch(ignoring(/^ERR/));
 }
 
-function fieldsOf(flat: readonly string[]): Fields {
-  return new Map(flat.flatMap((field, at) => (at % 2 === 0 ? [[field, flat[at + 1] ?? ""] as const] : [])));
+/** A change that a Sentinel cannot save is undone by its next restart. @throws ClusterduckError */
+export async function requireSaving(sentinels: readonly SentinelLink[]): Promise<void> {
+  for (const link of sentinels) await link.send("flushconfig").catch(ignoring(/^NOPERM/));
 }
 
-function addressOf(fields: Fields): string {
-  return formatAddress({ kind: "tcp", host: fields.get("ip") ?? "", port: Number(fields.get("port")) });
+/** Stops monitoring the primary, and with it this Sentinel's failovers. */
+export async function stopMonitoring(link: SentinelLink, name: string): Promise<void> {
+  await link.send("remove", name).catch(ignoring(/No such (master|primary)/i));
 }
 
-function toListedServer(fields: Fields): ListedServer {
-  const isDown = /s_down|disconnected/.test(fields.get("flags") ?? "");
-  return { addr: addressOf(fields), runId: fields.get("runid") ?? "", isDown };
+function ignoring(reply: RegExp): (thrown: unknown) => string {
+  return (thrown) => {
+    if (reply.test(errorReplyOf(thrown))) return "";
+    throw thrown;
+  };
 }
 
-function toMonitored(fields: Fields): MonitoredPrimary {
+/** The canonical form of an address that Sentinel reports. An obsolete entry has port 0, and stays as it is. */
+export function reportedAddress(host = "", port: string | number = 0): string {
+  const text = formatAddress({ kind: "tcp", host, port: Number(port) });
+  return tryOr(() => canonicalAddress(text), text);
+}
+
+function toEntry(flat: readonly string[]): SentinelEntry {
+  const fields = new Map(
+    flat.flatMap((field, at) => (at % 2 === 0 ? [[field, flat[at + 1] ?? ""] as const] : [])),
+  );
   return {
     name: fields.get("name") ?? "",
+    addr: reportedAddress(fields.get("ip"), fields.get("port")),
+    runId: fields.get("runid") ?? "",
+    isDown: /s_down|disconnected/.test(fields.get("flags") ?? ""),
+    fields,
+  };
+}
+
+export function toMonitored({ name, fields }: SentinelEntry): MonitoredPrimary {
+  return {
+    name,
     host: fields.get("ip") ?? "",
     port: Number(fields.get("port")),
     quorum: Number(fields.get("quorum")),
     flags: fields.get("flags") ?? "",
-    settings: Object.fromEntries(
-      SETTINGS.flatMap((name) => {
-        const value = fields.get(name);
-        return value === undefined ? [] : [[name, value] as const];
-      }),
-    ),
+    settings: Object.fromEntries([...fields].filter(([key]) => SETTINGS.includes(key))),
+    options: [...fields].filter(([key]) => SCRIPT_OPTIONS.includes(key)),
   };
 }

@@ -1,14 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { directivesIn } from "./sentinel-conf.js";
 import { planTls } from "./tls.js";
 import type { TlsFlags } from "./tls.js";
 
+const planFor = (text: string, flags: TlsFlags) => planTls(directivesIn(text, "s.conf"), flags);
 const FILES = 'dir /etc/redis\ntls-ca-cert-file ca.crt\ntls-cert-file "/a b.crt"\ntls-key-file /a.key\n';
 
 test("sentinel.conf decides which connections use TLS, unless a flag does", () => {
   const uses = (conf: string, flags: TlsFlags = {}) => {
-    const plan = planTls(conf, flags);
+    const plan = planFor(conf, flags);
     return [plan.toRedis, ...[1, 2, 3].map((port) => plan.toSentinel(port))].map((tls) => tls !== false);
   };
 
@@ -24,19 +26,23 @@ test("sentinel.conf decides which connections use TLS, unless a flag does", () =
 test("certificates come from flags, then from Sentinel's client certificate, then from its server certificate", () => {
   const client = "tls-client-cert-file /c.crt\ntls-client-key-file /c.key\n";
 
-  assert.deepEqual(planTls(FILES, { tls: true }).toRedis, {
+  assert.deepEqual(planFor(FILES, { tls: true }).toRedis, {
     ca_file: "/etc/redis/ca.crt",
     cert_file: "/a b.crt",
     key_file: "/a.key",
   });
-  assert.deepEqual(planTls(FILES + client, { tlsCa: "/ca" }).toRedis, {
+  assert.deepEqual(planFor(FILES + client, { tlsCa: "/ca" }).toRedis, {
     ca_file: "/ca",
     cert_file: "/c.crt",
     key_file: "/c.key",
   });
-  assert.throws(() => planTls(FILES, { tlsCert: "/x" }), /--tls-cert and --tls-key must be given together/);
   assert.throws(
-    () => planTls("tls-port 1\ntls-ca-cert-dir /ca", {}),
+    () => planFor(`${FILES}tls-key-file-pass x`, { tls: true }),
+    /tls-key-file-pass .* not supported/,
+  );
+  assert.throws(() => planFor(FILES, { tlsCert: "/x" }), /--tls-cert and --tls-key must be given together/);
+  assert.throws(
+    () => planFor("tls-port 1\ntls-ca-cert-dir /ca", {}),
     /tls-ca-cert-dir in sentinel\.conf is not supported/,
   );
 });

@@ -1,10 +1,11 @@
 /** The TLS settings with which `duckctl sentinels adopt` connects to existing Sentinels and their Redis servers. */
+import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 
 import { tlsOption } from "../../common/config/checks/common-options.js";
 import type { TlsOption } from "../../common/config/checks/common-options.js";
-import { ClusterduckError } from "../../common/errors.js";
-import { directivesIn } from "./logins.js";
+import { ClusterduckError, tryOr } from "../../common/errors.js";
+import type { SentinelConf } from "./sentinel-conf.js";
 
 export type TlsFlags = {
   readonly tls?: true;
@@ -24,8 +25,9 @@ const DEFAULT_PORT = 26_379;
  * sentinel.conf says where TLS is used, and flags replace its certificates. With `--tls`, or with any `--tls-*` flag
  * and no TLS in sentinel.conf, every connection uses TLS. @throws ClusterduckError INVALID_ARGUMENT
  */
-export function planTls(conf: string, flags: TlsFlags): TlsPlan {
-  const settings = new Map(directivesIn(conf).map(([name = "", value = ""]) => [name.toLowerCase(), value]));
+export function planTls(conf: SentinelConf, flags: TlsFlags): TlsPlan {
+  const settings = new Map(conf.map(({ name, args: [value = ""] }) => [name, value]));
+  for (const [name, value] of settings) if (value === "") settings.delete(name);
   const plainPort = Number(settings.get("port") ?? DEFAULT_PORT);
   const tlsPort = Number(settings.get("tls-port") ?? 0);
   const isOutgoingTls = settings.get("tls-replication")?.toLowerCase() === "yes";
@@ -64,6 +66,18 @@ function toTlsOption(settings: ReadonlyMap<string, string>, flags: TlsFlags): Tl
     });
   // Sentinel presents its server certificate unless it has one for outgoing connections.
   const prefix = settings.has("tls-client-cert-file") ? "tls-client" : "tls";
+  if (
+    flags.tlsKey === undefined &&
+    settings.has(`${prefix}-key-file-pass`) &&
+    isEncrypted(pathOf(undefined, `${prefix}-key-file`))
+  )
+    throw new ClusterduckError(
+      "INVALID_ARGUMENT",
+      `${prefix}-key-file-pass in sentinel.conf is not supported`,
+      {
+        hint: "Pass a certificate with an unencrypted key: --tls-cert FILE --tls-key FILE",
+      },
+    );
   const entries = Object.entries({
     ca_file: pathOf(flags.tlsCa, "tls-ca-cert-file"),
     cert_file: pathOf(flags.tlsCert, `${prefix}-cert-file`),
@@ -78,4 +92,8 @@ function toTlsOption(settings: ReadonlyMap<string, string>, flags: TlsFlags): Tl
     `Cannot use these TLS settings: ${JSON.stringify(Object.fromEntries(entries))}`,
     { hint: "A certificate needs its key, and --tls-server-name needs a host name" },
   );
+}
+
+function isEncrypted(keyFile = ""): boolean {
+  return tryOr(() => readFileSync(keyFile, "utf8").includes("ENCRYPTED"), true);
 }

@@ -80,6 +80,8 @@ export type ControlContext = {
   readonly sessions: Pick<Sessions, "createCode">;
   /** The most recent lines of this coordinator's process log. */
   readonly logTail: LogTail;
+  /** Where this coordinator serves Sentinel clients. Empty if it does not. */
+  readonly sentinelAddress: () => string;
   /** Where this coordinator serves the web UI. */
   readonly webUi: () => { readonly httpAddress: string; readonly isHttps: boolean };
 };

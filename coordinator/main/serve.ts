@@ -311,6 +311,7 @@ function controlContext(
     takeSnapshot: () => exportSnapshot(replica, log, { memberId: id, clock: options.clock }),
     secrets,
     sessions,
+    sentinelAddress: () => identity.sentinelAddress,
     webUi: () => {
       const { http } = options.file.config.coordinator;
       return { httpAddress: identity.httpAddress, isHttps: http !== null && !isLoopbackHost(http.host) };

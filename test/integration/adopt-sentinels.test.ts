@@ -10,7 +10,7 @@ import { Redis } from "ioredis";
 
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
-import { freePorts } from "../support/free-port.js";
+import { freePort, freePorts } from "../support/free-port.js";
 import { needProgram } from "../support/needs.js";
 import { startRealSentinel } from "../support/real-sentinel.js";
 import { startRedis } from "../support/redis-server.js";
@@ -33,7 +33,11 @@ test("adopt takes a cluster over from the Sentinels, and after a switchover rest
     const known = await Promise.all(sentinel.map((each) => each.info("sentinel").catch(() => "")));
     return known.every((text) => /slaves=1,sentinels=2/.test(text));
   }, "the Sentinels know each other");
-  const tier = await startTestTier({ withAgent: true, yaml: "# ours\nclusters: {web: {type: http}}\n" });
+  const tier = await startTestTier({
+    withAgent: true,
+    agent: `sentinel: ${await freePort()}`,
+    yaml: "# ours\nclusters: {web: {type: http}}\n",
+  });
   atEnd(t, () => tier.stop());
   const saved = join(folder, "sentinels.json");
   const args = [
@@ -63,11 +67,6 @@ test("adopt takes a cluster over from the Sentinels, and after a switchover rest
   assert.match(await succeed(tier, "config", "show"), /^# ours\n.*down_after: 4s321ms.*failover: auto/s);
   // Taking over the servers sets the replicas' password again, which makes them reconnect.
   await tier.eventually(["nodes", "promote", "cache", next.addr], ({ code }) => code === 0);
-  // Wait for the switchover to finish: restore sets `failover: off`, after which no fence would be lifted.
-  await until(
-    async () => /role:master[^]*state=online/.test(await nextClient.info("replication").catch(() => "")),
-    "the old one follows",
-  );
 
   await succeed(tier, "sentinels", "restore", saved);
   assert.deepEqual(
@@ -75,10 +74,7 @@ test("adopt takes a cluster over from the Sentinels, and after a switchover rest
     [1, 2].map(() => ["127.0.0.1", String(next.port)]),
   );
   assert.match(await succeed(tier, "config", "show"), /failover: off/);
-  await until(
-    async () => /slaves=1,sentinels=2/.test((await sentinel[0]?.info("sentinel")) ?? ""),
-    "they see the nodes with the passwords that they had",
-  );
+  for (const each of sentinel) assert.match(await each.info("sentinel"), /slaves=1,sentinels=2/);
   assert.equal(await nextClient.set("after", "1"), "OK");
   const [record = []] = (await sentinel[1]?.call("SENTINEL", "masters")) as readonly (readonly string[])[];
   assert.equal(record[record.indexOf("down-after-milliseconds") + 1], "4321");
@@ -135,7 +131,11 @@ longTest(
       async () => /,flags,master,link/.test(String(await sentinel.call("SENTINEL", "masters"))),
       "Sentinel connects",
     );
-    const tier = await startTestTier({ yaml: "# ours\nclusters: {}\n" });
+    const tier = await startTestTier({
+      withAgent: true,
+      agent: `sentinel: ${await freePort()}`,
+      yaml: "# ours\nclusters: {}\n",
+    });
     atEnd(t, () => tier.stop());
     const before = await succeed(tier, "config", "show");
     const saved = join(await temporaryFolder(t), "sentinels.json");
@@ -199,7 +199,11 @@ longTest("Sentinels and servers that require mutual TLS are adopted and restored
     async () => /master-link-status,ok/.test(String(await sentinel.call("SENTINEL", "replicas", "cache"))),
     "Sentinel finds the replica",
   );
-  const tier = await startTestTier({ withAgent: true, yaml: "clusters: {}" });
+  const tier = await startTestTier({
+    withAgent: true,
+    agent: `sentinel: ${await freePort()}`,
+    yaml: "clusters: {}",
+  });
   atEnd(t, () => tier.stop());
   const saved = join(await temporaryFolder(t), "sentinels.json");
   const adopt = ["sentinels", "adopt", `127.0.0.1:${port}`, "--save", saved];
@@ -240,7 +244,9 @@ longTest("one unreachable Sentinel aborts the adoption and leaves the Sentinels 
   assert.equal(code, 1);
   assert.match(
     err,
-    new RegExp(`^error: Sentinel 127.0.0.1:${other} does not respond: .*ECONNREFUSED.*\n.*SENTINEL RESET`),
+    new RegExp(
+      `^error: Sentinel 127.0.0.1:${other} does not respond: .*ECONNREFUSED.*\n.*that the Sentinel is running`,
+    ),
   );
   assert.notEqual(await sentinel.call("SENTINEL", "get-master-addr-by-name", "cache"), null);
 });

@@ -22,7 +22,7 @@ export function coordinatorViews(context: ControlContext): MessageInitShape<type
       role: id === leaderId ? "leader" : role === "learner" ? "learner" : isSilent ? "voter" : "follower",
       raftAddress: record?.raftAddress ?? address,
       httpAddress: record?.httpAddress ?? "",
-      sentinelAddress: record?.sentinelAddress ?? "",
+      sentinelAddress: isSelf ? context.sentinelAddress() : (record?.sentinelAddress ?? ""),
       version: isSelf ? context.version : (record?.version ?? ""),
       featureLevel: isSelf ? FEATURE_LEVEL : (record?.featureLevel ?? 0),
       state: trouble !== undefined && isImpaired(member) ? trouble.kind : state,

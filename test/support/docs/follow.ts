@@ -15,6 +15,13 @@ import { Workbench } from "./workbench.js";
 
 type Run = Extract<PageStep, { readonly kind: "run" }>;
 
+/** Lets a test act before and after a command of the second terminal. `portOf` translates the page's ports. */
+type AroundCommand = (
+  command: string,
+  run: () => Promise<void>,
+  portOf: (documented: number) => number,
+) => Promise<void>;
+
 const STEP_TIMEOUT_MS = 60_000;
 /** Above this CPU pressure, observers abstain and the output differs from the page, so the step timeout is paused. */
 const OVERLOADED_PERCENT = 50;
@@ -65,6 +72,7 @@ export async function followPage(
   t: TestContext,
   blocks: readonly FencedBlock[],
   page: string,
+  around: AroundCommand = (_command, runCommand) => runCommand(),
 ): Promise<void> {
   const steps = blocks.flatMap((block) => stepsOf(block));
   const commands = steps.flatMap((step) => (step.kind === "run" ? [step.command] : []));
@@ -76,6 +84,7 @@ export async function followPage(
     needProgramsOf(text);
   const bench = await Workbench.open();
   t.after(() => bench.close());
+  const portOf = (port: number): number => Number(bench.localise(String(port)));
   let foreground: RunningCommand | null = null;
   if (needsExample) foreground = await start(bench, EXAMPLE, page);
   for (const step of steps) {
@@ -89,7 +98,7 @@ export async function followPage(
       foreground = null;
     } else if (!SKIPPED.test(step.command)) {
       if (step.isInFirstTerminal) foreground = await start(bench, step, page);
-      else await run(bench, step, page, foreground);
+      else await around(step.command, run.bind(null, bench, step, page, foreground), portOf);
     }
   }
 }

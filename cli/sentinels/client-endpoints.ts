@@ -1,0 +1,108 @@
+/** Verifies that Sentinel clients have an address to ask once the Sentinels stop monitoring. */
+import { messageOf } from "../../common/errors.js";
+import { parseAddress } from "../../common/model/address.js";
+import { isLoopbackHost } from "../../common/net/loopback.js";
+import type { GetStatusResponse } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import type { CliSession } from "../client/session.js";
+import { sendOnce } from "./resp-client.js";
+import type { RespTarget } from "./resp-client.js";
+import { VERIFIABLE_LEVEL, waitUntilClear, warnOf } from "./steps.js";
+import type { Obstacle } from "./steps.js";
+
+const HINT =
+  "Set coordinator.sentinel or agent.sentinel to an address that the clients reach, and add it to their Sentinel lists";
+const AGENTS_NAMED_MAX = 5;
+
+/** Prints the endpoints. Returns an obstacle if clients would have neither an endpoint nor a load balancer. */
+export function reportEndpoints(
+  session: CliSession,
+  status: GetStatusResponse,
+  names: readonly string[],
+  sentinels: readonly RespTarget[],
+): readonly Obstacle[] {
+  const addresses = coordinatorEndpoints(status);
+  const agents = status.agents.filter(({ servesSentinel }) => servesSentinel).map(({ id }) => `agent ${id}`);
+  const all = [...addresses, ...(agents.length > AGENTS_NAMED_MAX ? [`${agents.length} agents`] : agents)];
+  if (all.length > 0) {
+    session.io.out(`clusterduck serves Sentinel clients at ${all.join(", ")}\n`);
+    if (
+      agents.length === 0 &&
+      addresses.every(isLocal) &&
+      !sentinels.every(({ address }) => isLocal(address))
+    )
+      warnOf(session, [
+        { message: "Sentinel clients on other hosts cannot reach a loopback address", hint: HINT },
+      ]);
+    return [];
+  }
+  if (status.featureLevel < VERIFIABLE_LEVEL) {
+    warnOf(session, [
+      { message: "the coordinators are too old to report whether they serve Sentinel clients", hint: HINT },
+    ]);
+    return [];
+  }
+  const missing = [
+    {
+      message:
+        "no coordinator or agent serves Sentinel clients, so they would not find the primary after the takeover",
+      hint: HINT,
+    },
+  ];
+  const isRouted = names.every((name) =>
+    status.clusters.some((each) => each.name === name && each.balancers.length > 0),
+  );
+  if (isRouted) warnOf(session, missing);
+  return isRouted ? [] : missing;
+}
+
+/** Asks the coordinators for the primaries as a client of the Sentinels would. Returns what they do not name. */
+export async function queryEndpoints(
+  session: CliSession,
+  status: GetStatusResponse,
+  names: readonly string[],
+  { login, tls }: RespTarget,
+): Promise<readonly Obstacle[]> {
+  const results = coordinatorEndpoints(status).map((address) =>
+    waitUntilClear(session, async () => {
+      try {
+        for (const name of names)
+          if (
+            (await sendOnce(
+              "Sentinel",
+              { address, login, tls },
+              "SENTINEL",
+              "get-master-addr-by-name",
+              name,
+            )) === null
+          )
+            return [
+              {
+                message: `the Sentinel endpoint ${address} names no primary for ${name}`,
+                hint: `Run duckctl explain ${name}`,
+              },
+            ];
+      } catch (thrown) {
+        // Clients may have another login or another route than duckctl.
+        warnOf(session, [
+          {
+            message: `a client with the Sentinels' login and TLS settings cannot use clusterduck's endpoint from this host (${messageOf(thrown)})`,
+            hint: "Check that listen, username, password_file and tls in coordinator.sentinel fit the clients",
+          },
+        ]);
+      }
+      return [];
+    }),
+  );
+  return (await Promise.all(results)).flat();
+}
+
+function coordinatorEndpoints({ coordinators }: GetStatusResponse): readonly string[] {
+  return coordinators.flatMap(({ sentinelAddress, state }) =>
+    state === "missing" ? [] : sentinelAddress || [],
+  );
+}
+
+function isLocal(text: string): boolean {
+  const address = parseAddress(text);
+  return address.kind === "unix" || isLoopbackHost(address.host);
+}
