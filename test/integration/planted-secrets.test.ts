@@ -147,7 +147,7 @@ longTest(
       for (const values of variants)
         for (const { name, headers, calls } of callers) {
           // Operators alone try the later variants, because they can read all that lower roles can.
-          const isForAll = variants.indexOf(values) < (variants === reads ? 2 : 1);
+          const isForAll = variants.indexOf(values) < (variants === reads ? 3 : 1);
           if (!isForAll && !name.endsWith("operator")) continue;
           if (variants === changes) await tier.duckctl("nodes", "add", "web", SPARE, "token=planted-api");
           for (const method of ControlService.methods.filter(

@@ -49,7 +49,7 @@ export function clustersYaml(level: number, algorithm: string): string {
     type: http
     nodes:
       - ${nodeAddr("plain")}
-      - { addr: "${nodeAddr("heavy")}", weight: 50, comment: "Größe 2"${since(18, ", tags: [1.10]")} }
+      - { addr: "${nodeAddr("heavy")}", weight: 50, comment: "Größe 2"${since(18, ", tags: [1.10]")}${since(20, ', login: "${FIXTURE_PASSWORD:-made-up}"')} }
       - ${nodeAddr("dead")}
       - { addr: "${nodeAddr("spare")}", spare: true }
     health_checks: [{ type: http, url: /health, timeout: 20s, fall: 2, rise: 1 }]
