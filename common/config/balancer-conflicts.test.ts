@@ -140,3 +140,20 @@ test("two local load balancers on one address get a warning, because their proxi
   assert.deepEqual(balancerConflicts(replicated), []);
   assert.match(sharedAddressWarnings(replicated).join(), /^load balancers a and b both listen on :80, which/);
 });
+
+test("socket paths are compared whole, whatever they contain", () => {
+  for (const folder of ["/My Sites", "/a,b", "/a#b", `/it's "x"`]) {
+    const sockets = (master: string): string =>
+      `path: /h.cfg, stats_socket: ${JSON.stringify(`${folder}/s`)}, reload: {master: ${JSON.stringify(folder + master)}}`;
+
+    assert.equal(messagesOf("haproxy", "a: {bind: 80}", sockets("/m")), "");
+    assert.match(messagesOf("haproxy", "a: {bind: 80}", sockets("/s")), /both listen/);
+  }
+});
+
+test("only nginx refuses a certificate with $ in its path", () => {
+  const frontend = 'a: {bind: ":443 ssl crt /a$b.pem"}';
+
+  assert.throws(() => configOf("nginx", frontend), /nginx reads "\$" as a variable/);
+  assert.equal(messagesOf("envoy", frontend), "");
+});

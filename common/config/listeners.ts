@@ -1,6 +1,7 @@
 import ipaddr from "ipaddr.js";
 
 import { formatAddress } from "../model/address.js";
+import { haproxyWords } from "../text/haproxy-quote.js";
 import type { BalancerConfig, FrontendConfig, ReplicatedConfig } from "./model.js";
 import { serverNamesOf } from "./nginx-directives.js";
 import { protocolOf } from "./protocol.js";
@@ -65,20 +66,24 @@ function managementListeners(balancer: BalancerConfig): readonly BindListener[] 
   return [
     ...bindsIn(globalOptions).flatMap((text) => readBind(text, 'a line in "global"')),
     ...bindsIn(defaultsOptions).flatMap((text) => readBind(text, 'a line in "defaults"')),
-    ...(target?.statsSocket == null || hasOwnSocket ? [] : readBind(target.statsSocket, "stats_socket")),
-    ...(target?.reload.kind === "master" ? readBind(target.reload.socket, "the master socket") : []),
+    ...(target?.statsSocket == null || hasOwnSocket ? [] : socketAt(target.statsSocket, "stats_socket")),
+    ...(target?.reload.kind === "master" ? socketAt(target.reload.socket, "the master socket") : []),
   ];
+}
+
+function socketAt(path: string, owner: string): readonly BindListener[] {
+  return [{ owner, address: path, ...socketOf(path), parameters: [], frontend: null }];
 }
 
 /** The arguments of HAProxy's `bind` and `stats socket` lines. Only HAProxy can tell which conditional lines apply. */
 function bindsIn(lines: readonly string[]): readonly string[] {
   if (lines.some((line) => line.trim().startsWith(".if"))) return [];
-  return lines.flatMap((line) => /^\s*(?:bind|stats\s+socket)\s([^#]*)/.exec(line)?.[1] ?? []);
+  return lines.flatMap((line) => /^\s*(?:bind|stats\s+socket)\s(.*)/.exec(line)?.[1] ?? []);
 }
 
 /** Parses a bind leniently: unlike `parseBind`, it accepts everything that HAProxy may understand. */
 function readBind(text: string, owner: string, frontend: Frontend | null = null): readonly BindListener[] {
-  const [addresses = "", ...parameters] = text.trim().split(/\s+/);
+  const [addresses = "", ...parameters] = haproxyWords(text);
   return addresses
     .split(",")
     .map((address) => ({ owner, address, ...socketOf(address), parameters, frontend }));
