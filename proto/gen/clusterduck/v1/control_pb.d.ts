@@ -572,7 +572,7 @@ export declare type Node = Message<"clusterduck.v1.Node"> & {
 
   /**
    * The rule that determined `rotation`: "state", "certain", "new", "standby", "budget", "pace", "panic", "damping", or
-   * the kind of override. Also "weight", "attribute", "backup" and "unchecked", which describe what the proxies do.
+   * the kind of override. Also "weight", "attribute" and "unchecked", which describe what the proxies do.
    *
    * @generated from field: string rotation_rule = 18;
    */
