@@ -18,7 +18,7 @@ import type { FenceChange } from "./fencer-runner.js";
 import { LocalRedis } from "./local-redis.js";
 import type { LocalRedisOptions } from "./local-redis.js";
 import type { FencingMemory, FencingMemoryStore } from "./memory.js";
-import { ObservedRedis } from "./observed-redis.js";
+import { DryRunRedis } from "./dry-run-redis.js";
 import { UpstreamWatch } from "./upstream-watch.js";
 
 export type FencersOptions = Pick<LocalRedisOptions, "connect" | "findProcess"> & {
@@ -227,7 +227,7 @@ export class Fencers {
       logger,
       memory,
       isObserved,
-      redis: new (isObserved ? ObservedRedis : LocalRedis)({
+      redis: new (isObserved ? DryRunRedis : LocalRedis)({
         addr,
         checks,
         clock,

@@ -14,7 +14,7 @@ import { Executor } from "./executor.js";
 import type { ExecutableAction, ExecutorOptions } from "./executor.js";
 import { identityProblems } from "./identity.js";
 import { Journal } from "./journal.js";
-import { Observation } from "./observe/observation.js";
+import { ObservationRecorder } from "./observe/observation.js";
 import type { ObservationOptions } from "./observe/observation.js";
 import { ClusterObserver } from "./observer.js";
 import type { ObserverOptions } from "./observer.js";
@@ -56,7 +56,7 @@ export class Reconciler {
   readonly #backups: ClusterBackups;
   readonly #losses: LossReporter;
   readonly #executor: Executor;
-  readonly #observation: Observation;
+  readonly #observation: ObservationRecorder;
   readonly #wakeup = new Wakeup();
   readonly #stopping = new AbortController();
   readonly #requests: PendingRequest[] = [];
@@ -75,7 +75,7 @@ export class Reconciler {
     this.#backups = new ClusterBackups({ ...parts, onChange, signal });
     this.#losses = new LossReporter(options.replica, this.#journal);
     this.#executor = new Executor({ ...parts, backups: this.#backups, losses: this.#losses, signal });
-    this.#observation = new Observation({ ...parts, onChange });
+    this.#observation = new ObservationRecorder({ ...parts, onChange });
     this.#running = this.#run(signal);
   }
 

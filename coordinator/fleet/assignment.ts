@@ -215,15 +215,15 @@ function fencingPolicyOf(state: PlanState, record: NodeRecord): FencingPolicy | 
   const others = clusterNodes(state, cluster.name).filter((other) => other !== record);
   if (others.length === 0) return null;
   if (cluster.failsafe === false) return { others: [] };
-  const hasNames = others.some((other) => resolvedAddressOf(other) !== other.addr);
+  const hasNames = others.some((other) => numericAddrOf(other) !== other.addr);
   return {
-    others: others.map(resolvedAddressOf),
+    others: others.map(numericAddrOf),
     ...(hasNames ? { peers: others.map(({ addr }) => addr) } : {}),
   };
 }
 
 /** The node's address with its IP in place of a host name, as Redis lists its replicas. */
-export function resolvedAddressOf({ addr, ip }: NodeRecord): string {
+export function numericAddrOf({ addr, ip }: NodeRecord): string {
   const address = parseAddress(addr);
   return ip === undefined || address.kind === "unix" ? addr : formatAddress({ ...address, host: ip });
 }

@@ -1,5 +1,5 @@
 /** Which server the other tool has made the primary. Pure. */
-import { resolvedAddressOf } from "../../fleet/assignment.js";
+import { numericAddrOf } from "../../fleet/assignment.js";
 import { isServing } from "../primary-health.js";
 import { isLive } from "../view.js";
 import type { ClusterView, LiveServer } from "../view.js";
@@ -14,7 +14,7 @@ export function actualPrimary(view: ClusterView, announced: string | null): Live
   const primaries = live.filter(({ status }) => status.role === "primary" && !status.isLoading);
   const named = view.servers.find(
     ({ addr, node, failure }) =>
-      failure?.kind !== "duplicate" && (addr === announced || resolvedAddressOf(node) === announced),
+      failure?.kind !== "duplicate" && (addr === announced || numericAddrOf(node) === announced),
   );
   if (named !== undefined && named.status?.role !== "replica")
     return primaries.find((server) => server === named);

@@ -23,7 +23,7 @@ export type ObservationOptions = AnnouncementsOptions & {
 /** After a longer gap between two views, it is unknown when a change happened. */
 const GAP_MS = 3_000;
 
-export class Observation {
+export class ObservationRecorder {
   readonly #options: ObservationOptions;
   readonly #announcements: Announcements;
   #lastView: ClusterView | null = null;

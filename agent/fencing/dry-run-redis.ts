@@ -3,7 +3,7 @@ import { LocalRedis } from "./local-redis.js";
 import type { LocalRedisOptions } from "./local-redis.js";
 
 /** A local server with `failover: observe`. It is never changed, but appears to the fencer as if a fence had taken effect. */
-export class ObservedRedis extends LocalRedis {
+export class DryRunRedis extends LocalRedis {
   #runId = "";
   /** The process that would be fenced. Empty stands for one that has not responded yet. */
   #fencedRunId: string | null = null;
