@@ -24,7 +24,12 @@ import { withJoinSettings } from "./joined-config.js";
 import { joinedTlsFiles } from "./own-certificate.js";
 
 type JoinFlags = CommonFlags &
-  TokenFlags & { readonly id?: string; readonly node?: readonly NodeFlag[]; readonly start: boolean };
+  TokenFlags & {
+    readonly id?: string;
+    readonly node?: readonly NodeFlag[];
+    readonly start: boolean;
+    readonly move?: true;
+  };
 
 /** A parsed `--node` flag. `host` is null for this host. */
 type NodeFlag = { readonly cluster: string; readonly host: string | null; readonly port: string };
@@ -40,6 +45,7 @@ export function addJoinCommand({ program, io, withCommonFlags, launch }: DaemonC
         "add a service on this host to a cluster: web/8080 or web/10.0.0.7:8080; can be repeated",
       ).argParser(collectNode),
     )
+    .option("--move", "leave another installation: set its state and backups aside")
     .option("--no-start", "write the certificate and configuration, but do not start the agent")
     .description("set up an agent on this host: create its certificate and configuration, and start it")
     .action(async (addresses: readonly string[], flags: JoinFlags, command: Command) => {
@@ -66,6 +72,15 @@ export function addJoinCommand({ program, io, withCommonFlags, launch }: DaemonC
       const token = membership === null ? await requireToken(agentId, flags) : null;
       const clusterId = token === null ? (membership?.clusterId ?? "") : decodeJoinToken(token).clusterId;
       const former = await findFormerInstallation(agent.stateDir, clusterId);
+      if (former !== null && token !== null && flags.move !== true) {
+        throw new ClusterduckError(
+          "CONFLICT",
+          `Cannot join installation ${clusterId}: "${agent.stateDir}" has the state of installation ${former}`,
+          {
+            hint: "Nothing was changed, and the token is unused. To leave that installation, add --move: it sets the state and backups aside",
+          },
+        );
+      }
       const reported = token === null ? null : await requestAgentJoin(options, token);
       const isJoined = reported === null;
       await giveToOwnerOf(agent.stateDir, [dirname(files.ca), files.ca, files.cert]);

@@ -16,6 +16,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import { decodeJoinToken, signJoinToken } from "../../common/auth/join-token.js";
+import { packageRoot } from "../../common/package-root.js";
 import { joiningMemberOf } from "../../coordinator/members/join-tier.js";
 import { newTierFile, readTierFile, writeTierFile } from "../../coordinator/members/tier-file.js";
 import type { TierFile } from "../../coordinator/members/tier-file.js";
@@ -177,7 +178,7 @@ longTest(
 
 test("init replaces the untouched sample, prints the remaining steps, and does not run twice", async (t) => {
   const host = await newHost(t);
-  cpSync(join(ROOT, "examples", "clusterduck.yaml"), host.file);
+  cpSync(join(packageRoot(), "examples", "clusterduck.yaml"), host.file);
 
   const { err } = await host.init("--no-start");
 

@@ -34,12 +34,12 @@ longTest(
       old.file,
     );
     assert.match(coordinator.err, /^error: .* has the data of installation/);
-    assert.match((await joinNext()).err, /^error: .*an agent is running for installation/);
+    assert.match((await joinNext("--move")).err, /^error: .*an agent is running for installation/);
     await old.powerOff();
-    assert.equal((await joinNext("--node", "web/127.0.0.1:99999")).code, 2);
+    assert.equal((await joinNext("--move", "--node", "web/127.0.0.1:99999")).code, 2);
     const keeper = identifyProcess(process.pid);
     plant("servers/pool-1.json", JSON.stringify({ name: "pool-1", keeper, server: null }));
-    assert.match((await joinNext()).err, /^error: .*server "pool-1" is running/);
+    assert.match((await joinNext("--move")).err, /^error: .*server "pool-1" is running/);
 
     plant(
       "servers/pool-1.json",
@@ -50,7 +50,8 @@ longTest(
     const applier = applierStateStore(join(state, "haproxy", "edge"), "haproxy.cfg");
     const kept = { ...(await applier.load()), adopted: ["block"] };
     await applier.save({ ...kept, fencing: { term: 9, index: 900 } });
-    const moved = await joinNext("--no-start");
+    assert.match((await joinNext()).err, /^error: .*has the state of installation.*\n.*add --move/);
+    const moved = await joinNext("--move", "--no-start");
 
     assert.equal(moved.out, 'Agent "c1" has joined\n', moved.err);
     const archive = /^Moved .* to (.*)$/m.exec(moved.err)?.[1] ?? "";

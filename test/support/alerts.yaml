@@ -151,6 +151,12 @@ tests:
           series: 'clusterduck_cert_not_after_timestamp_seconds{certificate="own", instance="c1"}',
           values: 259200x60,
         }
+      - { series: 'clusterduck_cert_auto_renewal{certificate="own", instance="c1"}', values: 0x60 }
+      - {
+          series: 'clusterduck_cert_not_after_timestamp_seconds{certificate="own", instance="c2"}',
+          values: 3600x60,
+        }
+      - { series: 'clusterduck_cert_auto_renewal{certificate="own", instance="c2"}', values: 1x60 }
       - { series: 'clusterduck_config_last_reload_successful{instance="c1"}', values: 0x60 }
       - {
           series: 'clusterduck_trigger_runs_total{cluster="web", trigger="note", outcome="failed", instance="c1"}',

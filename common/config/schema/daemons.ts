@@ -78,7 +78,7 @@ export const coordinator = z.strictObject({
   ca_key: path
     .optional()
     .describe(
-      "Private key of the CA in `tls`. A new coordinator with a valid join token receives a copy. Default: none",
+      "Private key of the CA in `tls`, with which the coordinator renews its certificate. A new coordinator with a valid join token receives a copy. Default: none",
     ),
   log_dir: path.optional().describe("Directory for log files. Default: standard error"),
   pid_file: path.optional().describe("PID file, written when ready and removed on exit. Default: none"),
