@@ -39,7 +39,8 @@ for (const [kind, proxy] of Object.entries(SERVED_PROXIES)) {
         startWebServer(),
         startWebServer(),
       ]);
-      atEnd(t, () => Promise.all([authority.remove(), web.stop(), weightless.stop(), backup.stop()]));
+      atEnd(t, () => authority.remove());
+      atEnd(t, () => Promise.all([web.stop(), weightless.stop(), backup.stop()]));
       const issue = async (name: string) => {
         const files = await authority.issue("member", name);
         const [cert, key] = [await readFile(files.cert, "utf8"), await readFile(files.key, "utf8")];
