@@ -15,7 +15,7 @@ notifications:
   pager: {via: pagerduty, routing_key: k, escalate_after: 15m}
   backup: {via: pagerduty, routing_key_file: /key}
   alerts: {via: alertmanager, url_file: /url, labels: {team: shop}, headers: {X-Key: k}, headers_file: /h, tls: {ca_file: /ca}}
-  mail: {via: mail, server: "smtps://m", username: u, password: p, from: a@b, to: c@d, helo: h, allow_insecure_auth: true, tls: true}
+  mail: {via: mail, server: "smtps://m", username: u, password: p, from: a@b, to: c@d, helo: h, lost_agents: false, allow_insecure_auth: true, tls: true}
 clusters:
   cache:
     type: redis
