@@ -142,7 +142,7 @@ export class ClusterMonitor {
     // While another tool handles failover, only its absence is a problem.
     const isRelevant = (check: CheckName): boolean => cluster.failover !== "observe" || check === "sentinel";
     this.#updateProblems(checklist.items.filter(({ check, isInStatus }) => isInStatus && isRelevant(check)));
-    const hasCoordinatorProblem = this.#coordinatorItems.some(({ isInStatus }) => isInStatus);
+    const hasCoordinatorProblem = this.#coordinatorItems.some(({ result }) => result !== "ok");
     if (this.#hasServerProblem() || hasCoordinatorProblem || inspection.uninspected.length > 0)
       this.#inspectAtMs = Math.min(this.#inspectAtMs, startMs + INSPECT_MS.withProblem);
     this.#schedule(this.#foundAtMs.size > 0 ? EVALUATE_MS.withProblem : EVALUATE_MS.healthy);

@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { ClusterduckError } from "../../common/errors.js";
+import { createGrpcServer } from "../../common/grpc/server.js";
+import { silentLogger } from "../../common/logging/logger.js";
+import { atEnd } from "../../test/support/at-end.js";
+import { MemberClients } from "../members/member-clients.js";
 import { checkCoordinators } from "./coordinator-checks.js";
 import type { ServerProbe } from "./host-probe.js";
 
 type Outcome = (Partial<ServerProbe> & { readonly backupError?: string }) | Error | "missing";
 
 const REFUSED = { failure: "connection", error: "ECONNREFUSED" };
-const OLDER = new ClusterduckError("INVALID_ARGUMENT", "unsupported", {
-  cause: { code: "UNIMPLEMENTED", details: "", own: null },
-});
 
 for (const [name, leader, follower, expected] of [
   ["both reach the server", {}, {}, /^ok: /],
@@ -33,7 +33,6 @@ for (const [name, leader, follower, expected] of [
   ["a backup folder is unusable", {}, { backupError: "EACCES" }, /^warning in status: .*c2 .*EACCES$/],
   ["a follower is down", {}, "missing", /^warning: .*c2 .*unavailable$/],
   ["a follower hangs", {}, new Error("No response"), /^warning: .*c2 .*No response$/],
-  ["a follower is older", {}, OLDER, /^warning in status: .*c2 .*older version$/],
 ] as const)
   test(`the coordinators check when ${name}`, async () => {
     const lines = await check({ c1: [leader], c2: [follower] });
@@ -41,6 +40,24 @@ for (const [name, leader, follower, expected] of [
     assert.equal(lines.length, 1);
     assert.match(lines.join(), expected);
   });
+
+test("status reports a coordinator whose version lacks the probe", async (t) => {
+  const listen = { kind: "tcp", host: "127.0.0.1", port: 0 } as const;
+  const server = await createGrpcServer({ listen, logger: silentLogger, services: [], tls: null });
+  atEnd(t, () => server.close(0));
+  const clients = new MemberClients(() => server.address, null);
+  atEnd(t, () => clients.close());
+
+  const outcome = await clients
+    .to("c2")
+    .probeCluster({})
+    .catch((thrown: unknown) => thrown as Error);
+
+  assert.match(
+    (await check({ c1: [{}], c2: [outcome] })).join(),
+    /^warning in status: .*c2 .*older version$/,
+  );
+});
 
 test("a server that stops or restarts between two probes is not blamed on a coordinator", async () => {
   assert.match((await check({ c1: [{}, REFUSED], c2: [REFUSED] })).join(), /^ok: /);

@@ -27,7 +27,8 @@ export async function checkCoordinators(
         try {
           return { ...(await coordinators.probe(id, cluster, signal)), id };
         } catch (thrown) {
-          const isOlder = thrown instanceof ClusterduckError && isUnimplemented(thrown);
+          const { cause } = thrown as Error;
+          const isOlder = cause instanceof ClusterduckError && isUnimplemented(cause);
           return isOlder
             ? unchecked(id, "it runs an older version", warning)
             : unchecked(id, messageOf(thrown));
