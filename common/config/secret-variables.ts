@@ -5,7 +5,7 @@ import type { FileConfig } from "./model.js";
 import { isSecretPath } from "./problem.js";
 
 /** A shorter value would match ordinary text. */
-export const SECRET_LENGTH_MIN = 4;
+const SECRET_LENGTH_MIN = 4;
 
 const SECRET_SUFFIX = /(^|_)(key|pass|pw|dsn|auth)$/i;
 /** Such a variable describes a secret, as `TOKEN_FILE` does. */

@@ -24,10 +24,14 @@ const TEXT_FIELD = /^(error|detail|message|cause|problem|warnings|lines)$/;
 const SHARED_TEXT =
   /^(Balancer\.warnings|ProxyDelivery\.error|ProxyHealth\.(problem|unanswered)|Problem\.(message|hint|consequence)|Event\.(message|data)|GetStatusResponse\.headline|HostDrain\.reason)$/;
 
+const fieldNames = new Map<DescField, string>();
+
 /** The masks for one caller and one response. */
 export class TextMasks {
   readonly #grant: Grant;
   readonly #context: MaskContext;
+  /** By `name=value`. Thousands of nodes have the same attributes, and testing one is slow. */
+  readonly #isSecret = new Map<string, boolean>();
   #maskClusters: ((text: string) => string) | undefined;
 
   constructor(grant: Grant, context: MaskContext) {
@@ -38,7 +42,8 @@ export class TextMasks {
   /** @param isShared The field's message belongs to no single cluster. */
   apply(field: DescField, value: unknown, isShared: boolean): unknown {
     if (value === "" || (typeof value !== "string" && typeof value !== "object")) return value;
-    const name = `${field.parent.name}.${field.localName}`;
+    let name = fieldNames.get(field);
+    if (name === undefined) fieldNames.set(field, (name = `${field.parent.name}.${field.localName}`));
     const { role, clusters } = this.#grant;
     const masked = role === "admin" ? value : this.#withoutSecrets(name, field, value);
     return clusters === null ? masked : this.#withoutOtherClusters(name, masked, clusters, isShared);
@@ -53,7 +58,11 @@ export class TextMasks {
       case "Node.attributes":
       case "Agent.labels":
         return mapValues(value as NodeAttributes, (each, key) => {
-          const isSecret = isSecretAttribute(key, each) || secrets.mask(String(each)) !== String(each);
+          const pair = `${key}=${each}`;
+          const isSecret =
+            this.#isSecret.get(pair) ??
+            (isSecretAttribute(key, each) || secrets.mask(String(each)) !== String(each));
+          this.#isSecret.set(pair, isSecret);
           return isSecret && typeof each !== "boolean" ? SECRET_MASK : each;
         });
       case "Balancer.config":
