@@ -4,7 +4,7 @@ import * as z from "zod";
 import { ClusterduckError, tryOr } from "../../common/errors.js";
 import type { LabelValues } from "./labels.js";
 
-export type TargetGroup = { readonly targets: readonly string[]; readonly labels: LabelValues };
+type TargetGroup = { readonly targets: readonly string[]; readonly labels: LabelValues };
 
 /** Bounds the work of one file, in which YAML aliases can repeat a long list many times. */
 const ENTRIES_MAX = 200_000;

@@ -8,7 +8,7 @@ import type { ApplierOptions } from "../applier.js";
 import { readPortUsage } from "./connections.js";
 import type { ProxyDriver, RunningTraffic } from "./driver.js";
 import { readOrNull } from "./replace-file.js";
-import { shutdownTimeoutMsIn } from "./shutdown-timeout.js";
+import { shutdownTimeoutMsIn } from "../shutdown-timeout.js";
 import { runUserCommand } from "./user-command.js";
 
 /** An error rate over fewer requests is not significant. */

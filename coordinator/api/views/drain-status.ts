@@ -1,5 +1,5 @@
 /** Which proxies and clients may still use a draining node. Only the leader receives the proxies' reports. */
-import { shutdownTimeoutMsIn } from "../../../appliers/file/shutdown-timeout.js";
+import { shutdownTimeoutMsIn } from "../../../appliers/shutdown-timeout.js";
 import { parseAddress } from "../../../common/model/address.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { formatDuration } from "../../../common/text/duration.js";

@@ -1,5 +1,5 @@
 /** After a reload, nginx and HAProxy close the connections of their old workers when a timeout expires. */
-import { DAY_MS } from "../../common/text/duration.js";
+import { DAY_MS } from "../common/text/duration.js";
 
 export const SHUTDOWN_TIMEOUT_PATTERN =
   /^[ \t]*(hard-stop-after|worker_shutdown_timeout)\s+["']?([^\s;"']+)/m;
