@@ -12,10 +12,10 @@ import { queryServer } from "./redis-servers.js";
 import type { RespTarget } from "./resp-client.js";
 import type { SentinelConf } from "./sentinel-conf.js";
 import { reportedAddress } from "./sentinel-connection.js";
-import type { SentinelEntry, SentinelLink } from "./sentinel-connection.js";
+import type { ListedInstance, SentinelLink } from "./sentinel-connection.js";
 
 /** One master name on one Sentinel. */
-export type SentinelWatch = { readonly sentinel: SentinelLink; readonly primary: SentinelEntry };
+export type SentinelWatch = { readonly sentinel: SentinelLink; readonly primary: ListedInstance };
 
 export type DiscoveredCluster = FoundCluster & {
   readonly primary: string;

@@ -2,7 +2,7 @@
 import { ClusterduckError, messageOf, tryOr } from "../../common/errors.js";
 import { canonicalAddress, parseAddress } from "../../common/model/address.js";
 import { connectSentinel } from "./sentinel-connection.js";
-import type { SentinelAccess, SentinelEntry, SentinelLink } from "./sentinel-connection.js";
+import type { SentinelAccess, ListedInstance, SentinelLink } from "./sentinel-connection.js";
 import type { Obstacle } from "./steps.js";
 import type { TlsPlan } from "./tls.js";
 
@@ -14,7 +14,7 @@ export type FoundSentinels = {
 };
 
 /** A Sentinel as `by` lists it among the peers for `primary`. */
-type Mention = { readonly peer: SentinelEntry; readonly primary: SentinelEntry; readonly by: string };
+type Mention = { readonly peer: ListedInstance; readonly primary: ListedInstance; readonly by: string };
 
 /** @throws ClusterduckError if one of `addresses` fails, or a Sentinel that its peers still reach. */
 export async function connectAll(

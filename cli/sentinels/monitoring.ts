@@ -7,11 +7,11 @@ import { authOptions } from "./logins.js";
 import type { RedisLogin } from "./logins.js";
 import { errorReplyOf } from "./resp-client.js";
 import type { MonitoredPrimary } from "./saved-settings.js";
-import type { SentinelEntry, SentinelLink } from "./sentinel-connection.js";
+import type { ListedInstance, SentinelLink } from "./sentinel-connection.js";
 import { allFinished } from "./steps.js";
 import type { Obstacle } from "./steps.js";
 
-export async function monitoredAs(sentinel: SentinelLink, name: string): Promise<SentinelEntry | undefined> {
+export async function monitoredAs(sentinel: SentinelLink, name: string): Promise<ListedInstance | undefined> {
   return (await sentinel.primaries()).find((each) => each.name === name);
 }
 
@@ -89,7 +89,7 @@ export async function failoverObstacles(
   const replicas = await sentinel.replicas(name);
   // A replica with `replica-announced no` is counted, but not listed.
   const hasHidden = Number(primary.fields.get("num-slaves")) > replicas.length;
-  const isPromotable = (each: SentinelEntry): boolean =>
+  const isPromotable = (each: ListedInstance): boolean =>
     isResponding(each) &&
     each.fields.get("master-link-status") === "ok" &&
     each.fields.get("slave-priority") !== "0";
@@ -113,6 +113,6 @@ export function newLoginHint(name: string): string {
 }
 
 /** A rejected login sets `s_down` only after down-after-milliseconds, but leaves a PING pending immediately. */
-function isResponding({ isDown, runId, fields }: SentinelEntry): boolean {
+function isResponding({ isDown, runId, fields }: ListedInstance): boolean {
   return !isDown && runId !== "" && fields.get("last-ping-sent") === "0";
 }

@@ -11,7 +11,7 @@ import { monitoredAs, newLoginHint } from "./monitoring.js";
 import { queryServer, strangersOn } from "./redis-servers.js";
 import type { RespTarget } from "./resp-client.js";
 import type { MonitoredPrimary } from "./saved-settings.js";
-import type { SentinelEntry, SentinelLink } from "./sentinel-connection.js";
+import type { ListedInstance, SentinelLink } from "./sentinel-connection.js";
 import { failOn, waitUntilClear } from "./steps.js";
 import type { Obstacle } from "./steps.js";
 
@@ -29,7 +29,7 @@ export type Handback = {
   /** The nodes whose agent cannot confirm that it has stopped fencing. */
   readonly withLostAgent: readonly string[];
   /** With the current primary. `kept` is the entry of a Sentinel that monitors it already. */
-  readonly watches: readonly (SavedWatch & { readonly kept: SentinelEntry | undefined })[];
+  readonly watches: readonly (SavedWatch & { readonly kept: ListedInstance | undefined })[];
   /** `--force` accepts these. */
   readonly obstacles: readonly Obstacle[];
   readonly warnings: readonly Obstacle[];

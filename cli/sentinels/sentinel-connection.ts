@@ -14,7 +14,7 @@ import type { MonitoredPrimary } from "./saved-settings.js";
 const SETTINGS = ["down-after-milliseconds", "failover-timeout", "parallel-syncs"];
 
 /** A primary, a replica or another Sentinel, as one Sentinel lists it. A Sentinel's `runId` is its `myid`. */
-export type SentinelEntry = ListedServer & {
+export type ListedInstance = ListedServer & {
   readonly name: string;
   readonly fields: ReadonlyMap<string, string>;
 };
@@ -25,9 +25,9 @@ export interface SentinelLink extends RespTarget {
   readonly id: string;
   /** Identifies the process. `id` does not, because a copied sentinel.conf has the same `myid`. */
   readonly runId: string;
-  primaries(): Promise<readonly SentinelEntry[]>;
-  replicas(name: string): Promise<readonly SentinelEntry[]>;
-  peers(name: string): Promise<readonly SentinelEntry[]>;
+  primaries(): Promise<readonly ListedInstance[]>;
+  replicas(name: string): Promise<readonly ListedInstance[]>;
+  peers(name: string): Promise<readonly ListedInstance[]>;
   /** Sends a subcommand of SENTINEL. */
   send(...args: readonly string[]): Promise<unknown>;
   close(): void;
@@ -81,7 +81,7 @@ async function identify(client: RespClient, target: RespTarget): Promise<Sentine
       },
     );
   const send: SentinelLink["send"] = (...args) => client.send("SENTINEL", ...args);
-  const entries = async (...args: readonly string[]): Promise<readonly SentinelEntry[]> =>
+  const entries = async (...args: readonly string[]): Promise<readonly ListedInstance[]> =>
     ((await send(...args)) as readonly (readonly string[])[]).map(toEntry);
   await entries("masters");
   const id = await send("myid").then(String, ignoring(/^(NOPERM|ERR unknown)/i));
@@ -131,7 +131,7 @@ export function reportedAddress(host = "", port: string | number = 0): string {
   return tryOr(() => canonicalAddress(text), text);
 }
 
-function toEntry(flat: readonly string[]): SentinelEntry {
+function toEntry(flat: readonly string[]): ListedInstance {
   const fields = new Map(
     flat.flatMap((field, at) => (at % 2 === 0 ? [[field, flat[at + 1] ?? ""] as const] : [])),
   );
@@ -144,7 +144,7 @@ function toEntry(flat: readonly string[]): SentinelEntry {
   };
 }
 
-export function toMonitored({ name, fields }: SentinelEntry): MonitoredPrimary {
+export function toMonitored({ name, fields }: ListedInstance): MonitoredPrimary {
   return {
     name,
     host: fields.get("ip") ?? "",
