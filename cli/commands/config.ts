@@ -9,6 +9,7 @@ import { parseConfigText } from "../../common/config/load.js";
 import { formatWarnings } from "../../common/config/problem.js";
 import { attributeWarnings } from "../../common/config/attribute-warnings.js";
 import { assertNoNewConflicts, sharedAddressWarnings } from "../../common/config/balancer-conflicts.js";
+import { trafficNotes } from "../../common/config/traffic-notes.js";
 import { trafficWarnings } from "../../common/config/traffic-warnings.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { PlainObject } from "../../common/wire/plain.js";
@@ -51,6 +52,7 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
         ...trafficWarnings(replicated),
       ];
       for (const warning of warnings) io.err(`warning: ${warning}\n`);
+      for (const note of trafficNotes(replicated)) io.err(`note: ${note}\n`);
       const { output } = command.optsWithGlobals<GlobalOptions>();
       if (output === "json" || output === "yaml")
         printData(io, output, { file, isValid: true, warnings: [...warnings] });

@@ -12,7 +12,9 @@ export function hasInclude(lines: readonly string[]): boolean {
 }
 
 /** The key for finding duplicates. Header directives may repeat, so theirs includes the header's name. */
-export function directiveKey([directive = "", name = ""]: readonly string[]): string {
+export function directiveKey([directive = "", name = "", value]: readonly string[]): string {
+  // The usual line for keep-alive sends no header, so it duplicates none. WebSockets need the generated one.
+  if (name.toLowerCase() === "connection" && value === "") return directive;
   return /^(proxy|grpc)_set_header$/.test(directive) ? `${directive} ${name.toLowerCase()}` : directive;
 }
 
@@ -24,5 +26,7 @@ export function overridesOf(line: string): RegExp {
     return /\bproxy_(buffers|(buffer|busy_buffers|temp_file_write)_size|max_temp_file_size(?!\s+0;))\s/;
   if (directive === "proxy_next_upstream_timeout")
     return /\bproxy_(next_upstream|(next_upstream|connect|read)_timeout)\s/;
+  // OpenSSL 3 allows TLS 1.0 and 1.1 only at security level 0, so that level is a sign of old clients.
+  if (directive === "ssl_protocols") return /\bssl_protocols\s|@SECLEVEL=0/;
   return new RegExp(`\\b${directive}\\s`);
 }

@@ -7,6 +7,8 @@ import { trafficWarnings } from "./traffic-warnings.js";
 const roles = (more = "") =>
   `type: tcp, health_checks: [{type: http, roles: {primary: /p, replica: /r}, ${more}}]`;
 const nodes = (attribute: string) => `nodes: [{addr: "a.test:1", ${attribute}}]`;
+const rewrite = (action: string, match: string) =>
+  `bind: 1, options: ["http-request ${action}"], routes: [{${match}, cluster: app}]`;
 const TLS = ":443 ssl crt /a.pem";
 const INCLUDE = '["include /a.conf;"]';
 
@@ -36,6 +38,16 @@ const CASES: readonly (readonly [string, string, string, RegExp | null])[] = [
   ['nginx, defaults: ["include mime.types;"]', "type: http", "bind: 1", null],
   ["nginx", "type: http", `bind: 1, options: ${INCLUDE}`, null],
   ["nginx", `type: http, ${nodes("ssl: true")}`, `bind: 1, options: ${INCLUDE}`, /without TLS/],
+  [
+    "haproxy",
+    "type: http",
+    rewrite("replace-path /old /a", "path: /a"),
+    /replace-path" does not change the route/,
+  ],
+  ["haproxy", "type: http", rewrite("normalize-uri path-strip-dotdot", "path: /a"), /deny rules/],
+  ["haproxy", "type: http", rewrite("set-header Host a.test", "host: a.test"), /by the host/],
+  ["haproxy", "type: http", rewrite("set-header Host-Id 1", "host: a.test"), null],
+  ["haproxy", "type: http", rewrite("set-path /a", "host: a.test"), null],
 ];
 
 test("warns only about settings with which a proxy treats traffic differently", () => {

@@ -2,40 +2,30 @@
 import { alpnOf, sharedAlpnOf } from "./alpn.js";
 import { isPlainHttpCheck } from "./checks/plain-request.js";
 import { CLUSTER_TYPES, isRoleCheck } from "./cluster-types.js";
-import type { BalancerConfig, ClusterConfig, FrontendConfig, ReplicatedConfig } from "./model.js";
+import type { ClusterConfig, ReplicatedConfig } from "./model.js";
 import { directivesOf } from "./nginx-directives.js";
 import { hasInclude } from "./nginx-overrides.js";
-import { protocolOf } from "./protocol.js";
-import type { Protocol } from "./protocol.js";
 import { PROXY_RULES } from "./proxy-rules.js";
-import { isTlsBind, routedClustersOf } from "./route-table.js";
+import { isTlsBind } from "./route-table.js";
+import { trafficPathsOf } from "./traffic-paths.js";
+import type { TrafficPath } from "./traffic-paths.js";
 
-/** A frontend and one cluster that it routes to. */
-type TrafficPath = {
-  readonly balancer: BalancerConfig;
-  readonly frontend: FrontendConfig;
-  readonly cluster: ClusterConfig;
-  readonly protocol: Protocol;
-};
+const RULES = [
+  keptConnections,
+  frontendAlpn,
+  nodeProtocol,
+  routedRewrite,
+  includedHeaders,
+  includeWithNodeTls,
+];
 
-const RULES = [keptConnections, frontendAlpn, nodeProtocol, includedHeaders, includeWithNodeTls];
-
-export function trafficWarnings({ clusters, balancers }: ReplicatedConfig): readonly string[] {
-  const warnings = new Set<string>();
-  for (const balancer of Object.values(balancers)) {
-    for (const [name, frontend] of Object.entries(balancer.frontends)) {
-      const targets =
-        frontend.routes === undefined
-          ? [frontend.cluster ?? name]
-          : routedClustersOf({ frontends: { frontend } });
-      for (const cluster of targets.flatMap((target) => clusters[target] ?? [])) {
-        const path = { balancer, frontend, cluster, protocol: protocolOf(balancer, cluster.type) };
-        for (const warning of RULES.flatMap((rule) => rule(path) ?? []))
-          warnings.add(`load balancer ${balancer.name}: frontend ${name}: ${warning}`);
-      }
-    }
-  }
-  return [...warnings];
+export function trafficWarnings(config: ReplicatedConfig): readonly string[] {
+  const warnings = trafficPathsOf(config).flatMap((path) =>
+    RULES.flatMap((rule) => rule(path) ?? []).map(
+      (warning) => `load balancer ${path.balancer.name}: frontend ${path.frontendName}: ${warning}`,
+    ),
+  );
+  return [...new Set(warnings)];
 }
 
 /** Envoy closes TCP connections only when its own health check fails, never because of an endpoint update. */
@@ -77,6 +67,26 @@ function nodeProtocol({ balancer: { type }, cluster, protocol }: TrafficPath): s
   const addr = nodeWith(cluster, "alpn") ?? nodeWith(cluster, "proto");
   if (addr === undefined) return null;
   return `${PROXY_RULES[type].title} ignores the attributes "alpn" and "proto", such as those of ${addr}; for HTTP/2 to the nodes, use a cluster of type grpc, or HAProxy`;
+}
+
+/** These match only the action, because the rest of a line may hold a secret. */
+const REWRITES = [
+  ["path", /^\s*http-request\s+((set|replace)-(pathq?|uri)|normalize-uri)(?=\s)/],
+  [
+    "host",
+    /^\s*http-request\s+((set|replace)-uri|((set|add|del|replace)-header|replace-value)\s+["']?host["']?)(?=\s|$)/i,
+  ],
+] as const;
+
+/** In a hand-written file, and below feature level `alignedProtocols`, HAProxy routes the rewritten request. */
+function routedRewrite({ balancer, frontend: { options, routes = [] } }: TrafficPath): string | null {
+  if (balancer.type !== "haproxy") return null;
+  for (const [part, pattern] of REWRITES) {
+    const action = options.map((line) => pattern.exec(line)?.[0].trim()).find(Boolean);
+    if (action !== undefined && routes.some((route) => route[part] !== undefined))
+      return `"${action}" does not change the route, which is chosen by the ${part} that the client sent; check that your routes and deny rules match that ${part}`;
+  }
+  return null;
 }
 
 /** A `server` block that sets any header inherits none, and each generated one does. */

@@ -16,6 +16,7 @@ import { startLiveBalancers } from "../support/conformance/live-balancers.js";
 import { PROTOCOL_CASES } from "../support/conformance/protocol-cases.js";
 import { QUIET_CASES } from "../support/conformance/quiet-cases.js";
 import { startSites } from "../support/conformance/sites.js";
+import { runDuckctl } from "../support/test-tier.js";
 import { longTest } from "../support/effort.js";
 import { isOlderThan } from "../support/haproxy.js";
 import { until } from "../support/until.js";
@@ -77,6 +78,20 @@ test("the table in the docs lists exactly the cases in which the load balancers 
   for (const [title, cells] of DIFFERENCES) assert.ok(new Set(cells).size > 1, title);
 });
 
+test("config validate points to the table, without a warning or a failure", async (t) => {
+  const file = join(await temporaryFolder(t), "clusterduck.yaml");
+  await writeFile(
+    file,
+    "clusters: {a: {type: http}}\nbalancers: {b: {type: envoy, clusters: [a], frontends: {a: {bind: 80}}}}",
+  );
+
+  const { code, out, err } = await runDuckctl(["config", "validate", file, "-o", "json"]);
+
+  assert.equal(code, 0);
+  assert.deepEqual(JSON.parse(out), { file, isValid: true, warnings: [] });
+  assert.match(err, /^note: Envoy rejects .*load-balancers\.md\n$/);
+});
+
 longTest("pooled connections to a node that leaves rotation", async (t) => {
   const { sites, handlers } = await startSites(t);
   handlers.set("/", ({ socket }, response) => {
@@ -115,6 +130,7 @@ longTest(
     };
     const names = ["X-Forwarded-For", "X-Forwarded-Proto", "Host"];
     const own = names.map((name) => `proxy_set_header ${name} own;`);
+    const keepAlive = 'proxy_http_version 1.1; proxy_set_header Connection "";';
     const ports = await startBalancer(
       t,
       "nginx",
@@ -122,6 +138,9 @@ longTest(
         included: { ...sites.web, options: await include("headers", own.join("\n")) },
         oneLine: { ...sites.web, options: [own.join(" ")] },
         unrelated: { ...sites.web, options: await include("gzip", "gzip on;") },
+        keepAlive: { ...sites.web, options: await include("keep-alive", keepAlive) },
+        inlineKeepAlive: { ...sites.web, options: [keepAlive] },
+        ownStatus: { ...sites.web, options: ["error_page 420 = @own;", "location @own { return 403; }"] },
         nested: { ...sites.web, options: ["location /own {", "proxy_set_header Host own;", "}"] },
       },
       { changes: { defaultsOptions: await include("limits", "client_max_body_size 1k;") } },
@@ -139,6 +158,13 @@ longTest(
       );
       assert.equal((await send(port, { path: "/large" })).status, 200, site);
       assert.equal((await send(port, { method: "POST", body: "x".repeat(2_000) })).status, 413, site);
+      assert.equal((await send(port, { headers: { accept: "text/event-stream" } })).status, 200, site);
+      const offer = await send(port, { headers: { connection: "upgrade", upgrade: "websocket" } });
+      assert.equal(
+        outcomeOf(offer, ({ headers }) => [headers.connection]),
+        "upgrade",
+        site,
+      );
     }
   },
 );

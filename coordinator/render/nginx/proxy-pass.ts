@@ -78,12 +78,12 @@ export function proxyPassLines(frontend: ProxyPass, defaults: readonly string[])
   const pass = `proxy_pass http${secure}://${name};`;
   const ifTunnel = "if ($duck_upgrade) { return 418; }";
   const ifOnce = "if ($duck_once) { return 419; }";
-  const ifEvents = "if ($http_accept ~* text/event-stream) { return 420; }";
+  // Inside the `if`, the status cannot collide with an `error_page` of the user.
+  const ifEvents = "if ($http_accept ~* text/event-stream) { error_page 420 = @duck_events; return 420; }";
   return [
     ...head,
     "error_page 418 = @tunnel;",
     "error_page 419 = @once;",
-    ...(hasLegacyProtocols ? [] : ["error_page 420 = @duck_events;"]),
     "location / {",
     // `ifOnce` comes first, because the other locations would send a PUT again.
     ...indented(hasLegacyProtocols ? [ifTunnel, ifOnce] : [ifOnce, ifTunnel, ifEvents]),

@@ -25,6 +25,15 @@ export const PROTOCOL_CASES: readonly ConformanceCase[] = [
   ["ALPN with proto h2", "h2", ({ ports }) => selected(ports.onlyHttp2)],
   ["ALPN on a gRPC frontend", "h2", ({ ports }) => selected(ports.rpcTls)],
   ["ALPN in TCP mode", "h2", ({ ports }) => selected(ports.tcpAlpn)],
+  [
+    "In TCP mode, a client offers only protocols that `alpn` does not list",
+    DIFFERS,
+    ({ ports }) =>
+      selected(ports.tcpAlpn, { ALPNProtocols: ["mqtt"] }).then(
+        () => "passes",
+        () => "fails",
+      ),
+  ],
   ["Client with only TLS 1.2", "h2", ({ ports }) => selected(ports.http2, { maxVersion: "TLSv1.2" })],
   ["Client with only TLS 1.3", "h2", ({ ports }) => selected(ports.http2, { minVersion: "TLSv1.3" })],
   ["HTTP/2 without TLS on an HTTP bind without `proto h2`", DIFFERS, priorKnowledge],
