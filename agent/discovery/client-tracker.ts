@@ -13,10 +13,11 @@ const CLIENTS_MAX = 100;
 const CACHED_NODES_MAX = 1_000;
 
 type Nodes = ReadonlyMap<string, { readonly addr: string; readonly isInRotation?: boolean }>;
+type LastResponse = { readonly atMs: number; readonly nodes: Nodes };
 type ClusterClients = {
   readonly queriedAtMs: number;
   /** The last response of each client. */
-  readonly responses: Map<string, { readonly atMs: number; readonly nodes: Nodes }>;
+  readonly responses: Map<string, LastResponse>;
 };
 
 /** Notes that a client gets the current nodes of a cluster. Clients with the same name count as one. */
@@ -58,7 +59,7 @@ export class ClientTracker {
   #note(cluster: string, client: string, nodes: Nodes | undefined): void {
     if (nodes === undefined) return;
     const atMs = this.#clock.monotonicMs();
-    const responses: ClusterClients["responses"] = this.#clusters.get(cluster)?.responses ?? new Map();
+    const responses = this.#clusters.get(cluster)?.responses ?? new Map<string, LastResponse>();
     this.#clusters.set(cluster, { queriedAtMs: atMs, responses });
     if (responses.size < CLIENTS_MAX || responses.has(client)) responses.set(client, { atMs, nodes });
   }
