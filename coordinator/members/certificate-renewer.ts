@@ -66,6 +66,8 @@ class Renewer {
     let current = this.#newestOf(stored);
     let problem = fileProblem === null ? null : `${fileProblem}; the coordinator would not start again`;
     try {
+      // Loading blocks the event loop, so it happens at the start and not at the first renewal.
+      if (!isReadOnly) await loadIssuer();
       if (this.#isDue(current)) {
         current = await this.#issue(current);
         this.#renewed = { replaces: stored.cert, material: current };
@@ -117,8 +119,7 @@ class Renewer {
     const wallMs = clock.wallMs();
     if (validityAt(signer, wallMs) === "notYetValid")
       throw new ClusterduckError("CONFIG_INVALID", "The CA certificate is not valid yet");
-    // Imported lazily, because the library is large and rarely needed.
-    const { issueCertificate } = await import("../../common/tls/issue.js");
+    const { issueCertificate } = await loadIssuer();
     const lifetimeMs = Math.max(LIFETIME_MIN_MS, issuedLifetimeMs(own));
     const request = { identity, hosts: own.hosts, wallMs, lifetimeMs, isAutomatic: true };
     const next = await readTlsMaterial(
@@ -131,6 +132,11 @@ class Renewer {
     });
     return next;
   }
+}
+
+/** The library is large, and a coordinator without the CA key does not need it. */
+function loadIssuer() {
+  return import("../../common/tls/issue.js");
 }
 
 function isOurs({ own }: TlsMaterial): boolean {

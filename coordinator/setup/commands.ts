@@ -48,7 +48,7 @@ export function addSetupCommands(context: DaemonCommands): void {
   });
 }
 
-/** Loaded on demand: the certificate library is large, and a running coordinator does not need it. */
+/** Loaded on demand: the certificate library is large, and most commands do not need it. */
 function loadSetup(): Promise<typeof Setup> {
   return import("./set-up-host.js");
 }

@@ -171,7 +171,7 @@ groups:
           description: "Run `duck-coordinator validate` on that host to see the errors."
           runbook: docs/troubleshooting.md#clusterduckconfigurationrefused
       - alert: ClusterduckCertificateEnds
-        expr: min by (job, namespace, installation, instance, certificate) (clusterduck_cert_not_after_timestamp_seconds) - time() < 7 * 86400
+        expr: min by (job, namespace, installation, instance, certificate) (clusterduck_cert_not_after_timestamp_seconds unless clusterduck_cert_auto_renewal == 1) - time() < 7 * 86400
         labels: { severity: warning }
         annotations:
           summary: "The certificate ({{ $labels.certificate }}) of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
