@@ -16,6 +16,10 @@ const unreachable = (addr: string, wasPrimary = false) =>
     node: nodeRecord("cache", addr, { role: wasPrimary ? "primary" : null }),
     failure: { kind: "refused", message: "refused" },
   });
+const orphan = aServer("c", { source: "a", keys: 9, replicationId: "a", offset: 100, isLinkUp: false });
+const promotedAt = (endOffset: number) =>
+  aServer("b", { role: "primary", keys: 5, replicationId: "b", previous: { id: "a", endOffset } });
+const restartedAt = (offset: number) => aServer("a", { role: "fenced", keys: 9, replicationId: "a", offset });
 
 const CHOSEN: readonly (readonly [what: string, nodes: readonly ServerView[], addr: string, why: RegExp])[] =
   [
@@ -31,6 +35,8 @@ const CHOSEN: readonly (readonly [what: string, nodes: readonly ServerView[], ad
       "b",
       /already the primary when discovered/,
     ],
+    ["a dead one's successor that has every write", [unreachable("a"), promotedAt(100), orphan], "b", /data/],
+    ["one that restarted fenced with every write", [restartedAt(100), orphan], "a", /already/],
     ["a server alone", [primary("a", 5)], "a", /only node with data/],
     ["an empty server alone", [primary("a")], "a", /already the primary when discovered/],
     ["several empty servers", [primary("a"), primary("b"), primary("c")], "a", /first of 3 empty servers/],
@@ -77,6 +83,22 @@ const UNDECIDED: readonly (readonly [what: string, nodes: readonly ServerView[],
     /^Cannot choose a primary: a \(5 keys\) and b \(1 key\) are each a primary/,
   ],
   ["an unreachable one may have the data", [primary("a"), unreachable("b")], /data may be on b \(refused\)/],
+  [
+    "a former primary is back while the primary is down",
+    [unreachable("a"), primary("b", 50), orphan],
+    /the replica c may hold newer data than b/,
+  ],
+  [
+    "a replica restarted as a primary with old data",
+    [unreachable("a"), promotedAt(99), orphan],
+    /newer data than b/,
+  ],
+  [
+    "the replica knows the dead primary by another name",
+    [unreachable("10.0.0.1"), primary("b", 5), orphan],
+    /newer data than b/,
+  ],
+  ["the primary restarted fenced from an old snapshot", [restartedAt(99), orphan], /newer data than a/],
   ["one is still loading", [primary("a"), LOADING], /data may be on b \(it is loading/],
   ["all replicate from an unknown server", [replica("a", "x"), replica("b", "x")], /they replicate from x$/],
   ["all belong to a Redis Cluster", [SHARD], /No node reports the role of primary or replica/],

@@ -8,6 +8,7 @@ export type FirstPrimary =
   | { readonly kind: "undecided"; readonly problem: FailoverProblem };
 
 const ALREADY_PRIMARY = "already the primary when discovered";
+const CHOOSE_HINT = "Choose the node whose data you need with duckctl nodes promote";
 
 /** @param servers In order of preference. */
 export function chooseFirstPrimary(servers: readonly ServerView[]): FirstPrimary {
@@ -31,9 +32,22 @@ export function chooseFirstPrimary(servers: readonly ServerView[]): FirstPrimary
   ) {
     return undecided(
       `No primary is chosen yet, because ${candidate.addr} has ${counted(candidate.status.keys, "key")} and the disconnected replica ${largerReplica.addr} has ${largerReplica.status.keys}`,
-      "Choose the node whose data you need with duckctl nodes promote",
+      CHOOSE_HINT,
     );
   }
+  // The candidate may have restarted from an old snapshot, or be a former primary while the real one is down.
+  const newerReplica =
+    candidate &&
+    ready.find(
+      (server) =>
+        isAheadOfFenced(server, candidate) ||
+        (!hasReplica(candidate) && hasLostPrimary(server, unavailable) && !holdsWritesOf(candidate, server)),
+    );
+  if (newerReplica !== undefined)
+    return undecided(
+      `No primary is chosen yet, because the replica ${newerReplica.addr} may hold newer data than ${candidate?.addr}`,
+      CHOOSE_HINT,
+    );
   if (candidate !== undefined)
     return {
       kind: "chosen",
@@ -53,6 +67,22 @@ function isReplicaOf({ status }: LiveServer, primary: LiveServer): boolean {
     status.role === "replica" &&
     (status.source === primary.addr || status.replicationId === primary.status.replicationId)
   );
+}
+
+function isAheadOfFenced({ status }: LiveServer, { status: fenced }: LiveServer): boolean {
+  const isSameHistory = [status.replicationId, status.previous?.id].includes(fenced.replicationId);
+  return fenced.role === "fenced" && status.keys > 0 && isSameHistory && status.offset > fenced.offset;
+}
+
+/** The replica may know its primary by another name, and takes a minute to notice that a host is gone. */
+function hasLostPrimary({ status }: LiveServer, unavailable: readonly ServerView[]): boolean {
+  return (
+    status.role === "replica" && unavailable.some(({ addr }) => addr === status.source || !status.isLinkUp)
+  );
+}
+
+function holdsWritesOf({ status: { previous } }: LiveServer, { status }: LiveServer): boolean {
+  return status.keys === 0 || (previous?.id === status.replicationId && previous.endOffset >= status.offset);
 }
 
 function withoutPrimary(ready: readonly LiveServer[], unavailable: readonly ServerView[]): FirstPrimary {
