@@ -6,7 +6,7 @@ import { reportOf, SCRIPT_START_MS, ScriptedState } from "../../../test/support/
 import { predictionView } from "../../api/views/prediction.js";
 import { MAX_PREDICTIONS } from "../bounds.js";
 import { FEATURE_LEVEL, SINCE } from "../features.js";
-import { primaryRecord } from "./primary.js";
+import { currentPrimary, primaryRecord } from "./primary.js";
 
 const cluster = (mode) => `{type: redis, failover: ${mode}, nodes: [p:1, r:1], health_checks: [{type: info}],
   triggers: [{on: primary, do: [{type: shell, commands: [move-address]}]}]}`;
@@ -108,5 +108,29 @@ test("a primary's record expires after another tool has managed the roles, but s
     script.configure(clusters(after));
 
     assert.equal(primaryRecord(script.state, "cache")?.to, expected, `${before} to ${after}, ${health}`);
+  }
+});
+
+test("of two primaries, only the observed one is in rotation while it works", () => {
+  const { script, follow } = observed();
+  const places = () => ["p:1", "r:1"].map((addr) => script.state.nodes.get(`cache/${addr}`).rotation.place);
+
+  script.decide("cache/r:1", "healthy", { role: "primary" });
+  assert.deepEqual(places(), ["in", "out"]);
+  follow("r:1");
+  assert.deepEqual(places(), ["out", "in"]);
+  script.decide("cache/r:1", "down", { role: "primary" });
+  assert.equal(places()[0], "in");
+});
+
+test("the end of an observation does not send clients back to a replaced primary", () => {
+  for (const mode of ["auto", "manual", "off"]) {
+    const { script, follow } = observed();
+    script.decide("cache/r:1", "healthy", { role: "primary" });
+    follow("r:1");
+
+    script.configure(clusters(mode));
+
+    assert.equal(currentPrimary(script.state, "cache").node.addr, "r:1", mode);
   }
 });

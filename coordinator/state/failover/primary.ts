@@ -54,7 +54,10 @@ export function currentPrimary(
   const claimants = clusterNodes(state, cluster)
     .filter(({ role }) => role === "primary")
     .sort((left, right) => left.cutIndex - right.cutIndex);
-  const serving = claimants.find(servesAsPrimary);
+  // Even an expired record tells a primary from the one that it replaced.
+  const lastAddr = lastChange(state, cluster)?.to;
+  const working = claimants.filter(servesAsPrimary);
+  const serving = working.find(({ addr }) => addr === lastAddr) ?? working[0];
   if (serving !== undefined) return { node: serving, isServing: true };
   const last = claimants.find((node) => node === committed) ?? claimants[0] ?? committed;
   return last === undefined ? null : { node: last, isServing: false };

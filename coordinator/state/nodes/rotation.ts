@@ -2,7 +2,7 @@
  * Decides which nodes get traffic. Safeguards and overrides change a node's rotation, never its health state.
  * Pure and deterministic: the time is the timestamp of the entry being applied.
  */
-import { hasRoleCheck } from "../../../common/config/cluster-types.js";
+import { hasRoleCheck, plansFailover } from "../../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../../common/config/model.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { Overlay, Rotation } from "../../../common/model/node.js";
@@ -41,9 +41,10 @@ export function rotationChanges(state: RotationState, name: string, atMs: number
   const inputs: RotationInputs = {
     cluster,
     isInPanic: state.panics.has(name),
-    primary: cluster.failover === "auto" && allows(state, "bootstrap") ? primaryOf(state, name) : undefined,
+    primary:
+      plansFailover(cluster.failover) && allows(state, "bootstrap") ? primaryOf(state, name) : undefined,
     undamped:
-      cluster.failover === "auto" && allows(state, "undampedPrimary")
+      plansFailover(cluster.failover) && allows(state, "undampedPrimary")
         ? primaryOf(state, name)
         : (soleClaimant(state, name) ?? null),
     hasReplicas: nodes.some(({ role }) => role === "replica"),
@@ -97,7 +98,7 @@ export function isHeld({ rule }: Rotation): boolean {
 type RotationInputs = {
   readonly cluster: ClusterConfig;
   readonly isInPanic: boolean;
-  /** The committed primary. Null if there is none yet, and undefined without automatic failover. */
+  /** The committed primary. Null if there is none yet, and undefined with `failover: manual` or `off`. */
   readonly primary: NodeRecord | null | undefined;
   /** The committed or checked primary. No other node can take its traffic, so damping it would only prolong an outage. */
   readonly undamped: NodeRecord | null;
@@ -129,10 +130,11 @@ function placeOfStopped({ overlay, rotation }: NodeRecord): Place {
  * Whether the node claims to be a primary but is not the committed one, so writes to it would be lost. A node that is
  * already in rotation stays there while there is no working committed primary.
  */
-function isRivalPrimary(node: NodeRecord, { primary }: RotationInputs): boolean {
+function isRivalPrimary(node: NodeRecord, { cluster, primary }: RotationInputs): boolean {
   if (primary === undefined || !isPrimary(node) || node.addr === primary?.addr) return false;
   const hasWorkingPrimary = primary !== null && isPrimary(primary) && heldStateOf(primary) !== "down";
-  return hasWorkingPrimary || node.rotation.place !== "in";
+  // The observed tool may have promoted the node.
+  return hasWorkingPrimary || (cluster.failover === "auto" && node.rotation.place !== "in");
 }
 
 function primaryOf(state: RotationState, cluster: string): NodeRecord | null {
