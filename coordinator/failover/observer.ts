@@ -12,7 +12,7 @@ import type { Replica } from "../replica/replica.js";
 import { failoverInProgress, isForeignNode } from "../state/failover/failovers.js";
 import { allows } from "../state/features.js";
 import type { FailoverRecord, NodeRecord, ReplicationEvidence } from "../state/model.js";
-import { failoverPolicyOf, primaryRecord } from "../state/failover/primary.js";
+import { failoverPolicyOf, lastChange, primaryRecord } from "../state/failover/primary.js";
 import { clusterConfig, clusterNodes } from "../state/state.js";
 import { isOutOfService } from "./drained-primaries.js";
 import { EvidenceTracker } from "./evidence.js";
@@ -110,6 +110,7 @@ export class ClusterObserver {
       servers,
       primary: servers.find(({ addr }) => addr === record?.to),
       record,
+      expiredRunId: record === undefined ? lastChange(state, cluster)?.replication?.runId : undefined,
       mayBeRestored: record !== undefined && mayPredateRestore(state, record),
       formerPrimary: formerPrimary(records),
       inProgress,

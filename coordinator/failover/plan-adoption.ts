@@ -14,7 +14,13 @@ export function planBootstrap(view: ClusterView): FailoverAction {
   const inServiceFirst = view.servers.toSorted(
     (left, right) => Number(left.isOutOfService) - Number(right.isOutOfService),
   );
-  const choice = chooseFirstPrimary(inServiceFirst);
+  // While the last known primary is still at work, a server that restarted fenced is no rival.
+  const isStillPrimary = view.servers.some(
+    ({ status }) => status?.role === "primary" && status.runId === view.expiredRunId,
+  );
+  const choice = chooseFirstPrimary(
+    inServiceFirst.filter(({ status }) => !isStillPrimary || status?.role !== "fenced"),
+  );
   // Without its primary a cluster has fenced replicas of any age, which the rules for a new cluster cannot compare.
   const isFoundRunning = choice.kind === "chosen" && serverAt(view, choice.addr)?.status?.role === "primary";
   if (view.record !== undefined && !isFoundRunning && view.servers.some(({ status }) => status?.keys !== 0))

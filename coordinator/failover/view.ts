@@ -17,6 +17,8 @@ export type ClusterView = {
   /** The committed primary. Undefined if none has been chosen, or if its node was removed. */
   readonly primary: ServerView | undefined;
   readonly record: PrimaryRecord | undefined;
+  /** The process that was the primary when the last record expired. */
+  readonly expiredRunId?: string | undefined;
   /** The coordinators may have been restored from a backup since `record` was last confirmed. */
   readonly mayBeRestored: boolean;
   /** The node that was the primary before the committed one. */

@@ -188,3 +188,19 @@ for (const mode of ["off", "observe"] as const)
       assert.equal(b.takesWrites, false);
     },
   );
+
+scenario(
+  "a replica that was fenced during a pause with failover: off is attached again afterwards",
+  async () => {
+    const { world, servers } = await start();
+    world.configure({}, "off");
+    await world.run(1_000);
+    world.asStranger(servers[2], "REPLICAOF", "127.0.0.1", "0");
+    await world.run(1_000);
+
+    world.configure({}, "auto");
+    await world.run(10_000);
+
+    assert.deepEqual([world.unhealthyReason, world.committedPrimary?.addr], ["", servers[0].addr]);
+  },
+);
