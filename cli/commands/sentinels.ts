@@ -16,6 +16,7 @@ type AdoptFlags = SharedFlags &
   TlsFlags & {
     readonly dryRun?: true;
     readonly observe?: true;
+    readonly withoutEndpoint?: true;
     readonly save: string;
   };
 
@@ -31,6 +32,7 @@ export function addSentinelCommands(sentinels: Command, context: CommandContext)
     .argument("<address...>", "host:port of one Sentinel; the others are discovered")
     .option("--dry-run", "show what would be adopted, and change nothing")
     .option("--observe", "add the clusters with failover: observe, and leave the Sentinels in charge")
+    .option("--without-endpoint", "do not require that clusterduck serves Sentinel clients")
     .option("--force", "continue even if the failover checklist fails, or nothing serves Sentinel clients")
     .option(
       "--sentinel-conf <file>",
@@ -55,6 +57,7 @@ export function addSentinelCommands(sentinels: Command, context: CommandContext)
           file: flags.save,
           isDryRun: flags.dryRun === true,
           isObserving: flags.observe === true,
+          needsEndpoint: flags.withoutEndpoint !== true,
           isForced: flags.force === true,
         });
       }),
@@ -64,7 +67,7 @@ export function addSentinelCommands(sentinels: Command, context: CommandContext)
     .argument("<file>", "the file saved by `sentinels adopt`")
     .option(
       "--sentinel-conf <file>",
-      "a sentinel.conf with passwords that have changed; repeatable",
+      "a sentinel.conf with logins or renamed commands that have changed; repeatable",
       appendFile,
     )
     .option("--force", "continue even if a Sentinel is missing or could not fail over")

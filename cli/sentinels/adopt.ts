@@ -6,7 +6,7 @@ import { policyIn, timeoutsFor, withClusters, withFailover } from "./clusters-ya
 import { discoverClusters, listWatches } from "./discover.js";
 import type { DiscoveredCluster, SentinelWatch } from "./discover.js";
 import { connectAll } from "./find-sentinels.js";
-import { authOptions, sentinelLogins } from "./logins.js";
+import { authOptions, loginToSave, sentinelLogins } from "./logins.js";
 import { newLoginHint } from "./monitoring.js";
 import type { MonitoredPrimary, SavedSettings } from "./saved-settings.js";
 import { globalSetting, primarySettings } from "./sentinel-conf.js";
@@ -27,6 +27,8 @@ export type AdoptOptions = {
   readonly isDryRun: boolean;
   /** Add the clusters with `failover: observe`, and leave the Sentinels in charge. */
   readonly isObserving: boolean;
+  /** False if no client asks a Sentinel, or if agents will take the Sentinels' ports. */
+  readonly needsEndpoint: boolean;
   /** Continue even if a verification fails. */
   readonly isForced: boolean;
 };
@@ -46,7 +48,7 @@ export async function adopt(session: CliSession, options: AdoptOptions): Promise
     const { clusters, names, status, staged, config } = plan;
     printPlan(session, plan, options);
     warnOf(session, leftOut);
-    const noEndpoint = reportEndpoints(session, status, names, sentinels);
+    const noEndpoint = options.needsEndpoint ? reportEndpoints(session, status, names, sentinels) : [];
     // A configured cluster has its own login, but restore needs the one that SENTINEL REMOVE erases.
     const denials = clusters.flatMap(({ name, denial, isNew }) =>
       denial === undefined || (isObserving && !isNew) ? [] : { message: denial, hint: newLoginHint(name) },
@@ -95,7 +97,7 @@ async function planTakeover(
     version: 1,
     logins: {
       sentinel: sentinels[0]?.login ?? {},
-      redis: Object.fromEntries(clusters.map(({ name, login }) => [name, authOptions(login)])),
+      redis: Object.fromEntries(names.map((name) => [name, authOptions(loginToSave(confs, name))])),
     },
     redisTls: tls.toRedis,
     observed: names.filter((name) =>
@@ -123,7 +125,7 @@ function toSaved({ sentinel, primary }: SentinelWatch, confs: readonly SentinelC
 
 function printPlan(
   { io }: CliSession,
-  { saved, clusters, names, staged }: Takeover,
+  { saved, clusters, names, staged, status }: Takeover,
   { confs, tls }: AdoptOptions,
 ): void {
   const watches = saved.sentinels.flatMap((each) => each.watches);
@@ -139,6 +141,11 @@ function printPlan(
     droppedDirectives(confs, { names, usesTls: tls.toRedis !== false }),
   );
   for (const warning of removalWarnings(confs, watches)) io.err(`warning: ${warning}\n`);
+  for (const { name, failover } of status.clusters)
+    if (failover === "auto" && names.includes(name))
+      io.err(
+        `warning: ${name} has failover: auto already, so both clusterduck and Sentinel would fail over. That ends only when adopt succeeds, with or without --observe\n`,
+      );
 }
 
 function describeCluster(cluster: DiscoveredCluster, yaml: string): readonly string[] {

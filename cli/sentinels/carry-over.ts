@@ -29,7 +29,7 @@ const OTHERS: readonly (readonly [RegExp, string])[] = [
   ],
   [
     /^(requirepass|user|aclfile|sentinel sentinel-(user|pass))$/,
-    "set username and password_file in coordinator.sentinel",
+    "if clients log in, set username and password_file in coordinator.sentinel",
   ],
   [/^tls-/, "set tls in coordinator.sentinel; protocols and ciphers are not configurable"],
   [/^sentinel (resolve|announce)-hostnames$/, "clients get the node addresses that are listed above"],

@@ -45,7 +45,7 @@ export function reportEndpoints(
     {
       message:
         "no coordinator or agent serves Sentinel clients, so they would not find the primary after the takeover",
-      hint: HINT,
+      hint: `${HINT}. If the clients find the primary in another way, pass --without-endpoint`,
     },
   ];
   const isRouted = names.every((name) =>

@@ -63,7 +63,7 @@ export async function listWatches(sentinels: readonly SentinelLink[]): Promise<r
     if (invalid !== undefined)
       refuse(
         JSON.stringify(name),
-        `as a cluster name, it ${invalid}`,
+        `the master name becomes the cluster's name, but it ${invalid}`,
         "Monitor these servers under another master name, move the clients to it, and remove this one with SENTINEL REMOVE",
       );
     if (primary.isDown)

@@ -36,6 +36,15 @@ export function serverLogin(confs: readonly SentinelConf[], primary: string): Re
   return undefined;
 }
 
+/** The login that the Sentinels get back. An earlier file than their own may name another user for the health check. */
+export function loginToSave(confs: readonly SentinelConf[], primary: string): RedisLogin {
+  const first = serverLogin(confs, primary) ?? {};
+  const own = confs.filter((conf) => primarySettings(conf, primary).some(({ name }) => name === "monitor"));
+  if (first.username === undefined || own.length === 0) return first;
+  const theirs = serverLogin(own, primary) ?? {};
+  return theirs.username === first.username ? first : theirs;
+}
+
 /** Like Sentinel, ignores a user without a password. */
 export function toLogin(username: string | undefined, password: string | undefined): RedisLogin {
   return password ? { ...(username ? { username } : {}), password } : {};

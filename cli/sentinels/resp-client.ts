@@ -119,10 +119,6 @@ const REPLY_HINTS: readonly (readonly [RegExp, string])[] = [
   ],
   [/\bDENIED\b/, "It runs in protected mode. Give it a password, or run duckctl on its host"],
   [/max number of clients/, "Close some of its clients, or raise its maxclients"],
-  [
-    /Failed to save config/,
-    "Let Sentinel write its sentinel.conf and the directory of that file, or a restart would undo the change",
-  ],
   [/Protocol error/, "Another kind of server listens on this port. Sentinel's default port is 26379"],
 ];
 

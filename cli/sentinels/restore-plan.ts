@@ -12,6 +12,7 @@ import { queryServer, strangersOn } from "./redis-servers.js";
 import type { RespTarget } from "./resp-client.js";
 import type { MonitoredPrimary } from "./saved-settings.js";
 import type { ListedInstance, SentinelLink } from "./sentinel-connection.js";
+import { rejectedCommands } from "./sentinel-rights.js";
 import { failOn, waitUntilClear } from "./steps.js";
 import type { Obstacle } from "./steps.js";
 
@@ -78,6 +79,11 @@ export async function planHandback(
   });
   const planned = await Promise.all(watches);
   const replies = await Promise.all(nodes.map(({ addr }) => queryServer({ ...access, address: addr })));
+  const rejected = await Promise.all(
+    nodes.flatMap(({ addr }) =>
+      saved.map(({ watch }) => rejectedCommands({ ...access, address: addr }, watch)),
+    ),
+  );
   const quorum = Math.min(...saved.map(({ watch }) => watch.quorum));
   const lost = nodes.filter(({ agent }) =>
     status.agents.some(({ id, state }) => id === agent && state !== "connected"),
@@ -87,6 +93,7 @@ export async function planHandback(
     ...replies.flatMap(({ denial }) =>
       denial === undefined ? [] : { message: denial, hint: newLoginHint(name) },
     ),
+    ...rejected.flat(),
     ...(mode === "auto" ? lost.map(lostAgentObstacle) : []),
     ...(quorum <= saved.length
       ? []

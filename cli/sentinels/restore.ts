@@ -4,14 +4,16 @@
  */
 import { ClusterduckError } from "../../common/errors.js";
 import type { CliSession } from "../client/session.js";
+import { unreportedOptions } from "./carry-over.js";
 import { sentinelLogins, serverLogin } from "./logins.js";
 import { applySettings, failoverObstacles, restoreOptions, startMonitoring } from "./monitoring.js";
 import { NOT_RESTORED, planHandback, unfinishedChanges } from "./restore-plan.js";
 import type { Handback, SavedWatch } from "./restore-plan.js";
 import { readSaved, savedLogin } from "./saved-settings.js";
 import type { SavedSettings } from "./saved-settings.js";
+import { primarySettings } from "./sentinel-conf.js";
 import type { SentinelConf } from "./sentinel-conf.js";
-import { connectSentinel, requireSaving, stopMonitoring } from "./sentinel-connection.js";
+import { connectSentinel, savingFailures, stopMonitoring } from "./sentinel-connection.js";
 import type { SentinelLink } from "./sentinel-connection.js";
 import { allFinished, failOn, forcibleGate, setModes, waitUntilClear, warnOf, withUndo } from "./steps.js";
 import type { Gate, Obstacle, OnFailure } from "./steps.js";
@@ -20,7 +22,7 @@ const UNREACHABLE_QUORUM = 1_000_000;
 
 export type RestoreOptions = {
   readonly file: string;
-  /** Their passwords replace the saved ones. */
+  /** Their logins and renamed commands replace the saved ones. */
   readonly confs: readonly SentinelConf[];
   readonly isForced: boolean;
 };
@@ -34,7 +36,7 @@ export async function restore(session: CliSession, options: RestoreOptions): Pro
   const links: SentinelLink[] = [];
   try {
     const watches = await connectSaved(saved, options, gate, links);
-    await requireSaving(links);
+    gate(await savingFailures(links));
     const status = await control.getStatus({}, call);
     const all = [...new Set(saved.sentinels.flatMap((each) => each.watches.map(({ name }) => name)))];
     const names = all.filter((name) => status.clusters.some((each) => each.name === name));
@@ -53,7 +55,7 @@ export async function restore(session: CliSession, options: RestoreOptions): Pro
           name,
           watches.filter(({ watch }) => watch.name === name),
           {
-            login: serverLogin(confs, name) ?? savedLogin(saved, name),
+            login: { ...savedLogin(saved, name), ...serverLogin(confs, name) },
             tls: saved.redisTls ?? links[0]?.tls ?? false,
           },
         ),
@@ -111,7 +113,10 @@ async function connectSaved(
       if (links.some(({ runId }) => runId === sentinel.runId)) sentinel.close();
       else {
         links.push(sentinel);
-        found.push(...watches.map((watch) => ({ sentinel, watch })));
+        for (const watch of watches) {
+          const options = [...watch.options, ...unreportedOptions(confs.flat(), watch.name)];
+          found.push({ sentinel, watch: { ...watch, options } });
+        }
       }
     } catch (cause) {
       if (!(cause instanceof ClusterduckError)) throw cause;
@@ -138,7 +143,7 @@ async function monitorPassively(
     for (const { sentinel, watch, kept } of watches) {
       if (kept === undefined)
         await startMonitoring(sentinel, { ...watch, quorum: UNREACHABLE_QUORUM }, login);
-      else if (kept.isDown || kept.runId === "" || serverLogin(confs, name) !== undefined)
+      else if (kept.isDown || kept.runId === "" || primarySettings(confs.flat(), name).length > 0)
         await applySettings(sentinel, watch, login);
     }
 }

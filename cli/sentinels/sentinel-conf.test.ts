@@ -5,7 +5,7 @@ import { test } from "node:test";
 
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { droppedDirectives, removalWarnings, unreportedOptions } from "./carry-over.js";
-import { sentinelLogins, serverLogin } from "./logins.js";
+import { loginToSave, sentinelLogins, serverLogin } from "./logins.js";
 import { directivesIn, loadSentinelConf } from "./sentinel-conf.js";
 
 const conf = (...lines: readonly string[]) => directivesIn(lines.join("\r\n"), "s.conf");
@@ -52,6 +52,17 @@ test("each password of a Sentinel stays with its own user", () => {
     { password: 'of "all"' },
     { username: "ops", password: "clear" },
   ]);
+});
+
+test("a user for the health check is not saved as Sentinel's, but a newer password is", () => {
+  const monitor = "sentinel monitor a h 1 1";
+  const own = conf(monitor, "sentinel auth-user a sentinel", "sentinel auth-pass a old");
+  const first = (user: string) => conf(`sentinel auth-user a ${user}`, "sentinel auth-pass a new");
+
+  assert.deepEqual(loginToSave([first("duck"), own], "a"), { username: "sentinel", password: "old" });
+  assert.deepEqual(loginToSave([first("duck"), conf(monitor)], "a"), {});
+  for (const confs of [[first("sentinel"), own], [first("sentinel")]])
+    assert.deepEqual(loginToSave(confs, "a"), { username: "sentinel", password: "new" });
 });
 
 test("include follows dir and wildcards, and a missing file or a loop is reported", async (t) => {

@@ -10,7 +10,9 @@ import type { RedisLogin } from "./logins.js";
 import { errorReplyOf, isAccessDenied, openClient } from "./resp-client.js";
 import type { RespClient, RespTarget } from "./resp-client.js";
 import type { MonitoredPrimary } from "./saved-settings.js";
+import type { Obstacle } from "./steps.js";
 
+const NOT_SAVED = /Failed to save config/;
 const SETTINGS = ["down-after-milliseconds", "failover-timeout", "parallel-syncs"];
 
 /** A primary, a replica or another Sentinel, as one Sentinel lists it. A Sentinel's `runId` is its `myid`. */
@@ -80,7 +82,11 @@ async function identify(client: RespClient, target: RespTarget): Promise<Sentine
         hint: "Use the address of a real Sentinel. To run one on this port, first move agent.sentinel or coordinator.sentinel to another port",
       },
     );
-  const send: SentinelLink["send"] = (...args) => client.send("SENTINEL", ...args);
+  const send: SentinelLink["send"] = (...args) => {
+    const reply = client.send("SENTINEL", ...args);
+    // Sentinel applies a change even if it cannot save it. `savingFailures` reports that beforehand.
+    return args[0] === "flushconfig" ? reply : reply.catch(ignoring(NOT_SAVED));
+  };
   const entries = async (...args: readonly string[]): Promise<readonly ListedInstance[]> =>
     ((await send(...args)) as readonly (readonly string[])[]).map(toEntry);
   await entries("masters");
@@ -108,9 +114,21 @@ async function requireWritable(link: SentinelLink): Promise<void> {
     await link.send(...probe).catch(ignoring(/^ERR/));
 }
 
-/** A change that a Sentinel cannot save is undone by its next restart. @throws ClusterduckError */
-export async function requireSaving(sentinels: readonly SentinelLink[]): Promise<void> {
-  for (const link of sentinels) await link.send("flushconfig").catch(ignoring(/^NOPERM/));
+/** Makes each Sentinel rewrite its file, to find those that cannot. @throws ClusterduckError */
+export async function savingFailures(sentinels: readonly SentinelLink[]): Promise<readonly Obstacle[]> {
+  const failures: Obstacle[] = [];
+  for (const link of sentinels)
+    await link
+      .send("flushconfig")
+      .catch(ignoring(/^NOPERM/))
+      .catch((thrown: unknown) => {
+        if (!NOT_SAVED.test(errorReplyOf(thrown))) throw thrown;
+        failures.push({
+          message: `Sentinel ${link.address} cannot save its sentinel.conf, so its next restart would undo the change`,
+          hint: "Let Sentinel write that file and its directory. In a container, mount the directory instead of the file",
+        });
+      });
+  return failures;
 }
 
 /** Stops monitoring the primary, and with it this Sentinel's failovers. */

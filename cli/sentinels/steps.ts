@@ -56,7 +56,8 @@ export function forcibleGate({ io }: CliSession, outcome: string, isForced: bool
         ],
         outcome,
       );
-    for (const { message } of obstacles) io.err(`warning: ${message}; continuing because of --force\n`);
+    for (const message of new Set(obstacles.map((each) => each.message)))
+      io.err(`warning: ${message}; continuing because of --force\n`);
   };
 }
 
@@ -68,7 +69,7 @@ export type OnFailure = (step: string, undo: () => Promise<unknown>) => void;
 
 /** If `work` fails, runs the steps that it has registered, last first. `advice` is printed if a step fails too. */
 export async function withUndo(
-  { io }: CliSession,
+  { io, call }: CliSession,
   advice: string,
   work: (onFailure: OnFailure) => Promise<void>,
 ): Promise<void> {
@@ -81,9 +82,10 @@ export async function withUndo(
         await undo();
       } catch (cause) {
         io.err(`Could not ${step}: ${messageOf(cause)}. ${advice}\n`);
-        break;
+        throw thrown;
       }
     }
+    if (call.signal.aborted) io.err("Interrupted. The changes were undone\n");
     throw thrown;
   }
 }

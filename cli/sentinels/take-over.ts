@@ -12,7 +12,7 @@ import { monitoredAs, restoreOptions, startMonitoring } from "./monitoring.js";
 import { strangersOn } from "./redis-servers.js";
 import { savedLogin, writeSaved } from "./saved-settings.js";
 import type { SavedSettings } from "./saved-settings.js";
-import { requireSaving, stopMonitoring } from "./sentinel-connection.js";
+import { savingFailures, stopMonitoring } from "./sentinel-connection.js";
 import type { SentinelLink } from "./sentinel-connection.js";
 import {
   allFinished,
@@ -56,7 +56,7 @@ export async function takeOver(session: CliSession, plan: Takeover, file: string
   const { sentinels, watches, clusters, names, status } = plan;
   const wayBack = `duckctl sentinels restore ${file}`;
   const accepted = new Set<string>();
-  await requireSaving(sentinels);
+  gate(await savingFailures(sentinels));
   await withUndo(session, `Run: ${wayBack}`, async (onFailure) => {
     await writeSaved(file, plan.saved);
     onFailure(`remove ${file}`, () => rm(file));
@@ -84,7 +84,14 @@ export async function takeOver(session: CliSession, plan: Takeover, file: string
     throw thrown;
   });
   for (const name of names) {
-    const remaining = await waitUntilClear(session, () => unfinished(session, plan, name, accepted));
+    const remaining = await waitUntilClear(session, () => unfinished(session, plan, name, accepted)).catch(
+      (thrown: unknown) => {
+        session.io.err(
+          `The Sentinels have stopped monitoring and failover is auto, but the result is not verified. Run duckctl status, or go back with: ${wayBack}\n`,
+        );
+        throw thrown;
+      },
+    );
     failOn(
       remaining,
       `${name} has failover: auto, but the takeover is incomplete (to go back, run ${wayBack})`,
@@ -152,7 +159,9 @@ async function runChecklists(
     if (!isReady)
       failed.push({
         message: `the failover checklist failed for ${cluster}`,
-        hint: "Fix the failed items and run the command again",
+        hint: items.some(({ check, result }) => check === "commands" && result === "failed")
+          ? "Fix the failed items, or give the health check another user with duckctl config edit, and run the command again"
+          : "Fix the failed items and run the command again",
       });
   }
   return failed;
