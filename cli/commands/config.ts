@@ -45,11 +45,13 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
       const parsed = parseConfigText(await readConfigArgument(file, io), resolve(file), io.env);
       const { replicated } = parsed;
       assertNoNewConflicts(replicated);
+      const { templateWarnings } = await import("../../common/template/template-warnings.js");
       const warnings = [
         ...formatWarnings(parsed, fileLabel(file)),
         ...attributeWarnings(replicated),
         ...sharedAddressWarnings(replicated),
         ...trafficWarnings(replicated),
+        ...templateWarnings(replicated),
       ];
       for (const warning of warnings) io.err(`warning: ${warning}\n`);
       for (const note of trafficNotes(replicated)) io.err(`note: ${note}\n`);

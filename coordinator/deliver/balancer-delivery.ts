@@ -108,6 +108,7 @@ export class BalancerDelivery {
       ],
       refusals,
       omitted: rendered?.omitted ?? [],
+      unknownProperties: rendered?.unknownProperties ?? [],
       proxies,
       unclaimed,
     };

@@ -48,6 +48,7 @@ export type BalancerSyncStatus = {
   readonly refusals: readonly string[];
   /** See `Rendering`. */
   readonly omitted?: readonly string[];
+  readonly unknownProperties?: readonly string[];
   readonly proxies: readonly ProxySyncStatus[];
   /** Why the load balancer has no proxies. Empty if it has some. */
   readonly unclaimed: string;

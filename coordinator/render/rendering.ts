@@ -12,6 +12,8 @@ export type Rendering =
       readonly routable: ReadonlySet<string>;
       /** The addresses in rotation that this type of proxy cannot use. `warnings` has the reasons. */
       readonly omitted?: readonly string[];
+      /** Those of `warnings` that name a property which a template reads, but nodes or clusters lack. */
+      readonly unknownProperties?: readonly string[];
       /** What was omitted, and why. */
       readonly warnings: readonly string[];
     }

@@ -143,7 +143,7 @@ export const SINCE = {
   drainTimeouts: 20,
   /** Paths of certificates may contain any character, and are quoted in the proxies' files. */
   quotedPaths: 20,
-  /** Templates see tags and roles, and cannot select by an unknown property. Both affect the generation. */
+  /** Templates see tags and roles, which affects the generation. */
   templateTags: 20,
   /** Configurations and declared nodes record which of their values come from secret variables. */
   secretVariables: 20,

@@ -30,7 +30,7 @@ longTest("a template and a module render again when a tag or a role changes", as
     health_checks: [{type: http, every: 200ms, timeout: 20s, roles: {primary: /primary, replica: /replica}}]
     balancers:
       - {name: a, type: template, path: ${folder}/a, reload: none, module: {path: ${folder}/list.mjs}}
-      - {name: b, type: template, path: ${folder}/b, reload: none, template: "{{ cluster.nodes[0].role }}: {{ cluster.nodes[0].tags | join }}"}`;
+      - {name: b, type: template, path: ${folder}/b, reload: none, template: "{{ cluster.nodes[0].role }}: {{ cluster.nodes[0].tags | join }}{% if cluster.zone == 1 %}x{% endif %}"}`;
   const tier = await startTestTier({ yaml: configOf("blue") });
   atEnd(t, () => tier.stop());
   const texts = () => ["a", "b"].map((name) => tryOr(() => readFileSync(join(folder, name), "utf8"), ""));
@@ -40,6 +40,8 @@ longTest("a template and a module render again when a tag or a role changes", as
       () => `${texts().join()} are ${wanted}`,
     );
   await bothAre("primary: blue primary");
+
+  await tier.eventually(["status", "-o", "json"], ({ out }) => out.includes("a cluster has no property"));
 
   role = "replica";
   await bothAre("replica: blue replica");

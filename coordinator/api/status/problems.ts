@@ -179,7 +179,15 @@ function fileProblems({ fileTroubles, fleet, clock, replica }: ControlContext): 
 }
 
 function balancerProblems(
-  { name, refusals, omitted = [], proxies, unclaimed, wantedGeneration }: BalancerSyncStatus,
+  {
+    name,
+    refusals,
+    omitted = [],
+    unknownProperties = [],
+    proxies,
+    unclaimed,
+    wantedGeneration,
+  }: BalancerSyncStatus,
   context: ControlContext,
 ): Problem[] {
   const hint = `duckctl balancers list ${name}`;
@@ -237,6 +245,13 @@ function balancerProblems(
       hint: `duckctl balancers get ${name}`,
     });
   }
+  for (const text of unknownProperties)
+    faults.push({
+      severity: "warning",
+      subject: `balancer ${name}`,
+      message: `In its ${text}`,
+      hint: `duckctl balancers config ${name}`,
+    });
   const isIdle = unclaimed !== "" && wantedGeneration !== "";
   const usesAds = context.replica.state.config.value.balancers[name]?.deliver === "ads";
   const idle: Problem = {

@@ -7,30 +7,20 @@ import { parseAddress } from "../../../common/model/address.js";
 import { combinedText } from "../../../common/model/file-texts.js";
 import { generationOf } from "../../../common/model/generation.js";
 import { nodeKey } from "../../../common/model/node.js";
+import { TEMPLATE_LIMITS } from "../../../common/template/limits.js";
+import { CheckedContext } from "../../../common/template/unknown-properties.js";
 import type { RenderedFile } from "../../../appliers/applier.js";
 import type { BalancerView, ClusterSlice, NodeSlice } from "../balancer-view.js";
 import { renderErrorsOf } from "../problems.js";
 import type { Rendering } from "../rendering.js";
 import { hasControlCharacter } from "../text.js";
-import { CheckedContext, toleratesAbsence } from "./unknown-properties.js";
-
-/** Limits for a runaway template, which would block the coordinator. The memory limit is roughly in bytes. */
-const RENDER_MS_MAX = 500;
-const MEMORY_MAX = 64 * 1024 * 1024;
 
 const liquid = new Liquid({
-  ownPropertyOnly: true,
   strictVariables: true,
   // Allows undefined variables in `default:` and `{% if %}`.
   lenientIf: true,
   strictFilters: true,
-  // Disables `include`, which could read files on the coordinator's host.
-  templates: {},
-  // Only dates use the locale, and detecting it would add 40 ms to every start.
-  locale: "en-US",
-  renderLimit: RENDER_MS_MAX,
-  parseLimit: 1_000_000,
-  memoryLimit: MEMORY_MAX,
+  ...TEMPLATE_LIMITS,
   outputEscape: (value: string | number | boolean | object | null) => {
     const text = typeof value === "object" ? JSON.stringify(value) : String(value);
     // An attribute with a newline could inject a line into the file.
@@ -67,6 +57,9 @@ export function renderTemplate(view: BalancerView): Rendering {
   if (problems.length > 0) return { kind: "refused", balancer: name, problems };
   const warnings: string[] = [];
   const values = clusters.map((cluster) => clusterValue(cluster, warnings));
+  if (!mayFeedModule(balancer))
+    for (const each of values.flatMap((cluster) => [cluster, ...cluster.nodes]))
+      unlist(each, ["role", "tags"]);
   const scope = {
     balancer: name,
     cluster: values[0],
@@ -74,26 +67,23 @@ export function renderTemplate(view: BalancerView): Rendering {
     frontends: routedFrontendsOf(balancer).map((frontend) => ({
       ...frontend,
       routes: frontend.routes.map(({ stripPrefix = false, ...row }) =>
-        view.hasLegacyProtocols ? row : { ...row, strip_prefix: stripPrefix },
+        view.hasLegacyProtocols
+          ? row
+          : unlist({ ...row, strip_prefix: stripPrefix }, stripPrefix ? [] : ["strip_prefix"]),
       ),
     })),
   };
   const { template } = balancer;
   const isSingleFile = typeof template === "string";
+  const unknownProperties: string[] = [];
   const files: RenderedFile[] = [];
   for (const [file, source] of isSingleFile ? [["", template] as const] : Object.entries(template)) {
     const subject = isSingleFile ? "template" : `template "${file}"`;
     try {
       const context = new CheckedContext(scope, liquid.options, { sync: true }, { liquid });
-      for (const cluster of values.filter(({ tags }) => tags !== undefined)) {
-        context.kinds.set(cluster, "cluster");
-        for (const node of cluster.nodes) context.kinds.set(node, "node");
-      }
+      context.watch(values.filter(({ tags }) => tags !== undefined));
       const text = String(liquid.renderSync(parseCached(source), context));
-      for (const [property, message] of context.unknown) {
-        if (toleratesAbsence(source, property)) warnings.push(`${subject}: ${message}`);
-        else problems.push(`error in ${subject}: ${message}`);
-      }
+      for (const message of context.unknown.values()) unknownProperties.push(`${subject}: ${message}`);
       files.push({ role: "config", ...(isSingleFile ? {} : { name: file }), text });
     } catch (thrown) {
       const problem = thrown instanceof LiquidError ? thrown.message : messageOf(thrown);
@@ -107,7 +97,27 @@ export function renderTemplate(view: BalancerView): Rendering {
     ),
   );
   const generation = generationOf(combinedText(files));
-  return { kind: "rendered", balancer: name, generation, files, routable, warnings };
+  return {
+    kind: "rendered",
+    balancer: name,
+    generation,
+    files,
+    routable,
+    warnings: [...warnings, ...unknownProperties],
+    unknownProperties,
+  };
+}
+
+/** A module reads its input as JSON. The coordinators do not know an agent's module, only the template that it needs. */
+function mayFeedModule({ deliver, target, template }: BalancerView["balancer"]): boolean {
+  if (deliver !== "agents") return target?.module !== undefined;
+  return typeof template === "string" && template.replaceAll(/\s/g, "") === "{{clusters|json}}";
+}
+
+/** Leaves properties out of `json` and of loops, so that an upgrade does not change a file that prints whole objects. */
+function unlist<Value extends object>(value: Value, names: readonly string[]): Value {
+  for (const name of names) if (name in value) Object.defineProperty(value, name, { enumerable: false });
+  return value;
 }
 
 const PARSE_CACHE_MAX = 100;

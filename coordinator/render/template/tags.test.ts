@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { parseConfigText } from "../../../common/config/load.js";
+import { templateWarnings } from "../../../common/template/template-warnings.js";
 import { haproxyConfig } from "../../../test/support/haproxy-views.js";
 import { ScriptedState } from "../../../test/support/scripted-state.js";
 import { SINCE } from "../../state/features.js";
@@ -21,6 +23,13 @@ function render(template: string, { state } = scripted()) {
     : { text: rendering.files[0]?.text, warnings: rendering.warnings };
 }
 
+function validate(template: string): readonly string[] {
+  const list = JSON.stringify({ type: "template", clusters: ["web"], template });
+  return templateWarnings(
+    parseConfigText(`clusters: ${CLUSTERS}\nbalancers: {list: ${list}}`, "a.yaml", {}).replicated,
+  );
+}
+
 const each = (body: string): string => `{% for node in cluster.nodes %}${body}{% endfor %}`;
 const portsIf = (condition: string): string => each(`{% if ${condition} %}{{ node.port }}{% endif %}`);
 const portsOf = (filter: string): string => `{{ cluster.nodes | ${filter} | map: "port" | join: "" }}`;
@@ -36,8 +45,10 @@ test("a template selects nodes by tag and by role", () => {
     [portsOf('reject: "tags", "seed"'), "2"],
     [portsOf('where: "active"'), "12"],
     [portsIf("node.attributes.rack == 'r1' or node.path == '/a' or clusters.other or unassigned"), "1"],
-  ] as const)
+  ] as const) {
     assert.deepEqual(render(template), { text, warnings: [] }, template);
+    assert.deepEqual(validate(template), [], template);
+  }
 });
 
 test("a dead primary is not listed beside its successor", () => {
@@ -46,25 +57,13 @@ test("a dead primary is not listed beside its successor", () => {
   assert.equal(render(each("{{ node.role | default: 'none' }} "), script).text, "none primary ");
 });
 
-test("selecting by a property that does not exist is an error", () => {
-  for (const template of [
-    portsIf('node.tagz contains "seed"'),
-    portsIf('node["tagz"] != "seed"'),
-    portsIf("cluster.tagz.size > 0"),
-    portsOf('sort: "tagz"'),
-    portsOf('where: "tagz", "seed"'),
-    portsOf(`where_exp: "n", "n.tagz contains 'seed'"`),
-    '{% assign all = cluster.nodes | map: "tagz" %}',
-  ])
-    assert.match(
-      render(template).error ?? "",
-      /no property "tagz"; it has .*tags|undefined variable.*tagz/,
-      template,
-    );
-});
-
-test("a template that provides for a missing property renders, with a warning", () => {
+test("a property that does not exist reads as nil, with a warning", () => {
   for (const [template, expected] of [
+    [portsIf('node.weight == "a"'), ""],
+    [portsIf('node["weight"] != "a"'), "12"],
+    [portsIf("cluster.weight.size > 0"), ""],
+    [portsOf('sort: "weight"'), "12"],
+    ['{{ cluster.nodes | map: "weight" | size }}', "2"],
     [each("{{ node.weight | default: 7 }}"), "77"],
     [portsIf("node.weight"), ""],
     [portsIf("node.weight == nil"), "12"],
@@ -73,7 +72,8 @@ test("a template that provides for a missing property renders, with a warning", 
     const { text, warnings } = render(template);
 
     assert.equal(text, expected, template);
-    assert.match(String(warnings), /^template: a node has no property "weight"/);
+    assert.match(String(warnings), /^template: a (node|cluster) has no property "weight"/);
+    assert.deepEqual(validate(template), [`balancer "list": ${String(warnings)}`]);
   }
 });
 
@@ -82,8 +82,20 @@ test("until all coordinators are upgraded, a template renders as on the older on
 
   assert.doesNotMatch(render("{{ clusters | json }}", older).text ?? "role", /role|eu/);
   assert.equal(render(portsIf('node.tags contains "seed"'), older).text, "");
-  assert.match(
-    render("{{ clusters | json }}").text ?? "",
-    /"role":"primary","tags":\["eu","seed","primary"\]/,
-  );
+});
+
+test("an upgrade does not change a file that prints whole nodes", () => {
+  for (const template of [
+    "{{ cluster | json }}",
+    each("{{ node }}{% for pair in node %}{{ pair[0] }}{% endfor %}"),
+  ])
+    assert.deepEqual(render(template), render(template, scripted(SINCE.templateTags - 1)));
+});
+
+test("an agent's module gets tags and roles", () => {
+  const config = haproxyConfig({ type: "template", deliver: "agents", template: "{{ clusters | json }}" });
+  const rendering = renderBalancer(scripted().state, config);
+
+  assert.ok(rendering.kind === "rendered");
+  assert.match(rendering.files[0]?.text ?? "", /"role":"primary","tags":\["eu","seed","primary"\]/);
 });
