@@ -116,3 +116,32 @@ test("masterauth is repaired after a rotation, and the operator's own credential
     assert.equal(`${await driver.getConfig("masteruser")}:${await driver.getConfig("masterauth")}`, after);
   }
 });
+
+test("the operator's masterauth stays while a server that the node may replicate from accepts it", async (t) => {
+  const yaml =
+    "clusters: {cache: {type: redis, health_checks: [{type: info, username: duck, password: new}]}}";
+  const checks = parseConfigText(yaml, "test.yaml", {}).replicated.clusters.cache?.checks ?? [];
+  const start = async () => {
+    const server = await startRedis();
+    atEnd(t, () => server.stop());
+    const admin = new Redis(server.port, "127.0.0.1");
+    atEnd(t, () => admin.disconnect());
+    await admin.call("ACL", "SETUSER", "duck", "on", ">new", "+@all");
+    const driver = new RedisDriver({ addr: server.addr, checks, clock: systemClock, timeoutMs: null });
+    atEnd(t, () => driver.close());
+    await driver.status();
+    return { admin, driver };
+  };
+  const [{ admin, driver }, other] = await Promise.all([start(), start()]);
+
+  for (const password of [Buffer.from([0x70, 0xe4, 0x73]), Buffer.from('pä "s'), Buffer.from("own")]) {
+    await other.admin.call("ACL", "SETUSER", "duck", Buffer.concat([Buffer.from(">"), password]));
+    await admin.call("CONFIG", "SET", "masteruser", "duck", "masterauth", password);
+
+    assert.equal(await driver.setMasterAuth(other.driver), false);
+    assert.equal(await driver.setMasterAuth(driver, [other.driver]), false);
+  }
+
+  await other.admin.call("ACL", "SETUSER", "duck", "<own");
+  assert.equal(await driver.setMasterAuth(driver, [other.driver]), true);
+});

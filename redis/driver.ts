@@ -202,8 +202,9 @@ export class RedisDriver {
    * Sets `masterauth` to the health check's password that the primary accepts. The operator's own password stays if it
    * works or belongs to another user. Best effort. Resolves to whether it changed.
    * @param primary This driver itself for the primary, which needs the password once it is demoted.
+   * @param otherSources The operator's own password also counts as working if one of these accepts it.
    */
-  async setMasterAuth(primary: RedisDriver): Promise<boolean> {
+  async setMasterAuth(primary: RedisDriver, otherSources: readonly RedisDriver[] = []): Promise<boolean> {
     try {
       const { username = "", passwords } = await endpointLoader(this.#options.checks, this.addr)();
       if (passwords.length === 0) return false;
@@ -215,13 +216,18 @@ export class RedisDriver {
       if (current === "" && primary === this) return false;
       const isManaged = current === "" || passwords.includes(current);
       const isCheckUser = current === "" || isSameRedisUser(masteruser, username);
-      if (!isManaged && !isCheckUser) return false;
+      // A password that is not valid UTF-8 was garbled by decoding, so it cannot be tested.
+      if (!isManaged && (!isCheckUser || current.includes("\ufffd"))) return false;
       // A rotation may have removed the current password from the check already.
       const candidates = isManaged ? passwords : [current, ...passwords];
       for (const user of isCheckUser ? [username] : [masteruser, username]) {
         const password = await primary.#findAcceptedPassword(user, candidates);
         if (password === undefined) continue;
         if (password === current && isSameRedisUser(user, masteruser)) return false;
+        for (const source of isManaged ? [] : otherSources)
+          if ((await source.#findAcceptedPassword(user, candidates)) === current) return false;
+        // The operator may have set a password during these logins.
+        if ((await this.getConfig("masterauth")) !== current) return false;
         await this.setConfig("masteruser", user);
         await this.setConfig("masterauth", password);
         return true;

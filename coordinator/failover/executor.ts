@@ -95,8 +95,14 @@ export class Executor {
       case "authenticate": {
         const primary = observer.driverOf(view.record?.to ?? "");
         observer.noteAttempt(action.addr, { authenticatedMs: view.nowMs });
-        for (const driver of [observer.driverOf(action.addr), primary])
-          if (await driver.setMasterAuth(primary)) await driver.persistConfig();
+        const replica = observer.driverOf(action.addr);
+        const live = view.servers.filter(({ status }) => status !== null);
+        const source = live.find(({ addr }) => addr === action.addr)?.status?.source;
+        const driversOf = (servers: typeof live) => servers.map(({ addr }) => observer.driverOf(addr));
+        // A replica may replicate from another replica. After a failover, the primary may replicate from any node.
+        if (await replica.setMasterAuth(primary, driversOf(live.filter(({ addr }) => addr === source))))
+          await replica.persistConfig();
+        if (await primary.setMasterAuth(primary, driversOf(live))) await primary.persistConfig();
         return;
       }
       default:
