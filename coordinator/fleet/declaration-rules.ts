@@ -37,8 +37,11 @@ export function obstacleTo(
   const { source, declaredBy, isStopped } = state.nodes.get(nodeKey(node)) ?? {};
   // In a network that spans hosts, a container can get the address of one that is stopped on another host.
   if (isStopped === true && node.isStopped !== true) return null;
-  const isTaken = source === "agent" && declaredBy != null && declaredBy !== agent.id;
-  return isTaken && state.agents.get(declaredBy)?.state === "connected" ? "taken" : null;
+  const owner = source === "agent" && declaredBy != null ? state.agents.get(declaredBy) : undefined;
+  if (owner === undefined || owner.id === agent.id) return null;
+  // The container on the other host keeps running when its agent is lost, so a stopped one must not replace it.
+  const isStoppedElsewhere = node.isStopped === true && owner.host !== state.agents.get(agent.id)?.host;
+  return owner.state === "connected" || isStoppedElsewhere ? "taken" : null;
 }
 
 /**

@@ -133,3 +133,21 @@ test("a stop is stored once all coordinators know it, outlasts an unreadable sou
   declarations.declare(A1, { nodes: [NODE] });
   assert.equal(await isStopped(), undefined);
 });
+
+test("a stopped container takes over the node of a lost agent only on the same host", async () => {
+  const { replica, apply, declarations, addrs } = await setUp();
+  const owner = async () => replica.state.nodes.get((await addrs()).join())?.declaredBy;
+  await apply("clusters: {web: {type: http}}");
+  for (const [id, host] of Object.entries({ a1: "one", renamed: "one", other: "two" })) {
+    const agent = { id, host, bootId: "b", zone: "", labels: {}, version: "1", proxies: [] };
+    await replica.propose({ type: "agentFound", agent }, "leader");
+  }
+  declarations.declare(A1, { nodes: [NODE] });
+  await replica.propose({ type: "agentLost", agentId: "a1", bootId: "b", cause: "" }, "leader");
+
+  declarations.declare({ ...A1, id: "other" }, { nodes: [{ ...NODE, isStopped: true }] });
+  assert.equal(await owner(), "a1");
+  assert.deepEqual(declarations.waitingOf("other"), []);
+  declarations.declare({ ...A1, id: "renamed" }, { nodes: [{ ...NODE, isStopped: true }] });
+  assert.equal(await owner(), "renamed");
+});

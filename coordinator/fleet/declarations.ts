@@ -102,7 +102,9 @@ export class Declarations {
     if (declaration === undefined) return [];
     return declaration.nodes.flatMap((node) => {
       const obstacle = obstacleTo(this.#options.replica.state, declaration.agent, node);
-      return obstacle === null ? [] : [{ ...node, obstacle }];
+      // A stopped container whose address is another agent's node has been replaced, which is no conflict.
+      const isReplaced = obstacle === "taken" && node.isStopped === true;
+      return obstacle === null || isReplaced ? [] : [{ ...node, obstacle }];
     });
   }
 

@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from "node:util";
 
 import { atEnd } from "../support/at-end.js";
 import { startTraefik } from "../support/consul-clients.js";
+import { succeed } from "../support/duckctl.js";
 import { recordedContainer, startFakeDocker, withPorts } from "../support/fake-docker.js";
 import { freeDnsPort, freePort } from "../support/free-port.js";
 import { needProgram } from "../support/needs.js";
@@ -81,4 +82,39 @@ test("Traefik reaches running containers, and not the program that has a stopped
   daemon.set(withPorts(recordedContainer("any", "two", implicit), { "80/tcp": two.port }));
   await daemon.start();
   await reaches(two);
+});
+
+test("a container replaces the stopped one whose address it gets, also on another agent's host", async (t) => {
+  const { tier, nodesAre } = await startSourceTier(t, "clusters: {web: {type: http}}");
+  const [first, second] = [await startFakeDocker(t), await startFakeDocker(t)];
+  const port = await freePort();
+  const running = (name: string) => withPorts(recordedContainer("any", name), { "80/tcp": port });
+  const stopped = (name: string) => recordedContainer("killed-random", name);
+  const serves = (name: string) =>
+    tier.eventually(
+      ["nodes", "list", "web", "-o", "json"],
+      ({ out }) => out.includes(`"container": "${name}"`) && out.includes('"rotation": "in"'),
+    );
+  first.set(running("one"));
+  second.set();
+  for (const [at, { socket }] of [first, second].entries())
+    startTestAgent(
+      t,
+      tier,
+      `agent: {id: a${at}, http: false, dns: false, sources: [{type: docker, socket: ${socket}}]}`,
+    );
+  await serves("one");
+  first.set(stopped("one"));
+  await nodesAre(`127.0.0.1:${port} down`);
+
+  first.set(stopped("one"), running("two"));
+  await serves("two");
+
+  await succeed(tier, "agents", "drain", "a0", "--force");
+  first.set(stopped("one"), stopped("two"));
+  await nodesAre(`127.0.0.1:${port} down`);
+  second.set(running("three"));
+  await serves("three");
+  await nodesAre(`127.0.0.1:${port} healthy`);
+  assert.doesNotMatch((await tier.duckctl("status")).out, /another\s+agent/);
 });

@@ -181,13 +181,22 @@ function declareNode(context: ApplyContext, agentId: string, node: NodeToDeclare
   }
   // An agent cannot take over a node from the file or the API, but can take over another agent's node.
   if (existing.source !== "agent") return;
-  const { secretValues: _former, isStopped: _wasStopped, ...kept } = existing;
+  const { secretValues: _former, isStopped: wasStopped, ...kept } = existing;
   changeAttributes(
     context,
     { ...kept, ...secretValuesField(node.secretValues), ...origin },
     attributes,
     tags,
   );
+  // A container that has the address of a stopped one on another host follows the drain of its own host.
+  const hasMoved = wasStopped === true && isStopped !== true && existing.declaredBy !== agentId;
+  if (hasMoved && (existing.overlay === null || existing.overlay.host !== undefined))
+    setNodeOverlay(
+      context,
+      context.state.nodes.get(nodeKey(node)) as NodeRecord,
+      overlay,
+      `now declared by agent "${agentId}"`,
+    );
 }
 
 /**
