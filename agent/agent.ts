@@ -278,6 +278,7 @@ export class Agent {
   localVerdict(key: string): LocalVerdict {
     return localVerdictOf({
       node: this.#findNode(key),
+      isStopped: this.#declaration.nodes.some((node) => node.isStopped === true && nodeKey(node) === key),
       reports: this.#schedule.latest().filter(({ node }) => nodeKey(node) === key),
       hasLeader: this.hasLeader,
       selfDoubt: this.#schedule.selfDoubt(),

@@ -65,3 +65,10 @@ test("stale reports, unassigned nodes and timeouts of an overloaded observer lea
   assert.equal(verdictOf(timedOut), "down: tcp: timedOut");
   assert.equal(verdictOf(refused, overloaded), "down: tcp: refused");
 });
+
+test("without a leader, a stopped container is down although another program passes its checks", () => {
+  const reports = [report("tcp", PASSED), report("http", PASSED)];
+
+  assert.equal(verdictOf(reports, { isStopped: true }), "down: container stopped");
+  assert.equal(verdictOf([], { isStopped: true, node: null }), "hold");
+});

@@ -14,6 +14,8 @@ export type LocalVerdict =
 export type LocalVerdictInput = {
   /** The node and its checks. Null if the node is not assigned to this agent. */
   readonly node: ScheduledNode | null;
+  /** The node is a container that is not running, so a check that passes has reached another program. */
+  readonly isStopped?: boolean;
   /** The latest report of each check. */
   readonly reports: readonly ObservationReport[];
   /** Whether a connected coordinator knows a leader. */
@@ -34,6 +36,7 @@ export function localVerdictOf(input: LocalVerdictInput): LocalVerdict {
   const exited = checks.find(({ report }) => report?.hasProcessExited === true);
   if (exited !== undefined) return { kind: "down", reason: "process exited" };
   if (hasLeader) return { kind: "up" };
+  if (node !== null && input.isStopped === true) return { kind: "down", reason: "container stopped" };
   for (const { check, report } of checks) {
     if (report?.observation.outcome === "failed" && report.consecutive >= check.fall)
       return { kind: "down", reason: `${check.id}: ${report.observation.reason}` };
