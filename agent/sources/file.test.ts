@@ -69,6 +69,8 @@ const FILES: readonly (readonly [string, string | Buffer, string | RegExp])[] = 
   ["yaml", "- targets: [ # it's [\n  'a:1',\n\"[::1]:2\",\n]\n  labels: {\n  a: 'b\nc'\n}", "a:1 [::1]:2"],
   ["yaml", '[\n\t{\n\t\t"targets":["a:1"]\n\t}\n]', "a:1"],
   ["yaml", "\ufeff- targets:\r  - a:1\r", "a:1"],
+  ["yaml", "- targets: [a:1,#b:1,\n   c:1]# d\n- targets:\n  - 'e:1'# f", "a:1 c:1 e:1"],
+  ["yaml", String.raw`- {targets: [a:1], labels: {a: -, b: "it\'s", c: "\\'"}}`, "a:1"],
   ["yaml", UTF16, "a:1"],
   ["yaml", Buffer.from(UTF16).swap16(), "a:1"],
   ["json", "\n", /it is empty/],

@@ -70,7 +70,7 @@ function parseYaml(text: string): unknown {
     parseDocument(source, { schema: "failsafe", customTags: ["null"], merge: true, logLevel: "silent" });
   const lines = text.replaceAll(/\r\n?/g, "\n");
   const strict = read(lines);
-  const document = strict.errors.length === 0 ? strict : read(indentContinuations(lines));
+  const document = strict.errors.length === 0 ? strict : read(toStrictYaml(lines));
   const [error] = document.errors;
   if (error !== undefined) throw invalidTargetFile(`it is not valid YAML (line ${error.linePos?.[0].line})`);
   try {
@@ -80,15 +80,23 @@ function parseYaml(text: string): unknown {
   }
 }
 
-/** YAML 1.2 requires lines within brackets or quotes to be indented, but Prometheus's parser does not. */
-function indentContinuations(text: string): string {
+/**
+ * Rewrites what Prometheus's parser accepts and YAML 1.2 does not: unindented lines within brackets or quotes, a comment
+ * without a space before it, the escape `\'`, and a lone `-` as a value within brackets.
+ */
+function toStrictYaml(text: string): string {
   let depth = 0;
   return text.replaceAll(
-    /(?<!\S)#.*|(?<![^\s[{,:])(?:"(?:[^"\\]|\\[^])*"|'(?:[^']|'')*')|[[\]{}\n]/g,
-    (token) => {
+    /(?<!\S)#.*|(?<![^\s[{,:])(?:"(?:[^"\\]|\\[^])*"|'(?:[^']|'')*')(#.*)?|(?<=[[\]{},])#.*|(?<=: )-(?=[,\]}])|[[\]{}\n]/g,
+    (token, comment: string | undefined, at: number) => {
       if (token === "[" || token === "{") depth++;
       if (token === "]" || token === "}") depth = Math.max(0, depth - 1);
-      return token === "\n" && depth === 0 ? token : token.replaceAll("\n", `\n${FLOW_INDENT}`);
+      if (token.startsWith("#"))
+        return depth > 0 || text[at - 1] === "]" || text[at - 1] === "}" ? "" : token;
+      if (token === "-") return depth === 0 ? token : '"-"';
+      if (token === "\n" && depth === 0) return token;
+      const code = token.slice(0, token.length - (comment?.length ?? 0)).replaceAll("\n", `\n${FLOW_INDENT}`);
+      return code.startsWith('"') ? code.replaceAll(/(\\\\)|\\(?=')/g, "$1") : code;
     },
   );
 }
