@@ -2,6 +2,7 @@
  * Installs missing programs from the sources that this user can use. A failure is reported and never fatal.
  * DUCK_TESTS_INSTALL=0 installs nothing, and DUCK_TESTS_INSTALL=1 retries failed installations immediately.
  */
+import { spawnSync } from "node:child_process";
 import { mkdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
@@ -76,6 +77,9 @@ async function attempt(installer, names, install) {
 /** A pyenv shim does not count: it starts slowly, and works only with one Python version. @param {ProgramName} name */
 function isMissing(name) {
   const path = findProgram(name);
+  // conda-forge's runc finds its libraries by an absolute path, so it breaks when the clone is moved.
+  if (name === "podman" && path?.startsWith(CACHE))
+    return spawnSync(join(CACHE, "podman/bin/runc"), ["--version"]).status !== 0;
   return path === null || (PROGRAMS[name].pypi !== undefined && path.endsWith(`/shims/${name}`));
 }
 

@@ -7,10 +7,10 @@ import type { TestContext } from "node:test";
 
 import { temporaryFolder } from "../../test/support/at-end.js";
 
-const INSTALL_CONSUL = `
+const INSTALL = `
 import { installAdvice } from "./scripts/programs/index.mjs";
 import { installPrograms } from "./scripts/programs/install.mjs";
-await installPrograms(["consul"]);
+await installPrograms([process.env.PROGRAM ?? "consul"]);
 console.log(installAdvice(true));`;
 const WRITES_CONSUL = `while [ "$1" != --prefix ]; do shift; done
 command -p mkdir -p "$2/bin"; : > "$2/bin/consul"`;
@@ -26,7 +26,7 @@ async function createInstaller(t: TestContext, script: string, commands: readonl
   writeFileSync(join(PATH, "micromamba"), `#!/bin/sh\necho >> calls\n${script}\n`, { mode: 0o755 });
   for (const command of commands) writeFileSync(join(PATH, command), "", { mode: 0o755 });
   return (env: NodeJS.ProcessEnv = {}) => {
-    const args = ["--input-type=module", "--eval", INSTALL_CONSUL];
+    const args = ["--input-type=module", "--eval", INSTALL];
     const { status, stdout, stderr } = spawnSync(process.execPath, args, {
       cwd,
       env: { PATH, ...env },
@@ -62,4 +62,13 @@ test("on Debian, the advice is the installer that leaves services off", async (t
   const install = await createInstaller(t, "", ["apt-get", "dpkg-deb"]);
 
   assert.match(install({ DUCK_TESTS_INSTALL: "0" }).advice, /apt-install\.mjs .*patroni/);
+});
+
+test("Podman is installed again if its runtime does not start", async (t) => {
+  const writesRunc = `echo '#!/bin/sh\nexit $RUNC_EXIT' > "$2/bin/runc"; command -p chmod +x "$2/bin/runc"`;
+  const install = await createInstaller(t, `${WRITES_CONSUL.replace("consul", "podman")}; ${writesRunc}`);
+
+  const calls = ["0", "0", "127"].map((RUNC_EXIT) => install({ PROGRAM: "podman", RUNC_EXIT }).calls);
+
+  assert.deepEqual(calls, [1, 1, 2]);
 });
