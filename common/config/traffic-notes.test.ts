@@ -36,3 +36,19 @@ test("names each limit once per type of proxy, and only if a frontend has it", (
     for (const [at, pattern] of expected.entries()) assert.match(notes[at] ?? "", pattern);
   }
 });
+
+test("names the short shutdown timeout of an nginx that serves HTTP and TCP", () => {
+  const isNamed = (keys: string): boolean => {
+    const text = `clusters: {web: {type: http}, db: {type: redis}}
+balancers: {lb: {type: ${keys}, mode: file, clusters: [web, db], frontends: {web: {bind: 1}, db: {bind: 2}}}}`;
+    return trafficNotes(parseConfigText(text, "a.yaml", {}).replicated)
+      .join()
+      .includes("worker_shutdown_timeout");
+  };
+
+  assert.deepEqual(["nginx", 'nginx, global: ["worker_shutdown_timeout 30s;"]', "haproxy"].map(isNamed), [
+    true,
+    false,
+    false,
+  ]);
+});

@@ -10,7 +10,20 @@ import type { TrafficPath } from "./traffic-paths.js";
 const RULES = [httpDifferences, tlsVersions, tcpAlpn, includeDefaults, errorPages];
 
 export function trafficNotes(config: ReplicatedConfig): readonly string[] {
-  return [...new Set(trafficPathsOf(config).flatMap((path) => RULES.flatMap((rule) => rule(path) ?? [])))];
+  const paths = trafficPathsOf(config);
+  const notes = paths.flatMap((path) => RULES.flatMap((rule) => rule(path) ?? []));
+  return [...new Set([...notes, ...sharedShutdownTimeouts(paths)])];
+}
+
+/** nginx has one shutdown timeout for all connections, and TCP clients must leave a failed node quickly. */
+function sharedShutdownTimeouts(paths: readonly TrafficPath[]): readonly string[] {
+  const withTcp = new Set(paths.flatMap(({ balancer, protocol }) => (protocol === "tcp" ? balancer : [])));
+  return paths.flatMap(({ balancer, protocol }) => {
+    const { name, type, mode, globalOptions } = balancer;
+    if (type !== "nginx" || mode !== "file" || protocol === "tcp" || !withTcp.has(balancer)) return [];
+    if (globalOptions.some((line) => line.includes("worker_shutdown_timeout"))) return [];
+    return `load balancer ${name} also serves Redis or TCP, so nginx closes open HTTP requests 1 second after each change, including a drain; use a separate nginx for HTTP, or set "worker_shutdown_timeout" in global`;
+  });
 }
 
 const QUIET =

@@ -64,7 +64,6 @@ export function drainWarnings(cluster: string, drainTimeoutMs: number, context: 
   const mayMove = clusterNodes(state, cluster).some(({ source }) => source === "agent");
   const ofBalancers = balancersOf(cluster, context).flatMap(({ name, config, proxies }) => {
     const type = state.config.value.balancers[name]?.type;
-    if (type !== "nginx" && type !== "haproxy") return [];
     // HAProxy drains through its runtime API if it has one, but may reload for a node that returns at another address.
     const reloading = proxies.filter(({ health }) => mayMove || health?.leaving === undefined);
     const limitMs = Math.min(
@@ -73,10 +72,13 @@ export function drainWarnings(cluster: string, drainTimeoutMs: number, context: 
       ),
     );
     if (limitMs >= drainTimeoutMs) return [];
-    const [directive, alternative] =
-      type === "nginx"
-        ? ["worker_shutdown_timeout", ", and give Redis and TCP clusters a separate nginx"]
-        : ["hard-stop-after", ""];
+    // A template can write the configuration of either proxy.
+    const isHaproxy = type === "haproxy" || config.includes("hard-stop-after");
+    const directive = isHaproxy ? "hard-stop-after" : "worker_shutdown_timeout";
+    const alternative =
+      /^stream \{/m.test(config) && /^http \{/m.test(config)
+        ? " (which also keeps TCP clients on a failed node that long), or give Redis and TCP clusters a separate nginx"
+        : "";
     return `Load balancer "${name}" closes open connections ${formatDuration(limitMs)} after a reload, so longer requests can fail. Raise its ${directive} to the drain timeout of ${formatDuration(drainTimeoutMs)}${alternative}`;
   });
   const ofAgents = agentsWithClients(cluster, context)
