@@ -75,8 +75,10 @@ balancers:
     "the files are written",
   );
   for (const proxy of [nginx, envoy, haproxy]) atEnd(t, (await proxy.start(tier)).stop);
-  for (const path of ["template", "mixed"].map((name) => join(tier.folder, name)))
-    atEnd(t, (await startNginx({ file: `${path}.conf`, pidFile: `${path}.pid` })).stop);
+  for (const path of ["template", "mixed"].map((name) => join(tier.folder, name))) {
+    const server = await startNginx({ file: `${path}.conf`, pidFile: `${path}.pid` });
+    atEnd(t, () => server.stop());
+  }
   await succeed(tier, "wait", "balancers", "--timeout", "1m");
   const resolver = new Resolver();
   resolver.setServers([`127.0.0.1:${dns}`]);
