@@ -93,6 +93,11 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
     tls,
   );
   closers.add(() => clients.close());
+  // With etcd, there are no Raft streams that would present a new certificate to the other coordinators.
+  if (tls !== null && config.store !== null) {
+    const others = () => log.status().members.flatMap(({ id }) => (id === config.id ? [] : [id]));
+    closers.add(tls.onChange(() => void clients.presentCertificate(others())));
+  }
   const sessions = new Sessions({ state: replica.state, clock });
   const rateLimiter = new CallerRateLimiter(clock);
   const notes = new AuditNotes({ replica, id: config.id, clock, logger: logger.child("access") });

@@ -10,6 +10,7 @@ export type TierCalls = ServiceClient<typeof TierService> &
 
 /** How long the calls on a connection with an outdated certificate may continue. */
 const RETIRED_GRACE_MS = 600_000;
+const PRESENT_TIMEOUT_MS = 10_000;
 
 /** gRPC clients for the other coordinators: one connection each, opened on first use. */
 export class MemberClients {
@@ -37,6 +38,18 @@ export class MemberClients {
   /** The client for an address. Unlike `to`, it accepts any coordinator there. */
   at(address: string): TierCalls {
     return this.#ensureClient(address, null);
+  }
+
+  /**
+   * Connects to each member, which then sees this coordinator's new certificate and replaces its own connections before
+   * the old one expires. Never rejects.
+   */
+  async presentCertificate(ids: readonly string[]): Promise<void> {
+    // Existing clients are marked as outdated by another listener of the same change.
+    await Promise.resolve();
+    await Promise.allSettled(
+      ids.map(async (id) => this.to(id).challenge({}, { timeoutMs: PRESENT_TIMEOUT_MS })),
+    );
   }
 
   #ensureClient(address: string, member: string | null): TierCalls {

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { readFileConfig } from "../../common/config/load.js";
 import { atEnd } from "../support/at-end.js";
 import { eventually, startCoordinatorTier, withEtcd } from "../support/coordinator-tier.js";
 import type { CoordinatorTier, TierProcess } from "../support/coordinator-tier.js";
@@ -9,6 +10,7 @@ import { longTest } from "../support/effort.js";
 import { EtcdTier } from "../support/etcd-tier.js";
 import { olderPrograms } from "../support/older-programs.js";
 import { runProgram } from "../support/program.js";
+import { createTlsTier } from "../support/tls.js";
 
 const YAML = "clusters: {web: {type: tcp}}";
 
@@ -35,6 +37,31 @@ longTest(
     for (const member of tier.members) member.launch();
 
     assert.equal(await nodesOf(tier), "web/10.0.0.1:80\nweb/10.0.0.2:80\n");
+  },
+);
+
+longTest(
+  "a follower moves its votes to a new connection when the leader has a new certificate",
+  async (t) => {
+    const tls = await createTlsTier();
+    atEnd(t, () => tls.remove());
+    const tier = await startCoordinatorTier(t, await withEtcd(t, { size: 2, yaml: YAML, tls }, 1));
+    await tier.settled();
+    const leader = await tier.leader();
+    await leader.program().event(({ event }) => event === "tier.member_reports");
+    const files = readFileConfig(leader.file).coordinator.tls;
+    assert.ok(files);
+
+    await tls.replace(files, { role: "member", name: leader.id, cluster: "test" });
+
+    await eventually("the follower reconnects", async () =>
+      /tls\.reloaded.*tier\.member_reports/.test(
+        leader
+          .program()
+          .events.map(({ event }) => event)
+          .join(),
+      ),
+    );
   },
 );
 
