@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { appendFileSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -6,7 +7,7 @@ import type { TestContext } from "node:test";
 import { silentLogger } from "../../common/logging/logger.js";
 import { DAY_MS } from "../../common/text/duration.js";
 import { authorityFiles, leafFiles } from "../../common/tls/files.js";
-import { createAuthority } from "../../common/tls/issue.js";
+import { createAuthority, issueCertificate } from "../../common/tls/issue.js";
 import { needsOperator, readTlsMaterial } from "../../common/tls/material.js";
 import { isExpiryNear } from "../../common/tls/renewal.js";
 import { replaceKeyPairFiles } from "../../common/tls/replace-pair.js";
@@ -33,7 +34,6 @@ async function setUp(t: TestContext, { lifetime = "397d", isShared = false } = {
     ca,
     tls,
     duckctl,
-    renew,
     stored,
     admin: () => readTlsMaterial({ ca: ca.cert, ...leafFiles(dir, { role: "client", name: "admin" }) }, {}),
     pollAt: async (days: number, fileProblem: string | null = null) => {
@@ -134,12 +134,27 @@ test("a certificate from a clock that was ahead is replaced, and a clock in the 
   assert.equal((await pollAt(-1_000)).cert, cert);
 });
 
-test("a certificate from a third party's CA is left alone", async (t) => {
-  const { renew, stored } = await setUp(t);
-  const material = await stored();
-  const foreign = { ...material, own: { ...material.own, issuer: "Example Corp", notAfterMs: START_MS } };
+test("a certificate from a third party's CA is renewed only with that CA's key, and only in memory", async (t) => {
+  const { pollAt, stored, ca, tls } = await setUp(t);
+  const { identity } = await stored();
+  const unrelatedKey = readFileSync(ca.key);
+  const request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -days 3650 -subj /CN=ours";
+  execFileSync("openssl", [...request.split(" "), "-keyout", ca.key, "-out", ca.cert], { stdio: "ignore" });
+  const ours = { cert: readFileSync(ca.cert, "utf8"), key: readFileSync(ca.key, "utf8") };
+  const pair = await issueCertificate(ours, { identity, hosts: [], wallMs: Date.now() });
+  await replaceKeyPairFiles(tls, pair);
+  const day = (Date.now() - START_MS) / DAY_MS + 300;
 
-  assert.equal(await renew(foreign, null), foreign);
+  writeFileSync(ca.key, unrelatedKey);
+  const unchanged = await pollAt(day);
+  assert.deepEqual([unchanged.cert, unchanged.renewal], [pair.cert, undefined]);
+
+  writeFileSync(ca.key, ours.key);
+  const renewed = await pollAt(day);
+  assert.notEqual(renewed.cert, pair.cert);
+  assert.equal((await stored()).cert, pair.cert);
+  rmSync(ca.key);
+  assert.equal((await pollAt(day + 1)).cert, renewed.cert);
 });
 
 test("the files are usable after a replacement that was interrupted, or ran twice concurrently", async (t) => {

@@ -9,8 +9,8 @@ import type { Clock } from "../../common/async/clock.js";
 import type { CoordinatorConfig, TlsConfig } from "../../common/config/model.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
-import { installationOfCa, signingAuthority } from "../../common/tls/authority.js";
-import { describeCertificate, isSignedBy, validityAt } from "../../common/tls/certificate.js";
+import { installationOfCa, isKeyOf, signingAuthority } from "../../common/tls/authority.js";
+import { describeCertificate, isSelfSigned, isSignedBy, validityAt } from "../../common/tls/certificate.js";
 import { leafFiles, readPem } from "../../common/tls/files.js";
 import type { PairFiles } from "../../common/tls/files.js";
 import { isInlinePem, readTlsMaterial, tlsFileLabel } from "../../common/tls/material.js";
@@ -61,9 +61,9 @@ class Renewer {
   }
 
   async materialFor(stored: TlsMaterial, fileProblem: string | null): Promise<TlsMaterial> {
-    if (!isOurs(stored)) return stored;
     const { tls, logger, needsFile, isReadOnly = false } = this.#settings;
     let current = this.#newestOf(stored);
+    if (current === stored && !(await this.#isRenewable(stored))) return stored;
     let problem = fileProblem === null ? null : `${fileProblem}; the coordinator would not start again`;
     try {
       // Loading blocks the event loop, so it happens at the start and not at the first renewal.
@@ -72,7 +72,8 @@ class Renewer {
         current = await this.#issue(current);
         this.#renewed = { replaces: stored.cert, material: current };
       }
-      if (current !== stored && problem === null && !isReadOnly) {
+      // Other tools may manage and use the files from a third party's CA.
+      if (current !== stored && isOurs(stored) && problem === null && !isReadOnly) {
         if (await mayReplace(tls)) await replaceKeyPairFiles(tls, current, stored.cert);
         else if (needsFile)
           problem = `Cannot write "${tls.cert}", which sentinel, http_tls or store uses too`;
@@ -85,6 +86,21 @@ class Renewer {
       logger.warn("tls.renewal_failed", { message: problem });
     this.#lastProblem = problem;
     return { ...current, renewal: { problem } };
+  }
+
+  /** A third party's CA qualifies if `ca_key` is its key. It must be a root, because no chain is issued. */
+  async #isRenewable(stored: TlsMaterial): Promise<boolean> {
+    if (isOurs(stored)) return true;
+    const { caKey, needsFile } = this.#settings;
+    const key = await readPem(caKey).catch(() => null);
+    if (key === null || needsFile) return false;
+    const signers = stored.authorities.filter(
+      (each) =>
+        isKeyOf(each, key) &&
+        isSelfSigned(each) &&
+        each.x509.publicKey.asymmetricKeyDetails?.namedCurve === "prime256v1",
+    );
+    return isSignedBy(stored.own, signers);
   }
 
   #newestOf(stored: TlsMaterial): TlsMaterial {
