@@ -111,15 +111,21 @@ test("three coordinators run through three expiries and a CA replacement without
     "tls.ends_soon",
     "tls.renewal_failed",
   ];
-  const lines = [
-    ...hosts.flatMap((host) => host.log("coordinator", ...alarms)),
-    ...first.log("agent", "stream.ended"),
-  ];
+  const isDuringTraffic = ({ time = "" }) => Date.parse(time) >= startedMs;
+  const logged = (...events: string[]) =>
+    hosts.flatMap((host) => host.log("coordinator", ...events)).filter(isDuringTraffic);
   // A late keepalive measures the machine's load. An outdated certificate closes the connection instead.
+  const isStall = ({ problem = "" }) => problem.includes("keepalive");
+  const stalls = logged("raft.peer_unreachable").filter(isStall);
+  const isNearStall = ({ time = "" }) =>
+    stalls.some((stall) => Math.abs(Date.parse(time) - Date.parse(stall["time"] ?? "")) < 5_000);
+  t.diagnostic(`late keepalives: ${stalls.length}`);
   assert.deepEqual(
-    lines.filter(
-      ({ time = "", problem = "" }) => Date.parse(time) >= startedMs && !problem.includes("keepalive"),
-    ),
+    [
+      ...logged(...alarms).filter((line) => !isStall(line)),
+      ...logged("raft.leadership", "tier.report_failed").filter((line) => !isNearStall(line)),
+      ...first.log("agent", "stream.ended").filter(isDuringTraffic),
+    ],
     [],
   );
   assert.match((await joinAgent("absent")).out, /has already joined/);
