@@ -5,10 +5,10 @@ import type { Clock } from "../../common/async/clock.js";
 import { bindService } from "../../common/grpc/service.js";
 import type { BoundService } from "../../common/grpc/service.js";
 import type { CertificateSummary } from "../../common/grpc/tls-listener.js";
-import { createTokenCommand, verifyJoinToken } from "../../common/auth/join-token.js";
+import { createTokenCommand, trustsPinnedCa, verifyJoinToken } from "../../common/auth/join-token.js";
 import type { JoinToken } from "../../common/auth/join-token.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
-import { isSelfSigned, parseCertificates, validityAt } from "../../common/tls/certificate.js";
+import { isSelfSigned, parseCertificates, publicPem, validityAt } from "../../common/tls/certificate.js";
 import { identityUri, isTlsName } from "../../common/tls/identity.js";
 import type { TlsIdentity } from "../../common/tls/identity.js";
 import { SELF_SIGNED_LIFETIME_MS } from "../../common/tls/renewal.js";
@@ -73,7 +73,7 @@ export function agentJoinService(options: AgentJoinServiceOptions): BoundService
       getTier: async (_request, { who }) => {
         rateLimiter.chargeRequest(who);
         const { material } = requireTls(tls);
-        return { tier: material.identity.cluster, authorities: material.ca };
+        return { tier: material.identity.cluster, authorities: publicPem(material.ca) };
       },
 
       joinAgent: async ({ token: text, agentId, certificate: pem }, { who }) => {
@@ -82,6 +82,14 @@ export function agentJoinService(options: AgentJoinServiceOptions): BoundService
         let token: JoinToken;
         try {
           token = requireAgentToken(verifyJoinToken(text, replica.state.joinSecret, clock.wallMs()));
+          if (!trustsPinnedCa(tls, token.authority))
+            throw new ClusterduckError(
+              "NOT_ADMITTED",
+              "The join token is for a CA that this coordinator does not trust",
+              {
+                hint: `Create a new token: ${createTokenCommand(token)}`,
+              },
+            );
         } catch (thrown) {
           auditRefusal(who, messageOf(thrown));
           throw thrown;
@@ -90,7 +98,7 @@ export function agentJoinService(options: AgentJoinServiceOptions): BoundService
         const certificate = parseSelfSigned(pem, identity, clock.wallMs());
         await certify({ agentId, certificate, shown: { token: token.id } }, who);
         return {
-          authorities: material.ca,
+          authorities: publicPem(material.ca),
           addresses: [...agentAddresses(replica.state, options.ownAddress())],
         };
       },
@@ -106,7 +114,7 @@ export function agentJoinService(options: AgentJoinServiceOptions): BoundService
             who,
           );
         }
-        return { authorities: material.ca, clusterId: replica.state.clusterId };
+        return { authorities: publicPem(material.ca), clusterId: replica.state.clusterId };
       },
     },
     "anybody",

@@ -6,6 +6,7 @@ import { bindService } from "../../common/grpc/service.js";
 import type { BoundService } from "../../common/grpc/service.js";
 import { verifyJoinToken } from "../../common/auth/join-token.js";
 import type { JoinToken } from "../../common/auth/join-token.js";
+import { publicPem } from "../../common/tls/certificate.js";
 import { readPem } from "../../common/tls/files.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { EnrollService } from "../../proto/gen/clusterduck/v1/enroll_pb.js";
@@ -40,7 +41,7 @@ export function enrollService(options: EnrollOptions): BoundService {
     {
       getAuthorities: async (_request, { who }) => {
         rateLimiter.chargeRequest(who);
-        return { authorities: tls.material.ca };
+        return { authorities: publicPem(tls.material.ca) };
       },
 
       enroll: async (request, context) => {
@@ -61,11 +62,11 @@ export function enrollService(options: EnrollOptions): BoundService {
             why: `received the CA key for token ${token.id}`,
             isRefused: false,
           });
-          const { identity, ca: authorities } = tls.material;
+          const { identity, ca } = tls.material;
           return {
             joined,
             tier: identity.cluster,
-            authorities,
+            authorities: publicPem(ca),
             authorityKey,
             now: timestampFromMs(tls.wallMs()),
           };
