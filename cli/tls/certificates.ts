@@ -12,6 +12,7 @@ import {
   readCertificateFile,
   replaceFile,
   withLoopback,
+  writeForCaOwner,
 } from "../../common/tls/files.js";
 import type { CertificateFile, PairFiles, SigningCa } from "../../common/tls/files.js";
 import { describeIdentity } from "../../common/tls/identity.js";
@@ -115,15 +116,16 @@ export async function issueOne(
     wallMs: io.nowMs(),
     ...(options.lifetime === undefined ? {} : { lifetimeMs: options.lifetime }),
   });
-  if (options.replace === true) await replaceKeyPairFiles(files, pair);
-  else {
-    await createKeyPairFiles(
-      files,
-      pair,
-      `a certificate for ${describeIdentity(holder)}`,
-      `duckctl tls renew ${files.cert}, or --replace`,
-    );
-  }
+  await writeForCaOwner({ role: holder.role, files, caKey: authorityFiles(options.dir).key }, () =>
+    options.replace === true
+      ? replaceKeyPairFiles(files, pair)
+      : createKeyPairFiles(
+          files,
+          pair,
+          `a certificate for ${describeIdentity(holder)}`,
+          `duckctl tls renew ${files.cert}, or --replace`,
+        ),
+  );
   printCertificates(io, options.output, [await readCertificateFile(files.cert)]);
   if (options.output === "table" || options.output === "wide")
     io.err(
@@ -144,7 +146,7 @@ export async function renewCertificates(
   const stored = await readAuthority(files);
   const authority =
     options.authority === true ? { ...stored, ...(await renewAuthority(stored, { wallMs })) } : stored;
-  const renewed: { readonly files: PairFiles; readonly pair: KeyPair }[] = [];
+  const renewed: { readonly role: TlsRole; readonly files: PairFiles; readonly pair: KeyPair }[] = [];
   const selected =
     paths.length > 0
       ? await Promise.all(paths.map((file) => readCertificateFile(file)))
@@ -158,22 +160,20 @@ export async function renewCertificates(
       wallMs,
       ...(options.lifetime === undefined ? {} : { lifetimeMs: options.lifetime }),
     });
-    renewed.push({ files: await pairFilesOf(found.file, identity), pair });
+    renewed.push({ role: identity.role, files: await pairFilesOf(found.file, identity), pair });
   }
-  for (const each of renewed) await replaceKeyPairFiles(each.files, each.pair);
+  for (const each of renewed)
+    await writeForCaOwner({ ...each, caKey: files.key }, () => replaceKeyPairFiles(each.files, each.pair));
+  const written = renewed.map((each) => each.files.cert);
   if (options.authority === true) {
     await replaceFile(files.cert, authority.cert, 0o644);
-    renewed.unshift({ files, pair: authority });
+    written.unshift(files.cert);
   }
-  if (renewed.length === 0) {
+  if (written.length === 0) {
     io.err("No certificate expires soon; use --all to renew them anyway\n");
     return;
   }
-  printCertificates(
-    io,
-    options.output,
-    await Promise.all(renewed.map(({ files: { cert } }) => readCertificateFile(cert))),
-  );
+  printCertificates(io, options.output, await Promise.all(written.map((cert) => readCertificateFile(cert))));
   io.err("Copy the new files to the hosts that use them; running programs reload them automatically\n");
 }
 

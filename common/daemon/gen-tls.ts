@@ -4,7 +4,7 @@ import { CONFIG_DEFAULTS } from "../config/defaults.js";
 import { readFileConfig } from "../config/load.js";
 import type { FileConfig, TlsConfig } from "../config/model.js";
 import { ClusterduckError } from "../errors.js";
-import { createKeyPairFiles, defaultHosts, readAuthority, readPem } from "../tls/files.js";
+import { createKeyPairFiles, defaultHosts, readAuthority, readPem, writeForCaOwner } from "../tls/files.js";
 import { describeIdentity } from "../tls/identity.js";
 import type { TlsRole } from "../tls/identity.js";
 import { isInlinePem } from "../tls/material.js";
@@ -23,6 +23,8 @@ export function addGenTlsCommand(
       readonly id: string;
       readonly tls: TlsConfig | null;
       readonly caKey?: string | null;
+      /** Hosts that the certificate needs in addition to the default ones. */
+      readonly hosts?: readonly string[];
     };
   },
 ): void {
@@ -31,7 +33,7 @@ export function addGenTlsCommand(
       "create certificates at the configured paths, or next to the configuration file; never overwrites",
     )
     .action(async ({ config: file }: CommonFlags) => {
-      const { id, tls: configured, caKey: configuredKey } = options.settings(readFileConfig(file));
+      const { id, tls: configured, caKey: configuredKey, hosts } = options.settings(readFileConfig(file));
       const tls = configured ?? defaultFiles(file, options.role);
       if (isInlinePem(tls.ca) || isInlinePem(tls.cert)) {
         throw new ClusterduckError(
@@ -40,7 +42,7 @@ export function addGenTlsCommand(
         );
       }
       const caKey = configuredKey ?? `${tls.ca}.key`;
-      await createCertificate({ ...tls, caKey }, { role: options.role, name: id });
+      await createCertificate({ ...tls, caKey }, { role: options.role, name: id }, hosts);
       io.out([tls.ca, tls.cert, tls.key].map((each) => `${each}\n`).join(""));
       if (options.role === "member") await createAdminCert(io, file, { ca: tls.ca, caKey });
       if (configured === null) {
@@ -79,6 +81,7 @@ async function createAdminCert(
 async function createCertificate(
   tls: TlsConfig & { readonly caKey: string },
   subject: { readonly role: TlsRole; readonly name: string },
+  hosts: readonly string[] = [],
 ): Promise<void> {
   // Imported lazily, because a running daemon rarely needs it.
   const { createAuthority, issueCertificate } = await import("../tls/issue.js");
@@ -95,11 +98,17 @@ async function createCertificate(
   }
   const authority = await readAuthority(files);
   const identity = { ...subject, cluster: authority.cluster };
-  const pair = await issueCertificate(authority, { identity, hosts: defaultHosts(subject), wallMs });
-  await createKeyPairFiles(
-    tls,
-    pair,
-    `a certificate for ${describeIdentity(subject)}`,
-    "To replace the certificate, remove both files first; running programs reload them automatically",
+  const pair = await issueCertificate(authority, {
+    identity,
+    hosts: [...defaultHosts(subject), ...hosts],
+    wallMs,
+  });
+  await writeForCaOwner({ role: subject.role, files: tls, caKey: tls.caKey }, () =>
+    createKeyPairFiles(
+      tls,
+      pair,
+      `a certificate for ${describeIdentity(subject)}`,
+      "To replace the certificate, remove both files first; running programs reload them automatically",
+    ),
   );
 }

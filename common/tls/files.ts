@@ -1,6 +1,19 @@
 import { randomUUID } from "node:crypto";
+import { existsSync } from "node:fs";
 import type { Stats } from "node:fs";
-import { chmod, chown, link, mkdir, open, readFile, readdir, rename, rm, stat } from "node:fs/promises";
+import {
+  chmod,
+  chown,
+  lchown,
+  link,
+  mkdir,
+  open,
+  readFile,
+  readdir,
+  rename,
+  rm,
+  stat,
+} from "node:fs/promises";
 import { hostname } from "node:os";
 import { dirname, join } from "node:path";
 import { ClusterduckError, messageOf } from "../errors.js";
@@ -73,6 +86,21 @@ export async function replaceFile(file: string, text: string, mode: number): Pro
     }
     await rename(temporary, file);
   });
+}
+
+/**
+ * Runs `write`. If root creates a coordinator's files, they get the owner of the CA key, because the service runs as
+ * that user and must read them.
+ */
+export async function writeForCaOwner(
+  { role, files, caKey }: { readonly role: TlsRole; readonly files: PairFiles; readonly caKey: string },
+  write: () => Promise<void>,
+): Promise<void> {
+  const created = [files.key, files.cert].filter((file) => !existsSync(file));
+  await write();
+  if (role !== "member" || process.getuid?.() !== 0) return;
+  const { uid, gid } = await stat(caKey);
+  for (const file of created) await lchown(file, uid, gid);
 }
 
 async function statOrNull(file: string): Promise<Stats | null> {

@@ -3,6 +3,7 @@ import { Option } from "commander";
 import { assertNoNewConflicts, sharedAddressWarnings } from "../../common/config/balancer-conflicts.js";
 import type { DaemonProgram, RunRequest } from "../../common/daemon/command-line.js";
 import { addGenTlsCommand } from "../../common/daemon/gen-tls.js";
+import { parseAddress } from "../../common/model/address.js";
 import { counted } from "../../common/text/plural.js";
 import { addMaintenanceCommands } from "../offline/maintenance-commands.js";
 import { addStatusCommand } from "../offline/status-command.js";
@@ -46,7 +47,13 @@ export const coordinatorDaemon: DaemonProgram = {
     addGenTlsCommand(context, {
       role: "member",
       section: "coordinator",
-      settings: ({ coordinator }) => coordinator,
+      settings: ({ coordinator }) => ({
+        ...coordinator,
+        hosts: [coordinator.advertise, coordinator.raft.advertise].flatMap((text) => {
+          const address = text === null ? null : parseAddress(text);
+          return address?.kind === "tcp" ? [address.host] : [];
+        }),
+      }),
     });
   },
 };
