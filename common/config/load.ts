@@ -90,7 +90,10 @@ export function parseConfigText(text: string, fileName: string, env: Environment
     const config = isObject(data) ? validate(source, data, collector, fileName, env) : undefined;
     if (collector.problems.length === 0 && config !== undefined)
       return {
-        ...withSecretValues(config, secretVariableValues(yaml, env)),
+        ...withSecretValues(
+          config,
+          new Set([...secretVariableValues(yaml, env), ...source.secretAttributes]),
+        ),
         ...(collector.warnings.length > 0 && { warnings: collector.warnings.sort(byPosition) }),
       };
   } catch (thrown) {

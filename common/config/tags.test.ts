@@ -108,7 +108,12 @@ test("a tag with a secret is refused without showing the secret, and an attribut
 
 test("a secret variable is refused in a tag, and causes a warning in an attribute that is published", () => {
   const parse = (yaml: string) =>
-    parseConfigText(yaml, "a.yaml", { DB_PASSWORD: "hunter2", RACK: "r1", PIN_SECRET: "12" });
+    parseConfigText(yaml, "a.yaml", {
+      DB_PASSWORD: "hunter2",
+      RACK: "r1",
+      SECRET_NAME: "db",
+      PIN_SECRET: "12",
+    });
   const tags = 'tags: ["db=${DB_PASSWORD}"]';
   for (const yaml of [
     `web: {type: tcp, ${tags}}`,
@@ -119,18 +124,20 @@ test("a secret variable is refused in a tag, and causes a warning in an attribut
   ])
     assert.throws(() => parse(yaml), /tags\[0\].*uses the secret \$\{DB_PASSWORD\}/, yaml);
 
-  const { warnings = [] } = parse(`clusters:
+  const { warnings = [], secretValues = [] } = parse(`clusters:
   web:
     type: tcp
     tags: ["\${RACK}"]
     nodes:
       - addr: a:1
         login: \${PIN_SECRET}
+        store: \${SECRET_NAME}
         hidden: \${DB_PASSWORD}
         login_secret: \${PIN_SECRET}
         rack: \${RACK}`);
   assert.deepEqual(
     warnings.filter(({ message }) => message.includes("publishes")).map(({ path }) => path),
-    ["clusters.web.nodes[0].login"],
+    ["clusters.web.nodes[0].store"],
   );
+  assert.ok(secretValues.some((each) => each.startsWith("login=")));
 });

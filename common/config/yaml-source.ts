@@ -1,7 +1,7 @@
 import { isAlias, isMap, isScalar, isSeq } from "yaml";
 import type { Document, Node, Scalar, YAMLMap } from "yaml";
 import { messageOf } from "../errors.js";
-import { secretVariableValues } from "./secret-variables.js";
+import { attributeEntry, isDistinctive, secretsUsedIn } from "./secret-variables.js";
 import { isExtensionKey, isObject } from "./preprocess.js";
 import { CONFIG_LIMITS } from "./defaults.js";
 import { isCommandPath, expandVariables, publishedKindOf } from "./expand.js";
@@ -35,6 +35,8 @@ export class YamlSource {
   readonly data: JsonValue | undefined;
   /** The top-level `x-` keys that define anchors. */
   readonly anchorKeys: ReadonlySet<string> = new Set();
+  /** The `attributeEntry` of each node attribute with a secret variable that is not distinctive. */
+  readonly secretAttributes = new Set<string>();
   readonly #env: Environment;
   readonly #problems: YamlProblems;
   /** Variables under an `x-` key matter only if the key is a cluster: an alias expands them where it is used. */
@@ -162,13 +164,16 @@ export class YamlSource {
       this.#problems.secretValues.add(used);
       secrets.push(name);
     });
+    const kind = publishedKindOf(path);
+    const key = String(path.at(-1));
+    const tracked = kind === "attribute" ? secretsUsedIn(value, this.#env, key) : [];
+    if (tracked.some((each) => !isDistinctive(each.value)))
+      this.secretAttributes.add(attributeEntry(key, text));
     if (secrets[0] !== undefined && !isExtensionKey(String(path[0]))) {
-      const kind = publishedKindOf(path);
       const problem = `uses the secret \${${secrets[0]}}, and service discovery publishes this ${kind}`;
       if (kind === "tag") return this.#reject(node, path, `${problem}: remove it`);
       // Not an error, because templates and triggers may need the attribute.
-      const isTracked = secretVariableValues(value, this.#env).length > 0;
-      if (kind === "attribute" && !isTracked && !isSecretAttribute(String(path.at(-1)), text))
+      if (kind === "attribute" && tracked.length === 0 && !isSecretAttribute(key, text))
         this.#problems.warn(path, `${problem}: add "secret" to the attribute's name to keep it private`);
     }
     for (const problem of problems) {

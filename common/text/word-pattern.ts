@@ -1,5 +1,5 @@
 /** The source of a regular expression that matches any of `texts` literally, the longest first. */
-export function anyOfPattern(texts: Iterable<string>): string {
+function anyOfPattern(texts: Iterable<string>): string {
   const escaped = [...texts]
     .sort((left, right) => right.length - left.length)
     .map((text) => text.replaceAll(/[\\^$.*+?()[\]{}|]/g, "\\$&"));

@@ -76,7 +76,7 @@ export type ControlContext = {
   readonly tierControl: TierControl;
   /** Since when no leader has confirmed the state, or null if the state is current. Absent if that is not tracked. */
   readonly unconfirmedSinceMs?: () => number | null;
-  readonly secrets: Pick<KnownSecrets, "mask" | "variableValues">;
+  readonly secrets: Pick<KnownSecrets, "mask" | "hides" | "variableValues">;
   readonly sessions: Pick<Sessions, "createCode">;
   /** The most recent lines of this coordinator's process log. */
   readonly logTail: LogTail;

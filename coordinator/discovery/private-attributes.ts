@@ -1,5 +1,5 @@
 import type { Environment } from "../../common/config/expand.js";
-import { secretVariableValues } from "../../common/config/secret-variables.js";
+import { attributeEntry, isDistinctive, secretVariableValues } from "../../common/config/secret-variables.js";
 import type { FormerConfig, NodeRecord } from "../state/model.js";
 
 const cache = new WeakMap<FormerConfig, readonly string[]>();
@@ -17,11 +17,15 @@ export function secretValuesOf(config: FormerConfig, env: Environment): readonly
   return values;
 }
 
-/** A node without the attributes that contain one of `values`, or one of its own secret values. */
+/** A node without the attributes that are secret according to `values`, or to its own secret values. */
 export function withoutSecretValues(node: NodeRecord, values: readonly string[] = []): NodeRecord {
   if (values.length === 0 && node.secretValues === undefined) return node;
   const secrets = values.concat(node.secretValues ?? []);
   const all = Object.entries(node.attributes);
-  const kept = all.filter(([, value]) => !secrets.some((secret) => String(value).includes(secret)));
+  const kept = all.filter(
+    ([name, value]) =>
+      !secrets.includes(attributeEntry(name, value)) &&
+      !secrets.some((secret) => String(value).includes(secret) && isDistinctive(secret)),
+  );
   return kept.length === all.length ? node : { ...node, attributes: Object.fromEntries(kept) };
 }

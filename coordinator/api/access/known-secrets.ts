@@ -1,23 +1,27 @@
+import { isDeepStrictEqual } from "node:util";
+
 import { credentialsIn } from "../../../common/config/credentials.js";
 import type { Clock } from "../../../common/async/clock.js";
 import type { Environment } from "../../../common/config/expand.js";
 import { isSecretAttribute } from "../../../common/config/public-attributes.js";
-import { isMaskable } from "../../../common/config/secret-variables.js";
-import { tryOr } from "../../../common/errors.js";
+import { attributeEntry, isMaskable } from "../../../common/config/secret-variables.js";
 import type { NodeAttributes } from "../../../common/model/node.js";
-import { anyOfPattern, anyWordPattern } from "../../../common/text/word-pattern.js";
 import { secretValuesOf } from "../../discovery/private-attributes.js";
 import type { Replica } from "../../replica/replica.js";
 import type { StateView } from "../../state/model.js";
+import { formsOf, INFIX_LENGTH_MIN, SecretFinder } from "./secret-finder.js";
 
 export const SECRET_MASK = "(secret)";
 
 /** Old events, logs and diffs can quote a secret that was replaced, so this many of those stay masked. */
 const RETIRED_MAX = 1_000;
-/** A shorter secret is masked only as a whole word. */
-const DISTINCT_LENGTH_MIN = 8;
 /** Left as they are, even if a password is "secret". */
 const PLACEHOLDERS = [SECRET_MASK, "masked-secret-"];
+/** Popular passwords that also occur in messages and proxy files. Masking them there would reveal them. */
+const COMMON_WORDS =
+  "admin backend backup check clusterduck default duck envoy guest haproxy health healthy http local localhost master nginx node pass password primary prod production proxy redis replica root secret sentinel server staging stats status test token user valkey";
+/** Limits the memory of the verdicts on attributes. */
+const VERDICTS_MAX = 100_000;
 
 /** The credentials in the replicated state, for masking them wherever a proxy, a command or a template repeats them. */
 export class KnownSecrets {
@@ -27,7 +31,14 @@ export class KnownSecrets {
   readonly #found = new WeakMap<object, readonly string[]>();
   #index = -1;
   #values: ReadonlySet<string> = new Set();
-  #pattern: RegExp | null = null;
+  /** What `#values` and `#public` were computed from. */
+  #sources: readonly unknown[] = [];
+  #finder = new SecretFinder();
+  /** The secrets that are part of a name, an address or a common word, which every caller knows. */
+  #public: ReadonlySet<string> = new Set();
+  /** By attribute name and value. */
+  readonly #verdicts = new Map<string, Map<NodeAttributes[string], boolean>>();
+  #verdictCount = 0;
 
   constructor(state: StateView, env: Environment) {
     this.#state = state;
@@ -42,8 +53,25 @@ export class KnownSecrets {
   mask(text: string): string {
     this.#update();
     if (this.#values.size === 0) return text;
-    this.#pattern ??= patternOf(this.#values);
-    return text.replaceAll(this.#pattern, (found) => (PLACEHOLDERS.includes(found) ? found : SECRET_MASK));
+    return this.#finder.replace(text, (found) => (this.#public.has(found) ? found : SECRET_MASK));
+  }
+
+  /** Whether only admins may read this attribute or label. */
+  hides(name: string, value: NodeAttributes[string]): boolean {
+    if (typeof value === "boolean") return false;
+    this.#update();
+    const known = this.#verdicts.get(name)?.get(value);
+    if (known !== undefined) return known;
+    const isHidden =
+      this.#values.has(attributeEntry(name, value)) ||
+      this.mask(String(value)) !== String(value) ||
+      (!isPlainAttribute(name, value) && isSecretAttribute(name, value));
+    if (++this.#verdictCount % VERDICTS_MAX === 0) this.#verdicts.clear();
+    this.#verdicts.set(
+      name,
+      (this.#verdicts.get(name) ?? new Map<typeof value, boolean>()).set(value, isHidden),
+    );
+    return isHidden;
   }
 
   /** Learns each secret before it is replaced, even if no caller reads meanwhile. Returns a function that stops. */
@@ -67,22 +95,58 @@ export class KnownSecrets {
   }
 
   #update(): void {
-    const { index, config, formerConfigs, nodes } = this.#state;
+    const { index, config, formerConfigs, nodes, agents } = this.#state;
     if (index === this.#index) return;
     this.#index = index;
+    // Most log entries change only the health of nodes.
+    const sources: unknown[] = [config, ...agents.keys()];
+    for (const { addr, attributes, secretValues } of nodes.values())
+      sources.push(addr, attributes, secretValues);
+    if (sources.length === this.#sources.length && sources.every((each, at) => each === this.#sources[at]))
+      return;
+    this.#sources = sources;
     const current = new Set([
       ...this.#cached(config.value, credentialsIn),
       ...[config, ...formerConfigs].flatMap((each) => secretValuesOf(each, this.#env)),
     ]);
     for (const { attributes, secretValues = [] } of nodes.values())
       for (const value of this.#cached(attributes, attributeSecrets).concat(secretValues)) current.add(value);
-    // Every caller knows these words, so masking one would reveal that it is a password.
-    for (const { name, type } of Object.values(config.value.clusters))
-      for (const word of [name, type]) current.delete(word);
-    if ([...current].every((value) => this.#values.has(value))) return;
-    const retired = [...this.#values].filter((value) => !current.has(value)).slice(-RETIRED_MAX);
-    this.#values = new Set([...retired, ...current]);
-    this.#pattern = null;
+    const hasNew = this.#learn(current);
+    const before = this.#public;
+    this.#public = this.#findPublic();
+    if (hasNew || !isDeepStrictEqual(before, this.#public)) this.#verdicts.clear();
+  }
+
+  /** Returns whether any of the secrets is new. */
+  #learn(current: ReadonlySet<string>): boolean {
+    const added = [...current].filter((value) => !this.#values.has(value));
+    if (added.length === 0) return false;
+    const retired = [...this.#values].filter((value) => !current.has(value));
+    // The finder cannot forget, so it is rebuilt once enough secrets are due.
+    const isRebuilt = retired.length > 2 * RETIRED_MAX;
+    this.#values = new Set([...(isRebuilt ? retired.slice(-RETIRED_MAX) : retired), ...current]);
+    if (isRebuilt) this.#finder = new SecretFinder();
+    for (const form of [...PLACEHOLDERS, ...(isRebuilt ? [...this.#values] : added).flatMap(formsOf)])
+      this.#finder.add(form);
+    return true;
+  }
+
+  #findPublic(): ReadonlySet<string> {
+    const { config, nodes, agents } = this.#state;
+    const { clusters, balancers } = config.value;
+    const names = [
+      COMMON_WORDS,
+      ...Object.keys(clusters),
+      ...Object.keys(balancers),
+      ...nodes.keys(),
+      ...agents.keys(),
+    ];
+    const found = new Set(PLACEHOLDERS);
+    this.#finder.replace(names.join("\n"), (secret) => {
+      found.add(secret);
+      return "";
+    });
+    return found;
   }
 
   #cached<Part extends object>(part: Part, find: (part: Part) => readonly string[]): readonly string[] {
@@ -92,30 +156,21 @@ export class KnownSecrets {
   }
 }
 
-/** A short value under a name such as `cookie` or `auth_mode` is an ordinary word in other text. */
 function attributeSecrets(attributes: NodeAttributes): readonly string[] {
-  const whole = Object.entries(attributes)
-    .filter(([name, value]) => String(value).length >= DISTINCT_LENGTH_MIN && isSecretAttribute(name, value))
-    .map(([, value]) => String(value));
-  return [...whole, ...credentialsIn(attributes)];
+  return Object.entries(attributes).flatMap(([name, value]) => {
+    if (isPlainAttribute(name, value)) return [];
+    // A short value under a name such as `cookie` or `auth_mode` is an ordinary word in other text.
+    const isWhole = String(value).length >= INFIX_LENGTH_MIN && isSecretAttribute(name, value);
+    return [...(isWhole ? [String(value)] : []), ...credentialsIn(value, name)];
+  });
 }
 
-function patternOf(secrets: ReadonlySet<string>): RegExp {
-  const forms = [...new Set([...secrets].flatMap(formsOf))];
-  const long = forms.filter(({ length }) => length >= DISTINCT_LENGTH_MIN);
-  const short = forms.filter(({ length }) => length < DISTINCT_LENGTH_MIN);
-  return new RegExp(`${anyOfPattern([...PLACEHOLDERS, ...long])}|${anyWordPattern(short)}`, "g");
-}
+const isPlainName = new Map<string, boolean>();
 
-/** How a secret appears in JSON, URLs and Base64, and in an error that quotes one word of it. */
-function formsOf(secret: string): readonly string[] {
-  // Keeps the pattern within the size that the engine can compile.
-  const pieces = secret.length > 2_048 ? (secret.match(/[^]{8,2048}/g) ?? []) : [secret];
-  return pieces.flatMap((text) => [
-    text,
-    JSON.stringify(text).slice(1, -1),
-    tryOr(() => encodeURIComponent(text), text),
-    Buffer.from(text).toString("base64"),
-    ...text.split(/[\s"'\\]/).filter(({ length }) => length >= DISTINCT_LENGTH_MIN),
-  ]);
+/** The fast path for most attributes: one word embeds no credential, so only its name can make it secret. */
+function isPlainAttribute(name: string, value: NodeAttributes[string]): boolean {
+  if (isPlainName.size >= VERDICTS_MAX) isPlainName.clear();
+  if (!isPlainName.has(name))
+    isPlainName.set(name, !isSecretAttribute(name, "x") && credentialsIn("x", name).length === 0);
+  return isPlainName.get(name) === true && /^[A-Za-z\d.-]*$/.test(String(value));
 }

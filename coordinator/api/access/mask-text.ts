@@ -2,11 +2,9 @@
 import type { DescField } from "@bufbuild/protobuf";
 
 import type { Grant } from "../../../common/auth/roles.js";
-import { maskEmbedded } from "../../../common/config/credentials.js";
-import { isSecretAttribute } from "../../../common/config/public-attributes.js";
+import { maskArguments, maskEmbedded } from "../../../common/config/credentials.js";
 import { maskLine } from "../../../common/config/secrets.js";
 import { ClusterduckError, tryOr } from "../../../common/errors.js";
-import { mapValues } from "../../../common/map-values.js";
 import type { NodeAttributes } from "../../../common/model/node.js";
 import type { ControlContext } from "../context.js";
 import { SECRET_MASK } from "./known-secrets.js";
@@ -14,7 +12,7 @@ import type { KnownSecrets } from "./known-secrets.js";
 import { otherClustersMask } from "./other-clusters.js";
 
 export type MaskContext = {
-  readonly secrets: Pick<KnownSecrets, "mask">;
+  readonly secrets: Pick<KnownSecrets, "mask" | "hides">;
   readonly replica: Pick<ControlContext["replica"], "state">;
 };
 
@@ -23,15 +21,16 @@ const TEXT_FIELD = /^(error|detail|message|cause|problem|warnings|lines)$/;
 /** The fields whose text can be about any cluster, unless their message belongs to one. */
 const SHARED_TEXT =
   /^(Balancer\.warnings|ProxyDelivery\.error|ProxyHealth\.(problem|unanswered)|Problem\.(message|hint|consequence)|Event\.(message|data)|GetStatusResponse\.headline|HostDrain\.reason)$/;
+/** These can name other clusters even if their message belongs to one. */
+const SHARED_FIELDS = ["Balancer.clusters", "Agent.proxies", "Run.outputTail"];
 
-const fieldNames = new Map<DescField, string>();
+/** @param isShared The field's message belongs to no single cluster. */
+export type FieldMask = (value: unknown, isShared: boolean) => unknown;
 
 /** The masks for one caller and one response. */
 export class TextMasks {
   readonly #grant: Grant;
   readonly #context: MaskContext;
-  /** By `name=value`. Thousands of nodes have the same attributes, and testing one is slow. */
-  readonly #isSecret = new Map<string, boolean>();
   #maskClusters: ((text: string) => string) | undefined;
 
   constructor(grant: Grant, context: MaskContext) {
@@ -39,47 +38,50 @@ export class TextMasks {
     this.#context = context;
   }
 
-  /** @param isShared The field's message belongs to no single cluster. */
-  apply(field: DescField, value: unknown, isShared: boolean): unknown {
-    if (value === "" || (typeof value !== "string" && typeof value !== "object")) return value;
-    let name = fieldNames.get(field);
-    if (name === undefined) fieldNames.set(field, (name = `${field.parent.name}.${field.localName}`));
+  maskOf(field: DescField): FieldMask {
+    const name = `${field.parent.name}.${field.localName}`;
     const { role, clusters } = this.#grant;
-    const masked = role === "admin" ? value : this.#withoutSecrets(name, field, value);
-    return clusters === null ? masked : this.#withoutOtherClusters(name, masked, clusters, isShared);
+    const mask = role === "admin" ? unchanged : this.#secretsMask(name, field);
+    if (clusters === null || !(SHARED_TEXT.test(name) || SHARED_FIELDS.includes(name))) return mask;
+    return (value, isShared) => this.#withoutOtherClusters(name, mask(value), clusters, isShared);
   }
 
-  #withoutSecrets(name: string, field: DescField, value: unknown): unknown {
+  #secretsMask(name: string, field: DescField): (value: unknown) => unknown {
     const { secrets } = this.#context;
+    const byValue = (text: string): string => secrets.mask(text);
     switch (name) {
       case "Problem.subject":
       case "CreateSignInCodeResponse.code":
-        return value;
+        return unchanged;
       case "Node.attributes":
       case "Agent.labels":
-        return mapValues(value as NodeAttributes, (each, key) => {
-          const pair = `${key}=${each}`;
-          const isSecret =
-            this.#isSecret.get(pair) ??
-            (isSecretAttribute(key, each) || secrets.mask(String(each)) !== String(each));
-          this.#isSecret.set(pair, isSecret);
-          return isSecret && typeof each !== "boolean" ? SECRET_MASK : each;
-        });
+        return (value) =>
+          mapChanged(value as NodeAttributes, (each, key) => (secrets.hides(key, each) ? SECRET_MASK : each));
       case "Balancer.config":
-        return secrets
-          .mask(value as string)
-          .split("\n")
-          .map(maskLine)
-          .join("\n");
-      // The placeholders of the first must stay intact, and tags with embedded credentials are refused.
+        return (value) =>
+          maskArguments(byValue(value as string))
+            .split("\n")
+            .map(maskLine)
+            .join("\n");
+      case "GetRenderedConfigResponse.text":
+      case "DiffHunk.lines":
+      case "Trigger.actions":
+      case "TriggerAction.does":
+        return (value) => mapTexts(value, "", (text) => maskArguments(maskEmbedded(byValue(text))));
+      // Its embedded credentials are placeholders already.
       case "GetConfigResponse.yaml":
+        return (value) => maskArguments(byValue(value as string));
+      // Tags with embedded credentials are refused.
       case "Node.tags":
       case "ClusterSummary.tags":
-        return mapTexts(value, "", (text) => secrets.mask(text));
+        return (value) => mapTexts(value, "", byValue);
       case "WatchLogResponse.line":
-        return maskLogLine(value as string, secrets);
+        return (value) => maskLogLine(value as string, secrets);
       default:
-        return maskFreeText(value, field.localName, secrets, field.proto.options?.debugRedact === true);
+        return freeTextMask(
+          secrets,
+          field.proto.options?.debugRedact === true || TEXT_FIELD.test(field.localName),
+        );
     }
   }
 
@@ -99,7 +101,7 @@ export class TextMasks {
       );
     }
     // A trigger's command gets the headline, which covers all clusters.
-    if (name !== "Run.outputTail" && !(isShared && SHARED_TEXT.test(name))) return value;
+    if (name !== "Run.outputTail" && !isShared) return value;
     const mask = (this.#maskClusters ??= otherClustersMask(config, visible));
     if (Array.isArray(value)) return (value as string[]).filter((text) => mask(text) === text);
     // The name of an agent or a host may contain that of a cluster.
@@ -112,7 +114,7 @@ export class TextMasks {
 /** Masks the values of a JSON log line, so that it stays valid JSON. */
 export function maskLogLine(line: string, secrets: MaskContext["secrets"]): string {
   const fields = tryOr<unknown>(() => JSON.parse(line), null);
-  return fields === null ? secrets.mask(line) : JSON.stringify(maskFreeText(fields, "", secrets, true));
+  return fields === null ? secrets.mask(line) : JSON.stringify(freeTextMask(secrets, true)(fields));
 }
 
 /** Errors that quote the request stay as they are, because masking them would confirm a guessed password. */
@@ -126,22 +128,41 @@ export function maskThrown(thrown: unknown, secrets: MaskContext["secrets"]): un
     : new ClusterduckError(code, message, hint === undefined ? {} : { hint });
 }
 
-function maskFreeText(
-  value: unknown,
-  name: string,
-  secrets: MaskContext["secrets"],
-  isAllText: boolean,
-): unknown {
-  return mapTexts(value, name, (text, key) =>
-    isAllText || /\s/.test(text) || TEXT_FIELD.test(name) || TEXT_FIELD.test(key)
-      ? maskEmbedded(secrets.mask(text))
-      : text,
-  );
+function freeTextMask(secrets: MaskContext["secrets"], isAllText: boolean): (value: unknown) => unknown {
+  // Thousands of nodes have the same cause.
+  const masked = new Map<string, string>();
+  const mask = (text: string, key: string): string => {
+    if (!isAllText && !/\s/.test(text) && (key === "" || !TEXT_FIELD.test(key))) return text;
+    let result = masked.get(text);
+    if (result === undefined) masked.set(text, (result = maskEmbedded(secrets.mask(text))));
+    return result;
+  };
+  return (value) => mapTexts(value, "", mask);
+}
+
+function unchanged(value: unknown): unknown {
+  return value;
+}
+
+/** Maps the values of a record, and copies it only if one changes. */
+function mapChanged<Value>(
+  record: Readonly<Record<string, Value>>,
+  map: (value: Value, key: string) => Value,
+) {
+  let result = record;
+  for (const key of Object.keys(record)) {
+    const value = map(record[key] as Value, key);
+    if (value !== record[key]) result = { ...result, [key]: value };
+  }
+  return result;
 }
 
 function mapTexts(value: unknown, key: string, map: (text: string, key: string) => string): unknown {
   if (typeof value === "string") return map(value, key);
-  if (Array.isArray(value)) return value.map((item) => mapTexts(item, key, map));
+  if (Array.isArray(value)) {
+    const items = value.map((item) => mapTexts(item, key, map));
+    return items.every((item, at) => item === value[at]) ? value : items;
+  }
   if (typeof value !== "object" || value === null || value instanceof Uint8Array) return value;
-  return mapValues(value as Record<string, unknown>, (item, name) => mapTexts(item, name, map));
+  return mapChanged(value as Record<string, unknown>, (item, name) => mapTexts(item, name, map));
 }

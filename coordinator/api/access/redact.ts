@@ -6,7 +6,7 @@ import {
   ProblemSchema,
 } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { TextMasks } from "./mask-text.js";
-import type { MaskContext } from "./mask-text.js";
+import type { FieldMask, MaskContext } from "./mask-text.js";
 
 type MessageInit = Readonly<Record<string, unknown>>;
 
@@ -22,31 +22,57 @@ export function redact(
   context: MaskContext,
 ): MessageInit {
   if (grant.role === "admin" && grant.clusters === null) return response;
-  return redactMessage(grant, desc, response, new TextMasks(grant, context));
+  return redactorOf(grant, desc, new TextMasks(grant, context))(response);
 }
 
-function redactMessage(grant: Grant, desc: DescMessage, message: MessageInit, masks: TextMasks): MessageInit {
-  const isShared = desc === BalancerSchema || ownersOf(desc, message).length === 0;
-  const redactField = (field: DescField, value: unknown): unknown => {
-    const inner = field.message;
-    if (inner === undefined || inner.name === "Struct") return masks.apply(field, value, isShared);
-    if (inner.name === "Timestamp") return value;
-    if (field.fieldKind === "message") return redactMessage(grant, inner, value as MessageInit, masks);
-    return (value as readonly MessageInit[])
-      .filter((each) => isMessageVisible(grant, inner, each))
-      .map((each) => redactMessage(grant, inner, each, masks));
+/** Inspects the descriptor once, because a response can have 10,000 messages of one type. */
+function redactorOf(
+  grant: Grant,
+  desc: DescMessage,
+  masks: TextMasks,
+): (message: MessageInit) => MessageInit {
+  const fields = desc.fields.map((field) => ({
+    field,
+    name: field.localName,
+    isSensitive: field.proto.options?.debugRedact === true,
+    mask: fieldMaskOf(grant, field, masks),
+  }));
+  return (message) => {
+    const isShared = desc === BalancerSchema || ownersOf(desc, message).length === 0;
+    let redacted = message;
+    for (const { field, name, isSensitive, mask } of fields) {
+      const value = message[name];
+      if (value === undefined) continue;
+      if (isSensitive && isHidden(grant, field, message)) {
+        // Only a message without a type name gets the defaults of its missing fields when it is encoded.
+        const { [name]: _hidden, $typeName: _type, ...rest } = redacted;
+        redacted = rest;
+      } else if (value !== "") {
+        const masked = mask(value, isShared);
+        if (masked === value) continue;
+        const copy = { ...redacted };
+        copy[name] = masked;
+        if ("$typeName" in copy) delete copy["$typeName"];
+        redacted = copy;
+      }
+    }
+    return redacted;
   };
-  const redacted: Record<string, unknown> = {};
-  for (const field of desc.fields) {
-    const value = message[field.localName];
-    if (value !== undefined && !isHidden(grant, field, message))
-      redacted[field.localName] = redactField(field, value);
-  }
-  return redacted;
+}
+
+function fieldMaskOf(grant: Grant, field: DescField, masks: TextMasks): FieldMask {
+  const inner = field.message;
+  if (inner === undefined || inner.name === "Struct") return masks.maskOf(field);
+  if (inner.name === "Timestamp") return (value) => value;
+  let redactor: ReturnType<typeof redactorOf> | undefined;
+  const redactInner = (value: unknown) =>
+    (redactor ??= redactorOf(grant, inner, masks))(value as MessageInit);
+  if (field.fieldKind === "message") return redactInner;
+  return (value) =>
+    (value as readonly MessageInit[]).filter((each) => isMessageVisible(grant, inner, each)).map(redactInner);
 }
 
 function isHidden({ role, clusters }: Grant, field: DescField, { clusters: owners }: MessageInit): boolean {
-  if (field.proto.options?.debugRedact !== true) return false;
   // A load balancer's configuration text reveals every cluster that it serves.
   const isShared = field.parent === BalancerSchema && clusters !== null;
   return (
