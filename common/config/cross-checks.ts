@@ -97,7 +97,7 @@ function checkReceivers(
 }
 
 function checkFailover(cluster: JsonObject, path: KeyPath, report: ReportProblem): void {
-  const mode = String(cluster["failover"]);
+  const mode = cluster["failover"] as string;
   const hasInfoCheck = listOf(cluster["health_checks"]).some((check) => objectOf(check)["type"] === "info");
   if (!capabilitiesOf(cluster)?.hasFailover)
     report(path, `${mode} applies only to clusters of type redis: remove it`);

@@ -132,7 +132,7 @@ test("conflicting routes, unsuitable clusters and contradictory settings are ref
     [`"a b": {bind: 80, routes: [${SHOP}]}`, /is not a valid name/],
     [`${withRoutes(`${SHOP}, {cluster: api}`)}, api: {bind: 80, cluster: shop}`, /rename the frontend/],
     [withRoutes(SHOP, "certificates: [a.pem]"), /use an absolute path/],
-    [withRoutes(SHOP, 'certificates: [{file: "/a.pem; b"}]'), /use an absolute path/],
+    [withRoutes(SHOP, 'certificates: [{file: "/a.pem\\nb"}]'), /use an absolute path/],
     [withRoutes(SHOP, "certificates: [/a.pem, /a.pem]"), /lists \/a.pem again/],
     [
       withRoutes(SHOP, "certificates: [{file: /a, hosts: a.test}, {file: /b, hosts: A.test}]"),

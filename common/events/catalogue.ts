@@ -157,7 +157,7 @@ export const EVENTS = {
     data: { coordinator: "the coordinator's ID", since: "when it became unavailable" },
   },
   "certificate.ending": {
-    when: "A coordinator, agent or CA certificate expires within 30 days, or within a third of its lifetime if that is shorter",
+    when: "A coordinator, agent or CA certificate expires within 30 days, or within a third of its lifetime if that is shorter. For a coordinator that renews its own, it means that the renewal fails",
     data: { certificate: "its owner", endsAt: "the expiry time" },
   },
   "certificate.renewed": {

@@ -79,7 +79,7 @@ agent: {id: a1, state_dir: agent, coordinators: ["${listen}"], dns: false, http:
         listed = all.map(({ kind, outcome }) => `${kind}: ${outcome}`).reverse();
         return listed.join() === history.join();
       },
-      () => `the history is ${history}, not ${listed}`,
+      () => `the history is ${history.join()}, not ${listed}`,
     );
   };
   await untilListed();

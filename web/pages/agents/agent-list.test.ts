@@ -7,6 +7,7 @@ import { matchesText, withMeasurements } from "./agent-list.js";
 const AGENT: AgentJson = {
   id: "a1",
   host: "DB-7",
+  servesSentinel: false,
   zone: "eu-1",
   labels: { role: "cache" },
   version: "1.2.0",
