@@ -20,6 +20,8 @@ const POLL_INTERVAL_MS = 200;
 /** Minimum timeout of each request, even if the wait is about to end. */
 const REQUEST_MIN_MS = 5_000;
 const SHOWN_MAX = 5;
+/** Such nodes are meant to get no traffic, so a cluster is ready without them once another node is in rotation. */
+const IDLE_RULES = new Set(["standby", "weight", "attribute"]);
 
 export function defineWait(wait: Command, context: CommandContext): void {
   wait.addHelpText("after", "\nWaits for --timeout (default: 10s), then exits with code 5.");
@@ -40,17 +42,16 @@ export function defineWait(wait: Command, context: CommandContext): void {
           const scope = await resolveScope(session, first, second);
           const { nodes } = await session.control.listNodes(scope, call);
           if (nodes.length === 0) return [`${scope.cluster} has no nodes`];
-          // Standby replicas are meant to be out of rotation while their primary is in rotation.
-          const skipsStandby =
+          const skipsIdle =
             scope.addr === "" && options.for === "in" && nodes.some(({ rotation }) => rotation === "in");
           return nodes
             .filter(
               (node) => stateName(node.state) !== options.for && checkedRotationOf(node) !== options.for,
             )
-            .filter(({ rotationRule }) => !skipsStandby || rotationRule !== "standby")
+            .filter(({ rotationRule }) => !skipsIdle || !IDLE_RULES.has(rotationRule))
             .map(
               (node) =>
-                `${node.cluster}/${node.addr} is ${stateName(node.state)} and ${rotationLabel(node.rotation)}`,
+                `${node.cluster}/${node.addr} is ${stateName(node.state)} and ${rotationLabel(node.rotation)}${IDLE_RULES.has(node.rotationRule) ? ` (${node.rotationRule})` : ""}`,
             );
         });
       }),
@@ -85,10 +86,9 @@ export function defineWait(wait: Command, context: CommandContext): void {
     );
 }
 
-/** The rotation that checks and overrides give a node. No wait changes a weight of 0, and an unchecked node is not ready. */
+/** An unchecked node is not ready, even if the proxies use it. */
 function checkedRotationOf({ rotation, rotationRule }: Node): string {
-  if (rotationRule === "unchecked") return "out";
-  return rotationRule === "weight" || rotationRule === "attribute" ? "in" : rotation;
+  return rotationRule === "unchecked" ? "out" : rotation;
 }
 
 /** Treats NOT_FOUND as an unmet condition while the coordinators have no configuration yet. Rethrows otherwise. */

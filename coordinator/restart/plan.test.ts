@@ -201,7 +201,18 @@ test("a primary is not restarted without a switchover if its replica was unknown
 });
 
 test("a node with weight 0 cannot take the traffic of the node that restarts", () => {
-  const script = new ScriptedRestart("type: http, nodes: [{addr: a:1, weight: 0}, b:1]").start();
+  const nginx = "balancers: [{type: nginx, mode: file, path: /a, reload: none, bind: 80}],";
+  for (const [keys, attribute, phase] of [
+    ["", "weight: 0", "pending"],
+    [nginx, "down: true", "pending"],
+    ["", "down: true", "done"],
+  ] as const) {
+    const script = new ScriptedRestart(
+      `type: http, ${keys} nodes: [{addr: a:1, ${attribute}}, b:1, c:1]`,
+    ).start();
 
-  assert.equal(script.after(ALL_WELL), "running: done pending");
+    script.override("web/c:1", "disabled");
+
+    assert.match(script.after(ALL_WELL), new RegExp(`: done ${phase} `), keys + attribute);
+  }
 });

@@ -5,7 +5,8 @@ import { formatDuration } from "../../common/text/duration.js";
 import { andList } from "../../common/text/name-list.js";
 import { counted } from "../../common/text/plural.js";
 import { allows } from "../state/features.js";
-import type { NodeRecord, RestartNode, RestartRecord } from "../state/model.js";
+import type { NodeRecord, RestartNode, RestartRecord, StateView } from "../state/model.js";
+import { acceptsTraffic } from "../state/nodes/accepts-traffic.js";
 import {
   isBeingRestarted,
   minActiveShortfall,
@@ -15,7 +16,7 @@ import {
   unavailabilityRisk,
 } from "../state/restarts/rules.js";
 import type { RestartStep } from "../state/restarts/steps.js";
-import { clusterConfig } from "../state/state.js";
+import { clusterConfig, heldStateOf, isActive } from "../state/state.js";
 import type { RestartAction, RestartView } from "./view.js";
 
 /** A step, or what the node waits for. */
@@ -94,6 +95,7 @@ function planPending(view: RestartView, entry: RestartNode, isAlone: boolean): N
   if (!isAlone) return "the replicas go first";
   return (
     minActiveShortfall(state, restart.cluster, otherHealthyNodes(state, node).length) ??
+    lastUsableRisk(state, node) ??
     view.switchoverProblem
   );
 }
@@ -116,9 +118,16 @@ function riskOf(
   if (replication?.primary === null) return "the cluster has no working primary";
   if (replication?.primary === node.addr) return "it is the primary";
   const risk = unavailabilityRisk(state, restart, node, isSpare);
-  const hasWeight = ({ attributes }: NodeRecord): boolean => attributes["weight"] !== 0;
-  if (risk !== null || isSpare || node.state !== "healthy" || !hasWeight(node)) return risk;
-  return otherHealthyNodes(state, node).some(hasWeight) ? null : "all other healthy nodes have weight 0";
+  if (risk !== null || isSpare) return risk;
+  const isServing = heldStateOf(node) === "healthy" || (node.state !== "down" && isActive(node));
+  return isServing ? lastUsableRisk(state, node) : null;
+}
+
+function lastUsableRisk(state: StateView, node: NodeRecord): string | null {
+  const others = otherHealthyNodes(state, node);
+  const isLast =
+    acceptsTraffic(state, node) && others.length > 0 && !others.some((each) => acceptsTraffic(state, each));
+  return isLast ? "all other healthy nodes have weight 0, or nginx's down or drain" : null;
 }
 
 function planNodeInProgress(view: RestartView, entry: RestartNode): Next {

@@ -42,6 +42,7 @@ test("a restart that could not finish without an outage is refused", () => {
   assert.throws(prepare("type: http"), /it has no nodes/);
   assert.throws(prepare("type: http, nodes: [a:1]"), /its only node in service would be down/);
   assert.throws(prepare("type: http, min_active_nodes: 2, nodes: [a:1, b:1]"), /min_active_nodes is 2/);
+  assert.throws(prepare("type: http, nodes: [{addr: a:1, weight: 0}, b:1]"), /only b:1 gets traffic/);
   assert.throws(() => alone.prepare(), /no replica to switch over to/);
   assert.throws(() => pair.prepare(), /no working primary/);
   assert.throws(() => pair.prepare({ parallel: 2 }), /each replica must be in sync/);

@@ -8,6 +8,7 @@ import { mayAccessCluster } from "../fleet/declaration-rules.js";
 import type { AgentSession } from "../fleet/fleet.js";
 import { SINCE } from "../state/features.js";
 import type { NodeRecord, RestartSettings, StateView } from "../state/model.js";
+import { acceptsTraffic } from "../state/nodes/accepts-traffic.js";
 import { restartConflict } from "../state/restarts/restarts.js";
 import type { StartRestartCommand } from "../state/restarts/restarts.js";
 import { instanceOf, minActiveShortfall, skipReason } from "../state/restarts/rules.js";
@@ -117,6 +118,12 @@ function assertFeasible(
     refuse(
       replication === null ? "its only node in service would be down" : "it has no replica to switch over to",
       "Add or enable another node first",
+    );
+  const [usable, ...more] = turns.filter(({ node }) => node.overlay === null && acceptsTraffic(state, node));
+  if (usable !== undefined && more.length === 0)
+    refuse(
+      `only ${usable.node.addr} gets traffic, because the other nodes in service have weight 0, or nginx's down or drain`,
+      "Remove that attribute from another node first",
     );
   const shortfall = inService === 0 ? null : minActiveShortfall(state, cluster, inService - 1);
   if (shortfall !== null) refuse(shortfall, "Add a node, enable a spare, or lower min_active_nodes");

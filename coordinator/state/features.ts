@@ -141,6 +141,8 @@ export const SINCE = {
   stoppedContainers: 20,
   /** A host drain stores its drain timeout. */
   drainTimeouts: 20,
+  /** A host drain does not count on nodes whose attributes keep traffic from them. */
+  weightedDrains: 20,
   /** Paths of certificates may contain any character, and are quoted in the proxies' files. */
   quotedPaths: 20,
   /** Templates see tags and roles, which affects the generation. */

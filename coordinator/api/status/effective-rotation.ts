@@ -3,6 +3,7 @@ import type { BalancerConfig } from "../../../common/config/model.js";
 import type { Rotation } from "../../../common/model/node.js";
 import { NO_VERDICT_GRACE_MS } from "../../deliver/first-round.js";
 import type { NodeRecord, StateView } from "../../state/model.js";
+import { nginxExclusionOf } from "../../state/nodes/accepts-traffic.js";
 import { clusterConfig, clusterNodes, isActive, isAssessed } from "../../state/state.js";
 
 /** Without `rule`, the committed rule still applies. */
@@ -26,11 +27,10 @@ export function effectiveRotationOf(
   const { attributes } = node;
   if (attributes["weight"] === 0)
     return { place: "draining", rule: "weight", reason: "its weight is 0, so it gets no new traffic" };
-  const flag = ["down", "drain"].find((name) => attributes[name] === true);
-  const types = new Set(flag === undefined ? [] : balancersOf(node, state).map(({ type }) => type));
-  if (types.has("nginx"))
+  const flag = nginxExclusionOf(state, node);
+  if (flag !== undefined)
     return {
-      place: types.size === 1 ? "out" : "in",
+      place: balancersOf(node, state).every(({ type }) => type === "nginx") ? "out" : "in",
       rule: "attribute",
       reason: `nginx sends it no traffic, because it has the attribute "${flag}"`,
     };

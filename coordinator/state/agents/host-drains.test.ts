@@ -8,7 +8,7 @@ import { restoreMachine, snapshotOf } from "../../../test/support/snapshots.js";
 import { nodeChores } from "../../decide/housekeeping.js";
 import { encodeCommand } from "../codec.js";
 import type { Command } from "../commands.js";
-import { FEATURE_LEVEL } from "../features.js";
+import { FEATURE_LEVEL, SINCE } from "../features.js";
 import { StateMachine } from "../machine.js";
 
 const web = (addr: string): NodeRef => ({ cluster: "web", addr });
@@ -71,6 +71,21 @@ test("a drain is rejected if no replica on another host can replace the primary"
   );
 });
 
+test("nodes with weight 0 cannot replace those of a drained host, except in an older log", () => {
+  const { propose, apply, machine } = tier(0);
+
+  const refused = propose(drainOf("a", HOST_A));
+
+  assert.match(
+    refused.isAccepted ? "" : refused.message,
+    /rotation without a:1, a:2; .* rotation without a:3$/,
+  );
+  apply({ ...drainOf("a", HOST_A), isForced: true });
+  assert.deepEqual(machine.view.agents.get("a")?.drain?.waiting, { "cache/a:3": "" });
+  tier(0).apply(drainOf("b", [web("b:1"), cache("b:3")]));
+  tier(0, SINCE.weightedDrains - 1).apply(drainOf("a", HOST_A));
+});
+
 test("an expired host drain is removed from all nodes in one entry", () => {
   const { apply, machine, overlays } = tier();
   apply({ ...drainOf("a", HOST_A), untilMs: 5_000 });
@@ -105,7 +120,7 @@ function agentOf(id: string, bootId = "b1"): Command {
 }
 
 /** Two hosts with only healthy nodes. cache/a:3 is the primary. */
-function tier() {
+function tier(weightOfB = 1, level: number = FEATURE_LEVEL) {
   const machine = new StateMachine();
   const propose = (command: Command) => {
     const payload = encodeCommand({ atMs: 1_000, by: "api:ann", command });
@@ -113,10 +128,10 @@ function tier() {
   };
   const apply = (command: Command): void => assert.deepEqual(propose(command), { isAccepted: true });
   const yaml = `clusters:
-  web: {type: http, nodes: ["a:1", "a:2", "b:1"], health_checks: [{type: http}]}
-  cache: {type: redis, failover: manual, nodes: ["a:3", "b:3"], health_checks: [{type: info}]}`;
+  web: {type: http, nodes: ["a:1", "a:2", {addr: "b:1", weight: ${weightOfB}}], health_checks: [{type: http}]}
+  cache: {type: redis, failover: manual, nodes: ["a:3", {addr: "b:3", weight: ${weightOfB}}], health_checks: [{type: info}]}`;
   const config = parseConfigText(yaml, "test.yaml", {}).replicated;
-  apply({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: "1" });
+  apply({ type: "raiseFeatureLevel", level, version: "1" });
   apply({ type: "applyConfig", config, yaml, source: "api", fileHash: "", ifRevision: null });
   for (const id of ["a", "b"]) apply(agentOf(id));
   const transitions = [...machine.view.nodes.values()].map(({ cluster, addr, epoch }) => ({

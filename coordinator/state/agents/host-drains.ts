@@ -3,7 +3,9 @@ import { nodeKey } from "../../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../../common/model/node.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
+import { allows } from "../features.js";
 import type { CommandResult, HostDrain, NodeRecord, StateView } from "../model.js";
+import { acceptsTraffic } from "../nodes/accepts-traffic.js";
 import { hostOverlay, setNodeOverlay } from "../nodes/nodes.js";
 import { clusterConfig, clusterNodes, heldStateOf, isActive, quoteList } from "../state.js";
 
@@ -13,7 +15,7 @@ import { clusterConfig, clusterNodes, heldStateOf, isActive, quoteList } from ".
  * that undraining removes only those and keeps other overrides.
  */
 
-type DrainState = Pick<StateView, "nodes" | "agents" | "config">;
+type DrainState = Pick<StateView, "nodes" | "agents" | "config" | "featureLevel">;
 
 export type DrainPlan = {
   /** Nodes that are drained immediately. */
@@ -36,21 +38,25 @@ export function planDrain(state: DrainState, agentId: string, nodes: readonly No
   const drained: NodeRecord[] = [];
   const primaries: NodeRecord[] = [];
   const outages = new Map<string, string[]>();
+  const isUsable = (node: NodeRecord): boolean =>
+    !allows(state, "weightedDrains") || acceptsTraffic(state, node);
   for (const node of present.filter((each) => !hasOtherOverlay(each))) {
     const cluster = clusterNodes(state, node.cluster);
     const others = cluster.filter((each) => !drainingKeys.has(nodeKey(each)));
     // In a cluster without replicas, each primary is an independent server.
     const isPrimary =
       node.role === "primary" && node.overlay === null && cluster.some(({ role }) => role === "replica");
-    if (isPrimary && managesRoles(clusterConfig(state, node.cluster)) && others.some(isPromotable)) {
-      primaries.push(node);
-      continue;
-    }
-    drained.push(node);
-    if (!isActive(node) || (!isPrimary && others.some((each) => canServe(state, each)))) continue;
-    const problem = isPrimary
-      ? "would have no primary: no replica on another host can take over from"
-      : "would have no nodes in rotation without";
+    const switchesOver =
+      isPrimary && managesRoles(clusterConfig(state, node.cluster)) && others.some(isPromotable);
+    (switchesOver ? primaries : drained).push(node);
+    const successors = others.filter((each) =>
+      switchesOver ? isPromotable(each) : !isPrimary && canServe(state, each),
+    );
+    if (!isActive(node) || successors.some((each) => isUsable(each) || !isUsable(node))) continue;
+    const problem =
+      isPrimary && !switchesOver
+        ? "would have no primary: no replica on another host can take over from"
+        : "would have no nodes in rotation without";
     const key = `cluster "${node.cluster}" ${problem}`;
     outages.set(key, [...(outages.get(key) ?? []), node.addr]);
   }
