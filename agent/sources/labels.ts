@@ -2,6 +2,7 @@
 import type * as z from "zod";
 import { coerceAttributes, validateNodeAttributes } from "../../common/config/node-attributes.js";
 import { validateTags } from "../../common/config/schema/tags.js";
+import { FORBIDDEN_KEY } from "../../common/config/yaml-nodes.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { NodeAttributes } from "../../common/model/node.js";
 import { truncate } from "../../common/text/truncate.js";
@@ -31,7 +32,9 @@ export function parseLabel<Value>(label: string, text: string, schema: z.ZodType
  * @throws ClusterduckError INVALID_ARGUMENT
  */
 export function attributesFromLabels(labels: LabelValues, texts: LabelValues = {}): NodeAttributes {
-  return validateNodeAttributes({ ...coerceAttributes(labels, () => undefined), ...texts });
+  // This name cannot be stored. It configures nothing, so it must not cost the node its traffic.
+  const storable = Object.fromEntries(Object.entries(labels).filter(([name]) => name !== FORBIDDEN_KEY));
+  return validateNodeAttributes({ ...coerceAttributes(storable, () => undefined), ...texts });
 }
 
 /** The labels whose key starts with one of the comma-separated `prefixes`. */

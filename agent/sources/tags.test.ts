@@ -48,3 +48,9 @@ test("tags count towards the size limit of a declaration", () => {
   assert.ok(declaration.nodes.length * tags.length < 50_000);
   assert.match(declaration.problems[0]?.message ?? "", /too many/);
 });
+
+test("labels named like properties of JavaScript's objects leave the node listed", () => {
+  const [node] = nodesOf({ clusterduck___proto__: "a", clusterduck_constructor: "b" });
+
+  assert.deepEqual(node?.attributes, { constructor: "b" });
+});
