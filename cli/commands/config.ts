@@ -9,6 +9,7 @@ import { parseConfigText } from "../../common/config/load.js";
 import { formatWarnings } from "../../common/config/problem.js";
 import { attributeWarnings } from "../../common/config/attribute-warnings.js";
 import { assertNoNewConflicts, sharedAddressWarnings } from "../../common/config/balancer-conflicts.js";
+import { socketWarnings } from "../../common/config/socket-warnings.js";
 import { trafficNotes } from "../../common/config/traffic-notes.js";
 import { trafficWarnings } from "../../common/config/traffic-warnings.js";
 import { ClusterduckError } from "../../common/errors.js";
@@ -50,6 +51,7 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
         ...formatWarnings(parsed, fileLabel(file)),
         ...attributeWarnings(replicated),
         ...sharedAddressWarnings(replicated),
+        ...socketWarnings(parsed),
         ...trafficWarnings(replicated),
         ...templateWarnings(replicated),
       ];
