@@ -14,8 +14,16 @@ export type {
 export interface Applier {
   /** Applies a bundle (the rendered files), one at a time. Failures are reported in the outcome, never thrown. */
   apply(bundle: Bundle, signal: AbortSignal): Promise<ApplyOutcome>;
-  /** Returns the generation on disk (applied) and the one that the proxy runs (observed). Changes neither. */
-  observe(): Promise<{ appliedGeneration: string; observedGeneration: string; error: string }>;
+  /**
+   * Returns the generation on disk (applied) and the one that the proxy runs (observed). Changes neither.
+   * `warnings` replaces those of the last update, after a retry has changed which servers are omitted.
+   */
+  observe(): Promise<{
+    appliedGeneration: string;
+    observedGeneration: string;
+    error: string;
+    warnings?: readonly string[];
+  }>;
   /** Checks the health of the proxy itself. Never throws. */
   health(): Promise<ProxyHealth>;
 }

@@ -78,7 +78,7 @@ export class BundleDispatcher {
       const isSettled =
         before?.error === "" && before.appliedGeneration !== "" && !this.#inFlight.has(balancer);
       if (!isSettled) continue;
-      const observed = await applier.observe();
+      const { warnings, ...observed } = await applier.observe();
       // The proxy may have been updated or removed in the meantime.
       if (this.#states.get(balancer) !== before || this.#inFlight.has(balancer)) continue;
       // An empty generation means that the proxy cannot be queried. The last observed one was already reported.
@@ -87,18 +87,19 @@ export class BundleDispatcher {
         observed.error === "" &&
         observed.appliedGeneration === before.appliedGeneration &&
         expected.includes(observed.observedGeneration);
-      if (isUnchanged) continue;
+      if (isUnchanged && warnings === undefined) continue;
       this.#states.set(balancer, { ...before, ...observed });
-      this.#options.logger.warn("proxy.drifted", {
-        balancer,
-        expected: before.appliedGeneration,
-        ...observed,
-      });
+      if (!isUnchanged)
+        this.#options.logger.warn("proxy.drifted", {
+          balancer,
+          expected: before.appliedGeneration,
+          ...observed,
+        });
       this.#options.onOutcome({
         balancer,
         wantedGeneration: before.appliedGeneration,
         ...observed,
-        warnings: [],
+        warnings: warnings ?? [],
         method: "unchanged",
         durationMs: 0,
         // Not a response to any update.

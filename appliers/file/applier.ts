@@ -56,6 +56,7 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
       balancer,
       wantedGeneration: bundle.generation,
       ...result,
+      warnings: [...(proxy.warnings?.() ?? []), ...result.warnings],
       durationMs: clock.monotonicMs() - startedMs,
       fencing: bundle.fencing,
     };
@@ -176,18 +177,20 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
     // After a restart there is no bundle. The error makes the leader send it.
     if (last === null) return { ...observed, error: "The file omits settings that the proxy has rejected" };
     if (last.bundle.generation !== observed.appliedGeneration) return observed;
-    const { appliedGeneration, observedGeneration, error } = await execute(last.bundle, last.signal);
-    return { appliedGeneration, observedGeneration, error };
+    const before = String(proxy.warnings?.());
+    const { appliedGeneration, observedGeneration, error, warnings } = await execute(
+      last.bundle,
+      last.signal,
+    );
+    const hasChanged = String(proxy.warnings?.()) !== before;
+    return { appliedGeneration, observedGeneration, error, ...(hasChanged && { warnings }) };
   }
 
   const checkHealth = createProxyHealthCheck(proxy, options);
   const checkFaults = createFaultCheck(proxy, options);
   const queue = createApplyQueue({ clock, quietMs: target.quietMs, quietMaxMs: target.quietMaxMs, execute });
   return {
-    apply: async (bundle, signal) => {
-      const outcome = await queue.submit(bundle, signal);
-      return { ...outcome, warnings: [...(proxy.warnings?.() ?? []), ...outcome.warnings] };
-    },
+    apply: (bundle, signal) => queue.submit(bundle, signal),
     observe: () => queue.whenIdle(retryAndObserve),
     health: async () => {
       // A failed update is reported already, and the checks would repeat its cause.

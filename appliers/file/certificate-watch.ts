@@ -1,4 +1,5 @@
-import { stat } from "node:fs/promises";
+import { readdir, stat } from "node:fs/promises";
+import { join } from "node:path";
 
 import type { ApplierOptions } from "../applier.js";
 import type { ProxyDriver } from "./driver.js";
@@ -6,6 +7,8 @@ import { readOrEmpty } from "./process-table.js";
 
 /** The fix may be in a file that is not watched, so a failed validation is repeated. */
 const RECHECK_MS = 30_000;
+/** Limits the cost for a proxy with thousands of certificates. */
+const PAUSE_PER_FILE_MS = 5;
 
 /**
  * Returns a check that validates the installed configuration again when one of its TLS files changes. A renewal
@@ -17,18 +20,19 @@ export function createCertificateWatch(
 ): () => Promise<readonly string[]> {
   const configs = [target.path, ...target.extraFiles];
   let listed = { stamp: "", files: [] as readonly string[] };
-  let checked = { stamp: "", atMs: 0, faults: [] as readonly string[] };
+  let checked = { stamp: "", atMs: 0, isValid: true, faults: [] as readonly string[] };
   let polled = "";
+  let nextPollMs = 0;
   let isValidating = false;
 
   async function validate(stamp: string): Promise<void> {
     isValidating = true;
     const result = await certificates?.validate(new AbortController().signal).catch(() => null);
     const faults =
-      result?.kind === "invalid"
+      result?.kind === "invalid" && result.isInterrupted !== true
         ? [`The proxy cannot reload or restart with the files on disk: ${result.problem}`]
         : [];
-    checked = { stamp, atMs: clock.monotonicMs(), faults };
+    checked = { stamp, atMs: clock.monotonicMs(), isValid: result?.kind === "valid", faults };
     isValidating = false;
   }
 
@@ -43,15 +47,22 @@ export function createCertificateWatch(
       };
     }
     if (listed.files.length === 0) return [];
-    const stamp = await stampOf(listed.files);
+    if (clock.monotonicMs() < nextPollMs) return checked.faults;
+    const files = (await Promise.all(listed.files.map(filesAt))).flat();
+    nextPollMs = clock.monotonicMs() + files.length * PAUSE_PER_FILE_MS;
+    const stamp = await stampOf(files);
     const isDue =
-      stamp !== checked.stamp ||
-      (checked.faults.length > 0 && clock.monotonicMs() - checked.atMs >= RECHECK_MS);
+      stamp !== checked.stamp || (!checked.isValid && clock.monotonicMs() - checked.atMs >= RECHECK_MS);
     // A renewal writes in several steps, so the files must be unchanged for one poll. A slow validator delays no poll.
     if (isDue && stamp === polled && !isValidating) void validate(stamp);
     polled = stamp;
     return stamp === checked.stamp ? checked.faults : [];
   };
+}
+
+/** HAProxy's `crt` may name a directory, whose own timestamp stays when a file in it is overwritten. */
+async function filesAt(path: string): Promise<readonly string[]> {
+  return [path, ...(await readdir(path).catch(() => [])).map((name) => join(path, name))];
 }
 
 async function stampOf(files: readonly string[]): Promise<string> {

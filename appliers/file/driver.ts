@@ -87,7 +87,8 @@ export type ParsedProxyConfig = {
 
 export type Validation =
   | { readonly kind: "valid"; readonly warnings: readonly string[] }
-  | { readonly kind: "invalid"; readonly problem: string };
+  /** `isInterrupted`: the validator did not finish, so the file may be valid. */
+  | { readonly kind: "invalid"; readonly problem: string; readonly isInterrupted?: true };
 
 export function invalid(problem: string): Validation {
   return { kind: "invalid", problem };

@@ -37,7 +37,8 @@ export async function readKeptLines(
   proxy: ProxyDriver,
 ): Promise<readonly string[]> {
   if (proxy.linesToKeep === undefined) return [];
-  const copies = (await readOriginals(path)).map(({ text }) => text);
+  // An unreadable copy must not block updates: the file itself has the kept lines too.
+  const copies = (await readOriginals(path).catch(() => [])).map(({ text }) => text);
   for (const text of isForeignFile(onDisk, proxy) ? [onDisk ?? "", ...copies] : copies) {
     const lines = proxy.linesToKeep(text);
     if (lines.length > 0) return lines;

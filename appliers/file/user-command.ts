@@ -45,7 +45,8 @@ export function interruptedValidation(
   timeoutMs: number,
 ): Validation {
   if (outcome.kind === "aborted") return invalid("Validation was cancelled");
-  return invalid(`"${command}" ${describeCommandFailure(outcome, timeoutMs, "validate_timeout")}`);
+  const problem = `"${command}" ${describeCommandFailure(outcome, timeoutMs, "validate_timeout")}`;
+  return { kind: "invalid", problem, ...(outcome.kind === "timedOut" && { isInterrupted: true }) };
 }
 
 export function validateTimeoutOf(target: Pick<ProxyTargetConfig, "validateTimeoutMs">): number {

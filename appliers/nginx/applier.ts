@@ -19,6 +19,7 @@ import { validateStagedFile, validateIncludedFile } from "./validate.js";
 import { HalfClose } from "./half-close.js";
 import { hostLines, isNginxMainFile, processLinesOf } from "./host-lines.js";
 import { findUnresolved, readDnsError, restoreNames, disableNames } from "./host-names.js";
+import { includedDirectives } from "./included-files.js";
 import { checkNginxAlive, createProcessLink, notRunningError } from "./process-link.js";
 
 /** Applier for one nginx. Without a runtime API, every change is a reload, verified in the process table. */
@@ -45,6 +46,7 @@ export function createNginxApplier(options: ApplierOptions): Applier {
 function driverOf(options: ApplierOptions, unresolved: () => ReadonlySet<string>): ProxyDriver {
   const { target } = options;
   const lines = hostLines(target);
+  const mainFolder = dirname(target.extraFiles[0] ?? target.path);
   const halfClose = new HalfClose();
   return {
     kind: "nginx",
@@ -63,10 +65,8 @@ function driverOf(options: ApplierOptions, unresolved: () => ReadonlySet<string>
     },
     certificates: {
       filesOf: (text) =>
-        directivesOf([text]).flatMap(([name = "", file = ""]) =>
-          /_certificate(_key)?$/.test(name)
-            ? resolve(dirname(target.extraFiles[0] ?? target.path), file)
-            : [],
+        [...directivesOf([text]), ...(includedDirectives([text], mainFolder, Infinity) ?? [])].flatMap(
+          ([name = "", file = ""]) => (/_certificate(_key)?$/.test(name) ? resolve(mainFolder, file) : []),
         ),
       validate: async (signal) => {
         const main = await validateStagedFile(target, target.path, signal);

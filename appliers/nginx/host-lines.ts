@@ -27,7 +27,7 @@ export function hostLines({
   return {
     forHost: (rendered, kept = []) => {
       if (!isNginxMainFile(rendered)) return rendered;
-      const text = markKept(missingIn(rendered, kept)) + rendered;
+      const text = markKept(missingIn(rendered, kept, path)) + rendered;
       // nginx's compiled-in default paths are writable only by root.
       const isRoot = process.getuid?.() === 0;
       const pidFile = reload.kind === "pidFile" ? reload.path : isRoot ? null : `${path}.pid`;
@@ -43,20 +43,25 @@ export function hostLines({
   };
 }
 
-/** The `user` of a hand-written main file, and its `pid` if a reload command may depend on it. */
+/** The `user` of a hand-written main file, and its `pid` unless `reload` names the pid file. */
 export function processLinesOf(
   text: string,
   { path, reload }: Pick<ProxyTargetConfig, "path" | "reload">,
 ): readonly string[] {
-  return [...directivesOf([text], 0), ...(includedDirectives([text], dirname(path), 0) ?? [])]
-    .filter(([name]) => name === "user" || (name === "pid" && reload.kind === "command"))
+  return mainDirectivesOf(text, path)
+    .filter(([name]) => name === "user" || (name === "pid" && reload.kind !== "pidFile"))
     .map((words) => `${words.map(nginxQuote).join(" ")};`);
 }
 
-/** The lines whose directive the text does not have. */
-function missingIn(text: string, lines: readonly string[]): readonly string[] {
-  const own = lines.length === 0 ? [] : directivesOf([text], 0);
+/** The lines whose directive the text does not have. nginx rejects a duplicate. */
+function missingIn(text: string, lines: readonly string[], path: string): readonly string[] {
+  const own = lines.length === 0 ? [] : mainDirectivesOf(text, path);
   return lines.filter((line) => !own.some(([name]) => line.startsWith(`${name} `)));
+}
+
+/** The directives outside any block, also those in included files. */
+function mainDirectivesOf(text: string, path: string): readonly (readonly string[])[] {
+  return [...directivesOf([text], 0), ...(includedDirectives([text], dirname(path), 0) ?? [])];
 }
 
 function quoted(path: string): string {

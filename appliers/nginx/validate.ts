@@ -22,7 +22,7 @@ export async function validateStagedFile(
   if (!isNginxMainFile(await readFile(temporaryPath, "utf8"))) return { kind: "valid", warnings: [] };
   const validation = toValidation(target, "-t", await runNginx(target, ["-t", "-c", temporaryPath], signal));
   const withFinalPath = (message: string): string => message.replaceAll(temporaryPath, path);
-  if (validation.kind === "invalid") return invalid(withFinalPath(validation.problem));
+  if (validation.kind === "invalid") return { ...validation, problem: withFinalPath(validation.problem) };
   return { kind: "valid", warnings: validation.warnings.map(withFinalPath) };
 }
 

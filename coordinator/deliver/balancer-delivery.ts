@@ -191,7 +191,8 @@ export class BalancerDelivery {
     const target = this.#targets.get(LOCAL_TARGET);
     if (this.#local === null || target?.isConverged !== true) return;
     const { wantedGeneration } = target;
-    const observed = await this.#local.applier.observe();
+    const { warnings, ...observed } = await this.#local.applier.observe();
+    if (warnings !== undefined) target.replaceWarnings(warnings);
     const isSame = runsGeneration(observed, wantedGeneration);
     // A newer generation may have been sent during the observation.
     if (!isSame && target.wantedGeneration === wantedGeneration) target.onDrift(observed);

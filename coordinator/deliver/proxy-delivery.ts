@@ -113,6 +113,10 @@ export class ProxyDelivery {
     this.#lastReportMs = this.#options.clock.monotonicMs();
   }
 
+  replaceWarnings(warnings: readonly string[]): void {
+    if (this.#lastOutcome !== null) this.storeReport({ ...this.#lastOutcome, warnings });
+  }
+
   /** Handles an unsolicited report, which may reveal drift. */
   onReport(outcome: ApplyOutcome): void {
     const hasDrifted =

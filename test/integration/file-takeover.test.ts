@@ -1,11 +1,12 @@
 /** Taking over a hand-written file keeps a copy of it, and the proxy's user, group and chroot. */
 import assert from "node:assert/strict";
-import { chmod, readFile, readdir, rm, stat, writeFile } from "node:fs/promises";
+import { chmod, mkdir, readFile, readdir, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 
 import { createAppliers } from "../../appliers/registry.js";
+import { droppedPrivileges } from "../../appliers/template/dropped-privileges.js";
 import { systemClock } from "../../common/async/clock.js";
 import type { BalancerConfig, ProxyTargetConfig, ProxyType } from "../../common/config/model.js";
 import { generationOf } from "../../common/model/generation.js";
@@ -44,7 +45,7 @@ const CASES = [
     "nginx",
     "Debian's layout",
     "user www-data;\nworker_processes auto;\npid /run/x.pid;\nevents {\n}\n",
-    ["user www-data;"],
+    ["user www-data;", "pid /run/x.pid;"],
   ],
   ["nginx", "one line", "# user x;\nevents {} http { map $a $b { user 1; } } user 'a'\n b;", ["user a b;"]],
   ["envoy", "a static bootstrap", "static_resources: {}\n", []],
@@ -87,7 +88,7 @@ test("a line in `global` replaces a kept one, and a second takeover keeps both o
 test("a template that drops the original's privileges is a fault until it has them", async (t) => {
   const { copy, apply, make } = await takeOver(t, "template", DEBIAN_HAPROXY);
 
-  await apply("global\n gid 7\n");
+  await apply("global\n gid 7\nuserlist a\n user bob\n");
   await until(
     async () => String((await make().health()).faults).includes("lacks user, chroot of"),
     "the fault",
@@ -97,6 +98,34 @@ test("a template that drops the original's privileges is a fault until it has th
   assert.equal((await make().health()).faults, undefined);
   assert.equal(await readFile(copy, "utf8"), DEBIAN_HAPROXY);
   await assert.rejects(stat(`${copy}.2`));
+});
+
+test("a label or a login in a template's original is no privilege", async (t) => {
+  const { path, apply } = await takeOver(t, "template", "- labels:\n    group: canary\n    user: ann\n");
+
+  assert.equal((await apply("- targets: []\n")).error, "");
+
+  assert.deepEqual(await droppedPrivileges(path), []);
+});
+
+test("an unreadable copy blocks no update", async (t) => {
+  const { path, copy, apply } = await takeOver(t, "haproxy", "global\n user a\n");
+  await apply(render("haproxy", "127.0.0.1:1"));
+  await rm(copy);
+  await mkdir(copy);
+
+  assert.equal((await apply(render("haproxy", "127.0.0.1:2"))).error, "");
+  assert.deepEqual(await keptIn(path), ["user a"]);
+});
+
+test("nginx's user is not repeated if the generated file includes it too", async (t) => {
+  const { folder, path, apply } = await takeOver(t, "nginx", "include user.conf;\nevents {}\n");
+  await writeFile(join(folder, "user.conf"), "user a;\n");
+
+  await apply(render("nginx", "127.0.0.1:1"));
+  assert.deepEqual(await keptIn(path), ["user a;"]);
+  await apply(render("nginx", "127.0.0.1:1", { globalOptions: ["include user.conf;"] }));
+  assert.deepEqual(await keptIn(path), []);
 });
 
 longTest(

@@ -8,6 +8,9 @@ import { test } from "node:test";
 import { connect, rootCertificates } from "node:tls";
 
 import { createFailedHostCheck } from "../../appliers/envoy/failed-hosts.js";
+import { createCertificateWatch } from "../../appliers/file/certificate-watch.js";
+import { invalid } from "../../appliers/file/driver.js";
+import { interruptedValidation } from "../../appliers/file/user-command.js";
 import { excludedServers } from "../../appliers/haproxy/excluded-servers.js";
 import { queryHaproxy } from "../../appliers/haproxy/cli.js";
 import { createHaproxyApplier } from "../../appliers/haproxy/applier.js";
@@ -86,6 +89,11 @@ balancers:
         await succeed(tier, "nodes", "list"),
         new RegExp(`${weightless.addr} .*draining \\(weight\\)`),
       );
+      await succeed(tier, "wait", "nodes", "web");
+      assert.equal(
+        (await tier.duckctl("wait", "nodes", "web", weightless.addr, "--timeout", "100ms")).code,
+        5,
+      );
       assert.doesNotMatch((await tier.duckctl("status")).out, /^error/m);
 
       await writeFile(site, renewed.cert + old.key);
@@ -130,13 +138,17 @@ longTest("HAProxy: an omitted server returns without an update once its file exi
   await applier.apply(front([nodeSlice("127.0.0.1:1", { attributes: { ssl: true, ca_file: ca } })]), signal);
   const faultsAfterMinute = async () => {
     skippedMs += 60_000;
-    assert.equal((await applier.observe()).error, "");
-    return (await applier.health()).faults?.length ?? 0;
+    const { error, warnings } = await applier.observe();
+    assert.equal(error, "");
+    return [
+      (await applier.health()).faults?.length ?? 0,
+      warnings?.filter((each) => each.includes("omitted")),
+    ];
   };
 
-  assert.equal(await faultsAfterMinute(), 1);
+  assert.deepEqual(await faultsAfterMinute(), [1, undefined]);
   await writeFile(ca, rootCertificates[0] ?? "");
-  assert.equal(await faultsAfterMinute(), 0);
+  assert.deepEqual(await faultsAfterMinute(), [0, []]);
 });
 
 longTest(
@@ -201,6 +213,26 @@ test("HAProxy: a server whose name does not resolve is a fault, unless it is out
   assert.deepEqual(await excludedServers({ run: async () => stats }, path), [
     "HAProxy sends no traffic to w/a: the host name does not resolve",
   ]);
+});
+
+test("a certificate that is overwritten in a directory is validated, and a validator's timeout is no fault", async (t) => {
+  const [path, folder] = [join(await temporaryFolder(t), "proxy.conf"), await temporaryFolder(t)];
+  await writeFile(path, "crt");
+  await writeFile(join(folder, "a.pem"), "old");
+  const results = [
+    interruptedValidation("check", { kind: "timedOut", output: "", durationMs: 1 }, 1),
+    invalid("no key"),
+  ];
+  let nowMs = 0;
+  const check = createCertificateWatch(
+    { certificates: { filesOf: () => [folder], validate: async () => results.shift() ?? assert.fail() } },
+    { target: proxyTarget({ path }), clock: { ...systemClock, monotonicMs: () => (nowMs += 100) } },
+  );
+  const poll = async () => [await check(), await check(), await check()].flat();
+
+  assert.deepEqual(await poll(), []);
+  await writeFile(join(folder, "a.pem"), "renewed");
+  assert.match(String(await poll()), /no key/);
 });
 
 test("Envoy: a node that only its own check keeps out is a fault after 10 s", () => {
