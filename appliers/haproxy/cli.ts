@@ -2,10 +2,12 @@
 import { connect } from "node:net";
 
 import { systemClock } from "../../common/async/clock.js";
+import { withDeadline } from "../../common/async/deadline.js";
 import type { ProxyTargetConfig } from "../../common/config/model.js";
 import { ClusterduckError } from "../../common/errors.js";
 
 const TIMEOUT_MS = 5_000;
+const BACKLOG_RETRY_MS = 100;
 /** HAProxy reads a command line into one buffer (16 kB by default). */
 const LINE_BYTES_MAX = 8_000;
 
@@ -58,13 +60,29 @@ function* batches(commands: readonly string[]): Iterable<string> {
  * @throws ClusterduckError UNREACHABLE, with the system error as cause, or TIMED_OUT.
  */
 export function queryHaproxy(socketPath: string, line: string): Promise<string> {
+  return withDeadline(systemClock, TIMEOUT_MS, async (expired) => {
+    while (!expired.aborted) {
+      const response = await queryOnce(socketPath, line);
+      if (response !== null) return response;
+      await systemClock.sleep(BACKLOG_RETRY_MS, expired);
+    }
+    throw timeoutOf(socketPath);
+  });
+}
+
+function timeoutOf(socketPath: string): ClusterduckError {
+  return new ClusterduckError(
+    "TIMED_OUT",
+    `HAProxy socket "${socketPath}" did not respond within ${TIMEOUT_MS / 1_000} s`,
+  );
+}
+
+/** Null if the socket's backlog is full. It holds ten connections, which the queries to a stalled HAProxy soon use up. */
+function queryOnce(socketPath: string, line: string): Promise<string | null> {
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = [];
     const socket = connect(socketPath);
-    const expire = (): void => {
-      const message = `HAProxy socket "${socketPath}" did not respond within ${TIMEOUT_MS / 1_000} s`;
-      socket.destroy(new ClusterduckError("TIMED_OUT", message));
-    };
+    const expire = (): void => void socket.destroy(timeoutOf(socketPath));
     let cancel = systemClock.deadline(TIMEOUT_MS, expire);
     socket.on("connect", () => socket.end(`${line}\n`));
     socket.on("data", (chunk) => {
@@ -72,8 +90,9 @@ export function queryHaproxy(socketPath: string, line: string): Promise<string> 
       cancel();
       cancel = systemClock.deadline(TIMEOUT_MS, expire);
     });
-    socket.on("error", (error) => {
+    socket.on("error", (error: NodeJS.ErrnoException) => {
       if (error instanceof ClusterduckError) reject(error);
+      else if (error.code === "EAGAIN") resolve(null);
       else {
         const message = `Cannot reach HAProxy socket "${socketPath}": ${error.message}`;
         reject(new ClusterduckError("UNREACHABLE", message, { cause: error }));
