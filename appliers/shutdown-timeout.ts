@@ -2,7 +2,7 @@
 import { DAY_MS } from "../common/text/duration.js";
 
 export const SHUTDOWN_TIMEOUT_PATTERN =
-  /^(?:[^#\n]*[;}])?[ \t]*(hard-stop-after|worker_shutdown_timeout)\s+["']?([^\s;"']+)/m;
+  /^(?:[^#\n\r\u2028\u2029]*[;}])?[ \t]*(hard-stop-after|worker_shutdown_timeout)\s+["']?([^\s;"']+)/m;
 const UNIT_MS: Readonly<Record<string, number>> = {
   us: 0.001,
   ms: 1,

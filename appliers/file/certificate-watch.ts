@@ -60,7 +60,7 @@ export function createCertificateWatch(
   };
 }
 
-/** HAProxy's `crt` may name a directory, whose own timestamp stays when a file in it is overwritten. */
+/** A certificate path may name a directory, whose own timestamp stays when a file in it is overwritten. */
 async function filesAt(path: string): Promise<readonly string[]> {
   return [path, ...(await readdir(path).catch(() => [])).map((name) => join(path, name))];
 }

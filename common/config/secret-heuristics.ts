@@ -9,7 +9,7 @@ const SECRET_WORD =
   /(^|_)([a-z]{0,12}(key|pass|pw|pwd|auth)|dsn|login|sk|psk|pat|pin|jwt|hmac|salt|pepper|bearer|creds?|cookie|webhook)\d*($|_)/i;
 /** Identifiers, which may look random. */
 const PUBLIC_NAME =
-  /(^|[_.-])(host(name)?|fqdn|domain|addr(ess)?|ip|name|node|pod|instance|cluster|service|rack|zone|region|dc|version|release|build|commit|sha\d*|rev(ision)?|ref|branch|digest|checksum|image|tag|(u|uu|gu)?id|serial|type|mode|weight)\d*$/i;
+  /(^|[_.-])(host(name)?|fqdn|domain|addr(ess)?|ip|name|node|pod|instance|cluster|service|rack|zone|region|dc|version|release|build|commit|sha|rev(ision)?|ref|branch|digest|checksum|image|tag|(u|uu|gu)?id|serial|type|mode|weight)\d*$/i;
 
 export function isSecretName(name: string): boolean {
   return (isSecretPath([name]) || SECRET_SUFFIX.test(name)) && !HARMLESS_SUFFIX.test(name);

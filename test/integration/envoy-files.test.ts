@@ -1,6 +1,7 @@
 /** A real Envoy that reads its configuration from files and does not connect to a coordinator. */
 import assert from "node:assert/strict";
 import { readdir, stat, unlink, writeFile } from "node:fs/promises";
+import { connect } from "node:net";
 import { join } from "node:path";
 
 import { atEnd } from "../support/at-end.js";
@@ -71,7 +72,12 @@ balancers:
     await duckctl("nodes", "drain", "web", second.addr, "--yes");
     await until(async () => !(await answers(10)).has(second.addr), "no more requests at the second");
 
+    // A stop that is noticed only after the next change would roll that change back.
+    const client = connect(port, "127.0.0.1").on("error", () => undefined);
+    atEnd(t, () => client.destroy());
+    await tier.eventually(["balancers", "list", "-o", "json"], ({ out }) => /"connections": [1-9]/.test(out));
     await envoy.stop();
+    await tier.eventually(["status"], ({ out }) => out.includes("stopped listening"));
     await apply(yamlWith(`, admin: "127.0.0.1:${admin}"`));
     await tier.eventually(["balancers", "list", "edge"], ({ out }) =>
       /failed .*Cannot reach Envoy's admin interface/.test(out),

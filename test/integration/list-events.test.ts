@@ -28,7 +28,7 @@ longTest("the list of recent events", async (t) => {
     });
   const addr = `127.0.0.1:${await freePort()}`;
   for (const cluster of ["web", "shop"]) {
-    assert.ok((await request("nodes", operator, { cluster, addr, attributes: { key: SECRET } })).ok);
+    assert.ok((await request("nodes", operator, { cluster, addr, attributes: { note: SECRET } })).ok);
     for (let round = 0; round < 30; round++)
       for (const intent of ["disable", "enable"])
         assert.ok((await request(`nodes/${cluster}/${addr}/${intent}`, operator, {})).ok);
