@@ -9,7 +9,7 @@ import type { CommandResult, FeatureLevel, MemberRecord, StateView } from "./mod
  * builds cannot apply, and add the feature to `SINCE`. A feature is used only once all coordinators support it, which
  * makes rolling upgrades safe. Also raise the version in package.json: level N is version 1.0.0-alpha.N.
  */
-export const FEATURE_LEVEL: number = 20;
+export const FEATURE_LEVEL: number = 21;
 
 /** The feature level at which each feature is enabled. */
 export const SINCE = {
