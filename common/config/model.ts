@@ -407,6 +407,12 @@ export type ListenConfig = {
 /** mTLS files as absolute paths. `ca` and `cert` may also be inline PEM text. */
 export type TlsConfig = { readonly ca: string; readonly cert: string; readonly key: string };
 
+/**
+ * `isAutomatic`: only `ca` is configured. An agent's `cert` and `key` are then a file in its state directory. A
+ * coordinator's are empty, because it keeps its certificate in memory.
+ */
+export type DaemonTlsConfig = TlsConfig & { readonly isAutomatic?: true };
+
 /** A secret, inline or as the absolute path of a file that contains it. */
 export type SecretConfig = { readonly text: string } | { readonly file: string };
 
@@ -437,7 +443,9 @@ export type CoordinatorConfig = {
   /** The `host:port` that agents connect to. Null for the listen address. */
   readonly advertise: string | null;
   /** Certificates for mTLS. If null, the coordinator may listen only on loopback. */
-  readonly tls: TlsConfig | null;
+  readonly tls: DaemonTlsConfig | null;
+  /** More names for a certificate that the coordinator issues itself. Absent if there are none. */
+  readonly tlsHosts?: readonly string[];
   readonly raft: RaftTransportConfig;
   readonly logDir: string | null;
   readonly pidFile: string | null;
@@ -488,7 +496,7 @@ export type AgentConfig = {
   /** gRPC addresses of all coordinators. */
   readonly coordinators: readonly string[];
   /** Certificates for mTLS. Null if the coordinators are on this host and use no TLS. */
-  readonly tls: TlsConfig | null;
+  readonly tls: DaemonTlsConfig | null;
   readonly zone: string;
   readonly labels: Readonly<Record<string, string>>;
   /** Local nodes that this agent registers in their clusters. */

@@ -1,4 +1,4 @@
-import { isAbsolute, resolve } from "node:path";
+import { isAbsolute, join, resolve } from "node:path";
 import { CONFIG_DEFAULTS } from "./defaults.js";
 import { expandHome } from "./home-path.js";
 import { sourceName } from "./source-name.js";
@@ -9,6 +9,7 @@ import type {
   ClusterConfig,
   ConsulApiConfig,
   CoordinatorConfig,
+  DaemonTlsConfig,
   EtcdConfig,
   FileConfig,
   ListenConfig,
@@ -31,6 +32,7 @@ import type { ConsulApiEntry } from "./schema/consul-api.js";
 import type { SentinelEntry } from "./schema/sentinel.js";
 import type { StoreEntry } from "./schema/store.js";
 import { filesOfPattern, isPem } from "./schema/tls.js";
+import type { TlsEntry } from "./schema/tls.js";
 import type { ReportProblem } from "./yaml-problems.js";
 import { mapValues } from "../map-values.js";
 
@@ -235,7 +237,8 @@ function toCoordinator(file: FileEntries, context: LoadContext, paths: PathResol
     sentinel: toSentinel(coordinator.sentinel, paths),
     httpTls: toServerTls(coordinator.http_tls, paths),
     advertise: coordinator.advertise ?? null,
-    tls: toTls(coordinator.tls ?? tlsOfRaft(raft), paths),
+    tls: toTls(coordinator.tls ?? tlsOfRaft(raft), paths, ""),
+    ...(coordinator.tls_hosts.length === 0 ? {} : { tlsHosts: coordinator.tls_hosts }),
     caKey: paths.localOrNull(coordinator.ca_key),
     raft: {
       // With etcd, coordinators still use this transport to exchange health votes.
@@ -343,8 +346,9 @@ function toPassphrase(raft: RaftEntry | undefined, paths: PathResolver): SecretC
   return raft?.passphrase === undefined ? null : { text: raft.passphrase };
 }
 
-function toTls(tls: TlsConfig | undefined, paths: PathResolver): TlsConfig | null {
+function toTls(tls: TlsEntry | undefined, paths: PathResolver, ownPair: string): DaemonTlsConfig | null {
   if (tls === undefined) return null;
+  if (!("cert" in tls)) return { ca: toPem(tls.ca, paths), cert: ownPair, key: ownPair, isAutomatic: true };
   return { ca: toPem(tls.ca, paths), cert: toPem(tls.cert, paths), key: toPem(tls.key, paths) };
 }
 
@@ -384,10 +388,11 @@ function toAgent(
         ["agent", "recursors", at],
         "is the agent's own DNS address: use the address of another DNS server",
       );
+  const stateDir = paths.local(agent.state_dir ?? context.stateDirs.agent);
   return {
     id: agent.id ?? context.hostName,
     coordinators: [...new Set(agent.coordinators)],
-    tls: toTls(agent.tls, paths),
+    tls: toTls(agent.tls, paths, join(stateDir, "tls", "agent.pem")),
     zone: agent.zone,
     labels: agent.labels,
     nodes: agent.nodes,
@@ -405,7 +410,7 @@ function toAgent(
     consulApi: toConsulApi(agent.consul_api, paths, report),
     agentCheck: toListen(agent.agent_check, null),
     sentinel: toSentinel(agent.sentinel, paths),
-    stateDir: paths.local(agent.state_dir ?? context.stateDirs.agent),
+    stateDir,
     logDir: paths.localOrNull(agent.log_dir),
     pidFile: paths.localOrNull(agent.pid_file),
   };

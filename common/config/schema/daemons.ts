@@ -11,7 +11,7 @@ import { tagList } from "./tags.js";
 import { sentinel } from "./sentinel.js";
 import { nodeSource } from "./sources.js";
 import { store } from "./store.js";
-import { tls, tlsPattern, httpTls } from "./tls.js";
+import { certifiedHost, tls, tlsPattern, httpTls } from "./tls.js";
 import {
   TIMER,
   address,
@@ -78,7 +78,12 @@ export const coordinator = z.strictObject({
   ca_key: path
     .optional()
     .describe(
-      "Private key of the CA in `tls`, with which the coordinator renews its certificate. A new coordinator with a valid join token receives a copy. Default: none",
+      "Private key of the CA in `tls`, with which the coordinator issues or renews its certificate. A new coordinator with a valid join token receives a copy. Default: none",
+    ),
+  tls_hosts: oneOrMore(certifiedHost)
+    .prefault([])
+    .describe(
+      "More host names and IP addresses for the certificate that the coordinator issues from `ca_key`",
     ),
   log_dir: path.optional().describe("Directory for log files. Default: standard error"),
   pid_file: path.optional().describe("PID file, written when ready and removed on exit. Default: none"),

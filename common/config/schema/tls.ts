@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { isHostName } from "../../net/host-name.js";
 import type { TlsConfig } from "../model.js";
 import { path } from "./values.js";
 import { refuseValue } from "./issues.js";
@@ -44,6 +45,14 @@ export const httpTls = z.strictObject({
   key: path.describe("Path of the private key"),
 });
 
+/** With `ca` alone, the program obtains its own certificate. */
+export type TlsEntry = TlsConfig | Pick<TlsConfig, "ca">;
+
+/** A host name, with or without a leading `*.`, or an IP address. */
+export const certifiedHost = z.string().refine((text) => isHostName(text.replace(/^\*\./, "")), {
+  message: "must be a host name or an IP address, without a port",
+});
+
 /** Produces `ca`, `cert` and `key` from a pattern or from a mapping with either spelling. */
 export const tls = z.union([
   tlsPattern.transform(filesOfPattern),
@@ -56,7 +65,7 @@ export const tls = z.union([
       cert_file: file.optional().describe("Alias of cert"),
       key_file: file.optional().describe("Alias of key"),
     })
-    .transform((given, context): TlsConfig => {
+    .transform((given, context): TlsEntry => {
       const pick = (part: keyof TlsConfig): string => {
         const [value, alias] = [given[part], given[`${part}_file`]];
         if (value !== undefined && alias !== undefined) {
@@ -67,6 +76,8 @@ export const tls = z.union([
           value ?? alias ?? refuseValue(context, `${part} is missing: ca, cert and key are all required`)
         );
       };
+      if ((given.cert ?? given.cert_file ?? given.key ?? given.key_file) === undefined)
+        return { ca: pick("ca") };
       return { ca: pick("ca"), cert: pick("cert"), key: pick("key") };
     }),
 ]);
