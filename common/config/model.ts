@@ -416,6 +416,22 @@ export type DaemonTlsConfig = TlsConfig & { readonly isAutomatic?: true };
 /** A secret, inline or as the absolute path of a file that contains it. */
 export type SecretConfig = { readonly text: string } | { readonly file: string };
 
+/** Null connection settings come from the pod's service account. */
+export type KubernetesConfig = {
+  readonly namespace: string | null;
+  readonly server: string | null;
+  readonly caFile: string | null;
+  readonly tokenFile: string | null;
+  /** The coordinators' StatefulSet. */
+  readonly statefulSet: string | null;
+  readonly clusters: readonly {
+    readonly cluster: string;
+    readonly statefulSet: string;
+    readonly primaryService: string | null;
+    readonly replicaService: string | null;
+  }[];
+};
+
 /** The Redis Sentinel endpoint of a coordinator or agent. */
 export type SentinelConfig = {
   readonly listen: ListenConfig;
@@ -436,6 +452,7 @@ export type CoordinatorConfig = {
   readonly http: ListenConfig | null;
   /** Null if the Sentinel endpoint is disabled. */
   readonly sentinel: SentinelConfig | null;
+  readonly kubernetes?: KubernetesConfig;
   /** Absolute paths of a certificate that browsers trust, used for HTTP. If null, `tls` is used. */
   readonly httpTls: Pick<TlsConfig, "cert" | "key"> | null;
   /** Path of the CA's private key, which joining coordinators receive. If null, they need a certificate. */

@@ -13,6 +13,7 @@ import type {
   EtcdConfig,
   FileConfig,
   ListenConfig,
+  KubernetesConfig,
   ProxyTargetConfig,
   ReloadConfig,
   SecretConfig,
@@ -29,6 +30,7 @@ import { isOwnListener } from "./schema/dns.js";
 import type { BalancerEntry } from "./schema/balancer.js";
 import type { ClusterEntry } from "./schema/cluster.js";
 import type { ConsulApiEntry } from "./schema/consul-api.js";
+import type { KubernetesEntry } from "./schema/kubernetes.js";
 import type { SentinelEntry } from "./schema/sentinel.js";
 import type { StoreEntry } from "./schema/store.js";
 import { filesOfPattern, isPem } from "./schema/tls.js";
@@ -258,6 +260,9 @@ function toCoordinator(file: FileEntries, context: LoadContext, paths: PathResol
     agentHeartbeatMs: coordinator.agent_heartbeat ?? null,
     streamWorkers: coordinator.stream_workers ?? null,
     store: coordinator.store === undefined ? null : toEtcd(coordinator.store.etcd, paths),
+    ...(coordinator.kubernetes === undefined
+      ? {}
+      : { kubernetes: toKubernetes(coordinator.kubernetes, paths) }),
   };
 }
 
@@ -290,6 +295,22 @@ function toListen(
   fallback: ListenConfig | null,
 ): ListenConfig | null {
   return entry === false || entry === "off" ? null : (entry ?? fallback);
+}
+
+function toKubernetes(entry: KubernetesEntry, paths: PathResolver): KubernetesConfig {
+  return {
+    namespace: entry.namespace ?? null,
+    server: entry.server ?? null,
+    caFile: paths.localOrNull(entry.ca_file),
+    tokenFile: paths.localOrNull(entry.token_file),
+    statefulSet: entry.stateful_set ?? null,
+    clusters: Object.entries(entry.clusters).map(([cluster, objects]) => ({
+      cluster,
+      statefulSet: objects.stateful_set,
+      primaryService: objects.primary_service ?? null,
+      replicaService: objects.replica_service ?? null,
+    })),
+  };
 }
 
 function toSentinel(entry: SentinelEntry | undefined, paths: PathResolver): SentinelConfig | null {

@@ -6,6 +6,7 @@ import type { ExecCommandConfig } from "../model.js";
 import { proxyTarget } from "./balancer.js";
 import { consulApi } from "./consul-api.js";
 import { clientNetworks, recursors } from "./dns.js";
+import { kubernetes } from "./kubernetes.js";
 import { nodeObject, toNode } from "./node.js";
 import { tagList } from "./tags.js";
 import { sentinel } from "./sentinel.js";
@@ -105,6 +106,9 @@ export const coordinator = z.strictObject({
     .max(64)
     .optional()
     .describe("Worker processes for agent TLS connections. Default: one per 2000 agents, above 2000 agents"),
+  kubernetes: kubernetes
+    .optional()
+    .describe("Kubernetes Services that the leader updates, and StatefulSets whose size it follows"),
   store: store
     .optional()
     .describe("External store for the coordinators' state. Default: the built-in Raft log in `data_dir`"),
