@@ -1,0 +1,63 @@
+{{/*
+The prefix of all object names. A Service name is a DNS label that starts with a letter, and a StatefulSet name has at most
+52 characters. A name that must change for this gets a hash, so that two releases never share a prefix.
+*/}}
+{{- define "clusterduck.fullname" -}}
+{{- $name := .Values.fullnameOverride | default .Release.Name -}}
+{{- if regexMatch "^[a-z][a-z0-9-]{0,39}$" $name -}}
+{{- $name -}}
+{{- else -}}
+{{- regexReplaceAll "^[0-9]" $name "r$0" | replace "." "-" | trunc 31 }}-{{ sha256sum $name | trunc 8 -}}
+{{- end -}}
+{{- end }}
+
+{{- define "clusterduck.clusterName" -}}
+{{ .Values.clusterName | default .Release.Name }}
+{{- end }}
+
+{{- define "clusterduck.authSecret" -}}
+{{ .Values.auth.existingSecret | default (print (include "clusterduck.fullname" .) "-auth") }}
+{{- end }}
+
+{{- define "clusterduck.passwordKey" -}}
+{{ empty .Values.auth.existingSecret | ternary "password" .Values.auth.existingSecretPasswordKey }}
+{{- end }}
+
+{{- define "clusterduck.trustSecret" -}}
+{{ .Values.trust.existingSecret | default (print (include "clusterduck.fullname" .) "-trust") }}
+{{- end }}
+
+{{- define "clusterduck.serviceAccount" -}}
+{{ .Values.serviceAccount.name | default (print (include "clusterduck.fullname" .) "-coordinator") }}
+{{- end }}
+
+{{/* The DNS name of a Service. Argument: (list ROOT SUFFIX). */}}
+{{- define "clusterduck.host" -}}
+{{- $root := first . -}}
+{{ include "clusterduck.fullname" $root }}-{{ last . }}.{{ $root.Release.Namespace }}.svc.{{ $root.Values.clusterDomain }}
+{{- end }}
+
+{{/* Argument: (list ROOT COMPONENT). An empty component selects all pods of the release. */}}
+{{- define "clusterduck.selector" -}}
+{{- $root := first . -}}
+app.kubernetes.io/name: {{ $root.Values.nameOverride | default $root.Chart.Name | quote }}
+app.kubernetes.io/instance: {{ $root.Release.Name | quote }}
+{{- with last . }}
+app.kubernetes.io/component: {{ . }}
+{{- end }}
+{{- end }}
+
+{{/* Argument: a dict with root and component, and optionally name, labels and annotations. */}}
+{{- define "clusterduck.metadata" -}}
+{{- $root := .root -}}
+{{- $own := include "clusterduck.selector" (list $root .component) | fromYaml -}}
+{{- $chart := print $root.Chart.Name "-" $root.Chart.Version | replace "+" "_" | trunc 63 -}}
+{{- $origin := dict "helm.sh/chart" $chart "app.kubernetes.io/version" $root.Chart.AppVersion "app.kubernetes.io/managed-by" $root.Release.Service -}}
+metadata:
+  name: {{ .name | default (print (include "clusterduck.fullname" $root) "-" .component) | quote }}
+  namespace: {{ $root.Release.Namespace | quote }}
+  labels: {{- merge $own $origin (.labels | default dict) ($root.Values.commonLabels | default dict) | toYaml | nindent 4 }}
+  {{- with merge dict (.annotations | default dict) ($root.Values.commonAnnotations | default dict) }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+{{- end }}

@@ -1,0 +1,43 @@
+{{- define "clusterduck.coordinatorPod" -}}
+serviceAccountName: {{ include "clusterduck.serviceAccount" . | quote }}
+automountServiceAccountToken: true
+containers:
+  - name: coordinator
+    command: [tini, --, duck-coordinator]
+    {{- $mounts := dict "data" "/var/lib/clusterduck" "trust" "/secrets/trust" }}
+    {{- include "clusterduck.container" (dict "root" . "image" .Values.image "values" .Values.coordinator "mounts" $mounts) | nindent 4 }}
+    ports:
+      - { name: grpc, containerPort: 7400 }
+      - { name: raft, containerPort: 9910 }
+      - { name: https, containerPort: 8484 }
+      - { name: sentinel, containerPort: 26379 }
+    readinessProbe:
+      httpGet: { path: /readyz, port: 8484, scheme: HTTPS }
+      periodSeconds: 2
+      timeoutSeconds: 3
+    # A coordinator may wait for its peers for a long time at its first start.
+    livenessProbe:
+      httpGet: { path: /livez, port: 8484, scheme: HTTPS }
+      initialDelaySeconds: 300
+      timeoutSeconds: 5
+      failureThreshold: 6
+  {{- with .Values.coordinator.extraContainers }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+{{- end }}
+
+{{- $extra := .Values.coordinator.config | default dict }}
+{{- $config := mergeOverwrite (include "clusterduck.coordinatorConfig" . | fromYaml) (deepCopy $extra) -}}
+apiVersion: v1
+kind: ConfigMap
+{{ include "clusterduck.metadata" (dict "root" . "component" "coordinator") }}
+data: {{- dict "clusterduck.yaml" (toYaml $config) | toYaml | nindent 2 }}
+---
+{{ include "clusterduck.workload" (dict
+  "root" .
+  "component" "coordinator"
+  "port" (dict "name" "grpc" "port" 7400)
+  "pod" (include "clusterduck.coordinatorPod" .)
+  "trustKeys" (list "ca.crt" "ca.key" "passphrase" "agent-token" "admin-token" "metrics-token")
+  "restartOn" (list $config.coordinator $extra.transports)
+) }}

@@ -1,0 +1,39 @@
+{{- $name := include "clusterduck.fullname" . }}
+{{- $account := include "clusterduck.serviceAccount" . }}
+{{- if .Values.serviceAccount.create }}
+apiVersion: v1
+kind: ServiceAccount
+{{ include "clusterduck.metadata" (dict "root" . "component" "coordinator" "name" $account "annotations" .Values.serviceAccount.annotations) }}
+{{- end }}
+{{- if .Values.rbac.create }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+{{ include "clusterduck.metadata" (dict "root" . "component" "coordinator") }}
+rules:
+  - apiGroups: [""]
+    resources: [services]
+    resourceNames: [{{ $name }}-primary]
+    verbs: [get, watch, patch]
+  {{- if .Values.service.replicas.enabled }}
+  - apiGroups: [""]
+    resources: [services]
+    resourceNames: [{{ $name }}-replicas]
+    verbs: [get, watch]
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    resourceNames: [{{ $name }}-replicas]
+    verbs: [get, watch, create, patch]
+  {{- end }}
+  - apiGroups: [apps]
+    resources: [statefulsets/scale]
+    resourceNames: [{{ $name }}-redis, {{ $name }}-coordinator]
+    verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+{{ include "clusterduck.metadata" (dict "root" . "component" "coordinator") }}
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-coordinator }
+subjects:
+  - { kind: ServiceAccount, name: {{ quote $account }}, namespace: {{ quote .Release.Namespace }} }
+{{- end }}

@@ -1,0 +1,38 @@
+{{/* The rules that the schema cannot express. Helm applies nothing if one fails. */}}
+{{- $name := include "clusterduck.fullname" . }}
+{{- $auth := .Values.auth }}
+
+{{- if and $auth.password $auth.existingSecret }}
+{{- fail "auth.password and auth.existingSecret are both set; set only one" }}
+{{- end }}
+{{- if and $auth.existingSecretPasswordListKey (not $auth.existingSecret) }}
+{{- fail "auth.existingSecretPasswordListKey needs auth.existingSecret" }}
+{{- end }}
+{{- if not (or .Values.serviceAccount.create .Values.serviceAccount.name) }}
+{{- fail "serviceAccount.create is false; set serviceAccount.name to an existing account" }}
+{{- end }}
+{{- with regexFind "(?im)^[ \t]*(replicaof|slaveof|requirepass|masterauth|primaryauth|port|dir|daemonize[ \t]+yes|cluster-enabled[ \t]+yes|user[ \t]+default)(\\s|$)" (.Values.redis.config | default "") }}
+{{- fail (printf "redis.config sets %q, but the chart manages roles, passwords, the port and the process; remove that line" (trim .)) }}
+{{- end }}
+
+{{/* The rest compares with the running release, which "helm template" cannot see. */}}
+{{- with and $auth.password (lookup "v1" "Secret" .Release.Namespace (print $name "-auth")) }}
+{{- if ne .data.password (b64enc $auth.password) }}
+{{- fail (printf "auth.password differs from the password in the Secret %s-auth. To change it, list both passwords in auth.existingSecret (see auth.existingSecretPasswordListKey), or uninstall and delete that Secret" $name) }}
+{{- end }}
+{{- end }}
+
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (print $name "-coordinator") }}
+{{- $majority := add1 (div .spec.replicas 2) }}
+{{- if lt (int64 $.Values.coordinator.replicaCount) $majority }}
+{{- fail (printf "coordinator.replicaCount: going from %v to %v would lose the quorum; keep at least %d" .spec.replicas $.Values.coordinator.replicaCount $majority) }}
+{{- end }}
+{{- end }}
+
+{{- with lookup "v1" "ConfigMap" .Release.Namespace (print $name "-redis") }}
+{{- $running := dig "agent" "nodes" list (get .data "clusterduck.yaml" | fromYaml) | first | default dict }}
+{{- $wanted := include "clusterduck.clusterName" $ }}
+{{- if and $running.cluster (ne $running.cluster $wanted) }}
+{{- fail (printf "clusterName cannot change from %q to %q; keep it, or install a new release" $running.cluster $wanted) }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,150 @@
+# The app.kubernetes.io/name label.
+nameOverride: ""
+# The prefix of all object names. Default: the release name.
+fullnameOverride: ""
+# The cluster's name in duckctl, and the master name for Sentinel clients. Default: the release name.
+clusterName: ""
+clusterDomain: cluster.local
+commonLabels: {}
+commonAnnotations: {}
+
+# The image of coordinators and agents.
+image:
+  registry: ""
+  repository: clusterduck
+  # Default: the chart's appVersion.
+  tag: ""
+  digest: ""
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# The password of Redis and of the Sentinel Service.
+auth:
+  # Default: generated at installation. To change it later, use existingSecret.
+  password: ""
+  existingSecret: ""
+  existingSecretPasswordKey: password
+  # During a rotation: the key in existingSecret that lists all valid passwords, one per line, newest first.
+  existingSecretPasswordListKey: ""
+
+# The CA and the tokens. Default: generated at installation.
+trust:
+  # A Secret with the files of "duckctl secrets init".
+  existingSecret: ""
+
+# The cluster's failover_policy, such as { down_after: 10s, max_backup_size: 4GiB }.
+failoverPolicy: {}
+
+redis:
+  # The number of servers, including the primary.
+  replicaCount: 3
+  # For Valkey: { repository: valkey/valkey, tag: "9.1" }.
+  image:
+    registry: ""
+    repository: redis
+    tag: "8.8"
+    digest: ""
+    pullPolicy: IfNotPresent
+  # Lines for redis.conf. A change restarts the servers one at a time.
+  config: ""
+  resources:
+    requests: { cpu: 100m, memory: 128Mi }
+  persistence:
+    enabled: true
+    # Default: the cluster's default class. "-" selects volumes without a class.
+    storageClass: ""
+    accessModes: [ReadWriteOnce]
+    # Holds the AOF, a snapshot during a sync, and backups of diverged data.
+    size: 8Gi
+    annotations: {}
+  # Covers the switchover and the time that Redis needs to save.
+  terminationGracePeriodSeconds: 60
+  podDisruptionBudget: { enabled: true }
+  # "soft" prefers separate nodes, "hard" requires them, and "" sets no rule.
+  podAntiAffinityPreset: soft
+  affinity: {}
+  nodeSelector: {}
+  tolerations: []
+  topologySpreadConstraints: []
+  priorityClassName: ""
+  podAnnotations: {}
+  podLabels: {}
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
+  extraContainers: []
+
+# The sidecar of each Redis server.
+agent:
+  # Merged into the agent's clusterduck.yaml.
+  config: {}
+  # A CPU limit can stall the agent, which delays fencing.
+  resources:
+    requests: { cpu: 50m, memory: 128Mi }
+  extraEnv: []
+  # Of redis.extraVolumes.
+  extraVolumeMounts: []
+
+coordinator:
+  replicaCount: 3
+  # Merged into the coordinators' clusterduck.yaml, for example { notifications: ... }.
+  config: {}
+  resources:
+    requests: { cpu: 100m, memory: 192Mi }
+  persistence:
+    enabled: true
+    storageClass: ""
+    accessModes: [ReadWriteOnce]
+    size: 2Gi
+    annotations: {}
+  terminationGracePeriodSeconds: 30
+  podDisruptionBudget: { enabled: true }
+  podAntiAffinityPreset: soft
+  affinity: {}
+  nodeSelector: {}
+  tolerations: []
+  topologySpreadConstraints: []
+  priorityClassName: ""
+  podAnnotations: {}
+  podLabels: {}
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
+  extraContainers: []
+
+# Each Service also takes nodePort, loadBalancerClass and loadBalancerSourceRanges.
+service:
+  primary: { type: ClusterIP, port: 6379, annotations: {} }
+  replicas: { enabled: true, type: ClusterIP, port: 6379, annotations: {} }
+  sentinel: { enabled: true, type: ClusterIP, port: 26379, annotations: {} }
+  ui: { type: ClusterIP, port: 8484, annotations: {} }
+
+metrics:
+  # Needs the Prometheus Operator.
+  serviceMonitor:
+    enabled: false
+    interval: 30s
+    labels: {}
+    relabelings: []
+    metricRelabelings: []
+
+# The coordinators' account. Redis pods get no API token.
+serviceAccount:
+  create: true
+  name: ""
+  annotations: {}
+rbac:
+  create: true
+
+# The agent must run as the same user as Redis to observe its process.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 999
+  runAsGroup: 999
+  fsGroup: 999
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
+securityContext:
+  readOnlyRootFilesystem: true
+  allowPrivilegeEscalation: false
+  capabilities: { drop: [ALL] }
