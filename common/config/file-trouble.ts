@@ -1,16 +1,18 @@
 import { statSync } from "node:fs";
 
 import type { Clock } from "../async/clock.js";
-import { ClusterduckError, messageOf } from "../errors.js";
+import { ClusterduckError, messageOf, tryOr } from "../errors.js";
 import { ConfigError } from "./problem.js";
 
-/** Why a daemon rejected its configuration file, for status reports. Named after the protobuf message. */
+/** Why a daemon's configuration file is not in effect, for status reports. Named after the protobuf message. */
 export type FileTrouble = {
   /** Names the file, the position and the value. It has no final period. */
   readonly message: string;
   readonly hint: string;
   /** When the file was first rejected, in monotonic milliseconds. */
   readonly sinceMs: number;
+  /** The file was not rejected: its change waits for a reload, a restart or a leader. */
+  readonly isPending?: true;
 };
 
 export type FileTroubleOptions = {
@@ -78,13 +80,16 @@ export class FileTroubleTracker {
   /** Changes with the file or the running configuration, so that an unchanged file is not parsed again. */
   #fingerprint(): string {
     const { path, revision = () => 0 } = this.#options;
-    const stat = path === null ? undefined : statSync(path, { throwIfNoEntry: false });
+    const stat = path === null ? undefined : tryOr(() => statSync(path), undefined);
     return `${revision()} ${stat?.ino} ${stat?.size} ${stat?.mtimeMs}`;
   }
 }
 
 /** Condenses a multi-line error report into one sentence. */
-function describeRejection(error: unknown, path: string | null): Pick<FileTrouble, "message" | "hint"> {
+export function describeRejection(
+  error: unknown,
+  path: string | null,
+): Pick<FileTrouble, "message" | "hint"> {
   const hint = "fix the file and reload; `duckctl config validate FILE` lists all problems";
   if (!(error instanceof ConfigError)) {
     const message = messageOf(error);

@@ -466,6 +466,8 @@ export type CoordinatorConfig = {
   readonly raft: RaftTransportConfig;
   readonly logDir: string | null;
   readonly pidFile: string | null;
+  /** Whether a changed file is reloaded without a signal. If absent, only a file in a Kubernetes volume is. */
+  readonly autoReload?: boolean;
   /** Log entries kept before a snapshot replaces them. */
   readonly snapshotEntries: number;
   /** How long running trigger commands may continue when the coordinator stops. */
@@ -551,6 +553,8 @@ export type AgentConfig = {
   readonly stateDir: string;
   readonly logDir: string | null;
   readonly pidFile: string | null;
+  /** Whether a changed file is reloaded without a signal. If absent, only a file in a Kubernetes volume is. */
+  readonly autoReload?: boolean;
 };
 
 /** At most one of `token` and `tokenFile` is set. With neither, the listener is on loopback. */

@@ -255,6 +255,7 @@ function toCoordinator(file: FileEntries, context: LoadContext, paths: PathResol
     },
     logDir: paths.localOrNull(coordinator.log_dir),
     pidFile: paths.localOrNull(coordinator.pid_file),
+    ...(coordinator.auto_reload !== undefined && { autoReload: coordinator.auto_reload }),
     snapshotEntries: coordinator.snapshot_entries,
     triggerStopTimeoutMs: coordinator.trigger_stop_timeout,
     agentHeartbeatMs: coordinator.agent_heartbeat ?? null,
@@ -434,6 +435,7 @@ function toAgent(
     stateDir,
     logDir: paths.localOrNull(agent.log_dir),
     pidFile: paths.localOrNull(agent.pid_file),
+    ...(agent.auto_reload !== undefined && { autoReload: agent.auto_reload }),
   };
 }
 

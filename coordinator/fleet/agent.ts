@@ -137,7 +137,7 @@ export class FleetAgent {
       loopDelayP99Ms: fromDuration(heartbeat.loopDelayP99Ms, "a heartbeat's loop delay"),
       cpuPressure: heartbeat.cpuPressure,
     };
-    this.fileTrouble = decodeFileTrouble(heartbeat.fileTrouble, this.lastMessageAtMs);
+    this.fileTrouble = decodeFileTrouble(heartbeat, this.lastMessageAtMs);
     this.discoveryUsage = heartbeat.discoveryUsage;
     this.refusedWrites = decodeRefusedWrites(heartbeat.refusedConsulWrites, this.lastMessageAtMs);
     this.proxyHealth = proxyHealthsFromWire(heartbeat.proxies, this.lastMessageAtMs);

@@ -151,6 +151,8 @@ export const SINCE = {
   secretVariables: 20,
   /** Lost agents are conditions and notify, and receivers have `lost_agents`. */
   lostAgentReports: 20,
+  /** The configuration records which versions of a ConfigMap were applied. */
+  projectedFiles: 21,
 } as const;
 
 export type Feature = keyof typeof SINCE;

@@ -199,6 +199,19 @@ export type ConfigRecord = {
   readonly secretValues?: readonly string[];
   /** Who applied the configuration, when and why. Absent in older records. */
   readonly origin?: ConfigOrigin;
+  /** Absent unless the last applied file was in a Kubernetes volume. */
+  readonly projectedFile?: ProjectedFileRecord;
+};
+
+/** The last applied version of a file that Kubernetes delivers to all coordinators. Times are Unix milliseconds. */
+export type ProjectedFileRecord = {
+  /** The file's own text, without changes made through the API. */
+  readonly yaml: string;
+  /** When the kubelet wrote it to the volume of the coordinator that applied it. */
+  readonly writtenAtMs: number;
+  readonly appliedAtMs: number;
+  /** The latest versions, oldest first and including this one. A rollback repeats a hash under a higher ID. */
+  readonly versions: readonly { readonly id: number; readonly hash: string }[];
 };
 
 export type ConfigOrigin = {
@@ -210,7 +223,7 @@ export type ConfigOrigin = {
   readonly what: string;
 };
 
-export type FormerConfig = Omit<ConfigRecord, "fileHash" | "value">;
+export type FormerConfig = Omit<ConfigRecord, "fileHash" | "value" | "projectedFile">;
 
 export type NodeRecord = {
   readonly cluster: string;

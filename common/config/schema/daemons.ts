@@ -88,6 +88,10 @@ export const coordinator = z.strictObject({
     ),
   log_dir: path.optional().describe("Directory for log files. Default: standard error"),
   pid_file: path.optional().describe("PID file, written when ready and removed on exit. Default: none"),
+  auto_reload: z
+    .boolean()
+    .optional()
+    .describe("Reload this file when it changes. Default: only in a ConfigMap or Secret volume"),
   snapshot_entries: z
     .int()
     .min(100)
@@ -288,4 +292,8 @@ export const agent = z.strictObject({
     ),
   log_dir: path.optional().describe("Directory for log files. Default: standard error"),
   pid_file: path.optional().describe("PID file, written when ready and removed on exit. Default: none"),
+  auto_reload: z
+    .boolean()
+    .optional()
+    .describe("Reload this file when it changes. Default: only in a ConfigMap or Secret volume"),
 });

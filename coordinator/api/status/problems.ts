@@ -151,7 +151,7 @@ function uncheckableNodeProblems({ replica, fleet }: ControlContext): Problem[] 
     }));
 }
 
-/** Reports rejected configuration files, which would otherwise show only in the log of their host. */
+/** Reports configuration files that are not in effect, which would otherwise show only in the log of their host. */
 function fileProblems({ fileTroubles, fleet, clock, replica }: ControlContext): Problem[] {
   const ofAgents = fleet
     .sessions()
@@ -161,6 +161,7 @@ function fileProblems({ fileTroubles, fleet, clock, replica }: ControlContext): 
     if (fault === null) return [];
     const { message, hint, sinceMs } = fault;
     const since = sinceField(clock.wallMs() - (clock.monotonicMs() - sinceMs));
+    if (fault.isPending === true) return [{ severity: "warning", subject, message, hint, ...since }];
     const consequence =
       replica.state.config.revision === 0
         ? "No clusters or load balancers are configured until the file is fixed and reloaded"

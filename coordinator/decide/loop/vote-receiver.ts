@@ -138,7 +138,7 @@ export class VoteReceiver {
   #recordHeartbeat(id: string, heartbeat: ReportHeartbeat): void {
     const atMs = this.#options.clock.monotonicMs();
     this.#reports.set(id, { report: decodeSelfReport(heartbeat), atMs });
-    const fileTrouble = decodeFileTrouble(heartbeat.fileTrouble, atMs);
+    const fileTrouble = decodeFileTrouble(heartbeat, atMs);
     if (fileTrouble === null) this.#fileProblems.delete(id);
     else this.#fileProblems.set(id, fileTrouble);
     this.#localProxies.set(id, { proxies: heartbeat.localProxies, atMs });

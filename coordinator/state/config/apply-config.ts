@@ -9,7 +9,7 @@ import type { ApplyContext } from "../context.js";
 import { expirePrimaryRecord } from "../failover/failovers.js";
 import { differenceOf, archiveConfig, describeDifference } from "./config-history.js";
 import { asStored, configAtLevel } from "../migrate.js";
-import type { CommandResult, ConfigRecord, NodeRecord, StateView } from "../model.js";
+import type { CommandResult, ConfigRecord, NodeRecord, ProjectedFileRecord, StateView } from "../model.js";
 import {
   changeAttributes,
   configuredOverlay,
@@ -34,6 +34,7 @@ type ApplyConfigCommand = {
   readonly ifRevision: number | null;
   readonly reason?: string;
   readonly secretValues?: readonly string[];
+  readonly projectedFile?: ProjectedFileRecord;
 };
 
 /**
@@ -48,14 +49,16 @@ export function applyConfig(context: ApplyContext, command: ApplyConfigCommand):
     const message = `Cannot apply the configuration: it is based on revision ${command.ifRevision}, but the current revision is ${before.revision}`;
     return refused("CONFLICT", message);
   }
-  const fileHash = command.source === "file" ? command.fileHash : before.fileHash;
+  const { fileHash, projectedFile } = command.source === "file" ? command : before;
+  const lastFile = { fileHash, ...(projectedFile && { projectedFile }) };
   // Stored forms are compared so that every version derives the same revisions from one log.
   const isSame =
     before.revision > 0 &&
     command.yaml === before.yaml &&
     stableJson(asStored(command.config)) === stableJson(asStored(before.value));
   if (isSame) {
-    state.config = { ...before, source: command.source, fileHash };
+    const { projectedFile: _replaced, ...kept } = before;
+    state.config = { ...kept, source: command.source, ...lastFile };
     return ACCEPTED;
   }
   const { config: value, yaml, source } = command;
@@ -70,7 +73,7 @@ export function applyConfig(context: ApplyContext, command: ApplyConfigCommand):
   state.config = {
     revision: context.index,
     source,
-    fileHash,
+    ...lastFile,
     yaml,
     value,
     ...origin,

@@ -13,7 +13,7 @@ export function archiveConfig(
   { config, reason = "" }: { readonly config: ReplicatedConfig; readonly reason?: string },
 ): Pick<ConfigRecord, "origin"> {
   if (!allows(state, "configHistory")) return {};
-  const { fileHash: _hash, value, ...former } = state.config;
+  const { fileHash: _hash, projectedFile: _file, value, ...former } = state.config;
   if (former.revision > 0) {
     state.formerConfigs.push(former);
     keepLast(state.formerConfigs, MAX_FORMER_CONFIGS, MAX_FORMER_CONFIGS_SIZE);

@@ -856,6 +856,13 @@ export declare type Heartbeat = Message<"clusterduck.v1.Heartbeat"> & {
    * @generated from field: clusterduck.v1.DiscoveryUsage discovery_usage = 12;
    */
   discoveryUsage?: DiscoveryUsage | undefined;
+
+  /**
+   * A change of the configuration file that is not in effect yet. Unset if there is none, or if file_trouble is set.
+   *
+   * @generated from field: clusterduck.v1.FileTrouble file_pending = 13;
+   */
+  filePending?: FileTrouble | undefined;
 };
 
 /**

@@ -245,6 +245,13 @@ export declare type ReportHeartbeat = Message<"clusterduck.v1.ReportHeartbeat"> 
    * @generated from field: clusterduck.v1.MemberTrouble warning = 6;
    */
   warning?: MemberTrouble | undefined;
+
+  /**
+   * A change of the configuration file that is not in effect yet. Unset if there is none, or if file_trouble is set.
+   *
+   * @generated from field: clusterduck.v1.FileTrouble file_pending = 7;
+   */
+  filePending?: FileTrouble | undefined;
 };
 
 /**
