@@ -153,6 +153,8 @@ export const SINCE = {
   lostAgentReports: 20,
   /** The configuration records which versions of a ConfigMap were applied. */
   projectedFiles: 21,
+  /** A removed coordinator may rejoin under its ID, with a new Raft ID. */
+  rejoinedMembers: 21,
 } as const;
 
 export type Feature = keyof typeof SINCE;

@@ -682,6 +682,8 @@ export type MemberRecord = {
   readonly diskId: string;
   /** The highest feature level that it supports. Absent in older records, which means 0. */
   readonly featureLevel?: number;
+  /** The log index at which it last rejoined, which is part of its Raft ID. Absent if it never has. */
+  readonly rejoinIndex?: number;
   readonly sinceMs: number;
   readonly removedAtMs: number | null;
 };

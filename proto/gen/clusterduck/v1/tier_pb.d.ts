@@ -734,6 +734,13 @@ export declare type FoundingView = Message<"clusterduck.v1.FoundingView"> & {
    * @generated from field: string version = 7;
    */
   version: string;
+
+  /**
+   * Whether all members of that tier support the return of a former member with a new data directory.
+   *
+   * @generated from field: bool accepts_rejoin = 8;
+   */
+  acceptsRejoin: boolean;
 };
 
 /**
@@ -850,6 +857,13 @@ export declare type JoinResponse = Message<"clusterduck.v1.JoinResponse"> & {
    * @generated from field: bytes membership_key = 5;
    */
   membershipKey: Uint8Array;
+
+  /**
+   * For a former member, the log index that admitted it again, which is part of its new Raft ID. Otherwise 0.
+   *
+   * @generated from field: uint64 rejoin_index = 6;
+   */
+  rejoinIndex: bigint;
 };
 
 /**
