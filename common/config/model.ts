@@ -457,6 +457,10 @@ export type CoordinatorConfig = {
   readonly httpTls: Pick<TlsConfig, "cert" | "key"> | null;
   /** Path of the CA's private key, which joining coordinators receive. If null, they need a certificate. */
   readonly caKey: string | null;
+  /** Absolute paths of token files. Absent if they are not set. */
+  readonly agentTokenFile?: string;
+  readonly adminTokenFile?: string;
+  readonly metricsTokenFile?: string;
   /** The `host:port` that agents connect to. Null for the listen address. */
   readonly advertise: string | null;
   /** Certificates for mTLS. If null, the coordinator may listen only on loopback. */
@@ -516,6 +520,8 @@ export type AgentConfig = {
   readonly coordinators: readonly string[];
   /** Certificates for mTLS. Null if the coordinators are on this host and use no TLS. */
   readonly tls: DaemonTlsConfig | null;
+  /** Absolute path of the shared token with which the agent joins. Present exactly if `tls` is automatic. */
+  readonly joinTokenFile?: string;
   readonly zone: string;
   readonly labels: Readonly<Record<string, string>>;
   /** Local nodes that this agent registers in their clusters. */

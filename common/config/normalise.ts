@@ -242,6 +242,15 @@ function toCoordinator(file: FileEntries, context: LoadContext, paths: PathResol
     tls: toTls(coordinator.tls ?? tlsOfRaft(raft), paths, ""),
     ...(coordinator.tls_hosts.length === 0 ? {} : { tlsHosts: coordinator.tls_hosts }),
     caKey: paths.localOrNull(coordinator.ca_key),
+    ...(coordinator.agent_token_file === undefined
+      ? {}
+      : { agentTokenFile: paths.local(coordinator.agent_token_file) }),
+    ...(coordinator.admin_token_file === undefined
+      ? {}
+      : { adminTokenFile: paths.local(coordinator.admin_token_file) }),
+    ...(coordinator.metrics_token_file === undefined
+      ? {}
+      : { metricsTokenFile: paths.local(coordinator.metrics_token_file) }),
     raft: {
       // With etcd, coordinators still use this transport to exchange health votes.
       isEnabled: raft !== undefined || coordinator.store !== undefined,
@@ -379,6 +388,22 @@ function toPem(value: string, paths: PathResolver): string {
   return isPem(value) ? value : paths.local(value);
 }
 
+function toJoinToken(
+  { tls, join_token_file: file }: FileEntries["agent"],
+  paths: PathResolver,
+  report: ReportProblem,
+): Pick<AgentConfig, "joinTokenFile"> {
+  const hasOnlyCa = tls !== undefined && !("cert" in tls);
+  if (hasOnlyCa && file === undefined)
+    report(["agent", "tls"], "has only ca: add cert and key, or set agent.join_token_file");
+  if (!hasOnlyCa && file !== undefined)
+    report(
+      ["agent", "join_token_file"],
+      "needs tls: { ca: FILE } without cert and key: the agent verifies the coordinators with that CA, and creates its own certificate",
+    );
+  return file === undefined ? {} : { joinTokenFile: paths.local(file) };
+}
+
 function toAgent(
   file: FileEntries,
   context: LoadContext,
@@ -415,6 +440,7 @@ function toAgent(
     id: agent.id ?? context.hostName,
     coordinators: [...new Set(agent.coordinators)],
     tls: toTls(agent.tls, paths, join(stateDir, "tls", "agent.pem")),
+    ...toJoinToken(agent, paths, report),
     zone: agent.zone,
     labels: agent.labels,
     nodes: agent.nodes,

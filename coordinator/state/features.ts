@@ -155,6 +155,8 @@ export const SINCE = {
   projectedFiles: 21,
   /** A removed coordinator may rejoin under its ID, with a new Raft ID. */
   rejoinedMembers: 21,
+  /** Agents can join with the shared token of `agent_token_file`, and their certificates record that. */
+  sharedAgentToken: 21,
 } as const;
 
 export type Feature = keyof typeof SINCE;

@@ -86,6 +86,15 @@ export const coordinator = z.strictObject({
     .describe(
       "More host names and IP addresses for the certificate that the coordinator issues from `ca_key`",
     ),
+  agent_token_file: path
+    .optional()
+    .describe("File with the shared tokens that let agents join, one per line. Default: none"),
+  admin_token_file: path
+    .optional()
+    .describe("File with access tokens for the admin role, one per line. Default: none"),
+  metrics_token_file: path
+    .optional()
+    .describe("File with bearer tokens for /metrics only, one per line. Default: none"),
   log_dir: path.optional().describe("Directory for log files. Default: standard error"),
   pid_file: path.optional().describe("PID file, written when ready and removed on exit. Default: none"),
   auto_reload: z
@@ -223,6 +232,11 @@ export const agent = z.strictObject({
     .prefault([...CONFIG_DEFAULTS.agent.coordinators])
     .describe("gRPC addresses of all coordinators"),
   tls: tls.optional().describe("mTLS certificates. Required if the coordinators use TLS"),
+  join_token_file: path
+    .optional()
+    .describe(
+      "File with a token from the coordinators' `agent_token_file`, to join automatically. Default: none",
+    ),
   zone: line
     .min(1)
     .max(100)
