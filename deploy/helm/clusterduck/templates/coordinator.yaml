@@ -27,7 +27,15 @@ containers:
 {{- end }}
 
 {{- $extra := .Values.coordinator.config | default dict }}
-{{- $config := mergeOverwrite (include "clusterduck.coordinatorConfig" . | fromYaml) (deepCopy $extra) -}}
+{{- $config := mergeOverwrite (include "clusterduck.coordinatorConfig" . | fromYaml) (deepCopy $extra) }}
+{{- /* Helm reads YAML 1.1, in which a trigger's key "on" is the boolean true. */}}
+{{- range $config.clusters }}
+{{- range .triggers }}
+{{- if hasKey . "true" }}
+{{- $_ := unset (set . "on" (get . "true")) "true" }}
+{{- end }}
+{{- end }}
+{{- end -}}
 apiVersion: v1
 kind: ConfigMap
 {{ include "clusterduck.metadata" (dict "root" . "component" "coordinator") }}

@@ -5,6 +5,9 @@
 {{- if and $auth.password $auth.existingSecret }}
 {{- fail "auth.password and auth.existingSecret are both set; set only one" }}
 {{- end }}
+{{- if regexMatch `[\r\n]|^\s|\s$` ($auth.password | default "") }}
+{{- fail "auth.password must be one line, without spaces at its start or end" }}
+{{- end }}
 {{- if and $auth.existingSecretPasswordListKey (not $auth.existingSecret) }}
 {{- fail "auth.existingSecretPasswordListKey needs auth.existingSecret" }}
 {{- end }}

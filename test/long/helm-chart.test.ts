@@ -1,0 +1,285 @@
+/** Lints and renders the chart with Helm, and gives the result to the programs that read it. */
+import assert from "node:assert/strict";
+import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { fileURLToPath } from "node:url";
+import { parse, parseAllDocuments } from "yaml";
+
+import { configJsonSchema } from "../../common/config/json-schema.js";
+import { loadConfig } from "../../common/config/load.js";
+import { atEnd, temporaryFolder } from "../support/at-end.js";
+import { blocksOf } from "../support/docs/markdown.js";
+import { propertiesAt } from "../support/docs/schema-keys.js";
+import { freePort } from "../support/free-port.js";
+import { needCommand, needProgram } from "../support/needs.js";
+import { until } from "../support/until.js";
+
+const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+const CHART = join(ROOT, "deploy/helm/clusterduck");
+const read = (...path) => readFileSync(join(...path), "utf8");
+
+function helm(args, values = {}) {
+  const input = typeof values === "string" ? values : JSON.stringify(values);
+  const { status, stdout, stderr } = spawnSync(needProgram("helm"), [...args, CHART, "-f", "-"], {
+    input,
+    encoding: "utf8",
+  });
+  if (status !== 0) throw new Error(stdout + stderr);
+  return stdout;
+}
+
+function render(values = {}, release = "cache") {
+  // Kubernetes reads YAML 1.1, in which "yes" is a boolean.
+  const documents = parseAllDocuments(helm(["template", "-n", "shop", release], values), { version: "1.1" });
+  assert.deepEqual(
+    documents.flatMap(({ errors }) => errors),
+    [],
+  );
+  const objects = documents.map((each) => each.toJS()).filter(Boolean);
+  const all = (kind) => objects.filter((each) => each.kind === kind);
+  const one = (kind, suffix) => all(kind).find(({ metadata }) => metadata.name.endsWith(`-${suffix}`));
+  const pod = (component) => one("StatefulSet", component).spec.template;
+  for (const { metadata, data } of all("ConfigMap")) {
+    const env = { POD_NAME: `${metadata.name}-0` };
+    loadConfig({ text: data["clusterduck.yaml"], fileName: "/etc/clusterduck/clusterduck.yaml", env });
+  }
+  return { objects, all, one, pod };
+}
+
+const containersOf = ({ spec }) => [...(spec.initContainers ?? []), ...spec.containers];
+const fromBase64 = (text) => Buffer.from(text, "base64").toString();
+
+test("the chart passes helm lint, and has the version and the failover policy of the programs", () => {
+  assert.match(helm(["lint", "--strict"]), /0 chart\(s\) failed/);
+
+  const { version } = JSON.parse(read(ROOT, "package.json"));
+  const chart = parse(read(CHART, "Chart.yaml"));
+  assert.deepEqual([chart.version, chart.appVersion], [version, version]);
+  assert.deepEqual(
+    Object.keys(
+      JSON.parse(read(CHART, "values.schema.json")).properties.failoverPolicy.properties,
+    ).toSorted(),
+    [...propertiesAt(configJsonSchema(), "clusters.*.failover_policy").keys()].toSorted(),
+  );
+});
+
+test("no container has privileges, and Redis pods get neither the CA key nor an API token", () => {
+  const { pod } = render();
+
+  for (const each of [pod("redis"), pod("coordinator")]) {
+    assert.equal(each.spec.securityContext.runAsNonRoot, true);
+    for (const { securityContext } of containersOf(each))
+      assert.deepEqual(securityContext, {
+        readOnlyRootFilesystem: true,
+        allowPrivilegeEscalation: false,
+        capabilities: { drop: ["ALL"] },
+      });
+  }
+  const { spec } = pod("redis");
+  assert.equal(spec.automountServiceAccountToken, false);
+  assert.equal(spec.initContainers[0].restartPolicy, "Always");
+  assert.deepEqual(
+    spec.volumes.flatMap(({ secret }) => secret?.items.map(({ key }) => key) ?? []),
+    ["password", "ca.crt", "agent-token"],
+  );
+  assert.ok(spec.containers[0].volumeMounts.every(({ name }) => name !== "trust"));
+});
+
+test("releases with similar or unusual names share no object, pod or secret", () => {
+  const long = "a".repeat(52);
+  const names = ["cache", "cache-redis", "cache.redis", "123", "yes", `${long}1`, `${long}2`];
+  const values = { commonLabels: { "app.kubernetes.io/instance": "same" } };
+  const releases = names.map((name) => render(values, name));
+
+  const ids = releases.flatMap(({ objects }) =>
+    objects.map(({ kind, metadata }) => `${kind}/${metadata.name}`),
+  );
+  const secrets = releases.flatMap(({ all }) => all("Secret").flatMap(({ data }) => Object.values(data)));
+  for (const list of [ids, secrets]) assert.equal(new Set(list).size, list.length);
+  for (const id of ids) assert.match(id, /\/[a-z][a-z\d-]{0,51}$/);
+  for (const [index, { objects, pod }] of releases.entries()) {
+    const selectors = objects.flatMap(({ spec }) => spec?.selector?.matchLabels ?? spec?.selector ?? []);
+    for (const labels of [...selectors, pod("redis").metadata.labels, pod("coordinator").metadata.labels])
+      assert.equal(labels["app.kubernetes.io/instance"], names[index]);
+  }
+});
+
+test("with existing Secrets, every rendering is the same", () => {
+  const values = {
+    auth: { existingSecret: "ours", existingSecretPasswordKey: "1" },
+    trust: { existingSecret: "ours" },
+  };
+  const { objects, all, pod } = render(values);
+
+  assert.deepEqual(all("Secret"), []);
+  assert.deepEqual(objects, render(values).objects);
+  const { secret } = pod("redis").spec.volumes.find(({ name }) => name === "auth");
+  assert.deepEqual([secret.secretName, secret.items], ["ours", [{ key: "1", path: "password" }]]);
+});
+
+test("pods restart only for settings that they cannot reload", () => {
+  const before = render();
+  const restarted = (values) => {
+    const after = render(values);
+    return ["coordinator", "redis"].filter(
+      (each) => JSON.stringify(after.pod(each)) !== JSON.stringify(before.pod(each)),
+    );
+  };
+
+  assert.deepEqual(
+    restarted({
+      redis: { replicaCount: 5 },
+      coordinator: { replicaCount: 5 },
+      failoverPolicy: { down_after: "9s" },
+    }),
+    [],
+  );
+  assert.deepEqual(restarted({ redis: { config: "maxmemory 1gb" } }), ["redis"]);
+  assert.deepEqual(restarted({ coordinator: { config: { coordinator: { snapshot_entries: 5_000_000 } } } }), [
+    "coordinator",
+  ]);
+});
+
+test("image, storage, scheduling and Service values reach their objects", () => {
+  const digest = `sha256:${"a".repeat(64)}`;
+  const scheduling = {
+    nodeSelector: { disk: "ssd" },
+    tolerations: [{ operator: "Exists" }],
+    priorityClassName: "high",
+  };
+  const { one, pod } = render({
+    image: { registry: "images.test", digest },
+    imagePullSecrets: [{ name: "pull" }],
+    redis: {
+      ...scheduling,
+      image: { repository: "valkey/valkey", tag: 9 },
+      resources: { limits: { memory: "2Gi" } },
+      persistence: { storageClass: "fast", size: "20Gi" },
+      podAntiAffinityPreset: "hard",
+    },
+    coordinator: { persistence: { enabled: false }, podDisruptionBudget: { enabled: false } },
+    service: { primary: { type: "NodePort", port: 7000, nodePort: 30_001 }, replicas: { enabled: false } },
+    metrics: { serviceMonitor: { enabled: true, labels: { release: "monitoring" } } },
+  });
+
+  const { spec } = pod("redis");
+  assert.deepEqual(
+    containersOf({ spec }).map(({ image }) => image),
+    [`images.test/clusterduck@${digest}`, "valkey/valkey:9"],
+  );
+  assert.deepEqual(spec, { ...spec, ...scheduling, imagePullSecrets: [{ name: "pull" }] });
+  assert.equal(spec.containers[0].resources.limits.memory, "2Gi");
+  assert.deepEqual(Object.keys(spec.affinity.podAntiAffinity), [
+    "requiredDuringSchedulingIgnoredDuringExecution",
+  ]);
+  const [{ spec: claim }] = one("StatefulSet", "redis").spec.volumeClaimTemplates;
+  assert.deepEqual([claim.storageClassName, claim.resources.requests.storage], ["fast", "20Gi"]);
+  assert.deepEqual(pod("coordinator").spec.volumes.at(-1), { name: "data", emptyDir: {} });
+  assert.equal(one("PodDisruptionBudget", "coordinator"), undefined);
+  assert.deepEqual(one("Service", "primary").spec, {
+    type: "NodePort",
+    ports: [{ name: "redis", port: 7000, nodePort: 30_001, targetPort: 6379 }],
+    publishNotReadyAddresses: true,
+  });
+  assert.doesNotMatch(JSON.stringify(one("Role", "coordinator")), /endpointslices/);
+  const monitor = one("ServiceMonitor", "coordinator");
+  const { labels } = one("Service", "ui").metadata;
+  assert.equal(monitor.metadata.labels.release, "monitoring");
+  assert.deepEqual(labels, { ...labels, ...monitor.spec.selector.matchLabels });
+});
+
+test("users' text stays text", () => {
+  const text = `a "b" {{ .c }} $(d) \${e} \\f: #g`;
+  const lines = `# ${text}\n---\n\tmaxmemory 1gb`;
+  const { one, pod } = render({
+    auth: { password: text },
+    redis: { config: lines, podAnnotations: { note: lines } },
+  });
+
+  assert.equal(fromBase64(one("Secret", "auth").data.password), text);
+  assert.equal(pod("redis").metadata.annotations.note, lines);
+  assert.ok(one("ConfigMap", "redis").data["redis.conf"].endsWith(lines));
+});
+
+test("settings keep their meaning although Helm reads YAML 1.1", () => {
+  const { one } = render(`
+failoverPolicy: { presume_dead_after: off, max_backup_size: 8589934592 }
+coordinator:
+  config: { clusters: { cache: { failover: off, triggers: [{ on: [primary], do: { type: shell, commands: [date] } }] } } }`);
+
+  const { cache } = parse(one("ConfigMap", "coordinator").data["clusterduck.yaml"]).clusters;
+  assert.deepEqual(cache.triggers[0].on, ["primary"]);
+  assert.equal(cache.failover_policy.max_backup_size, 2 ** 33);
+});
+
+test("an invalid value is rejected by its name", () => {
+  for (const [values, message] of [
+    ["redis: { replicas: 3 }", /redis.*replicas/],
+    ["redis: { persistence: { size: 8GB } }", /size.*8GB/],
+    ["redis: { image: { tag: 8.10 } }", /tag.*string/],
+    ["redis: { config: 'REPLICAOF other 6379' }", /redis.config sets "REPLICAOF"/],
+    ["coordinator: { replicaCount: 2 }", /replicaCount.*1, 3, 5, 7/],
+    ["failoverPolicy: { down_after: soon }", /down_after.*soon/],
+    ["auth: { password: a, existingSecret: b }", /set only one/],
+    ['auth: { password: "a\\nb" }', /auth.password must be one line/],
+    ["serviceAccount: { create: false }", /set serviceAccount.name/],
+  ])
+    assert.throws(() => helm(["template", "cache"], values), message);
+});
+
+test("the values in the how-to render", () => {
+  const blocks = blocksOf(read(ROOT, "docs/how-to/kubernetes.md")).filter(
+    ({ language }) => language === "yaml",
+  );
+
+  assert.notEqual(blocks.length, 0);
+  for (const { lines } of blocks) assert.equal(render(lines.join("\n")).all("StatefulSet").length, 2);
+});
+
+for (const program of ["redis-server", "valkey-server"]) {
+  test(`${program} starts fenced, with every listed password, whatever role it saved`, async (t) => {
+    const [folder, port] = [await temporaryFolder(t), await freePort()];
+    const { data } = render().one("ConfigMap", "redis");
+    const passwords = [`n"e\\w $(x) 'ü' &%s`, "-old"];
+    writeFileSync(join(folder, "start.sh"), data["start-redis.sh"]);
+    writeFileSync(
+      join(folder, "settings"),
+      data["redis.conf"].replace("/data", `.\nbind 127.0.0.1\nport ${port}`),
+    );
+    symlinkSync(needProgram(program), join(folder, program));
+    for (const tool of ["sh", "cat", "env", "head", "sed", "tr"])
+      symlinkSync(needCommand(tool), join(folder, tool));
+    const cli = (password, ...args) =>
+      spawnSync("redis-cli", ["-p", String(port), ...args], {
+        env: { ...process.env, REDISCLI_AUTH: password },
+        encoding: "utf8",
+      }).stdout.trim();
+    const start = (text) => {
+      writeFileSync(join(folder, "password"), text);
+      const child = spawn("sh", ["start.sh", "settings", "password"], {
+        cwd: folder,
+        env: { PATH: folder, TMPDIR: folder },
+        stdio: "ignore",
+      });
+      const exited = once(child, "exit");
+      atEnd(t, () => (child.kill("SIGKILL"), exited));
+      return exited;
+    };
+
+    for (const listed of [passwords, passwords.slice(0, 1)]) {
+      const exited = start(`${listed.join("\r\n")}\n\n`);
+      await until(() => cli(passwords[0], "PING") === "PONG", "the server's start");
+      for (const password of [...passwords, "wrong"])
+        assert.match(cli(password, "SET", "a", "1"), listed.includes(password) ? /^READONLY/ : /^NOAUTH/);
+      assert.equal(cli(passwords[0], "CONFIG", "GET", "masterauth"), `masterauth\n${passwords[0]}`);
+      assert.equal(cli(passwords[0], "REPLICAOF", "NO", "ONE"), "OK");
+      assert.equal(cli(passwords[0], "CONFIG", "REWRITE"), "OK");
+      cli(passwords[0], "SHUTDOWN");
+      await exited;
+    }
+    assert.deepEqual(await start("\n"), [2, null], "an empty password must not open the server");
+  });
+}
