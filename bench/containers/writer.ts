@@ -8,12 +8,16 @@ import type { RedisTarget } from "./plain-client.js";
 const WRITE_EVERY_MS = 10;
 const TIMEOUT_MS = 1_000;
 
+/** A period in which every write was acknowledged: from the first reply to the sending of the last write. */
+export type WritablePeriod = { readonly fromMs: number; toMs: number };
+
 export type WriteFigures = {
   readonly acknowledged: number;
   /** Error replies, and closed or refused connections. A timeout counts only toward the pause. */
   readonly refused: number;
   /** The longest time without an acknowledged write. */
   readonly longestPauseMs: number;
+  readonly periods: readonly WritablePeriod[];
   /** A line with the time for each change of the reply. */
   readonly timeline: readonly string[];
 };
@@ -21,15 +25,16 @@ export type WriteFigures = {
 export type Writer = {
   acknowledged(): number;
   stop(): Promise<WriteFigures>;
-  /** Reads every acknowledged write back. */
-  countLost(): Promise<number>;
+  /** Reads every acknowledged write back, by default from where it was written. */
+  countLost(primary?: RedisTarget): Promise<number>;
 };
 
-export function startWriter(target: RedisTarget): Writer {
+export function startWriter(target: RedisTarget, everyMs = WRITE_EVERY_MS): Writer {
   const client = new PlainClient(target, TIMEOUT_MS);
   const prefix = randomUUID().slice(0, 8);
   const written: string[] = [];
   const timeline: string[] = [];
+  const periods: WritablePeriod[] = [];
   let isStopped = false;
 
   async function write(): Promise<WriteFigures> {
@@ -39,18 +44,22 @@ export function startWriter(target: RedisTarget): Writer {
     let lastReply = "";
     for (let next = 0; !isStopped; next++) {
       const key = `${prefix}:${next}`;
+      const sentAtMs = performance.now();
       const reply = await client.call("SET", key, next).then(String, (error: Error) => error.message);
       longestPauseMs = Math.max(longestPauseMs, performance.now() - acknowledgedAtMs);
       if (reply === "OK") {
         written.push(key);
         acknowledgedAtMs = performance.now();
+        const period = lastReply === "OK" ? periods.at(-1) : undefined;
+        if (period === undefined) periods.push({ fromMs: acknowledgedAtMs, toMs: acknowledgedAtMs });
+        else period.toMs = sentAtMs;
       } else if (!/timed ?out/i.test(reply)) refused++;
       if (reply !== lastReply) timeline.push(`${new Date().toISOString()} ${key} ${reply}`);
       lastReply = reply;
-      await delay(WRITE_EVERY_MS);
+      await delay(everyMs);
     }
     client.close();
-    return { acknowledged: written.length, refused, longestPauseMs, timeline };
+    return { acknowledged: written.length, refused, longestPauseMs, periods, timeline };
   }
 
   const figures = write();
@@ -60,6 +69,6 @@ export function startWriter(target: RedisTarget): Writer {
       isStopped = true;
       return figures;
     },
-    countLost: () => countMissing(target, [...written]),
+    countLost: (primary = target) => countMissing(primary, [...written]),
   };
 }

@@ -48,7 +48,7 @@ down() {
 }
 
 remove_cgroup() { # A host that is still booting has no init file yet, but is already in the lab's cgroup.
-  find "$1" -name cgroup.procs -exec cat {} + | xargs -r kill -9 || true
+  find "$1" -name cgroup.procs -exec grep -hvx 0 {} + | xargs -r kill -9 || true
   find "$1" -depth -type d -delete
 }
 

@@ -1,0 +1,87 @@
+/** The ways to install the chart. */
+import assert from "node:assert/strict";
+import { mkdtempSync } from "node:fs";
+import { join } from "node:path";
+
+import { inLab, labFolder } from "../lab.js";
+import { callOnce } from "../plain-client.js";
+import { eventually, helm, kubectl } from "./api.js";
+import { checkDataset, loadDataset } from "./dataset.js";
+import { SWITCHOVER, UNDISTURBED, missedGoals } from "./drill.js";
+import type { Drill } from "./drill.js";
+import { untilHealthy } from "./health.js";
+import { CHART, Release } from "./release.js";
+import { Traffic } from "./traffic.js";
+
+export async function install(): Promise<Release> {
+  await helm("install", "cache", CHART);
+  const release = await Release.open("cache");
+  await untilHealthy(release);
+  return release;
+}
+
+export const INSTALL_DRILLS: readonly Drill[] = [
+  {
+    name: "second-release",
+    title: "Second release: Valkey, `helm template`",
+    goal: UNDISTURBED,
+    async run() {
+      const manifests = await renderValkeyRelease();
+      await inLab(["kubectl", "apply", "-f", "-"], { input: manifests });
+      const second = await Release.open("sessions", ["sessions-secrets"]);
+      await untilHealthy(second);
+      assert.equal(await second.info(second.target().host, "server_name"), "valkey");
+      assert.deepEqual(
+        await callOnce(second.target(), "KEYS", "*:*"),
+        [],
+        "The second release has the data of the first",
+      );
+
+      const traffic = new Traffic(second);
+      try {
+        await traffic.untilWriting();
+        await kubectl("delete", "pod", (await second.primary()).name);
+        // A GitOps tool applies the manifests again, which must not undo the switchover.
+        await inLab(["kubectl", "apply", "-f", "-"], { input: manifests });
+        await untilHealthy(second);
+      } finally {
+        assert.deepEqual(missedGoals(SWITCHOVER, await traffic.stop()), []);
+      }
+      await inLab(["kubectl", "delete", "-f", "-"], { input: manifests });
+      await untilRemoved(second);
+    },
+  },
+  {
+    name: "reinstall",
+    title: "Uninstall and reinstall",
+    goal: null,
+    async run() {
+      const first = await install();
+      await loadDataset(first.target());
+      await helm("uninstall", "cache");
+      await untilRemoved(first);
+      const second = await install();
+      assert.equal(second.target().password, first.target().password, "The password changed");
+      await checkDataset(second.target());
+    },
+  },
+];
+
+async function renderValkeyRelease(): Promise<string> {
+  const folder = mkdtempSync(join(labFolder(), "tmp/secrets-"));
+  await inLab([process.execPath, "bin/duckctl.js", "secrets", "init", "--dir", folder]);
+  await kubectl("create", "secret", "generic", "sessions-secrets", `--from-file=${folder}`);
+  const values = [
+    "auth.existingSecret=sessions-secrets",
+    "trust.existingSecret=sessions-secrets",
+    "redis.image.repository=valkey/valkey",
+    "redis.image.tag=9",
+  ];
+  return helm("template", "sessions", CHART, "--set-string", values.join());
+}
+
+async function untilRemoved(release: Release): Promise<void> {
+  await eventually(async () =>
+    assert.equal((await release.pods()).length, 0, `${release.name} still has pods`),
+  );
+}
