@@ -10,12 +10,19 @@ import { markdownTable, missedGoals } from "./drill.js";
 import type { Drill, MeasuredDrill, Result } from "./drill.js";
 import { FAILURE_DRILLS } from "./failure-drills.js";
 import { untilHealthy } from "./health.js";
+import { HOW_TO_DRILL } from "./how-to-drill.js";
 import { INSTALL_DRILLS, install } from "./install-drills.js";
 import { PLANNED_DRILLS, RECONFIGURATION_DRILLS } from "./planned-drills.js";
 import type { Release } from "./release.js";
 import { Traffic } from "./traffic.js";
 
-const DRILLS = [...PLANNED_DRILLS, ...FAILURE_DRILLS, ...RECONFIGURATION_DRILLS, ...INSTALL_DRILLS];
+const DRILLS = [
+  ...PLANNED_DRILLS,
+  ...FAILURE_DRILLS,
+  ...RECONFIGURATION_DRILLS,
+  ...INSTALL_DRILLS,
+  HOW_TO_DRILL,
+];
 const LOGS = join(CHECKOUT, ".clusterduck/drills", new Date().toISOString().slice(0, 19).replaceAll(":", ""));
 
 /** Drills share one installation, with its history, until one of them leaves it unhealthy. */
