@@ -1,0 +1,179 @@
+/**
+ * The lab's images, made without a registry. The stand-ins have the users, paths, entry points and stop signals of the
+ * official images. Their programs come from conda-forge and from this machine.
+ */
+import { execFileSync } from "node:child_process";
+import {
+  chmodSync,
+  chownSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  realpathSync,
+  statSync,
+  symlinkSync,
+} from "node:fs";
+import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
+
+import { VERSION } from "../../common/version.js";
+import { findProgram } from "../../scripts/programs/find.mjs";
+import { run } from "../../scripts/programs/run.mjs";
+import { putFile, putPrograms, writeImageArchive, writeLayer } from "../../test/support/image-archive.js";
+import type { Image } from "../../test/support/image-archive.js";
+import { CHECKOUT } from "./lab.js";
+import { TOOLS } from "./tools.js";
+
+const REDIS_VERSION = "8.8";
+/** Essential packages, which every image based on Debian has. */
+const BASE_PACKAGES = ["coreutils", "dash", "bash", "sed", "grep", "findutils", "hostname"];
+
+/** Writes the archives FOLDER/*.tar. Only clusterduck's own is written on every run. */
+export async function buildImages(folder: string): Promise<void> {
+  const layer = (name: string, fill: (root: string) => void): string => {
+    const file = join(folder, "layers", name);
+    return isCurrent(file) ? file : writeLayer(file, fill);
+  };
+  const base = layer("base", fillBase);
+  const server = (name: string, bin: string, ...tags: string[]): Image => ({
+    tags,
+    layers: [base, layer(name, (root) => fillServer(root, name, bin))],
+    config: {
+      Entrypoint: ["docker-entrypoint.sh"],
+      Cmd: [`${name}-server`],
+      WorkingDir: "/data",
+      Volumes: { "/data": {} },
+    },
+  });
+  const standIns = join(folder, "stand-ins.tar");
+  if (!isCurrent(standIns))
+    writeImageArchive(standIns, [
+      {
+        tags: ["localhost/pause:lab"],
+        layers: [base, layer("tini", fillTini)],
+        config: { User: "65535:65535", Entrypoint: ["tini", "--", "sleep", "infinity"] },
+      },
+      server("redis", await installRedis(), `redis:${REDIS_VERSION}`),
+      server("valkey", dirname(pathOf("valkey-server")), "valkey/valkey:9", "valkey/valkey:9.1"),
+      {
+        tags: ["haproxy:3.4"],
+        layers: [base, layer("haproxy", fillHaproxy)],
+        config: {
+          User: "haproxy",
+          StopSignal: "SIGUSR1",
+          WorkingDir: "/var/lib/haproxy",
+          Entrypoint: ["docker-entrypoint.sh"],
+          Cmd: ["haproxy", "-f", "/usr/local/etc/haproxy/haproxy.cfg"],
+        },
+      },
+    ]);
+  const node = layer(`node-${process.version}`, (root) => putPrograms(root, "usr/bin", [process.execPath]));
+  writeImageArchive(join(folder, "clusterduck.tar"), [
+    {
+      tags: [`clusterduck:${VERSION}`, "clusterduck:latest"],
+      layers: [
+        base,
+        layer("tini", fillTini),
+        node,
+        writeLayer(join(folder, "layers/clusterduck"), fillClusterduck),
+      ],
+      config: {
+        User: "999:999",
+        Entrypoint: ["tini", "-s", "--", "clusterduck-entrypoint"],
+        Volumes: { "/var/lib/clusterduck": {} },
+      },
+    },
+  ]);
+}
+
+function fillBase(root: string): void {
+  const files = execFileSync("dpkg", ["--listfiles", ...BASE_PACKAGES], { encoding: "utf8" }).split("\n");
+  putPrograms(root, "usr/bin", [
+    ...files.filter((file) => /^(\/usr)?\/bin\/./.test(file)),
+    "/usr/bin/setpriv",
+    "/usr/bin/getent",
+  ]);
+  for (const name of ["bin", "lib", "lib64"]) symlinkSync(`usr/${name}`, join(root, name));
+  putFolder(root, "tmp", 0, 0o1777);
+  putFolder(root, "run", 0);
+  putFile(root, "etc/nsswitch.conf", "hosts: files dns\n");
+  putUser(root, "nobody", 65534, "/nonexistent");
+}
+
+function fillTini(root: string): void {
+  cpSync(join(TOOLS, "deb/usr/bin/tini"), join(root, "usr/bin/tini"));
+}
+
+function fillServer(root: string, name: string, bin: string): void {
+  putPrograms(root, "usr/local/bin", [join(bin, `${name}-server`), join(bin, `${name}-cli`)]);
+  putUser(root, name, 999, `/home/${name}`);
+  putFolder(root, "data", 999);
+  putEntrypoint(root, [
+    `case $1 in -* | *.conf) set -- ${name}-server "$@" ;; esac`,
+    "umask 077",
+    `[ "$1 $(id -u)" = "${name}-server 0" ] || exec "$@"`,
+    'chown -R 999 . && exec setpriv --reuid 999 --regid 999 --clear-groups "$@"',
+  ]);
+}
+
+function fillHaproxy(root: string): void {
+  putPrograms(root, "usr/local/sbin", [pathOf("haproxy")]);
+  putUser(root, "haproxy", 99, "/var/lib/haproxy");
+  putFolder(root, "var/lib/haproxy", 99);
+  putFolder(root, "usr/local/etc/haproxy", 0);
+  putEntrypoint(root, [
+    'case $1 in haproxy) shift ;; -*) ;; *) exec "$@" ;; esac',
+    'exec haproxy -W -db "$@"',
+  ]);
+}
+
+/** The layout of deploy/Containerfile, with dist/ instead of the single executable, which is slow to build. */
+function fillClusterduck(root: string): void {
+  for (const name of ["bin", "dist", "package.json"])
+    cpSync(join(CHECKOUT, name), join(root, "usr/lib/clusterduck", name), { recursive: true });
+  cpSync(join(CHECKOUT, "deploy/container/entrypoint.sh"), join(root, "usr/bin/clusterduck-entrypoint"));
+  for (const name of ["duckctl", "duck-agent", "duck-coordinator"])
+    symlinkSync(`../lib/clusterduck/bin/${name}.js`, join(root, "usr/bin", name));
+  putUser(root, "clusterduck", 999, "/var/lib/clusterduck");
+  putFolder(root, "var/lib/clusterduck", 999, 0o1777);
+  putFolder(root, "etc/clusterduck", 0);
+}
+
+function putUser(root: string, name: string, id: number, home: string): void {
+  putFile(root, "etc/passwd", `root:x:0:0::/root:/bin/sh\n${name}:x:${id}:${id}::${home}:/bin/sh\n`);
+  putFile(root, "etc/group", `root:x:0:\n${name}:x:${id}:\n`);
+}
+
+function putFolder(root: string, path: string, owner: number, mode = 0o755): void {
+  mkdirSync(join(root, path), { recursive: true });
+  chownSync(join(root, path), owner, owner);
+  chmodSync(join(root, path), mode);
+}
+
+function putEntrypoint(root: string, lines: readonly string[]): void {
+  putFile(root, "usr/local/bin/docker-entrypoint.sh", ["#!/bin/sh", ...lines, ""].join("\n"), 0o755);
+}
+
+/** Returns the folder of its programs. The tests' own Redis is older than the default image. */
+async function installRedis(): Promise<string> {
+  const prefix = join(TOOLS, `redis-${REDIS_VERSION}`);
+  if (!existsSync(join(prefix, "bin/redis-server")))
+    await run("micromamba", [
+      "create",
+      "--yes",
+      "--quiet",
+      `--prefix=${prefix}`,
+      "--channel=conda-forge",
+      `redis-server=${REDIS_VERSION}`,
+    ]);
+  return join(prefix, "bin");
+}
+
+function pathOf(name: "haproxy" | "valkey-server"): string {
+  return realpathSync(findProgram(name) ?? name);
+}
+
+/** A cached file is current if it is newer than this recipe. */
+function isCurrent(file: string): boolean {
+  return existsSync(file) && statSync(file).mtimeMs > statSync(fileURLToPath(import.meta.url)).mtimeMs;
+}
