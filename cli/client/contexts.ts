@@ -1,8 +1,8 @@
 import { mkdirSync, readFileSync } from "node:fs";
-import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 
 import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { homeDirectory } from "../../common/system/home-directory.js";
 import type { CliIo } from "../io.js";
 
 /** Named connection settings (addresses and credentials), like a kubectl context. Paths are absolute. */
@@ -27,7 +27,7 @@ export function contextsFile(env: CliIo["env"]): string {
   const customPath = env["DUCK_CONTEXTS"] ?? "";
   if (customPath !== "") return customPath;
   const base = env["XDG_CONFIG_HOME"] ?? "";
-  return join(base === "" ? join(env["HOME"] ?? homedir(), ".config") : base, "clusterduck", "contexts.yaml");
+  return join(base === "" ? join(homeDirectory(env), ".config") : base, "clusterduck", "contexts.yaml");
 }
 
 /** Reads the contexts file. A missing file is empty. @throws ClusterduckError CONFIG_INVALID, CONFIG_UNREADABLE */

@@ -27,6 +27,7 @@ export function printCertificates(io: CliIo, format: Format, files: readonly Cer
 }
 
 function stateOf(certificate: Certificate, wallMs: number): string {
+  if (certificate.conflict !== undefined) return "invalid";
   switch (validityAt(certificate, wallMs)) {
     case "expired":
       return "expired";
@@ -43,6 +44,7 @@ function toData({ file, certificate }: CertificateFile, wallMs: number) {
     file,
     role: isAuthority ? "authority" : (identity?.role ?? ""),
     name: identity?.name ?? certificate.commonName,
+    names: [...certificate.names],
     cluster: identity?.cluster ?? "",
     hosts: [...hosts],
     uris: [...uris],

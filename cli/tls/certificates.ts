@@ -109,6 +109,9 @@ export async function issueOne(
     requireRenewable(replaced, authority);
   const pair = await issueCertificate(authority, {
     identity: { ...holder, cluster: authority.cluster },
+    ...(replaced?.certificate.names.includes(holder.name) === true
+      ? { names: replaced.certificate.names }
+      : {}),
     hosts: hostsOf(
       holder,
       options.host ?? (holder.role === "member" ? replaced?.certificate.hosts : undefined),
@@ -156,6 +159,7 @@ export async function renewCertificates(
     await assertTrustedAt(found.file, authority);
     const pair = await issueCertificate(authority, {
       identity,
+      names: found.certificate.names,
       hosts: found.certificate.hosts,
       wallMs,
       ...(options.lifetime === undefined ? {} : { lifetimeMs: options.lifetime }),

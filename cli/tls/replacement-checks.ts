@@ -17,7 +17,7 @@ export function requireRenewable(
   if (identity === null)
     throw refusal(
       file,
-      "it contains no clusterduck identity",
+      `it ${certificate.conflict ?? "contains no clusterduck identity"}`,
       isAuthority ? "duckctl tls renew --authority" : "duckctl tls issue ROLE NAME",
     );
   if (isSelfSigned(certificate))

@@ -35,6 +35,7 @@ export function crossCheck(data: JsonObject, report: ReportProblem): void {
   checkBalancers(data, report);
   checkTransports(data, report);
   checkTlsRequired(data, report);
+  checkOwnCertificate(objectOf(data["coordinator"]), report);
   const agentNodes = listOf(objectOf(data["agent"])["nodes"]);
   checkDuplicateNodes(agentNodes, ["agent", "nodes"], report);
   // An agent's configuration file does not have to define the clusters.
@@ -371,6 +372,21 @@ function checkTlsRequired(data: JsonObject, report: ReportProblem): void {
       { value },
     );
   }
+}
+
+function checkOwnCertificate(coordinator: JsonObject, report: ReportProblem): void {
+  const keys = Object.keys(objectOf(coordinator["tls"]));
+  const hasOnlyCa = keys.length > 0 && keys.every((key) => key === "ca" || key === "ca_file");
+  if (hasOnlyCa && coordinator["ca_key"] === undefined)
+    report(
+      ["coordinator", "tls"],
+      "has no certificate: add cert and key, or set coordinator.ca_key so that the coordinator issues its own",
+    );
+  if (!hasOnlyCa && [coordinator["tls_hosts"] ?? []].flat().length > 0)
+    report(
+      ["coordinator", "tls_hosts"],
+      "applies only to a certificate that the coordinator issues: remove it, or set ca_key and tls.ca without cert and key",
+    );
 }
 
 /** `tls://` (original clusterduck syntax) on a non-loopback address makes `normalise` use the default certificates. */

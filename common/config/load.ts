@@ -1,5 +1,6 @@
-import { homedir, hostname } from "node:os";
+import { hostname } from "node:os";
 import { dirname, isAbsolute, resolve } from "node:path";
+import { homeDirectory } from "../system/home-directory.js";
 import { preprocess, isExtensionKey, isObject } from "./preprocess.js";
 import { secretVariableValues, withSecretValues } from "./secret-variables.js";
 import { crossCheck } from "./cross-checks.js";
@@ -162,7 +163,7 @@ function validate(
     coordinator: defaultStateDir(CONFIG_DEFAULTS.coordinator.dataDir, "coordinator", env),
     agent: defaultStateDir(CONFIG_DEFAULTS.agent.stateDir, "agent", env),
   };
-  const home = (): string => env["HOME"] || homedir();
+  const home = (): string => homeDirectory(env);
   return normalise(parsed.data, { baseDirectory, home, hostName: hostname(), stateDirs }, report);
 }
 

@@ -465,8 +465,8 @@ export type CoordinatorConfig = {
   readonly advertise: string | null;
   /** Certificates for mTLS. If null, the coordinator may listen only on loopback. */
   readonly tls: DaemonTlsConfig | null;
-  /** More names for a certificate that the coordinator issues itself. Absent if there are none. */
-  readonly tlsHosts?: readonly string[];
+  /** More names for a certificate that the coordinator issues itself. */
+  readonly tlsHosts: readonly string[];
   readonly raft: RaftTransportConfig;
   readonly logDir: string | null;
   readonly pidFile: string | null;

@@ -240,7 +240,7 @@ function toCoordinator(file: FileEntries, context: LoadContext, paths: PathResol
     httpTls: toServerTls(coordinator.http_tls, paths),
     advertise: coordinator.advertise ?? null,
     tls: toTls(coordinator.tls ?? tlsOfRaft(raft), paths, ""),
-    ...(coordinator.tls_hosts.length === 0 ? {} : { tlsHosts: coordinator.tls_hosts }),
+    tlsHosts: coordinator.tls_hosts,
     caKey: paths.localOrNull(coordinator.ca_key),
     ...(coordinator.agent_token_file === undefined
       ? {}

@@ -1,6 +1,6 @@
 import { accessSync, constants } from "node:fs";
-import { homedir } from "node:os";
 import { isAbsolute, join } from "node:path";
+import { homeDirectory } from "../system/home-directory.js";
 import type { Environment } from "./expand.js";
 
 /**
@@ -14,7 +14,7 @@ export function defaultStateDir(systemDir: string, name: string, env: Environmen
 /** Follows the XDG Base Directory specification, which ignores a relative `XDG_STATE_HOME`. */
 export function userStateDir(name: string, env: Environment): string {
   const stateHome = env["XDG_STATE_HOME"] ?? "";
-  const base = isAbsolute(stateHome) ? stateHome : join(env["HOME"] || homedir(), ".local", "state");
+  const base = isAbsolute(stateHome) ? stateHome : join(homeDirectory(env), ".local", "state");
   return join(base, "clusterduck", name);
 }
 

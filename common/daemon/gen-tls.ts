@@ -2,7 +2,7 @@ import { dirname, join, resolve } from "node:path";
 import { filesOfPattern } from "../config/schema/tls.js";
 import { CONFIG_DEFAULTS } from "../config/defaults.js";
 import { readFileConfig } from "../config/load.js";
-import type { FileConfig, TlsConfig } from "../config/model.js";
+import type { DaemonTlsConfig, FileConfig, TlsConfig } from "../config/model.js";
 import { ClusterduckError } from "../errors.js";
 import { createKeyPairFiles, defaultHosts, readAuthority, readPem, writeForCaOwner } from "../tls/files.js";
 import { describeIdentity } from "../tls/identity.js";
@@ -21,7 +21,7 @@ export function addGenTlsCommand(
     readonly section: string;
     readonly settings: (config: FileConfig) => {
       readonly id: string;
-      readonly tls: TlsConfig | null;
+      readonly tls: DaemonTlsConfig | null;
       readonly caKey?: string | null;
       /** Hosts that the certificate needs in addition to the default ones. */
       readonly hosts?: readonly string[];
@@ -34,6 +34,13 @@ export function addGenTlsCommand(
     )
     .action(async ({ config: file }: CommonFlags) => {
       const { id, tls: configured, caKey: configuredKey, hosts } = options.settings(readFileConfig(file));
+      if (configured?.isAutomatic === true) {
+        throw new ClusterduckError(
+          "CONFIG_INVALID",
+          `Cannot write certificates: ${options.section}.tls has no cert and key, so the ${options.section} creates its own`,
+          { hint: "To create the CA: duckctl tls init --dir DIRECTORY" },
+        );
+      }
       const tls = configured ?? defaultFiles(file, options.role);
       if (isInlinePem(tls.ca) || isInlinePem(tls.cert)) {
         throw new ClusterduckError(

@@ -2,10 +2,10 @@ import { ResponderBuilder, ServerInterceptingCall, ServerListenerBuilder } from 
 import type { Metadata, ServerInterceptingCallInterface, ServerInterceptor } from "@grpc/grpc-js";
 import { ClusterduckError } from "../errors.js";
 import type { Logger } from "../logging/logger.js";
-import { describeIdentity } from "../tls/identity.js";
+import { describeIdentity, identityAs } from "../tls/identity.js";
 import type { TlsView } from "../tls/source.js";
-import { authorise } from "./authorise.js";
-import { tokenOf } from "./caller.js";
+import { authorise, holderRefusal } from "./authorise.js";
+import { claimedHolder, tokenOf } from "./caller.js";
 import type { TokenAuthenticator, CallTransport } from "./caller.js";
 import type { BufferLimiter } from "./buffer-limiter.js";
 import { daemonRefusal, untriedSocket } from "./plain-port.js";
@@ -69,14 +69,18 @@ export function authInterceptor(
     if (tls === null || transport === "socket") return "";
     const certificateError = options.refusalOf(call.getPeer());
     if (certificateError !== null) return certificateError;
-    const caller = callerCertificate(call)?.identity ?? null;
-    const denied = authorise({
-      service,
-      allowedRoles,
-      isSelfCallable: selfCallablePaths.has(path),
-      caller,
-      own: tls.material.identity,
-    });
+    const holders = callerCertificate(call) ?? { identity: null, names: [] };
+    const claimed = claimedHolder(metadata);
+    const caller = identityAs(holders, claimed);
+    const denied =
+      holderRefusal(holders, claimed) ??
+      authorise({
+        service,
+        allowedRoles,
+        isSelfCallable: selfCallablePaths.has(path),
+        caller,
+        own: tls.material.identity,
+      });
     const certificate = caller === null ? "no clusterduck identity" : describeIdentity(caller);
     if (denied === null) return certificate;
     refusalLog.warn(`${certificate} ${service}`, "tls.denied", {

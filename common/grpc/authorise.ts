@@ -1,7 +1,7 @@
 import { ClusterduckError } from "../errors.js";
-import { describeIdentity } from "../tls/identity.js";
-import type { TlsIdentity, TlsRole } from "../tls/identity.js";
-import { issueCommand } from "../tls/problems.js";
+import { describeHolders, describeIdentity, identityAs } from "../tls/identity.js";
+import type { Holders, TlsIdentity, TlsRole } from "../tls/identity.js";
+import { SHARING_HINT, issueCommand } from "../tls/problems.js";
 
 export type Authorisation = {
   /** The full name of the service that is called: `clusterduck.v1.AgentService`. */
@@ -46,6 +46,17 @@ export function authorise({
     allowedRoles.length === 0
       ? "Check that both programs have the same version"
       : `Issue one with ${issueCommand(needed)}`,
+  );
+}
+
+/** Refuses a shared certificate that is invalid, or that does not list the name that the caller claims. */
+export function holderRefusal(holders: Holders, claimed: string | undefined): ClusterduckError | null {
+  const { identity, names, conflict } = holders;
+  if (conflict !== undefined) return denied(`it ${conflict}`, SHARING_HINT);
+  if (identity === null || identityAs(holders, claimed) !== null) return null;
+  return denied(
+    `it is for ${describeHolders(identity.role, names)}, not for ${JSON.stringify(claimed)}`,
+    "Add that name to the certificate's URIs",
   );
 }
 

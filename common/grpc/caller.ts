@@ -16,6 +16,13 @@ export type TokenAuthenticator = (token: string, from: string) => Omit<Caller, "
 /** The metadata key for a socket caller's user name. It is only recorded: file permissions control access. */
 export const USER_KEY = "duck-user";
 
+/** The metadata key with which the holder of a shared certificate selects one of the names in it. */
+export const HOLDER_KEY = "duck-holder";
+
+export function claimedHolder(metadata: Metadata): string | undefined {
+  return metadata.get(HOLDER_KEY)[0]?.toString();
+}
+
 const BEARER = /^Bearer +(\S+)$/i;
 
 export function bearerToken(authorization: unknown): string | null {

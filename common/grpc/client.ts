@@ -11,7 +11,7 @@ import { systemClock } from "../async/clock.js";
 import { ClusterduckError } from "../errors.js";
 import type { Address } from "../model/address.js";
 import type { TlsSource } from "../tls/source.js";
-import { USER_KEY } from "./caller.js";
+import { HOLDER_KEY, USER_KEY } from "./caller.js";
 import { invokingUser } from "../net/user-name.js";
 import { GrpcConnection } from "./connection.js";
 import type { CallOptions, ServiceClient } from "./service.js";
@@ -113,6 +113,7 @@ export function createGrpcClient<S extends DescService>(
       options.headers ??
       always({
         ...(connector === null ? { [USER_KEY]: invokingUser() } : {}),
+        ...(tls === null ? {} : { [HOLDER_KEY]: tls.material.identity.name }),
         ...(options.token === undefined ? {} : { authorization: `Bearer ${options.token}` }),
       }),
     errorOf: (thrown, isSent) => {

@@ -15,11 +15,12 @@ import type { DescMethod, DescService, Message } from "@bufbuild/protobuf";
 import { ClusterduckError, messageOf } from "../errors.js";
 import type { Logger } from "../logging/logger.js";
 import { isSelfSigned, parsePeerCertificate } from "../tls/certificate.js";
+import { identityAs } from "../tls/identity.js";
 import type { Certificate } from "../tls/certificate.js";
 import { GUEST_GRANT, describeCaller } from "../auth/roles.js";
 import type { Caller } from "../auth/roles.js";
 import { encodeResponse, encodeInSlices } from "./encode-response.js";
-import { USER_KEY, callerWithoutToken, tokenOf } from "./caller.js";
+import { USER_KEY, callerWithoutToken, claimedHolder, tokenOf } from "./caller.js";
 import type { TokenAuthenticator, CallTransport } from "./caller.js";
 import { untriedSocket } from "./plain-port.js";
 import type { BufferLimiter } from "./buffer-limiter.js";
@@ -165,7 +166,7 @@ function createContext(
   const token = readToken === undefined ? null : tokenOf(call.metadata);
   // With a token, the connection's certificate may be unverified, so it is ignored.
   const certificate = token === null ? callerCertificate(call) : null;
-  const identity = certificate?.identity ?? null;
+  const identity = certificate === null ? null : identityAs(certificate, claimedHolder(call.metadata));
   const user = String(call.metadata.get(USER_KEY)[0] ?? "unknown").slice(0, USER_MAX_CHARS);
   const who =
     token === null || readToken === undefined
@@ -175,8 +176,10 @@ function createContext(
   if (transport === "port" && token === null)
     return { ...context, untriedSocket: untriedSocket(call.metadata, socketPath?.() ?? null) };
   if (certificate === null || identity === null) return context;
+  // A wildcard certifies only the holder's own name in that domain.
+  const hosts = certificate.hosts.map((host) => host.replace(/^\*(?=\.)/, identity.name));
   // The names in a self-signed certificate prove nothing.
-  const certifiedHosts = isSelfSigned(certificate) ? [] : [identity.name, ...certificate.hosts];
+  const certifiedHosts = isSelfSigned(certificate) ? [] : [identity.name, ...hosts];
   const { fingerprint, notBeforeMs, notAfterMs } = certificate;
   return { ...context, certificate: { fingerprint, notBeforeMs, notAfterMs }, certifiedHosts };
 }

@@ -5,7 +5,7 @@ import type { ConnectionOptions, PeerCertificate, TLSSocket } from "node:tls";
 import { ClusterduckError } from "../errors.js";
 import type { Address } from "../model/address.js";
 import { parsePeerCertificate } from "../tls/certificate.js";
-import { describeIdentity } from "../tls/identity.js";
+import { describeHolders, describeIdentity } from "../tls/identity.js";
 import { tlsContextOptions, tlsFileLabel } from "../tls/material.js";
 import { watchPeerCertificate } from "../tls/peer-watch.js";
 import type { TlsSource } from "../tls/source.js";
@@ -94,14 +94,14 @@ type Target = { readonly address: string; readonly host: string; readonly member
 
 /**
  * The server must be a coordinator of this installation, with a certificate for the host that was called. If `member`
- * is set, the name must match too: a certificate can cover several hosts, but must vote only once.
+ * is set, the certificate must list that name too: it can cover several hosts, but has one vote per name.
  */
 function checkServer(
   { address, host, member }: Target,
   given: PeerCertificate,
   installation: string | null,
 ): ClusterduckError | undefined {
-  const { identity, commonName, hosts } = parsePeerCertificate(given.raw);
+  const { identity, names, commonName, hosts } = parsePeerCertificate(given.raw);
   const untrusted = (reason: string, hint: string): ClusterduckError =>
     new ClusterduckError("UNAUTHENTICATED", `Cannot trust ${address}: ${reason}`, { hint });
   if (identity?.role !== "member") {
@@ -111,13 +111,13 @@ function checkServer(
       `Check the address, or issue a member certificate for the coordinator: ${issueCommand("member")}`,
     );
   }
-  const serverName = describeIdentity(identity);
+  const serverName = describeHolders(identity.role, names);
   if (installation !== null && identity.cluster !== installation)
     return untrusted(
       `it is ${serverName} of "${identity.cluster}", not of "${installation}"`,
       "Check the address: this coordinator belongs to a different installation",
     );
-  if (member !== undefined && identity.name !== member)
+  if (member !== undefined && !names.includes(member))
     return untrusted(
       `its certificate is for ${serverName}, but coordinator "${member}" was expected`,
       "Correct the coordinator's address (duckctl coordinators list), or give each coordinator its own certificate",
@@ -125,7 +125,9 @@ function checkServer(
   if (checkServerIdentity(host, given) === undefined) return undefined;
   return untrusted(
     `the certificate of ${serverName} is valid for ${hosts.join(", ") || "no host"}, not for ${host}`,
-    `Connect with one of these names, or issue a new certificate: duckctl tls issue member ${identity.name} --host ${host} --replace`,
+    names.length > 1
+      ? `Connect with one of these names, or add ${host} to the shared certificate`
+      : `Connect with one of these names, or issue a new certificate: duckctl tls issue member ${identity.name} --host ${host} --replace`,
   );
 }
 

@@ -4,6 +4,9 @@ import { ClusterduckError, tryOr } from "../errors.js";
 import { parseCertificates } from "./certificate.js";
 import type { Certificate } from "./certificate.js";
 
+/** The default name of an installation, and its name if the CA comes from another tool. */
+export const DEFAULT_INSTALLATION = "clusterduck";
+
 /** The installation's name in the name of a CA. Null if clusterduck did not create that CA. */
 export function installationOfCa(name: string): string | null {
   return /^clusterduck CA (\S+) [0-9a-f]{6}$/.exec(name)?.[1] ?? null;

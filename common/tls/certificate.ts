@@ -1,13 +1,11 @@
 import { X509Certificate, hash } from "node:crypto";
 import ipaddr from "ipaddr.js";
 import { ClusterduckError } from "../errors.js";
-import { describeIdentity, identityOfUris } from "./identity.js";
-import type { TlsIdentity } from "./identity.js";
+import { describeIdentity, holdersOf } from "./identity.js";
+import type { Holders } from "./identity.js";
 
 /** The parsed fields of an X.509 certificate. */
-export type Certificate = {
-  /** Null for a CA, or for a certificate without a clusterduck identity. */
-  readonly identity: TlsIdentity | null;
+export type Certificate = Holders & {
   readonly commonName: string;
   /** DNS names and IP addresses, in the certificate's order. */
   readonly hosts: readonly string[];
@@ -77,7 +75,7 @@ export function readCertificate(x509: X509Certificate): Certificate {
     names.filter((each) => each.kind === kind).map(({ value }) => value);
   const uris = valuesOf("URI");
   return {
-    identity: x509.ca ? null : identityOfUris(uris),
+    ...holdersOf(x509.ca ? [] : uris),
     commonName: /^CN=(.*)$/m.exec(subject)?.[1] ?? "",
     hosts: names.flatMap(({ kind, value }) =>
       kind === "DNS"
@@ -97,10 +95,10 @@ export function readCertificate(x509: X509Certificate): Certificate {
   };
 }
 
-/** The holder, for messages: `agent "a1"`, or else the common name. */
-export function describeCertificate(certificate: Pick<Certificate, "identity" | "commonName">): string {
-  const { identity, commonName } = certificate;
-  return identity === null ? JSON.stringify(commonName) : describeIdentity(identity);
+/** The holder, for messages: `agent "a1"`, `agent "a1" (shared with 2 more)`, or else the common name. */
+export function describeCertificate({ identity, names, commonName }: Certificate): string {
+  if (identity === null) return JSON.stringify(commonName);
+  return `${describeIdentity(identity)}${names.length > 1 ? ` (shared with ${names.length - 1} more)` : ""}`;
 }
 
 /** Whether the certificate chains to one of `authorities`, directly or through `intermediates`. */

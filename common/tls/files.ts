@@ -21,7 +21,7 @@ import { localAddresses } from "../net/host-identity.js";
 import { installationOfCa, signingAuthority } from "./authority.js";
 import { parseCertificates } from "./certificate.js";
 import type { Certificate } from "./certificate.js";
-import { describeIdentity } from "./identity.js";
+import { describeHolders } from "./identity.js";
 import type { TlsIdentity, TlsRole } from "./identity.js";
 import type { KeyPair } from "./issue.js";
 
@@ -245,6 +245,7 @@ export function unwritable(file: string, cause: unknown): ClusterduckError {
 
 /** The certificate's holder, for listings. */
 export function describeHolder(certificate: Certificate): string {
-  if (certificate.identity !== null) return describeIdentity(certificate.identity);
+  if (certificate.identity !== null) return describeHolders(certificate.identity.role, certificate.names);
+  if (certificate.conflict !== undefined) return `none (it ${certificate.conflict})`;
   return certificate.isAuthority ? "CA" : JSON.stringify(certificate.commonName);
 }

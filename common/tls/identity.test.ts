@@ -1,13 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  TLS_ROLES,
-  identityOfUris,
-  identityUri,
-  isTlsName,
-  isTierName,
-  parseIdentityUri,
-} from "./identity.js";
+import { TLS_ROLES, holdersOf, identityUri, isTlsName, isTierName, parseIdentityUri } from "./identity.js";
 import { fc } from "../../test/support/properties.js";
 
 test("an identity survives a round trip through its URI", () => {
@@ -37,16 +30,16 @@ test("only the canonical URI form is accepted", () => {
   }
 });
 
-test("a certificate with two identities has none", () => {
+test("a certificate with two roles has no identity", () => {
   const [one, two] = ["clusterduck://prod/member/c1", "clusterduck://prod/agent/c1"];
 
-  assert.deepEqual(identityOfUris(["https://example.org", one]), {
+  assert.deepEqual(holdersOf(["https://example.org", one]).identity, {
     role: "member",
     name: "c1",
     cluster: "prod",
   });
-  assert.equal(identityOfUris([one, two]), null);
-  assert.equal(identityOfUris([]), null);
+  assert.equal(holdersOf([one, two]).identity, null);
+  assert.equal(holdersOf([]).identity, null);
 });
 
 test("certificate names follow the rules for coordinator and agent ids", () => {

@@ -75,11 +75,47 @@ function parseGrant(query: string): Grant | null {
   return role === undefined ? null : { role, clusters: clusters.length === 0 ? null : clusters };
 }
 
-/** The identity in a certificate's URIs. Null unless there is exactly one, so that a holder cannot choose. */
-export function identityOfUris(uris: readonly string[]): TlsIdentity | null {
-  const identityUris = uris.filter((uri) => uri.startsWith(SCHEME));
-  const [only] = identityUris;
-  return only === undefined || identityUris.length > 1 ? null : parseIdentityUri(only);
+/** Who may use a certificate. */
+export type Holders = {
+  /** Null for a CA, or without a valid clusterduck identity. In a shared certificate, the first holder. */
+  readonly identity: TlsIdentity | null;
+  /** The names of all holders. Coordinators can share a certificate, and so can agents. */
+  readonly names: readonly string[];
+  /** Why a certificate with several identities is invalid. */
+  readonly conflict?: string;
+};
+
+/** Identities may differ only in their names, so that a holder cannot choose its permissions. */
+export function holdersOf(uris: readonly string[]): Holders {
+  const listed = [...new Set(uris.filter((uri) => uri.startsWith(SCHEME)))];
+  const identities = listed.flatMap((uri) => parseIdentityUri(uri) ?? []);
+  const conflict = listed.length > 1 ? conflictOf(listed, identities) : null;
+  if (conflict !== null) return { identity: null, names: [], conflict };
+  return { identity: identities[0] ?? null, names: identities.map(({ name }) => name) };
+}
+
+function conflictOf(uris: readonly string[], identities: readonly TlsIdentity[]): string | null {
+  const [first, ...others] = identities;
+  const malformed = uris.find((uri) => parseIdentityUri(uri) === null);
+  if (first === undefined || malformed !== undefined)
+    return `has the malformed identity ${JSON.stringify(malformed)}`;
+  const other = others.find((each) => identityUri({ ...each, name: first.name }) !== identityUri(first));
+  if (other === undefined)
+    return first.role === "member" || first.role === "agent" ? null : `names several ${first.role}s`;
+  const mixed =
+    other.role !== first.role ? "roles" : other.cluster !== first.cluster ? "installations" : "permissions";
+  return `mixes ${mixed}: ${identityUri(first)} and ${identityUri(other)}`;
+}
+
+/** The identity of the holder that calls itself `name`. Null if a shared certificate does not list that name. */
+export function identityAs({ identity, names }: Holders, name: string | undefined): TlsIdentity | null {
+  if (identity === null || names.length === 1 || name === undefined) return identity;
+  return names.includes(name) ? { ...identity, name } : null;
+}
+
+/** Formats all holders for messages: `agent "a1"`, or `agents "a1", "a2"`. */
+export function describeHolders(role: TlsRole, names: readonly string[]): string {
+  return `${role}${names.length > 1 ? "s" : ""} ${names.map((name) => `"${name}"`).join(", ")}`;
 }
 
 /** Formats an identity for messages: `agent "a1"`. */

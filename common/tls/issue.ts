@@ -74,6 +74,8 @@ export async function renewAuthority(
 
 export type LeafRequest = {
   readonly identity: TlsIdentity;
+  /** All holders of a shared certificate. Default: the name in `identity`. */
+  readonly names?: readonly string[];
   /** The holder's DNS names and IP addresses. */
   readonly hosts: readonly string[];
   readonly wallMs: number;
@@ -88,7 +90,7 @@ export type LeafRequest = {
  * @throws ClusterduckError CONFIG_INVALID if the CA cannot sign, INVALID_ARGUMENT for an unusable lifetime.
  */
 export async function issueCertificate(authority: KeyPair, request: LeafRequest): Promise<KeyPair> {
-  const { identity, hosts, wallMs, lifetimeMs = LEAF_LIFETIME_MS, isAutomatic = false } = request;
+  const { identity, wallMs, lifetimeMs = LEAF_LIFETIME_MS, isAutomatic = false } = request;
   const { certificate, signingKey } = await openAuthority(authority);
   if (certificate.notAfter.getTime() <= wallMs) {
     throw new ClusterduckError(
@@ -101,21 +103,23 @@ export async function issueCertificate(authority: KeyPair, request: LeafRequest)
     assertLifetime(request.lifetimeMs, { leftMs: certificate.notAfter.getTime() - wallMs });
   }
   const keys = await webcrypto.subtle.generateKey(KEY_ALGORITHM, true, ["sign", "verify"]);
+  // Tools derive this ID in different ways, and OpenSSL rejects a certificate that gives another one.
+  const keyId = certificate.getExtension(SubjectKeyIdentifierExtension)?.keyId;
   const leaf = await X509CertificateGenerator.create({
     serialNumber: serialNumber(),
-    issuer: certificate.subjectName.toJSON(),
+    issuer: certificate.subjectName,
     subject: subjectOf(identity),
     notBefore: new Date(Math.max(wallMs - BACKDATED_MS, certificate.notBefore.getTime())),
     notAfter: new Date(
       Math.min(wallMs + lifetimeMs, isAutomatic ? Infinity : certificate.notAfter.getTime()),
     ),
-    signingAlgorithm: SIGNATURE_ALGORITHM,
+    signingAlgorithm: { ...SIGNATURE_ALGORITHM, name: signingKey.algorithm.name },
     publicKey: keys.publicKey,
     signingKey,
     extensions: [
-      ...leafExtensions(identity, hosts),
+      ...leafExtensions(request),
       await SubjectKeyIdentifierExtension.create(keys.publicKey),
-      await AuthorityKeyIdentifierExtension.create(await certificate.publicKey.export()),
+      ...(keyId === undefined ? [] : [new AuthorityKeyIdentifierExtension(keyId)]),
     ],
   });
   return { cert: pemOf(leaf), key: exportKey(keys.privateKey) };
@@ -134,7 +138,7 @@ export async function createSelfSigned(
     notAfter: new Date(wallMs + SELF_SIGNED_LIFETIME_MS),
     signingAlgorithm: SIGNATURE_ALGORITHM,
     keys,
-    extensions: leafExtensions(identity, []),
+    extensions: leafExtensions({ identity, hosts: [] }),
   });
   return { cert: pemOf(certificate), key: exportKey(keys.privateKey) };
 }
@@ -144,12 +148,14 @@ function subjectOf({ name, role, cluster }: TlsIdentity): JsonName {
   return [{ CN: [name.slice(0, 64)] }, { OU: [role] }, { O: [cluster] }];
 }
 
-function leafExtensions(identity: TlsIdentity, hosts: readonly string[]): Extension[] {
+type LeafNames = Pick<LeafRequest, "identity" | "names" | "hosts">;
+
+function leafExtensions(leaf: LeafNames): Extension[] {
   return [
     new BasicConstraintsExtension(false, undefined, true),
     new KeyUsagesExtension(KeyUsageFlags.digitalSignature, true),
-    new ExtendedKeyUsageExtension([...usagesOf(identity.role)]),
-    new SubjectAlternativeNameExtension(altNames(identity, hosts)),
+    new ExtendedKeyUsageExtension([...usagesOf(leaf.identity.role)]),
+    new SubjectAlternativeNameExtension(altNames(leaf)),
   ];
 }
 
@@ -205,16 +211,25 @@ async function openAuthority({ cert, key }: KeyPair): Promise<{
   signingKey: webcrypto.CryptoKey;
 }> {
   try {
-    const der = createPrivateKey(key).export({ type: "pkcs8", format: "der" });
-    const signingKey = await webcrypto.subtle.importKey("pkcs8", der, KEY_ALGORITHM, false, ["sign"]);
+    const privateKey = createPrivateKey(key);
+    const der = privateKey.export({ type: "pkcs8", format: "der" });
+    const signingKey = await webcrypto.subtle.importKey("pkcs8", der, algorithmOf(privateKey), false, [
+      "sign",
+    ]);
     return { certificate: new X509Certificate(signingAuthority({ cert, key }).x509.toString()), signingKey };
   } catch (cause) {
     throw new ClusterduckError(
       "CONFIG_INVALID",
-      "Cannot issue a certificate: the CA certificate or key is corrupt, or is not EC P-256",
+      "Cannot issue a certificate: the CA certificate or key is corrupt, or is not EC P-256, P-384, P-521, RSA or Ed25519",
       { cause, hint: "Restore ca.crt and ca.key from your backup" },
     );
   }
+}
+
+function algorithmOf(key: KeyObject) {
+  if (key.asymmetricKeyType === "rsa") return { name: "RSASSA-PKCS1-v1_5", hash: "SHA-256" };
+  if (key.asymmetricKeyType === "ed25519") return { name: "Ed25519" };
+  return { name: "ECDSA", namedCurve: key.export({ format: "jwk" }).crv };
 }
 
 /** Only coordinators act as TLS servers. */
@@ -224,9 +239,9 @@ function usagesOf(role: TlsRole): readonly string[] {
     : [ExtendedKeyUsage.clientAuth];
 }
 
-function altNames(identity: TlsIdentity, hosts: readonly string[]): JsonGeneralName[] {
+function altNames({ identity, names = [identity.name], hosts }: LeafNames): JsonGeneralName[] {
   return [
-    { type: "url", value: identityUri(identity) },
+    ...names.map((name): JsonGeneralName => ({ type: "url", value: identityUri({ ...identity, name }) })),
     ...[...new Set(hosts)].map((value): JsonGeneralName => ({
       type: isIP(value) === 0 ? "dns" : "ip",
       value,

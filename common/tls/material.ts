@@ -6,8 +6,8 @@ import { isKeyOf } from "./authority.js";
 import { describeCertificate, isSelfSigned, isSignedBy, parseCertificates } from "./certificate.js";
 import type { Certificate } from "./certificate.js";
 import type { TlsIdentity, TlsRole } from "./identity.js";
-import { describeIdentity } from "./identity.js";
-import { issueCommand } from "./problems.js";
+import { describeHolders, describeIdentity, identityAs, identityUri } from "./identity.js";
+import { SHARING_HINT, issueCommand } from "./problems.js";
 import { isRenewalDue } from "./renewal.js";
 
 /** A program's validated CA, certificate and key. */
@@ -59,6 +59,7 @@ export function isInlinePem(value: string): boolean {
 
 /** The name for messages: the file path, or the configuration key of inline PEM. */
 export function tlsFileLabel(config: TlsConfig, part: keyof TlsConfig): string {
+  if (config[part] === "") return "(issued from ca_key)";
   return isInlinePem(config[part]) ? `tls.${part}` : `"${config[part]}"`;
 }
 
@@ -68,12 +69,10 @@ export function tlsFileLabel(config: TlsConfig, part: keyof TlsConfig): string {
  */
 export async function readTlsMaterial(config: TlsConfig, expected: ExpectedIdentity): Promise<TlsMaterial> {
   // Read in order, so that the error is the same each time if several files are missing.
-  const ca = await readPart(config, "ca");
+  const { ca, authorities } = await readAuthorities(config);
   const cert = await readPart(config, "cert");
   const keys = await readPart(config, "key");
-  const authorities = parseCertificates(ca, tlsFileLabel(config, "ca"));
   const [own, ...intermediates] = parseCertificates(cert, tlsFileLabel(config, "cert"));
-  assertAuthorities(config, authorities);
   // During a renewal, and after an interrupted one, the file has the old and the new key.
   const key = keys.split(/(?=-----BEGIN )/).find((block) => isKeyOf(own, block));
   if (key === undefined) {
@@ -90,7 +89,7 @@ export async function readTlsMaterial(config: TlsConfig, expected: ExpectedIdent
       "Use files from the same CA; `duckctl tls show FILE` shows the issuer of a certificate",
     );
   }
-  return { ca, cert, key, authorities, own, identity };
+  return { ca, cert, key, authorities, own: { ...own, identity }, identity };
 }
 
 async function readPart(config: TlsConfig, part: keyof TlsConfig): Promise<string> {
@@ -116,9 +115,12 @@ async function readPart(config: TlsConfig, part: keyof TlsConfig): Promise<strin
   }
 }
 
-function assertAuthorities(config: TlsConfig, authorities: readonly Certificate[]): void {
+/** Reads the trusted CAs. @throws ClusterduckError CONFIG_UNREADABLE, CONFIG_INVALID */
+export async function readAuthorities(config: TlsConfig): Promise<Pick<TlsMaterial, "ca" | "authorities">> {
+  const ca = await readPart(config, "ca");
+  const authorities = parseCertificates(ca, tlsFileLabel(config, "ca"));
   const other = authorities.find((each) => !each.isAuthority);
-  if (other === undefined) return;
+  if (other === undefined) return { ca, authorities };
   throw invalid(
     `${tlsFileLabel(config, "ca")} contains the certificate of ${describeCertificate(other)}, which is not a CA`,
     "Set tls.ca to the CA certificate (ca.crt)",
@@ -142,9 +144,10 @@ function keyError(config: TlsConfig, key: string): ClusterduckError {
 }
 
 function identityFor(config: TlsConfig, own: Certificate, expected: ExpectedIdentity): TlsIdentity {
-  const { identity } = own;
+  const identity = identityAs(own, expected.name) ?? own.identity;
   const file = tlsFileLabel(config, "cert");
   const role = expected.role ?? "client";
+  if (own.conflict !== undefined) throw invalid(`certificate ${file} ${own.conflict}`, SHARING_HINT);
   if (identity === null) {
     throw invalid(
       `certificate ${file} (${describeCertificate(own)}) has no clusterduck identity: it needs a URI subject alternative name like clusterduck://TIER/${role}/NAME`,
@@ -157,10 +160,14 @@ function identityFor(config: TlsConfig, own: Certificate, expected: ExpectedIden
       expected.name === undefined
         ? `the role ${expected.role}`
         : describeIdentity({ role: expected.role, name: expected.name });
+    const rename =
+      own.names.length > 1
+        ? `Add ${identityUri({ ...identity, ...expected })} to its URIs`
+        : `Set id: ${identity.name}`;
     throw invalid(
-      `certificate ${file} is for ${describeIdentity(identity)}, but must be for ${wanted}`,
+      `certificate ${file} is for ${describeHolders(identity.role, own.names)}, but must be for ${wanted}`,
       identity.role === expected.role
-        ? `Set id: ${identity.name}, or issue a certificate: ${issueCommand(expected.role, expected.name)}`
+        ? `${rename}, or issue a certificate: ${issueCommand(expected.role, expected.name)}`
         : `Issue a certificate: ${issueCommand(expected.role, expected.name)}`,
     );
   }

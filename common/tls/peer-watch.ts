@@ -76,10 +76,7 @@ class PeerWatch {
   #reportOutdated(seen: Certificate | null): void {
     for (const { certificate, outbound } of this.#peers) {
       if (outbound === undefined) continue;
-      const isPeerRenewed =
-        seen !== null &&
-        seen.identity?.name === certificate.identity?.name &&
-        seen.fingerprint !== certificate.fingerprint;
+      const isPeerRenewed = seen !== null && isReplacedBy(certificate, seen);
       if (isPeerRenewed || outbound.own.fingerprint !== this.#tls.material.own.fingerprint)
         outbound.onOutdated();
     }
@@ -99,6 +96,16 @@ class PeerWatch {
       if (peer.vouchFor === undefined && !isSignedBy(peer.certificate, authorities, peer.intermediates))
         disconnect(peer, "untrusted");
   }
+}
+
+/**
+ * The holders of a shared certificate receive the new one at different times. Only a later one counts, or else they
+ * would reconnect endlessly while both are in use.
+ */
+function isReplacedBy(old: Certificate, seen: Certificate): boolean {
+  if (!old.names.some((name) => seen.names.includes(name))) return false;
+  const isShared = old.names.length > 1 || seen.names.length > 1;
+  return isShared ? seen.notBeforeMs > old.notBeforeMs : seen.fingerprint !== old.fingerprint;
 }
 
 function disconnect({ socket, certificate, onEnd }: Peer, reason: "expired" | "untrusted"): void {

@@ -8,6 +8,9 @@ export type CertificateProblem = { readonly message: string; readonly hint: stri
 
 export const RENEW_COMMAND = "duckctl tls renew";
 
+export const SHARING_HINT =
+  "A shared certificate lists only coordinators or only agents, and their URIs differ only in the name";
+
 /** The command that issues such a certificate, on the host that has the CA key. */
 export function issueCommand(role: TlsRole, name = "NAME"): string {
   return `duckctl tls issue ${role} ${name}${role === "member" ? " --host HOST" : ""}`;

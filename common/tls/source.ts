@@ -30,6 +30,8 @@ export type TlsSourceOptions = {
   readonly expected: ExpectedIdentity;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Replaces `readTlsMaterial`, and throws like it. `last` is its previous result. */
+  readonly read?: (last: TlsMaterial | null) => Promise<TlsMaterial>;
   readonly renew?: RenewMaterial | undefined;
 };
 
@@ -44,7 +46,7 @@ const EXPIRY_WARNING_INTERVAL_MS = 86_400_000;
 
 /** Reads the TLS files and polls them for changes. @throws ClusterduckError like `readTlsMaterial`. */
 export async function openTlsSource(options: TlsSourceOptions): Promise<TlsSource> {
-  const stored = await readTlsMaterial(options.config, options.expected);
+  const stored = await readStored(options, null);
   return new FileTlsSource(options, stored, (await options.renew?.(stored, null)) ?? stored);
 }
 
@@ -53,6 +55,13 @@ export async function readTlsOnce(options: TlsSourceOptions): Promise<TlsSource>
   const source = await openTlsSource(options);
   source.close();
   return source;
+}
+
+function readStored(
+  { read, config, expected }: TlsSourceOptions,
+  last: TlsMaterial | null,
+): Promise<TlsMaterial> {
+  return read?.(last) ?? readTlsMaterial(config, expected);
 }
 
 class FileTlsSource implements TlsSource {
@@ -101,7 +110,7 @@ class FileTlsSource implements TlsSource {
 
   async #read(): Promise<boolean> {
     try {
-      this.#stored = await readTlsMaterial(this.config, this.#options.expected);
+      this.#stored = await readStored(this.#options, this.#stored);
     } catch (thrown) {
       // The certificate in use must not expire because the files are invalid.
       await this.#update();

@@ -15,7 +15,7 @@ import { GapRecorder } from "../members/gap-recorder.js";
 import { openLog } from "../members/open-log.js";
 import type { OpenedLog } from "../members/open-log.js";
 import { memberRosterOf } from "../members/member-roster.js";
-import { certificateRenewer } from "../members/certificate-renewer.js";
+import { ownCertificate } from "../members/own-certificate.js";
 import { TierPassphrase } from "../members/tier-passphrase.js";
 import { TierWatch } from "../members/tier-watch.js";
 import type { Closers } from "./closers.js";
@@ -51,7 +51,7 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
           expected: { role: "member", name: config.id },
           clock,
           logger: logger.child("tls"),
-          renew: certificateRenewer(config, { clock, logger: logger.child("tls") }),
+          ...ownCertificate(config, { clock, logger: logger.child("tls") }),
         });
   if (tls !== null) closers.add(() => tls.close());
   const passphrase = await TierPassphrase.open({

@@ -6,7 +6,7 @@ import { constants } from "node:fs";
 import { access, lstat } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { Clock } from "../../common/async/clock.js";
-import type { CoordinatorConfig, TlsConfig } from "../../common/config/model.js";
+import type { CoordinatorConfig, DaemonTlsConfig } from "../../common/config/model.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { installationOfCa, isKeyOf, signingAuthority } from "../../common/tls/authority.js";
@@ -19,7 +19,7 @@ import { isPastHalfLife, issuedLifetimeMs } from "../../common/tls/renewal.js";
 import { replaceKeyPairFiles } from "../../common/tls/replace-pair.js";
 import type { RenewMaterial } from "../../common/tls/source.js";
 
-type RenewerOptions = {
+export type RenewerOptions = {
   readonly clock: Pick<Clock, "wallMs">;
   readonly logger: Logger;
   /** For commands that only need a valid certificate to connect with. */
@@ -38,13 +38,14 @@ export function certificateRenewer(
 ): RenewMaterial | undefined {
   const { tls, caKey, sentinel, httpTls, store } = config;
   if (tls === null || caKey === null) return undefined;
-  const needsFile = JSON.stringify([sentinel, httpTls, store]).includes(JSON.stringify(tls.cert));
+  const needsFile =
+    tls.isAutomatic !== true && JSON.stringify([sentinel, httpTls, store]).includes(JSON.stringify(tls.cert));
   const renewer = new Renewer({ ...options, tls, caKey, needsFile });
   return (stored, fileProblem) => renewer.materialFor(stored, fileProblem);
 }
 
 type RenewerSettings = RenewerOptions & {
-  readonly tls: TlsConfig;
+  readonly tls: DaemonTlsConfig;
   readonly caKey: string;
   /** Another setting uses the certificate's file, so a certificate in memory is not enough. */
   readonly needsFile: boolean;
@@ -90,16 +91,11 @@ class Renewer {
 
   /** A third party's CA qualifies if `ca_key` is its key. It must be a root, because no chain is issued. */
   async #isRenewable(stored: TlsMaterial): Promise<boolean> {
-    if (isOurs(stored)) return true;
+    if (isOurs(stored) || this.#settings.tls.isAutomatic === true) return true;
     const { caKey, needsFile } = this.#settings;
     const key = await readPem(caKey).catch(() => null);
     if (key === null || needsFile) return false;
-    const signers = stored.authorities.filter(
-      (each) =>
-        isKeyOf(each, key) &&
-        isSelfSigned(each) &&
-        each.x509.publicKey.asymmetricKeyDetails?.namedCurve === "prime256v1",
-    );
+    const signers = stored.authorities.filter((each) => isKeyOf(each, key) && isSelfSigned(each));
     return isSignedBy(stored.own, signers);
   }
 
@@ -128,16 +124,14 @@ class Renewer {
 
   /** Issues a certificate with the same identity, hosts and lifetime, and validates it as a start would. */
   async #issue({ ca, own, identity }: TlsMaterial): Promise<TlsMaterial> {
-    const { tls, caKey, clock, logger } = this.#settings;
-    const key = await readPem(caKey);
-    if (key === null) throw new ClusterduckError("NOT_FOUND", `The CA key "${caKey}" does not exist`);
-    const signer = signingAuthority({ cert: ca, key }, { cert: tlsFileLabel(tls, "ca"), key: `"${caKey}"` });
+    const { clock, logger } = this.#settings;
+    const { key, signer } = await readSigner(this.#settings, ca);
     const wallMs = clock.wallMs();
     if (validityAt(signer, wallMs) === "notYetValid")
       throw new ClusterduckError("CONFIG_INVALID", "The CA certificate is not valid yet");
     const { issueCertificate } = await loadIssuer();
     const lifetimeMs = Math.max(LIFETIME_MIN_MS, issuedLifetimeMs(own));
-    const request = { identity, hosts: own.hosts, wallMs, lifetimeMs, isAutomatic: true };
+    const request = { identity, names: own.names, hosts: own.hosts, wallMs, lifetimeMs, isAutomatic: true };
     const next = await readTlsMaterial(
       { ca, ...(await issueCertificate({ cert: ca, key }, request)) },
       identity,
@@ -150,8 +144,16 @@ class Renewer {
   }
 }
 
+/** Reads the CA key and finds its certificate in `ca`. @throws ClusterduckError CONFIG_UNREADABLE, CONFIG_INVALID */
+export async function readSigner({ tls, caKey }: Pick<RenewerSettings, "tls" | "caKey">, ca: string) {
+  const key = await readPem(caKey);
+  if (key === null) throw new ClusterduckError("CONFIG_UNREADABLE", `The CA key "${caKey}" does not exist`);
+  const labels = { cert: tlsFileLabel(tls, "ca"), key: `"${caKey}"` };
+  return { key, signer: signingAuthority({ cert: ca, key }, labels) };
+}
+
 /** The library is large, and a coordinator without the CA key does not need it. */
-function loadIssuer() {
+export function loadIssuer() {
   return import("../../common/tls/issue.js");
 }
 

@@ -36,7 +36,7 @@ import { raftAddressOf } from "../members/open-log.js";
 import { joinDurably } from "../members/join-tier.js";
 import { assertTierFileNotLost, newTierFile, readTierFile } from "../members/tier-file.js";
 import type { TierFile } from "../members/tier-file.js";
-import { certificateRenewer } from "../members/certificate-renewer.js";
+import { ownCertificate } from "../members/own-certificate.js";
 import { TierPassphrase } from "../members/tier-passphrase.js";
 
 const DEFAULT_RAFT_PORT = 9910;
@@ -248,13 +248,12 @@ async function prepareNewMember(
 export async function loadTls(config: CoordinatorConfig, logger: Logger): Promise<TlsSource | null> {
   const { tls, id } = config;
   if (tls === null) return null;
-  const renew = certificateRenewer(config, { clock: systemClock, logger, isReadOnly: true });
   return readTlsOnce({
     config: tls,
     expected: { role: "member", name: id },
     clock: systemClock,
     logger,
-    renew,
+    ...ownCertificate(config, { clock: systemClock, logger, isReadOnly: true }),
   });
 }
 

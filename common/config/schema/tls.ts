@@ -49,7 +49,7 @@ export const httpTls = z.strictObject({
 export type TlsEntry = TlsConfig | Pick<TlsConfig, "ca">;
 
 /** A host name, with or without a leading `*.`, or an IP address. */
-export const certifiedHost = z.string().refine((text) => isHostName(text.replace(/^\*\./, "")), {
+export const certifiedHost = z.string().refine(isHostName, {
   message: "must be a host name or an IP address, without a port",
 });
 
