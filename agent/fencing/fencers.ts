@@ -62,6 +62,9 @@ export class Fencers {
   #saved: ReadonlyMap<NodeKey, FencingMemory>;
   #saveRetryAtMs = Infinity;
   #leaderRespondedMs: number;
+  #objections: Lease["objections"] = {};
+  /** The processes that are about to stop. */
+  readonly #stops = new Map<NodeKey, { readonly runId: string; readonly untilMs: number }>();
 
   constructor(options: FencersOptions) {
     this.#options = options;
@@ -137,7 +140,31 @@ export class Fencers {
   }
 
   reports(): readonly GuardedNode[] {
-    return [...this.#entries.values()].map(({ node, fencer }) => ({ node: node.node, ...fencer.report() }));
+    return [...this.#entries.values()].map(({ node, fencer }) => ({
+      node: node.node,
+      ...fencer.report(),
+      ...(this.isStopping(node.node) ? { isStopping: true } : {}),
+    }));
+  }
+
+  /** Reports the node's current process as stopping in every lease request, so that a new leader knows it too. */
+  announceStop(node: NodeRef, durationMs: number): void {
+    const runId = this.#entries.get(nodeKey(node))?.fencer.runId;
+    if (runId === undefined) return;
+    this.#stops.set(nodeKey(node), { runId, untilMs: this.#options.clock.monotonicMs() + durationMs });
+    this.#options.requestLeases();
+  }
+
+  isStopping(node: NodeRef): boolean {
+    const stop = this.#stops.get(nodeKey(node));
+    if (stop === undefined || this.#options.clock.monotonicMs() >= stop.untilMs) return false;
+    return stop.runId === this.#entries.get(nodeKey(node))?.fencer.runId;
+  }
+
+  /** Why the leader would not promote this replica now. Null if it would, or if there is no leader. */
+  objectionTo(node: NodeRef): string | null {
+    const hasLeader = this.#options.clock.monotonicMs() - this.#leaderRespondedMs < LEADER_ABSENT_MS;
+    return hasLeader ? (this.#objections[nodeKey(node)] ?? null) : null;
   }
 
   /** Builds the lease request for all local servers, or returns null if there are none. */
@@ -156,6 +183,7 @@ export class Fencers {
     const askedMs = lease.askedAtMs === 0 ? null : lease.askedAtMs - this.#timeOriginMs;
     if (askedMs !== null && (askedMs < 0 || askedMs > nowMs)) return;
     this.#leaderRespondedMs = nowMs;
+    if (askedMs !== null) this.#objections = lease.objections;
     const termsByNode = new Map(lease.terms.map((terms) => [nodeKey(fromNodeRef(terms.node)), terms]));
     for (const node of lease.granted.map(fromNodeRef)) {
       const { id = "", leaseMs = durationMs, watched = {} } = termsByNode.get(nodeKey(node)) ?? {};

@@ -21,7 +21,7 @@ type StopContext = {
   readonly signal: AbortSignal;
 };
 
-type Attempt = StopContext & { readonly timeoutMs: number };
+export type StopAttempt = StopContext & { readonly timeoutMs: number };
 
 const POLL_MS = 100;
 /** A refusal may be temporary, but each attempt can pause writes for a second if the replica lags. */
@@ -55,7 +55,7 @@ export async function prepareStop(query: URLSearchParams, context: StopContext):
 
 async function switchOverFrom(
   servers: readonly [ObservedRedis, ...ObservedRedis[]],
-  attempt: Attempt,
+  attempt: StopAttempt,
 ): Promise<string> {
   const { clock, signal } = attempt;
   for (let count = 0; ; count++) {
@@ -84,9 +84,9 @@ async function switchOverFrom(
 }
 
 /** Repeats the request to all coordinators until one responds as the leader, so a hung former leader delays nothing. */
-async function requestFromLeader(
+export async function requestFromLeader(
   node: NodeRef,
-  { coordinators, clock, signal, timeoutMs }: Attempt,
+  { coordinators, clock, signal, timeoutMs }: StopAttempt,
 ): Promise<SwitchoverResponse> {
   const responses: SwitchoverResponse[] = [];
   const onResponse = (response: SwitchoverResponse): void => {

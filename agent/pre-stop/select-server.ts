@@ -22,6 +22,7 @@ export type ObservedRedis = {
   readonly state: ServerStatus["role"] | "notRunning" | "unknown";
   readonly status?: ServerStatus;
   readonly pid?: string | undefined;
+  readonly isRejectingWrites?: boolean;
 };
 
 const INFO_TIMEOUT_MS = 2_000;
@@ -36,7 +37,7 @@ export async function selectServer(
   { server, cluster, pid }: ServerSelector,
   { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
 ): Promise<readonly [ObservedRedis, ...ObservedRedis[]]> {
-  const local = nodes.filter(({ clusterType }) => CLUSTER_TYPES[clusterType]?.hasFailover);
+  const local = redisNodesOf(nodes);
   const named = local.filter(
     ({ node }) =>
       (cluster ?? node.cluster) === node.cluster &&
@@ -67,17 +68,26 @@ export async function selectServer(
   }
 }
 
-export async function observeRedis(assigned: ScheduledNode, clock: Clock): Promise<ObservedRedis> {
+export function redisNodesOf(nodes: readonly ScheduledNode[]): readonly ScheduledNode[] {
+  return nodes.filter(({ clusterType }) => CLUSTER_TYPES[clusterType]?.hasFailover);
+}
+
+export async function observeRedis(
+  assigned: ScheduledNode,
+  clock: Clock,
+  timeoutMs = INFO_TIMEOUT_MS,
+): Promise<ObservedRedis> {
   const driver = new RedisDriver({
     addr: assigned.node.addr,
     checks: assigned.checks,
     clock,
-    timeoutMs: INFO_TIMEOUT_MS,
+    timeoutMs,
   });
   try {
     const fields = await driver.info();
     const status = parseStatus(fields);
-    return { assigned, state: status.role, status, pid: fields.get("process_id") };
+    const isRejectingWrites = status.hasFailedToPersist && (await driver.isRejectingWrites());
+    return { assigned, state: status.role, status, isRejectingWrites, pid: fields.get("process_id") };
   } catch (thrown) {
     return { assigned, state: isConnectionRefused(driverCause(thrown)) ? "notRunning" : "unknown" };
   } finally {

@@ -78,6 +78,9 @@ function clusterForm(cluster: ClusterConfig, receivers: readonly string[]): Mapp
     max_discard: formatByteSize(failover.maxDiscardBytes),
     backups: failover.backups,
     max_backup_size: formatByteSize(failover.maxBackupBytes),
+    connect_by: failover.connectBy,
+    bootstrap_expect: failover.bootstrapExpect,
+    wait_for_primary: failover.waitForPrimaryMs && duration(failover.waitForPrimaryMs),
   };
   return {
     type: cluster.type,

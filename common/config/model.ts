@@ -67,6 +67,12 @@ export type FailoverPolicy = {
   readonly maxDiscardBytes: number;
   readonly backups: number;
   readonly maxBackupBytes: number;
+  /** Reach servers at the IP addresses that their agents report. Absent for their configured names. */
+  readonly connectBy?: "ip";
+  /** How many servers must respond before the first primary is chosen. */
+  readonly bootstrapExpect?: number;
+  /** How long a replica that has restarted waits for the last primary. */
+  readonly waitForPrimaryMs?: number;
 };
 
 export type IncidentTimes = {
@@ -554,6 +560,9 @@ export type AgentConfig = {
   readonly consulApi: ConsulApiConfig | null;
   /** Listen address for HAProxy's agent checks of local nodes. Null if disabled. */
   readonly agentCheck: ListenConfig | null;
+  /** Listen address for /livez and /readyz. Null if disabled. */
+  readonly probes: ListenConfig | null;
+  readonly preStopSocket: string | null;
   /** Null if the Sentinel endpoint is disabled. */
   readonly sentinel: SentinelConfig | null;
   readonly stateDir: string;

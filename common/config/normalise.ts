@@ -457,6 +457,8 @@ function toAgent(
     dnsTrustedClients: agent.dns_trusted_clients,
     consulApi: toConsulApi(agent.consul_api, paths, report),
     agentCheck: toListen(agent.agent_check, null),
+    probes: toListen(agent.probes, null),
+    preStopSocket: paths.localOrNull(agent.pre_stop_socket),
     sentinel: toSentinel(agent.sentinel, paths),
     stateDir,
     logDir: paths.localOrNull(agent.log_dir),

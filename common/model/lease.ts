@@ -47,6 +47,8 @@ export type FencingReport = {
   readonly upstream?: { readonly runId: string; readonly silentMs: number };
   /** The agent only observes the server, so "fenced" means that it would be. */
   readonly isObserved?: true;
+  /** The process is about to stop, so no switchover may choose it. */
+  readonly isStopping?: true;
 };
 
 /** The conditions under which a primary may accept writes. They belong to one period of one process as the primary. */
@@ -77,4 +79,6 @@ export type LeaseResponse = {
   readonly refused: readonly NodeRef[];
   /** A granted node without terms gets `LEASE_MS`. */
   readonly terms?: readonly (LeaseTerms & { readonly node: NodeRef })[];
+  /** Why a replica could not take over from its primary now, by node key. */
+  readonly objections?: Readonly<Record<string, string>>;
 };

@@ -19,8 +19,16 @@ export function encodeLease({
   granted,
   refused,
   terms = [],
+  objections = {},
 }: LeaseResponse): MessageInitShape<typeof LeaseSchema> {
-  return { askedAtMs, durationMs: LEASE_MS, granted: [...granted], refused: [...refused], terms: [...terms] };
+  return {
+    askedAtMs,
+    durationMs: LEASE_MS,
+    granted: [...granted],
+    refused: [...refused],
+    terms: [...terms],
+    objections,
+  };
 }
 
 export function encodeFencingReport(
@@ -51,6 +59,7 @@ export function decodeLeaseRequest({ askedAtMs, nodes }: LeaseRequest): {
       state: STATES.find((known) => known === state) ?? "unable",
       isResumable,
       ...(more.isObserved ? { isObserved: true } : {}),
+      ...(more.isStopping ? { isStopping: true } : {}),
       ...(more.runId === undefined ? {} : { runId: more.runId, termsId: more.termsId }),
       ...(more.upstreamRunId === ""
         ? {}

@@ -138,6 +138,11 @@ export class FailoverManager {
     return summarizeReplication(view, currentPrimary(this.#options.replica.state, cluster)?.node.addr);
   }
 
+  /** Whether the node's agent has announced that its server is about to stop. Every coordinator knows this. */
+  isStopping(node: NodeRef): boolean {
+    return this.#leases.agentOf(node)?.isStopping === true;
+  }
+
   /** Why a cluster needs the operator. Known only to the leader. */
   problemsOf(cluster: string): readonly FailoverProblem[] {
     return this.#reconcilers.get(cluster)?.problems ?? [];

@@ -19,6 +19,7 @@ import { fencingAgentOf, knownAgentOf } from "../state/agents/agents.js";
 import { failoverInProgress } from "../state/failover/failovers.js";
 import { allows } from "../state/features.js";
 import { isObserved, primaryRecord } from "../state/failover/primary.js";
+import { takeoverObjection } from "./objections.js";
 import { mayPredateRestore } from "./records.js";
 import type { AgentView } from "./view.js";
 
@@ -199,7 +200,13 @@ export class Leases {
       this.#grantedUntilMs.set(nodeKey(node), untilMs);
     }
     const refused = nodesWith("refuse").map(({ node }) => node);
-    fleet.lease(agentId, { askedAtMs, granted: terms.map(({ node }) => node), refused, terms });
+    const objections = Object.fromEntries(
+      nodes.flatMap((each) => {
+        const objection = takeoverObjection(primaryRecord(replica.state, each.node.cluster), each);
+        return objection === null ? [] : [[nodeKey(each.node), objection]];
+      }),
+    );
+    fleet.lease(agentId, { askedAtMs, granted: terms.map(({ node }) => node), refused, terms, objections });
   }
 
   /** Only the confirmed process of the committed primary learns the watched replicas, and not while they may change. */

@@ -132,7 +132,8 @@ function planFailover(view: ClusterView, reason: string): FailoverAction {
   const usable = eligible.filter(({ addr, attempts }) => attempts.retryAtMs <= nowMs && isSafe(addr));
   // As the primary, a replica that is out of service would get no traffic, and an absent agent may fence its server.
   const hasDrawback = (server: LiveServer): boolean =>
-    server.isOutOfService || (isAgentAbsent(view, server) && !wasPromotedByUs(view, server));
+    server.isOutOfService ||
+    ((server.agent?.isStopping === true || isAgentAbsent(view, server)) && !wasPromotedByUs(view, server));
   const alternative =
     usable[0] !== undefined && hasDrawback(usable[0])
       ? usable.find((server) => !hasDrawback(server) && isUpToDate(view, server))

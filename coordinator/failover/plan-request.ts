@@ -94,13 +94,23 @@ function planSwitchOverFrom(view: ClusterView, from: LiveServer): FailoverAction
     server.status.replicationId === from.status.replicationId &&
     server.status.priority > 0 &&
     !server.isOutOfService &&
+    server.agent?.isStopping !== true &&
     canHoldLease(server);
   // A switchover waits for the replica to catch up, so small differences in offset do not matter.
   const suitable = rankCandidates(view, view.servers.filter(isLive).filter(isSuitable));
   const isStopping = ({ attempts }: LiveServer): number =>
     Number(view.nowMs - (attempts.stopAnnouncedMs ?? -Infinity) < STOP_EXPECTED_MS);
+  // A rolling update has already replaced the youngest replica, so the role need not move again.
+  const ageMs = ({ addr, status }: LiveServer): number => {
+    const known = view.evidence?.replicas[addr];
+    const isInSync = known?.exclusion === null && known.behindSinceMs === null;
+    return from.agent?.isStopping === true && isInSync ? status.uptimeMs : Number.MAX_SAFE_INTEGER;
+  };
   const [to] = suitable.toSorted(
-    (left, right) => isStopping(left) - isStopping(right) || left.status.priority - right.status.priority,
+    (left, right) =>
+      isStopping(left) - isStopping(right) ||
+      left.status.priority - right.status.priority ||
+      ageMs(left) - ageMs(right),
   );
   if (to === undefined)
     return refuse(

@@ -157,6 +157,8 @@ export const SINCE = {
   rejoinedMembers: 21,
   /** Agents can join with the shared token of `agent_token_file`, and their certificates record that. */
   sharedAgentToken: 21,
+  /** A failover policy has `connect_by`, `bootstrap_expect` and `wait_for_primary`. */
+  podFailover: 21,
 } as const;
 
 export type Feature = keyof typeof SINCE;

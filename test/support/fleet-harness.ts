@@ -311,6 +311,8 @@ export async function startAgent(
     http: null,
     consulApi: null,
     agentCheck: null,
+    probes: null,
+    preStopSocket: null,
     sentinel: null,
     logDir: null,
     pidFile: null,

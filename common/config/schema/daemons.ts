@@ -295,6 +295,12 @@ export const agent = z.strictObject({
     .describe(
       "Consul-compatible discovery API: a port (usually 8500), host:port, or a mapping. Default: off",
     ),
+  probes: listenOrOff
+    .optional()
+    .describe("Listen address for the HTTP probes /livez and /readyz: a port, or host:port. Default: off"),
+  pre_stop_socket: path
+    .optional()
+    .describe("Unix socket on which redis-cli can send PRE-STOP before Redis stops. Default: none"),
   agent_check: listenOrOff
     .optional()
     .describe("Listen address for HAProxy agent checks of local nodes: a port, or host:port. Default: off"),

@@ -62,6 +62,23 @@ export const failoverPolicy = z
     max_backup_size: size
       .prefault(`${DEFAULTS.maxBackupBytes / 2 ** 30}GiB`)
       .describe("A larger diverged dataset stays fenced until an operator resyncs the node"),
+    connect_by: z
+      .enum(["name", "ip"])
+      .default("name")
+      .describe(
+        "Reach a node that has a host name through DNS (name), or at the IP address that its agent reports (ip)",
+      ),
+    bootstrap_expect: z
+      .int()
+      .min(0)
+      .max(1_000)
+      .default(0)
+      .describe(
+        "Choose the first primary only when this many servers respond. Set it if agents register the nodes",
+      ),
+    wait_for_primary: durationOr(0, { ...TIMER, minMs: 0 }).describe(
+      "After all servers have restarted, prefer the last primary's data, and wait this long for it",
+    ),
   })
   .transform((value): FailoverPolicy => ({
     downAfterMs: value.down_after,
@@ -74,4 +91,7 @@ export const failoverPolicy = z
     maxDiscardBytes: value.max_discard,
     backups: value.backups,
     maxBackupBytes: value.max_backup_size,
+    ...(value.connect_by === "ip" ? { connectBy: value.connect_by } : {}),
+    ...(value.bootstrap_expect === 0 ? {} : { bootstrapExpect: value.bootstrap_expect }),
+    ...(value.wait_for_primary === 0 ? {} : { waitForPrimaryMs: value.wait_for_primary }),
   }));

@@ -1894,6 +1894,13 @@ export declare type Guard = Message<"clusterduck.v1.Guard"> & {
    * @generated from field: repeated string peers = 2;
    */
   peers: string[];
+
+  /**
+   * With connect_by: ip, the IP address and port of each node of the cluster, by its configured address.
+   *
+   * @generated from field: map<string, string> routes = 3;
+   */
+  routes: { [key: string]: string };
 };
 
 /**
@@ -2328,6 +2335,13 @@ export declare type GuardedNode = Message<"clusterduck.v1.GuardedNode"> & {
    * @generated from field: bool is_observed = 11;
    */
   isObserved: boolean;
+
+  /**
+   * The process is about to stop, so no switchover may choose it.
+   *
+   * @generated from field: bool is_stopping = 12;
+   */
+  isStopping: boolean;
 };
 
 /**
@@ -2372,6 +2386,13 @@ export declare type Lease = Message<"clusterduck.v1.Lease"> & {
    * @generated from field: repeated clusterduck.v1.GrantedTerms terms = 5;
    */
   terms: GrantedTerms[];
+
+  /**
+   * Why a replica could not take over from its primary now, by "cluster/address".
+   *
+   * @generated from field: map<string, string> objections = 6;
+   */
+  objections: { [key: string]: string };
 };
 
 /**
