@@ -720,6 +720,8 @@ export type AgentCertificate = {
   /** SHA-256 of the whole certificate, hexadecimal. */
   readonly fingerprint: string;
   readonly endsAtMs: number;
+  /** The agent joined with the shared token, which may therefore register its name again. */
+  readonly isFromSharedToken?: true;
 };
 
 /** The metadata of a join token. The token itself is not stored. */

@@ -42,6 +42,13 @@ export declare type GetTierResponse = Message<"clusterduck.v1.GetTierResponse"> 
    * @generated from field: string authorities = 2;
    */
   authorities: string;
+
+  /**
+   * The installation's ID. Empty before the bootstrap, and from older coordinators.
+   *
+   * @generated from field: string cluster_id = 3;
+   */
+  clusterId: string;
 };
 
 /**
@@ -70,6 +77,13 @@ export declare type JoinAgentRequest = Message<"clusterduck.v1.JoinAgentRequest"
    * @generated from field: string certificate = 3;
    */
   certificate: string;
+
+  /**
+   * Instead of `token`: the lines of agent.join_token_file. One of them must be in coordinator.agent_token_file.
+   *
+   * @generated from field: repeated string shared_tokens = 4;
+   */
+  sharedTokens: string[];
 };
 
 /**
