@@ -155,6 +155,11 @@ const GROUPS: Readonly<Record<string, readonly CommandStub[]>> = {
       load: async () => (await import("./tls.js")).defineTlsInit,
     },
     {
+      usage: "secrets",
+      description: "create the secret files for Kubernetes or Compose",
+      load: async () => (await import("./secrets.js")).addSecretCommands,
+    },
+    {
       usage: "access",
       description: "manage access tokens",
       load: async () => (await import("./online-commands.js")).addAccessCommands,

@@ -62,6 +62,7 @@ export const DUCKCTL_CALLS: readonly (string | readonly [line: string, depth: "a
 
   ["tls init --dir $DIR/tls --name c1", "all"],
   ["tls list --dir $DIR/tls", "all"],
+  ["secrets init --dir $DIR/secrets", "all"],
   "contexts set prod --server $SERVER",
   "contexts list",
 
