@@ -197,6 +197,7 @@ export class Agent {
       });
       onStarted?.({
         reconfigure: (next) => this.#reconfigure(next),
+        isFencing: () => this.#nodes.some(({ guard }) => guard !== undefined),
         reconnect: (address) => this.#coordinators.resendHello(address),
         isConnected: () => this.#coordinators.streams().some((stream) => stream.isConnected),
         coordinators: () => this.#coordinators.streams().map((stream) => stream.status().address),

@@ -1,5 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { AgentConfig } from "../common/config/model.js";
+import { ClusterduckError } from "../common/errors.js";
+import { snakeCase } from "../common/text/snake-case.js";
 
 /** The agent reads these only when it starts. */
 const STARTUP_KEYS = ["id", "stateDir", "tls", "execChecks", "extensions"] as const;
@@ -23,4 +25,33 @@ export function reloadActionFor(before: AgentConfig, after: AgentConfig): "resta
   // An empty list of coordinators is invalid. The restart fails on it and so reports the error.
   if (after.coordinators.length === 0 || [...STARTUP_KEYS, ...LISTENER_KEYS].some(differs)) return "restart";
   return HELLO_KEYS.some(differs) ? "resendHello" : "none";
+}
+
+/** Other settings may depend on these. A file without an `agent` section also changes them. */
+const IDENTITY_KEYS: ReadonlySet<string> = new Set(["id", "stateDir", "tls"]);
+
+/**
+ * The part of `after` that is safe to apply without an operator, and the YAML keys that wait for a restart. All agents
+ * receive a ConfigMap at about the same time, and no switchover precedes their reload.
+ */
+export function unattendedChange(
+  before: AgentConfig,
+  after: AgentConfig,
+  { isFencing }: { readonly isFencing: boolean },
+): { readonly config: AgentConfig; readonly restartKeys: readonly string[] } {
+  const keys = (Object.keys({ ...before, ...after }) as (keyof AgentConfig)[]).filter(
+    (key) => reloadActionFor(before, { ...before, [key]: after[key] }) === "restart",
+  );
+  const restartKeys = keys.map((key) => `agent.${snakeCase(key)}`);
+  if (keys.some((key) => IDENTITY_KEYS.has(key))) return { config: before, restartKeys };
+  if (!isFencing) return { config: after, restartKeys: [] };
+  return { config: { ...after, ...Object.fromEntries(keys.map((key) => [key, before[key]])) }, restartKeys };
+}
+
+/** @throws ClusterduckError CONFIG_INVALID */
+export function assertHasCoordinators({ coordinators }: AgentConfig): void {
+  if (coordinators.length > 0) return;
+  throw new ClusterduckError("CONFIG_INVALID", "Cannot start the agent: agent.coordinators is empty", {
+    hint: "List the gRPC address of every coordinator, for example coordinators: [10.0.0.1:7400]",
+  });
 }

@@ -22,12 +22,12 @@ export const agentDaemon: DaemonProgram = {
     warnings:
       agent.coordinators.length === 0 ? ["agent.coordinators is empty, so the agent cannot start"] : [],
   }),
-  run: async ({ file, config, pidFile, logger }) => {
-    if (config === null)
+  run: async ({ file, start, pidFile, logger }) => {
+    if (start === null)
       throw new ClusterduckError("INVALID_ARGUMENT", "The agent needs a configuration file");
     // Imported lazily, because a server supervisor (`duck-agent run -- COMMAND`) does not need the agent's code.
     const { runAgentService } = await import("./service.js");
-    await runAgentService({ program: PROGRAM, file, config: config.agent, pidFile, logger });
+    await runAgentService({ program: PROGRAM, file, start, pidFile, logger });
   },
   runServer: {
     options: [

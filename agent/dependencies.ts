@@ -37,6 +37,8 @@ export type RunningAgent = {
   readonly reconnect: (address?: string) => void;
   /** Whether a stream to any coordinator is open. */
   readonly isConnected: () => boolean;
+  /** Whether the agent fences a Redis server. Its lease is not renewed while the agent restarts. */
+  readonly isFencing: () => boolean;
   /** The addresses of all known coordinators. */
   readonly coordinators: () => readonly string[];
 };

@@ -1,4 +1,4 @@
-import { ClusterduckError } from "../common/errors.js";
+import { assertHasCoordinators } from "./config-change.js";
 import { serveAgentCheck } from "./proxies/agent-check.js";
 import { Agent } from "./agent.js";
 import { serveDiscovery } from "./discovery/serve.js";
@@ -13,11 +13,7 @@ import { serveStatus } from "./status.js";
  */
 export async function runAgentWith(dependencies: AgentDeps): Promise<void> {
   const { config, clock, random, logger } = dependencies;
-  if (config.coordinators.length === 0) {
-    throw new ClusterduckError("CONFIG_INVALID", "Cannot start the agent: agent.coordinators is empty", {
-      hint: "List the gRPC address of every coordinator, for example coordinators: [10.0.0.1:7400]",
-    });
-  }
+  assertHasCoordinators(config);
   const store = new StateStore(config.stateDir);
   const agent = new Agent(dependencies, store, await store.load(), await store.loadServices());
   const status = await serveStatus(

@@ -3,19 +3,24 @@ import { isDeepStrictEqual } from "node:util";
 import { FileTroubleTracker } from "../common/config/file-trouble.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
 import type { AgentConfig } from "../common/config/model.js";
-import { readFileConfig } from "../common/config/load.js";
+import type { StartFile } from "../common/config/last-good-file.js";
+import { parseConfigAsync } from "../common/config/parse-async.js";
+import { assertHasSettings } from "../common/config/projected-file.js";
+import { readConfigText } from "../common/config/read-file.js";
+import { ConfigWatch } from "../common/daemon/config-watch.js";
 import { systemClock } from "../common/async/clock.js";
 import { initService } from "../common/daemon/service.js";
 import type { Logger } from "../common/logging/logger.js";
 import { counted } from "../common/text/plural.js";
 import { systemRandom } from "../common/async/random.js";
+import { assertHasCoordinators, unattendedChange } from "./config-change.js";
 import { runAgent } from "./main.js";
 import type { RunningAgentProgram } from "./main.js";
 
 export type AgentServiceOptions = {
   readonly program: string;
   readonly file: string;
-  readonly config: AgentConfig;
+  readonly start: StartFile;
   /** Where to write the process ID, or null for no PID file. */
   readonly pidFile: string | null;
   readonly logger: Logger;
@@ -24,28 +29,26 @@ export type AgentServiceOptions = {
 /**
  * Runs the agent until SIGTERM or SIGINT. SIGHUP reloads the configuration: a valid one is applied without interruption
  * if possible, otherwise by an in-process restart. An invalid one changes nothing and is reported to the log, the
- * coordinators and the caller of the reload.
+ * coordinators and the caller of the reload. `ConfigWatch` handles changes without a signal.
  * @throws ClusterduckError if the agent cannot start.
  */
 export async function runAgentService(options: AgentServiceOptions): Promise<void> {
   const { logger, file } = options;
   const stopping = new AbortController();
   let restart = new AbortController();
-  let config = options.config;
+  let config = options.start.config.agent;
   /** The configuration to roll back to if a new one fails to start. */
   let lastGoodConfig: AgentConfig | null = null;
   let running: RunningAgentProgram | null = null;
   /** Receives the result of the next start. */
   let onStart: (error: Error | null) => void = () => undefined;
-  const configProblems = new FileTroubleTracker({
-    path: resolve(file),
-    matchesRunning: async () => isDeepStrictEqual(readFileConfig(file).agent, config),
-    clock: systemClock,
-  });
-  const reload = async (): Promise<readonly string[]> => {
-    const next = readFileConfig(file).agent;
-    // Skipped if the TLS settings or the ID changed: the old files may be gone, or hold the new ID's certificate.
-    if (next.id === config.id && isDeepStrictEqual(next.tls, config.tls)) await running?.reloadTls();
+  const path = resolve(file);
+  const parse = async (text: string): Promise<AgentConfig> =>
+    (await parseConfigAsync(text, path, process.env)).agent;
+  const matchesRunning = async (): Promise<boolean> =>
+    isDeepStrictEqual(await parse(readConfigText(file)), config);
+  const configProblems = new FileTroubleTracker({ path, matchesRunning, clock: systemClock });
+  const apply = async (next: AgentConfig): Promise<readonly string[]> => {
     const hasChanged = !isDeepStrictEqual(next, config);
     if (hasChanged && running?.reconfigure(next) === true) config = lastGoodConfig = next;
     else if (hasChanged) {
@@ -56,9 +59,32 @@ export async function runAgentService(options: AgentServiceOptions): Promise<voi
       restart.abort();
       await started;
     }
+    configProblems.clear();
     logger.info("config.reloaded", { file, hasChanged });
     return hasChanged ? [] : ["The configuration is unchanged"];
   };
+  const onRejected = (error: unknown): void => {
+    configProblems.recordRejection(error);
+    logger.error("config.reload_failed", { file, error });
+  };
+  const watch: ConfigWatch = new ConfigWatch({
+    ...options,
+    path,
+    stateDir: () => config.stateDir,
+    autoReload: () => config.autoReload,
+    reload: async () => {
+      const text = readConfigText(file);
+      assertHasSettings(text, path);
+      const next = await parse(text);
+      assertHasCoordinators(next);
+      const change = unattendedChange(config, next, { isFencing: running?.isFencing() === true });
+      await apply(change.config);
+      await watch.onLoaded(text, change.restartKeys);
+    },
+    onRejected,
+    compare: async () => ({ needsReload: !(await matchesRunning()), restartKeys: [] }),
+    clock: systemClock,
+  });
   const service = initService({
     program: options.program,
     logger,
@@ -67,12 +93,15 @@ export async function runAgentService(options: AgentServiceOptions): Promise<voi
     onStop: () => stopping.abort(),
     onReload: async () => {
       try {
-        const remarks = await reload();
-        configProblems.clear();
+        const text = readConfigText(file);
+        const next = await parse(text);
+        // Skipped if the TLS settings or the ID changed: the old files may be gone, or hold the new ID's certificate.
+        if (next.id === config.id && isDeepStrictEqual(next.tls, config.tls)) await running?.reloadTls();
+        const remarks = await apply(next);
+        await watch.onLoaded(text, []);
         return remarks;
       } catch (error) {
-        configProblems.recordRejection(error);
-        logger.error("config.reload_failed", { file, error });
+        onRejected(error);
         throw error;
       }
     },
@@ -88,9 +117,10 @@ export async function runAgentService(options: AgentServiceOptions): Promise<voi
           random: systemRandom,
           logger,
           signal: AbortSignal.any([stopping.signal, restart.signal]),
-          fileTrouble: () => configProblems.current,
+          fileTrouble: () => configProblems.current ?? watch.pending,
           onStarted: (agent) => {
             running = agent;
+            if (lastGoodConfig === null) void watch.run(service.betweenReloads, stopping.signal);
             lastGoodConfig = attempted;
             onStart(null);
             void service.ready(
@@ -108,6 +138,7 @@ export async function runAgentService(options: AgentServiceOptions): Promise<voi
     }
   } finally {
     onStart(new ClusterduckError("STOPPING", "The agent is stopping"));
+    stopping.abort();
     configProblems.close();
     await service.close();
   }

@@ -1,6 +1,6 @@
 import Table from "cli-table3";
 import prettyMilliseconds from "pretty-ms";
-import { readFileConfig } from "../common/config/load.js";
+import { readStartFile } from "../common/config/last-good-file.js";
 import type { CommonFlags, DaemonCommands } from "../common/daemon/command-line.js";
 import { FENCE_CAUSE_TEXTS } from "../common/display/fence-text.js";
 import { EXIT } from "../common/exit-code.js";
@@ -20,7 +20,9 @@ export function addAgentStatusCommand({ program, io, exit, withCommonFlags }: Da
     .description("show the running agent's coordinator connections, health checks, proxies and servers")
     .option("--json", "print the status as JSON")
     .action(async (flags: CommonFlags & { json?: true }) => {
-      const status = await readStatus(readFileConfig(flags.config).agent.stateDir);
+      const status = await readStatus(
+        readStartFile(flags.config, ({ agent }) => agent.stateDir).config.agent.stateDir,
+      );
       io.out(flags.json === true ? `${JSON.stringify(status, null, 2)}\n` : describeStatus(status));
       if (!isHealthy(status)) exit(EXIT.degraded);
     });

@@ -1,4 +1,5 @@
-import { readDaemonSections, readFileConfig } from "../../common/config/load.js";
+import { readStartFile } from "../../common/config/last-good-file.js";
+import { readDaemonSections } from "../../common/config/load.js";
 import type { CommonFlags, DaemonCommands } from "../../common/daemon/command-line.js";
 import { ClusterduckError, hasCode } from "../../common/errors.js";
 import { callAgent } from "../status.js";
@@ -51,7 +52,7 @@ export function addPreStopCommand({ program, io, withCommonFlags }: DaemonComman
 /** The hook runs without the agent's environment variables, so other sections of the file may be invalid here. */
 function stateDirIn(file: string): string {
   try {
-    return readFileConfig(file).agent.stateDir;
+    return readStartFile(file, ({ agent }) => agent.stateDir).config.agent.stateDir;
   } catch (thrown) {
     if (!hasCode(thrown, "CONFIG_INVALID")) throw thrown;
     return readDaemonSections(file).agent.stateDir;

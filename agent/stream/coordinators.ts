@@ -32,6 +32,8 @@ export class CoordinatorStreams {
   readonly #entries = new Map<string, StreamEntry>();
   /** The signal that stops all streams. Null until `run` is called. */
   #signal: AbortSignal | null = null;
+  /** From the latest member list. */
+  #memberIds: ReadonlySet<string> = new Set();
 
   constructor(options: CoordinatorStreamsOptions) {
     this.#options = options;
@@ -65,8 +67,11 @@ export class CoordinatorStreams {
 
   configure(addresses: readonly string[]): void {
     for (const [address, entry] of this.#entries) {
-      if (entry.isConfigured && !addresses.includes(address))
-        this.#remove(address, "removed from agent.coordinators");
+      if (!entry.isConfigured || addresses.includes(address)) continue;
+      // A member may be the leader, and closing its stream would let the primary's lease expire.
+      if (entry.stream.isConnected && this.#memberIds.has(entry.stream.coordinatorId))
+        entry.isConfigured = false;
+      else this.#remove(address, "removed from agent.coordinators");
     }
     for (const address of addresses) {
       const known = this.#entries.get(address);
@@ -86,6 +91,7 @@ export class CoordinatorStreams {
   onWelcome(address: string, welcome: Pick<Welcome, "coordinatorId" | "members">): void {
     const before = this.discovered();
     this.#dropDuplicates(address, welcome.coordinatorId);
+    this.#memberIds = new Set(welcome.members.map(({ id }) => id));
     const memberAddresses = new Set(welcome.members.map(({ agentAddress }) => agentAddress));
     for (const [other, { isConfigured, stream }] of this.#entries) {
       if (!isConfigured && !stream.isConnected && !memberAddresses.has(other))

@@ -32,6 +32,7 @@ export class FileTroubleTracker {
   readonly #options: FileTroubleOptions;
   #rejection: FileTrouble | null = null;
   #lastFingerprint = "";
+  #isClosed = false;
   #cancelPoll: () => void = () => undefined;
 
   constructor(options: FileTroubleOptions) {
@@ -56,11 +57,13 @@ export class FileTroubleTracker {
   }
 
   close(): void {
+    this.#isClosed = true;
     this.#cancelPoll();
   }
 
   #schedulePoll(): void {
     this.#cancelPoll();
+    if (this.#isClosed) return;
     this.#cancelPoll = this.#options.clock.after(POLL_INTERVAL_MS, () => void this.#poll());
   }
 

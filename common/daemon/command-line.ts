@@ -6,6 +6,8 @@ import { Command, CommanderError, InvalidArgumentError, Option } from "commander
 import { sanitize } from "../text/sanitize.js";
 import { systemClock } from "../async/clock.js";
 import { DEFAULT_CONFIG_PATH } from "../config/defaults.js";
+import { readStartFile } from "../config/last-good-file.js";
+import type { StartFile } from "../config/last-good-file.js";
 import { readFileConfig, readDaemonSections } from "../config/load.js";
 import type { FileConfig } from "../config/model.js";
 import { formatWarnings } from "../config/problem.js";
@@ -67,7 +69,7 @@ export type DaemonPaths = {
 export type RunRequest = {
   readonly file: string;
   /** The parsed configuration file. Null if `needsNoFile` returned true. */
-  readonly config: FileConfig | null;
+  readonly start: StartFile | null;
   readonly pidFile: string | null;
   readonly logger: Logger;
   readonly options: Readonly<Record<string, unknown>>;
@@ -265,7 +267,8 @@ async function runOrLaunch(
 ): Promise<void> {
   const options = flags as unknown as Readonly<Record<string, unknown>>;
   const needsFile = daemon.needsNoFile?.(options) !== true;
-  const config = needsFile ? readFileConfig(flags.config) : null;
+  const start = needsFile ? readStartFile(flags.config, (each) => daemon.paths(each).stateDir) : null;
+  const config = start?.config ?? null;
   // Under systemd or as a container's init process, detaching would hide the daemon from its supervisor.
   const supervisor = supervisorOf(process.env, process.pid);
   if (flags.daemon === true && supervisor !== null)
@@ -275,7 +278,7 @@ async function runOrLaunch(
     for (const message of formatWarnings(config ?? {}, flags.config))
       logger.warn("config.warning", { message });
     const pidFile = flags.pidFile ?? (config === null ? null : daemon.paths(config).pidFile);
-    await daemon.run({ file: flags.config, config, pidFile, logger, options });
+    await daemon.run({ file: flags.config, start, pidFile, logger, options });
     return;
   }
   if (config === null) {

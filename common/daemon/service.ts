@@ -37,6 +37,8 @@ export type ServiceOptions = {
 export interface Service {
   /** Reports readiness to the launcher and to systemd. */
   ready(status?: string): Promise<void>;
+  /** Runs a task that must not overlap with a reload. The task must not reject. */
+  readonly betweenReloads: (task: () => Promise<void>) => Promise<void>;
   /** Call it last. Removes the pid file and lets the process exit. Idempotent. */
   close(): Promise<void>;
 }
@@ -78,6 +80,7 @@ export function initService(options: ServiceOptions): Service {
     },
   });
   return {
+    betweenReloads: (task) => (reloading = reloading.then(task)),
     ready: async (status) => {
       // Without a callback, a send to a dead watchdog would be an uncaught error.
       if (role !== null) process.send?.({ kind: "ready" } satisfies DaemonMessage, () => undefined);

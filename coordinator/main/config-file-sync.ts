@@ -8,15 +8,23 @@ import { isExtensionKey } from "../../common/config/preprocess.js";
 import { assertNoNewConflicts } from "../../common/config/balancer-conflicts.js";
 import { FileTroubleTracker } from "../../common/config/file-trouble.js";
 import type { FileTrouble } from "../../common/config/file-trouble.js";
+import { assertHasSettings } from "../../common/config/projected-file.js";
 import { mergeConfigs } from "../../common/config/merge.js";
 import { withoutPassphrase } from "../../common/config/without-passphrase.js";
 import { parseYaml } from "../../common/config/yaml-document.js";
 import { anchorKeysOf } from "../../common/config/yaml-nodes.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
+import { formatAge } from "../../common/text/duration.js";
 import { validateModules } from "../api/methods/validate-modules.js";
-import { hasHash, configHashOf } from "./file-config.js";
+import { hasHash, hashesOf, configHashOf } from "./file-config.js";
 import type { ConfigFile, ConfigFileSource } from "./file-config.js";
+import {
+  planProjectedFile,
+  PROJECTION_DELAY_MAX_MS,
+  projectedFileField,
+  sharedSinceMs,
+} from "./projected-versions.js";
 import type { Replica } from "../replica/replica.js";
 import { requireConfigFeatures } from "../api/rpc/feature-gate.js";
 import { configLossesOf } from "../state/config/apply-config.js";
@@ -38,7 +46,15 @@ export type ConfigFileSyncOptions = {
 };
 
 /** The file's content when it was last applied, or first seen. */
-type SeenFile = { readonly hash: string; readonly text: string };
+type SeenFile = {
+  readonly hash: string;
+  readonly text: string;
+  /** For a file in a ConfigMap, the ID in `ProjectedFileRecord.versions` that this coordinator has reached. */
+  readonly versionId?: number | undefined;
+};
+
+/** Null if another change was committed first. */
+type Outcome = ({ readonly hasChanged: boolean } & Pick<SeenFile, "versionId">) | null;
 
 const SEEN_FILE_NAME = "config-seen.json";
 const RETRY_MS = 1_000;
@@ -53,6 +69,13 @@ const ATTEMPTS_MAX = 10;
 export class ConfigFileSync {
   readonly #options: ConfigFileSyncOptions;
   readonly #problemTracker: FileTroubleTracker;
+  #queue: Promise<unknown> = Promise.resolve();
+  /** The last file that was handled without an error. */
+  #accepted: ConfigFile | null = null;
+  /** The hash and text of `#accepted`, if it is in a ConfigMap. */
+  #shared: SeenFile | null = null;
+  /** Aborted when the file that waits for the other coordinators is replaced. */
+  #waiting = new AbortController();
 
   constructor(options: ConfigFileSyncOptions) {
     const { source, replica, clock } = options;
@@ -67,24 +90,31 @@ export class ConfigFileSync {
 
   /** Why the file is not applied. Null if there is no problem. */
   get fileProblem(): FileTrouble | null {
-    return this.#problemTracker.current;
+    return this.#problemTracker.current ?? this.#staleVolumeWarning();
   }
 
   recordRejection(error: unknown): void {
+    this.#waiting.abort();
     this.#problemTracker.recordRejection(error);
   }
 
   close(): void {
+    this.#waiting.abort();
     this.#problemTracker.close();
   }
 
   /** Applies the file, retrying until a leader responds. Never rejects: a refused file changes nothing. */
-  async applyAtStart(file: ConfigFile): Promise<void> {
+  applyAtStart(file: ConfigFile): Promise<void> {
+    return this.#applyWhile(file, () => this.#accepted === null);
+  }
+
+  /** `isCurrent` keeps a retry from undoing a newer file. */
+  async #applyWhile(file: ConfigFile, isCurrent: () => boolean): Promise<void> {
     const { clock, logger, signal } = this.#options;
     let lastLogged = "";
     while (!signal.aborted) {
       try {
-        await this.apply(file, { isAgreed: false });
+        await this.#enqueue(async () => isCurrent() && this.#applyNow(file, false));
         return;
       } catch (thrown) {
         if (signal.aborted) return;
@@ -107,40 +137,107 @@ export class ConfigFileSync {
    * @throws FileRefused if the file cannot be applied as it is; ClusterduckError while there is no leader.
    */
   async apply(file: ConfigFile, { isAgreed }: { readonly isAgreed: boolean }): Promise<boolean> {
-    const { replica, logger } = this.#options;
-    await replica.readBarrier();
-    const hash = configHashOf(file.config.replicated);
-    const { config } = replica.state;
-    const seen = await this.#readSeen();
-    let hasChanged = false;
-    if (config.revision === 0) {
-      hasChanged = await this.#propose(file, file, 0);
-    } else if (seen !== null && !hasHash(file.config.replicated, seen.hash)) {
-      hasChanged = await this.#applyEdited(file, seen.text, isAgreed);
-    } else if (seen === null && configHashOf(config.value) !== hash) {
-      const message =
-        "This coordinator's file differs from the running configuration and was not applied: edit the file and reload, or use duckctl config apply";
-      logger.warn("config.file_differs", { message });
-    }
-    if (seen?.hash !== hash) await this.#writeSeen({ hash, text: file.text });
+    this.#waiting.abort();
+    const hasChanged = await this.#enqueue(() => this.#applyNow(file, isAgreed));
     this.#problemTracker.clear();
     return hasChanged;
   }
 
-  async #applyEdited(file: ConfigFile, base: string, isAgreed: boolean): Promise<boolean> {
-    const { replica } = this.#options;
+  #enqueue(task: () => Promise<boolean>): Promise<boolean> {
+    const result = this.#queue.then(task);
+    this.#queue = result.catch(() => undefined);
+    return result;
+  }
+
+  async #applyNow(file: ConfigFile, isAgreed: boolean): Promise<boolean> {
+    await this.#options.replica.readBarrier();
+    const hash = configHashOf(file.config.replicated);
+    const seen = await this.#readSeen();
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      const { revision, yaml, value } = replica.state.config;
-      const next = await this.#merge(file, base, yaml);
-      if (configHashOf(next.config.replicated) === configHashOf(value)) return false;
-      const removals = isAgreed ? [] : this.#removalsToConfirm(next);
-      if (removals.length > 0) throw this.#confirmationError(removals);
-      if (await this.#propose(next, file, revision)) return true;
+      const outcome = await this.#attempt(file, seen, isAgreed);
+      if (outcome === null) continue;
+      const { hasChanged, versionId } = outcome;
+      if (seen?.hash !== hash || seen.versionId !== versionId)
+        await this.#writeSeen({ hash, text: file.text, versionId });
+      this.#accepted = file;
+      this.#shared = sharedSinceMs(file) === null ? null : { hash, text: withoutPassphrase(file.text) };
+      return hasChanged;
     }
     throw new ClusterduckError(
       "CONFLICT",
       "Cannot apply the file: the running configuration keeps changing concurrently",
     );
+  }
+
+  async #attempt(file: ConfigFile, seen: SeenFile | null, isAgreed: boolean): Promise<Outcome> {
+    const { replica, clock, logger, isAlone } = this.#options;
+    const { revision, projectedFile, fileHash, value } = replica.state.config;
+    const { replicated } = file.config;
+    if (revision === 0) return this.#propose(file, file, 0);
+    const isEdited = seen !== null && !hasHash(replicated, seen.hash);
+    const writtenAtMs = sharedSinceMs(file);
+    if (projectedFile !== undefined && writtenAtMs !== null) {
+      // With a variable such as ${POD_NAME}, one text has another hash on each coordinator.
+      const isAppliedText = !isEdited && withoutPassphrase(file.text) === projectedFile.yaml;
+      const hashes = new Set([...hashesOf(replicated), ...(isAppliedText ? [fileHash] : [])]);
+      const previousId = isAlone || isAgreed ? projectedFile.versions.at(-1)?.id : seen?.versionId;
+      const plan = planProjectedFile(projectedFile, { hashes, writtenAtMs, previousId }, clock.wallMs());
+      if (plan.kind === "apply") return this.#applyEdited(file, projectedFile.yaml, isAgreed);
+      if (plan.kind === "wait") void this.#applyLater(file, plan.delayMs);
+      return { hasChanged: false, versionId: plan.id };
+    }
+    if (isEdited) return this.#applyEdited(file, seen.text, isAgreed);
+    if (seen === null && configHashOf(value) !== configHashOf(replicated)) {
+      const message =
+        "This coordinator's file differs from the running configuration and was not applied: edit the file and reload, or use duckctl config apply";
+      logger.warn("config.file_differs", { message });
+    }
+    return { hasChanged: false };
+  }
+
+  async #applyLater(file: ConfigFile, delayMs: number): Promise<void> {
+    const { clock, logger } = this.#options;
+    this.#waiting.abort();
+    this.#waiting = new AbortController();
+    const { signal } = this.#waiting;
+    const message = `The file is a version that another coordinator has replaced. It is applied in ${formatAge(delayMs)}, unless it changes`;
+    logger.info("config.postponed", { message });
+    await clock.sleep(delayMs, AbortSignal.any([signal, this.#options.signal]));
+    await this.#applyWhile(file, () => !signal.aborted && this.#accepted === file);
+  }
+
+  /** Reports a volume that does not receive the applied version of its ConfigMap. */
+  #staleVolumeWarning(): FileTrouble | null {
+    const { replica, clock } = this.#options;
+    const { projectedFile, fileHash } = replica.state.config;
+    if (this.#shared === null || projectedFile === undefined) return null;
+    const ageMs = clock.wallMs() - projectedFile.appliedAtMs;
+    if (
+      ageMs < PROJECTION_DELAY_MAX_MS ||
+      this.#shared.hash === fileHash ||
+      this.#shared.text === projectedFile.yaml
+    )
+      return null;
+    return {
+      message: "The configuration file differs from the version that another coordinator has applied",
+      hint: "Delete this pod, so that it loads the current ConfigMap",
+      sinceMs: clock.monotonicMs() - ageMs,
+      isPending: true,
+    };
+  }
+
+  async #applyEdited(file: ConfigFile, base: string, isAgreed: boolean): Promise<Outcome> {
+    const { state } = this.#options.replica;
+    const { revision, yaml, value } = state.config;
+    const next = await this.#merge(file, base, yaml);
+    const hasChanged = configHashOf(next.config.replicated) !== configHashOf(value);
+    // A ConfigMap's version is recorded even if it changes nothing, because it is the base of the next merge.
+    if (!hasChanged && (sharedSinceMs(file) === null || !allows(state, "projectedFiles")))
+      return { hasChanged };
+    const removals = isAgreed ? [] : this.#removalsToConfirm(next);
+    if (removals.length > 0) throw this.#confirmationError(removals);
+    const outcome = await this.#propose(next, file, revision);
+    return outcome && { ...outcome, hasChanged };
   }
 
   /** The removals that need confirmation. An empty `x-` anchor key that older versions read as a cluster is exempt. */
@@ -173,8 +270,8 @@ export class ConfigFileSync {
     }
   }
 
-  /** @returns False if another change was committed first. @throws FileRefused if the configuration is rejected. */
-  async #propose(next: ConfigFile, file: ConfigFile, ifRevision: number): Promise<boolean> {
+  /** @throws FileRefused if the configuration is rejected. */
+  async #propose(next: ConfigFile, file: ConfigFile, ifRevision: number): Promise<Outcome> {
     const { replica, clock, coordinatorId } = this.#options;
     const triggers = Object.values(next.config.replicated.clusters).flatMap((cluster) => cluster.triggers);
     // At bootstrap (revision 0), wait for the coordinators' feature levels only if a trigger has `run_on`. Until they
@@ -192,6 +289,7 @@ export class ConfigFileSync {
         thrown.hint === undefined ? {} : { hint: thrown.hint },
       );
     }
+    const projected = projectedFileField(replica.state, file, clock.wallMs());
     const { result } = await replica.propose(
       {
         type: "applyConfig",
@@ -200,14 +298,16 @@ export class ConfigFileSync {
         // The first configuration precedes the feature level. An older coordinator ignores this field.
         ...((ifRevision === 0 || allows(replica.state, "secretVariables")) &&
           secretValuesField(next.config.secretValues)),
+        ...projected,
         source: "file",
         fileHash: configHashOf(file.config.replicated),
         ifRevision,
       },
       `file:${coordinatorId}`,
     );
-    if (result.isAccepted) return true;
-    if (replica.state.config.revision !== ifRevision) return false;
+    if (result.isAccepted)
+      return { hasChanged: true, versionId: projected.projectedFile?.versions.at(-1)?.id };
+    if (replica.state.config.revision !== ifRevision) return null;
     throw new FileRefused("CONFLICT", `Cannot apply the file: ${result.message}`);
   }
 
@@ -230,9 +330,11 @@ export class ConfigFileSync {
     const { source, replica } = this.#options;
     if (source === null) return false;
     const file = await source.read();
+    if (sharedSinceMs(file) !== null) assertHasSettings(file.text, source.path);
     const hash = configHashOf(file.config.replicated);
     if ((await this.#readSeen())?.hash === hash) return true;
-    if (configHashOf(replica.state.config.value) !== hash) return false;
+    // An automatic reload records a ConfigMap's version.
+    if (sharedSinceMs(file) !== null || configHashOf(replica.state.config.value) !== hash) return false;
     await this.#writeSeen({ hash, text: file.text });
     return true;
   }
@@ -242,7 +344,7 @@ export class ConfigFileSync {
       const text = await readFile(join(this.#options.directory, SEEN_FILE_NAME), "utf8");
       const seen = JSON.parse(text) as Partial<SeenFile>;
       if (typeof seen.hash === "string" && typeof seen.text === "string")
-        return { hash: seen.hash, text: seen.text };
+        return { hash: seen.hash, text: seen.text, versionId: seen.versionId };
     } catch {
       // A missing or truncated record counts as "never seen", which leaves the running configuration unchanged.
     }
@@ -251,8 +353,8 @@ export class ConfigFileSync {
     return this.#options.isAlone && source === "file" ? { hash: configHashOf(value), text: yaml } : null;
   }
 
-  async #writeSeen({ hash, text }: SeenFile): Promise<void> {
-    const seen: SeenFile = { hash, text: withoutPassphrase(text) };
+  async #writeSeen(file: SeenFile): Promise<void> {
+    const seen: SeenFile = { ...file, text: withoutPassphrase(file.text) };
     await writeFileAtomic(join(this.#options.directory, SEEN_FILE_NAME), `${JSON.stringify(seen)}\n`, {
       mode: 0o600,
     });

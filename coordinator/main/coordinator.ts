@@ -39,7 +39,11 @@ export type RunningCoordinator = {
    * Applies a file: clusters and load balancers immediately, process settings at the next start.
    * @throws ClusterduckError if the file is refused, for example for large removals without `isAgreed`.
    */
-  readonly reload: (file: ConfigFile, consent: ReloadConsent) => Promise<{ readonly hasChanged: boolean }>;
+  readonly reload: (
+    file: ConfigFile,
+    consent: ReloadConsent & { readonly isAutomatic?: true },
+  ) => Promise<{ readonly hasChanged: boolean }>;
+  readonly state: () => Replica["state"];
   /** Reports a refused file in the metrics and the status, until a file is applied or the edit is undone. */
   readonly reloadFailed: (error: unknown) => void;
   /** Stops deciding, waits for running triggers, and closes the streams and the log. */
@@ -83,7 +87,7 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
     if (replica.state.config.revision === 0) assertNoNewConflicts(file.config.replicated);
     await ensureInitialised(replica);
     await raiseFeatureLevel(replica, VERSION, logger);
-    await configSync.applyAtStart(file);
+    if (options.isLastGoodCopy !== true) await configSync.applyAtStart(file);
   }
   const identity = new OwnIdentity({
     id: config.id,
@@ -94,16 +98,16 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
   let servers: RunningServers | null = null;
   const headline = (afterIndex: number): string => servers?.headline(afterIndex) ?? "";
   const loops = startControlLoops({ options, opened, identity, tier: () => tier, headline }, closers);
+  const fileTrouble = (): FileTrouble | null => configSync.fileProblem ?? options.pendingChange?.() ?? null;
   const fileTroubles = (): ReadonlyMap<string, FileTrouble> => {
-    const own = configSync.fileProblem;
+    const own = fileTrouble();
     return new Map([...(own === null ? [] : [[config.id, own] as const]), ...(tier?.fileTroubles() ?? [])]);
   };
   const localProxies = (): ReadonlyMap<string, ReportedProxies> => tier?.localProxies() ?? new Map();
   servers = await startServers({ options, opened, loops, identity, fileTroubles, localProxies }, closers);
   if (membership !== null) {
-    const fileTrouble = (): FileTrouble | null => configSync.fileProblem;
     tier = await startTier({ options, opened, membership, loops, servers, identity, fileTrouble }, closers);
-    void configSync.applyAtStart(file);
+    if (options.isLastGoodCopy !== true) void configSync.applyAtStart(file);
     persistClusterId(config.dataDir, membership.file, replica, logger);
   }
   const agents = () => loops.fleet.sessions();
@@ -138,11 +142,14 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
     waitForFirstStates: (limitMs) => waitForFirstStates(replica, clock, limitMs, stopping.signal),
     reload: async (next, consent) => {
       // If the TLS paths changed, the old files may be gone. The new ones are read at the next start.
-      if (isDeepStrictEqual(next.config.coordinator.tls, config.tls)) await tls?.reload();
+      // Certificates have their own watch, so unusable ones do not block an automatic reload.
+      if (consent.isAutomatic !== true && isDeepStrictEqual(next.config.coordinator.tls, config.tls))
+        await tls?.reload();
       const hasChanged = await configSync.apply(next, consent);
       servers.metrics.recordReload(true);
       return { hasChanged };
     },
+    state: () => replica.state,
     reloadFailed: (error) => {
       configSync.recordRejection(error);
       servers.metrics.recordReload(false);

@@ -59,8 +59,8 @@ export const coordinatorDaemon: DaemonProgram = {
 };
 
 /** Imports the coordinator lazily, because `status`, `reload` and the other commands do not need it. */
-async function run({ file, config, pidFile, logger, options }: RunRequest): Promise<void> {
-  if (config === null) {
+async function run({ file, start, pidFile, logger, options }: RunRequest): Promise<void> {
+  if (start === null) {
     const { runExample } = await import("./dev/run-example.js");
     await runExample(PROGRAM, { pidFile, logger });
     return;
@@ -69,7 +69,7 @@ async function run({ file, config, pidFile, logger, options }: RunRequest): Prom
   const { configSource, runCoordinatorService } = await import("./service.js");
   await runCoordinatorService({
     program: PROGRAM,
-    config: configSource(file),
+    config: { source: configSource(file), start },
     env: process.env,
     pidFile,
     logger,

@@ -5,7 +5,12 @@ import type { FileConfig, ReplicatedConfig } from "../../common/config/model.js"
 import { olderForms } from "../state/migrate.js";
 import { stableJson } from "../state/state.js";
 
-export type ConfigFile = { readonly text: string; readonly config: FileConfig };
+export type ConfigFile = {
+  readonly text: string;
+  readonly config: FileConfig;
+  /** When the kubelet wrote the file, in Unix milliseconds. Null or absent for an ordinary file. */
+  readonly projectedAtMs?: number | null;
+};
 
 /** A configuration file that can be reloaded. */
 export type ConfigFileSource = {
@@ -23,5 +28,10 @@ export function configHashOf(config: ReplicatedConfig): string {
 
 /** Whether this or an older program computed `hash` from the same settings. An upgrade is not an edit of the file. */
 export function hasHash(config: ReplicatedConfig, hash: string): boolean {
-  return configHashOf(config) === hash || olderForms(config).some((form) => configHashOf(form) === hash);
+  return configHashOf(config) === hash || hashesOf(config).includes(hash);
+}
+
+/** The hashes that this and older programs compute from the settings. */
+export function hashesOf(config: ReplicatedConfig): readonly string[] {
+  return [config, ...olderForms(config)].map((form) => configHashOf(form));
 }

@@ -1,4 +1,5 @@
 import type { Clock } from "../../common/async/clock.js";
+import type { FileTrouble } from "../../common/config/file-trouble.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { Random } from "../../common/async/random.js";
 import type { ConfigFile, ConfigFileSource } from "./file-config.js";
@@ -8,6 +9,10 @@ export type CoordinatorOptions = {
   readonly file: ConfigFile;
   /** Where `file` came from. Absent for the demo. */
   readonly source?: ConfigFileSource;
+  /** `file` is the last good copy of an invalid file. It provides only the process settings. */
+  readonly isLastGoodCopy?: boolean;
+  /** A change of the file that is not in effect yet. */
+  readonly pendingChange?: () => FileTrouble | null;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;

@@ -1,5 +1,6 @@
 /** Finds the changed settings that a reload cannot apply, because they need a restart. */
 import type { AgentConfig, CoordinatorConfig, FileConfig } from "../../common/config/model.js";
+import { snakeCase } from "../../common/text/snake-case.js";
 
 /** The YAML keys that are not simply the field's name in snake case. */
 const NAMES_IN_FILE: Readonly<Record<string, string>> = {
@@ -53,12 +54,13 @@ export function changedSettings(before: ProcessSettings, after: ProcessSettings)
 }
 
 /** Groups the settings as in the YAML file, where `control_group` and `transports` are keys of their own. */
-function bySection({ raft, ...coordinator }: CoordinatorConfig) {
+function bySection({ raft, autoReload: _reloadable, ...coordinator }: CoordinatorConfig) {
   const { controlGroup, ...grpc } = coordinator.grpc;
   const { host, port } = raft.address;
   return {
     coordinator: { ...coordinator, grpc, controlGroup },
-    transports: { ...raft, address: { host, port } },
+    // Only a coordinator without data uses `bootstrap`, so a restart would not apply it either.
+    transports: { ...raft, bootstrap: [], address: { host, port } },
   };
 }
 
@@ -67,15 +69,11 @@ function changedKeys(
   before: Readonly<Record<string, unknown>>,
   after: Readonly<Record<string, unknown>>,
 ): readonly string[] {
-  return Object.keys(after)
+  return Object.keys({ ...after, ...before })
     .filter((key) => !isSame(before[key], after[key]))
     .map((key) => `${section}.${NAMES_IN_FILE[key] ?? snakeCase(key)}`);
 }
 
 function isSame(left: unknown, right: unknown): boolean {
   return JSON.stringify(left) === JSON.stringify(right);
-}
-
-function snakeCase(name: string): string {
-  return name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 }

@@ -3,7 +3,8 @@ import { resolve } from "node:path";
 import { systemClock } from "../../common/async/clock.js";
 import { parseConfigAsync } from "../../common/config/parse-async.js";
 import { readConfigText } from "../../common/config/read-file.js";
-import type { ReloadConsent } from "../../common/daemon/reload.js";
+import type { StartFile } from "../../common/config/last-good-file.js";
+import { projectionTimeOf } from "../../common/config/projected-file.js";
 import { initService } from "../../common/daemon/service.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
@@ -11,8 +12,7 @@ import { systemRandom } from "../../common/async/random.js";
 import type { RunningCoordinator } from "./coordinator.js";
 import type { CoordinatorOptions } from "./options.js";
 import type { ConfigFile, ConfigFileSource } from "./file-config.js";
-import { changedSettings, processSettingsOf } from "./restart-needed.js";
-import type { ProcessSettings } from "./restart-needed.js";
+import { FileReloader } from "./file-reloader.js";
 
 /** Time for the rest of a shutdown, after the triggers have finished. */
 const STOP_MARGIN_MS = 25_000;
@@ -20,7 +20,7 @@ const STOP_MARGIN_MS = 25_000;
 export type ServiceRequest = {
   readonly program: string;
   /** A file that is reloaded on SIGHUP, or the demo's fixed configuration. */
-  readonly config: ConfigFileSource | ConfigFile;
+  readonly config: { readonly source: ConfigFileSource; readonly start: StartFile } | ConfigFile;
   /** For `${VAR}` in configurations that come through the API, and for triggers. */
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly pidFile: string | null;
@@ -39,9 +39,8 @@ export type ServiceRequest = {
  */
 export async function runCoordinatorService(request: ServiceRequest): Promise<void> {
   const { logger, config } = request;
-  const source = "read" in config ? config : null;
-  const file = "read" in config ? await config.read() : config;
-  const settingsAtStart = processSettingsOf(file.config, request.hasAgent);
+  const file = "source" in config ? config.start : config;
+  let reloader: FileReloader | null = null;
   let coordinator: RunningCoordinator | null = null;
   let end: (failure: { readonly error: unknown } | null) => void = () => undefined;
   const ended = new Promise<{ readonly error: unknown } | null>((resolve) => {
@@ -64,14 +63,15 @@ export async function runCoordinatorService(request: ServiceRequest): Promise<vo
           hint: "Try again in a moment",
         });
       }
-      if (source === null) return ["The demo has no configuration file to reload"];
-      return reload({ ...request, source, coordinator, settingsAtStart }, consent);
+      if (reloader === null) return ["The demo has no configuration file to reload"];
+      return reloader.reload(consent);
     },
   });
   try {
     coordinator = await request.start({
       file,
-      ...(source === null ? {} : { source }),
+      ...("source" in config && { source: config.source, isLastGoodCopy: "rejection" in config.start }),
+      pendingChange: () => reloader?.watch.pending ?? null,
       clock: systemClock,
       random: systemRandom,
       logger,
@@ -81,6 +81,10 @@ export async function runCoordinatorService(request: ServiceRequest): Promise<vo
       // Report readiness, or a script that starts coordinators one by one would block on the first.
       onWaiting: () => void service.ready("waiting for the other coordinators"),
     });
+    if ("source" in config) {
+      reloader = new FileReloader({ ...request, ...config, coordinator });
+      void reloader.watch.run(service.betweenReloads, stopping.signal);
+    }
     request.onStarted?.(coordinator);
     await service.ready(`coordinator ${coordinator.id} at ${coordinator.grpcAddress}`);
     const failure = await ended;
@@ -91,6 +95,7 @@ export async function runCoordinatorService(request: ServiceRequest): Promise<vo
     if (coordinator === null && stopping.signal.aborted) return;
     throw thrown;
   } finally {
+    stopping.abort();
     await service.close();
   }
 }
@@ -99,32 +104,9 @@ export function configSource(path: string): ConfigFileSource {
   const parse = async (text: string): Promise<ConfigFile> =>
     // Relative paths are resolved against the file's folder.
     ({ text, config: await parseConfigAsync(text, resolve(path), process.env) });
-  return { path: resolve(path), parse, read: async () => parse(readConfigText(path)) };
-}
-
-type ReloadContext = ServiceRequest & {
-  readonly source: ConfigFileSource;
-  readonly coordinator: RunningCoordinator;
-  readonly settingsAtStart: ProcessSettings;
-};
-
-/** Rereads and applies the file. @returns Messages for the operator. @throws ClusterduckError (also logged). */
-async function reload(
-  { program, logger, hasAgent, source, coordinator, settingsAtStart }: ReloadContext,
-  consent: ReloadConsent,
-): Promise<readonly string[]> {
-  try {
-    const file = await source.read();
-    const { hasChanged } = await coordinator.reload(file, consent);
-    logger.info("config.reloaded", { has_changed: hasChanged });
-    const settings = changedSettings(settingsAtStart, processSettingsOf(file.config, hasAgent));
-    if (settings.length === 0) return hasChanged ? [] : ["The configuration is unchanged"];
-    const message = `${settings.join(", ")} changed in the file: restart ${program} to apply the change`;
-    logger.warn("config.restart_needed", { settings, message });
-    return [message];
-  } catch (error) {
-    coordinator.reloadFailed(error);
-    logger.error("config.reload_failed", { error });
-    throw error;
-  }
+  const read = async (): Promise<ConfigFile> => {
+    const projectedAtMs = projectionTimeOf(path);
+    return { ...(await parse(readConfigText(path))), projectedAtMs };
+  };
+  return { path: resolve(path), parse, read };
 }

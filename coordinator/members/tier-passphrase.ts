@@ -3,7 +3,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Clock } from "../../common/async/clock.js";
 import type { SecretConfig } from "../../common/config/model.js";
 import { formatDuration } from "../../common/text/duration.js";
-import { ClusterduckError } from "../../common/errors.js";
+import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { RefusalLog } from "../../common/grpc/refusal-log.js";
 import type { CallContext, CallOptions } from "../../common/grpc/service.js";
 import type { Logger } from "../../common/logging/logger.js";
@@ -59,16 +59,17 @@ const HINT = "Give all coordinators the same passphrase: transports: [{type: raf
 export class TierPassphrase {
   readonly #options: TierPassphraseOptions;
   /** The key derived from the passphrase. Null if there is no passphrase. */
-  readonly #key: Buffer | null;
+  #key: Buffer | null = null;
+  /** The text that `#key` was derived from. */
+  #text: string | null = null;
   readonly #challenges = new Challenges(randomBytes);
   readonly #wrongProofs = new GuessLimiter();
   readonly #refusals: RefusalLog;
   /** The fingerprints of this coordinator's current and earlier certificates: a connection may predate a renewal. */
   readonly #ownFingerprints = new Set<string>();
 
-  private constructor(options: TierPassphraseOptions, key: Buffer | null) {
+  private constructor(options: TierPassphraseOptions) {
     this.#options = options;
-    this.#key = key;
     this.#refusals = new RefusalLog(options.logger);
     const { tls } = options;
     this.#ownFingerprints.add(tls?.material.own.fingerprint ?? "");
@@ -77,11 +78,26 @@ export class TierPassphrase {
 
   /** @throws ClusterduckError CONFIG_UNREADABLE, CONFIG_INVALID */
   static async open(options: TierPassphraseOptions): Promise<TierPassphrase> {
-    const { passphrase, tls } = options;
-    if (passphrase === null) return new TierPassphrase(options, null);
+    const opened = new TierPassphrase(options);
+    await opened.#load();
+    return opened;
+  }
+
+  async #load(): Promise<void> {
+    const { passphrase, tls } = this.#options;
+    if (passphrase === null) return;
     const text =
       "text" in passphrase ? passphrase.text : await readSecretFile(passphrase.file, "passphrase_file");
-    return new TierPassphrase(options, await passphraseKey(text, tls?.material.identity.cluster ?? ""));
+    if (text === this.#text) return;
+    this.#key = await passphraseKey(text, tls?.material.identity.cluster ?? "");
+    this.#text = text;
+  }
+
+  /** After a Secret has changed, a new pod has only the new passphrase. An unusable file keeps the previous one. */
+  async #reload(): Promise<void> {
+    await this.#load().catch((error: unknown) =>
+      this.#refusals.warn("passphrase_file", "tier.passphrase_not_reloaded", { message: messageOf(error) }),
+    );
   }
 
   get isSet(): boolean {
@@ -89,7 +105,8 @@ export class TierPassphrase {
   }
 
   /** A single-use nonce for the caller's proof. Empty if there is no passphrase. */
-  challenge(): { nonce: Uint8Array } {
+  async challenge(): Promise<{ nonce: Uint8Array }> {
+    await this.#reload();
     if (this.#key === null) return { nonce: new Uint8Array() };
     return { nonce: this.#challenges.make(this.#options.clock.monotonicMs()) };
   }
@@ -153,6 +170,7 @@ export class TierPassphrase {
     caller: PassphraseCaller,
     options: CallOptions,
   ): Promise<PreparedProof> {
+    await this.#reload();
     const key = this.#key;
     if (key === null) return { proof: undefined, assertConfirmed: () => undefined };
     const { nonce } = await calls.challenge({}, options);

@@ -1,4 +1,4 @@
-import { readFileConfig } from "../../common/config/load.js";
+import { readStartFile } from "../../common/config/last-good-file.js";
 import type { CommonFlags, DaemonCommands } from "../../common/daemon/command-line.js";
 import { EXIT } from "../../common/exit-code.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
@@ -17,7 +17,7 @@ export function addStatusCommand({ program, io, exit, withCommonFlags }: DaemonC
     .description("show the status of the coordinator that uses this configuration file")
     .option("--json", "print the full status as JSON")
     .action(async (flags: CommonFlags & { json?: true }) => {
-      const config = readFileConfig(flags.config).coordinator;
+      const config = readStartFile(flags.config, ({ coordinator }) => coordinator.dataDir).config.coordinator;
       const address = sameHostAddress(config.grpc, config.grpc.port);
       const tls = await loadTls(config, silentLogger);
       const client = createGrpcClient(ControlService, address, { tls });
