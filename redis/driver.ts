@@ -84,6 +84,10 @@ export class RedisDriver {
     return this.#connection?.peer ?? null;
   }
 
+  get remoteIp(): string | undefined {
+    return this.#connection?.remoteIp;
+  }
+
   /** The server's host has accepted the newest connection, which it does even for a stalled server. */
   get isAccepted(): boolean {
     return this.peer !== null || this.#connection?.isConnected === true;

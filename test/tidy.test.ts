@@ -44,6 +44,7 @@ const COORDINATOR_LAYERS = [
   "coordinator/measurements",
   "coordinator/sentinel",
   "coordinator/discovery",
+  "coordinator/kubernetes",
   "coordinator/api",
   "coordinator/offline",
   "coordinator/setup",

@@ -42,6 +42,14 @@ export function crossCheck(data: JsonObject, report: ReportProblem): void {
   if (Object.keys(clusters).length === 0) return;
   for (const [index, node] of agentNodes.map(objectOf).entries())
     checkClusterExists(node["cluster"], clusters, ["agent", "nodes", index, "cluster"], report);
+  for (const name of Object.keys(
+    objectOf(objectOf(objectOf(data["coordinator"])["kubernetes"])["clusters"]),
+  )) {
+    const path = ["coordinator", "kubernetes", "clusters", name];
+    checkClusterExists(name, clusters, path, report);
+    if (capabilitiesOf(clusters[name])?.hasFailover === false)
+      report(path, "applies only to clusters of type redis: remove it");
+  }
 }
 
 /** The capabilities of an unvalidated cluster. Null if it has no valid type. */

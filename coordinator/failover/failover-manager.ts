@@ -143,6 +143,11 @@ export class FailoverManager {
     return this.#leases.agentOf(node)?.isStopping === true;
   }
 
+  /** The leader's latest observations of a cluster. */
+  async viewOf(cluster: string): Promise<ClusterView> {
+    return this.#reconcilerOf(cluster).recentView();
+  }
+
   /** Why a cluster needs the operator. Known only to the leader. */
   problemsOf(cluster: string): readonly FailoverProblem[] {
     return this.#reconcilers.get(cluster)?.problems ?? [];

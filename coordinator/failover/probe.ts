@@ -9,7 +9,7 @@ import type { ProbeFailure, ServerView } from "./view.js";
 
 export type ProbeResult = Pick<
   ServerView,
-  "status" | "failure" | "isRejectingWrites" | "probedMs" | "detachedSinceMs" | "queriedMs"
+  "status" | "ip" | "failure" | "isRejectingWrites" | "probedMs" | "detachedSinceMs" | "queriedMs"
 >;
 
 /** A cycle waits this long for a server. After that the server counts as silent, and delays no further cycle. */
@@ -106,7 +106,15 @@ export class Probe {
       last.commandCount <= status.commandCount;
     const queriedMs = isUnqueried ? before.queriedMs : probedMs;
     this.#lastStatus = status;
-    this.#result = { status, failure: null, isRejectingWrites, probedMs, detachedSinceMs, queriedMs };
+    this.#result = {
+      status,
+      ip: this.driver.remoteIp,
+      failure: null,
+      isRejectingWrites,
+      probedMs,
+      detachedSinceMs,
+      queriedMs,
+    };
     if (before.failure?.kind === "silent") this.#onLateResult();
   }
 

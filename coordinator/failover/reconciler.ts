@@ -64,6 +64,7 @@ export class Reconciler {
   readonly #running: Promise<void>;
   #problems: readonly FailoverProblem[] = [];
   #lastError = "";
+  #lastView: ClusterView | null = null;
 
   constructor(options: ReconcilerOptions) {
     const onChange = (): void => this.wake();
@@ -86,6 +87,14 @@ export class Reconciler {
 
   wake(): void {
     this.#wakeup.wake();
+  }
+
+  /** Like `inspect`, but causes no probes while the loop polls the servers anyway. */
+  async recentView(): Promise<ClusterView> {
+    const view = this.#lastView;
+    return view !== null && this.#options.clock.monotonicMs() - view.nowMs <= POLL_MS.manual
+      ? view
+      : this.inspect();
   }
 
   /** Resolves with fresh observations. */
@@ -144,6 +153,7 @@ export class Reconciler {
     const view = this.#observer.view(
       pending === undefined || this.#isCompleted(pending) ? null : pending.request,
     );
+    this.#lastView = view;
     for (const { resolve } of inspections) resolve(view);
     if (view.mode === "observe" && view.inProgress === undefined) {
       const problems = await this.#observation.record(view);

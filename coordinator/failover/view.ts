@@ -40,6 +40,8 @@ export type ServerView = {
   /** Null if the server did not respond to the last probe; see `failure`. */
   readonly status: ServerStatus | null;
   readonly failure: ProbeFailure | null;
+  /** The IP address at which the server last responded to the leader. */
+  readonly ip?: string | undefined;
   /** The server is a primary that rejects writes because it cannot persist them. */
   readonly isRejectingWrites: boolean;
   /** When the server last responded to the leader or to any agent; at the earliest, when the leader began to watch it. */

@@ -110,6 +110,19 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
     if (options.isLastGoodCopy !== true) void configSync.applyAtStart(file);
     persistClusterId(config.dataDir, membership.file, replica, logger);
   }
+  const kubernetes =
+    config.kubernetes &&
+    (await import("../kubernetes/controller.js")).startKubernetes({
+      id: config.id,
+      config: config.kubernetes,
+      env: options.env,
+      log,
+      replica,
+      viewOf: (cluster) => loops.failovers.viewOf(cluster),
+      clock,
+      logger: logger.child("kubernetes"),
+    });
+  closers.add(() => kubernetes?.close());
   const agents = () => loops.fleet.sessions();
   const nodeCertificates = new NodeCertificateWatch((node) => loops.decisions.certificatesOf(node));
   closers.add(
@@ -119,6 +132,7 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
       agents,
       nodeCertificates,
       lostAgents: new LostAgentWatch(),
+      hasKubernetes: kubernetes !== undefined,
       logger: logger.child("tier"),
     }),
   );
@@ -158,6 +172,7 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
       logger.info("coordinator.stopping", { id: config.id });
       stopping.abort();
       if (membership !== null) {
+        await kubernetes?.beforeStop();
         // Record the trigger runs while still the leader, then transfer leadership before anything stops.
         await loops.triggers.stop(config.triggerStopTimeoutMs);
         await transferLeadership(log, logger);

@@ -39,6 +39,7 @@ export type ConditionWatchOptions = {
   /** Finds the expiring and renewed certificates of nodes. */
   readonly nodeCertificates: LeaderWatch;
   readonly lostAgents: LeaderWatch;
+  readonly hasKubernetes: boolean;
   readonly clock: Clock;
   readonly logger: Logger;
 };
@@ -56,6 +57,8 @@ export type ConditionInputs = {
   readonly renewal?: TlsMaterial["renewal"];
   /** Whether the feature level allows `renewalProblem` in a condition. */
   readonly recordsProblems?: boolean;
+  /** Whether `coordinator.kubernetes` is set. If not, nothing else would resolve the problems of an earlier leader. */
+  readonly hasKubernetes?: boolean;
   readonly caCertificates: readonly Certificate[];
   readonly agents: readonly AgentCertificateInfo[];
   /** Unix milliseconds. */
@@ -77,6 +80,7 @@ export function watchConditions(options: ConditionWatchOptions): () => void {
       id,
       isLeader,
       members: watch.members(),
+      hasKubernetes: options.hasKubernetes,
       ownCertificate: tls?.material.own ?? null,
       renewal: tls?.material.renewal,
       recordsProblems: allows(replica.state, "renewalProblems"),
@@ -179,8 +183,12 @@ function newestByName(caCertificates: readonly Certificate[]): readonly Certific
 }
 
 /** Whether this coordinator may declare a recorded condition resolved, given that it does not observe it. */
-function mayResolve(condition: ConditionRecord, { id, isLeader, members, agents }: ConditionInputs): boolean {
+function mayResolve(
+  condition: ConditionRecord,
+  { id, isLeader, members, agents, hasKubernetes }: ConditionInputs,
+): boolean {
   const { kind, coordinator } = condition;
+  if (kind === "kubernetes") return isLeader && hasKubernetes !== true;
   if (kind === "nodeCertificate" || kind === "lostAgents") return false;
   if (kind === "ending" && condition.agent !== undefined)
     return isLeader && connectedCertificates(agents).some(({ agent }) => agent === condition.agent);

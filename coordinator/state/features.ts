@@ -159,6 +159,8 @@ export const SINCE = {
   sharedAgentToken: 21,
   /** A failover policy has `connect_by`, `bootstrap_expect` and `wait_for_primary`. */
   podFailover: 21,
+  /** Problems with Kubernetes objects are conditions. */
+  kubernetesProblems: 21,
 } as const;
 
 export type Feature = keyof typeof SINCE;

@@ -136,7 +136,26 @@ export type ConditionRecord =
       readonly renewalProblem?: string;
     }
   | NodeCertificateCondition
-  | LostAgentsCondition;
+  | LostAgentsCondition
+  | KubernetesCondition;
+
+/** The leader cannot read or update a Kubernetes object. */
+export type KubernetesCondition = {
+  readonly kind: "kubernetes";
+  readonly coordinator: "";
+  /** The kind and name, such as "Service cache-primary". */
+  readonly object: string;
+  /** Empty for the coordinators' StatefulSet. */
+  readonly cluster: string;
+  /** `error`: a primary Service is not known to route to the primary. */
+  readonly severity: "error" | "warning";
+  readonly message: string;
+  readonly consequence: string;
+  readonly hint: string;
+  readonly sinceMs: number;
+  /** The node that a primary Service selected when it was last read. Empty for none, and absent if unknown. */
+  readonly selected?: string;
+};
 
 /** Agents whose loss was reported together, and that have not returned. */
 export type LostAgentsCondition = {

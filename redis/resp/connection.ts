@@ -25,7 +25,7 @@ export type RedisSocket = Pick<
   RedisConnection,
   "isOpen" | "isEnded" | "password" | "open" | "send" | "destroy"
 > &
-  Partial<Pick<RedisConnection, "isConnected" | "peer">>;
+  Partial<Pick<RedisConnection, "isConnected" | "peer" | "remoteIp">>;
 
 /** Identifies our connections in CLIENT LIST. */
 const CLIENT_NAME = "clusterduck-check";
@@ -60,6 +60,7 @@ export class RedisConnection {
   password: string | undefined;
   /** Whether the server is on this host. Null until its kernel accepts the connection, which precedes TLS. */
   peer: "local" | "remote" | null = null;
+  remoteIp: string | undefined;
   #isBrief = false;
 
   /**
@@ -166,6 +167,7 @@ export class RedisConnection {
     socket.on("error", (error) => (this.#failure ??= toConnectionError(error)));
     socket.once("connect", () => {
       const { localAddress, remoteAddress } = socket;
+      this.remoteIp = remoteAddress;
       this.peer = localAddress === remoteAddress || remoteAddress?.startsWith("127.") ? "local" : "remote";
     });
     socket.on("end", () => socket.destroy());

@@ -32,6 +32,9 @@ export function scopedContext(
         nodes: NodeRecords.from([...nodes].filter(([, node]) => isInScope(node))),
         runs: new Map([...runs].filter(([, run]) => isInScope(run))),
         restarts: new Map([...state.restarts].filter(([, restart]) => isInScope(restart))),
+        conditions: new Map(
+          [...state.conditions].filter(([, each]) => each.kind !== "kubernetes" || isInScope(each)),
+        ),
         events: events.filter((event) => isEventVisible({ clusters }, event, state)),
         rollouts: new Map(
           [...rollouts].filter(([, { balancer }]) => Object.hasOwn(visibleBalancers, balancer)),

@@ -7,6 +7,7 @@ import type { AppliedEntry } from "../../replica/replica.js";
 import { quorumStatusOf } from "../../members/tier-health.js";
 import type { ControlContext } from "../context.js";
 import { addFailoverMetrics } from "./failover-metrics.js";
+import { addKubernetesMetrics } from "./kubernetes-metrics.js";
 import { addMeasurementMetrics } from "./measurement-metrics.js";
 
 const PREFIX = "clusterduck_";
@@ -26,6 +27,7 @@ export function createMetrics(context: ControlContext): Metrics {
   addDeliveryGauges(registry, context);
   addEntryCounters(registry, context);
   addFailoverMetrics(registry, context);
+  addKubernetesMetrics(registry, context);
   addMeasurementMetrics(registry, context);
   addCertificateGauge(registry, context);
   const reload = addGauge(

@@ -8,6 +8,7 @@ import { floorToSecond } from "../../../common/text/time-format.js";
 import { consequenceOfLag, trafficText } from "./consequences.js";
 import { isMajorityMissing } from "../../members/tier-health.js";
 import type { MemberHealth } from "../../members/tier-health.js";
+import { kubernetesConditions } from "../../state/tier/conditions.js";
 import type { ControlContext, Problem } from "../context.js";
 import type { UnavailableCoordinator, ClusterHealth, NodeLoss, HeadlineInput } from "./headline.js";
 import { isInSwitchoverGap } from "./switchover-gap.js";
@@ -33,6 +34,7 @@ export function headlineInputOf(context: ControlContext, problems: readonly Prob
   const rejecting = members
     .filter(({ state, problem }) => state === "missing" && problem !== undefined)
     .map(({ id }) => id);
+  const misrouted = kubernetesConditions(replica.state).find(({ severity }) => severity === "error");
   const lastChange = events.findLast(({ type }) => CHANGE_EVENT_TYPES.has(type)) ?? events[0];
   return {
     nowMs,
@@ -59,6 +61,7 @@ export function headlineInputOf(context: ControlContext, problems: readonly Prob
         consequence: consequenceOfLag(name, status, context),
       })),
     ),
+    misroutedService: misrouted && `${misrouted.consequence}.`,
     subjects: [...new Set(problems.map(({ subject = "" }) => subject))],
     changedAtMs: lastChange?.atMs ?? null,
   };

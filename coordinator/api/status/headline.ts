@@ -28,6 +28,8 @@ export type HeadlineInput = {
   readonly isQuorumLost: boolean;
   readonly clusters: readonly ClusterHealth[];
   readonly lateProxies: readonly LaggingProxy[];
+  /** A sentence about a Kubernetes Service that does not follow the primary. */
+  readonly misroutedService?: string | undefined;
   /** The subjects of the other problems, most severe first. */
   readonly subjects: readonly string[];
   /** When a node's state or its handling last changed. Null if no change is known. */
@@ -85,6 +87,7 @@ export function headlineOf(input: HeadlineInput): string {
     quorumLostText(input) ??
     outageText(known, input) ??
     noPrimaryText(known, input) ??
+    input.misroutedService ??
     laggingProxyText(input) ??
     partialLossText(known, input) ??
     startupText(input) ??

@@ -17,6 +17,7 @@ import type { BalancerSyncStatus, ProxySyncStatus } from "../../deliver/sync-sta
 import { consequenceOfLag } from "./consequences.js";
 import type { ControlContext, Problem } from "../context.js";
 import { certificateProblems } from "./certificate-problems.js";
+import { kubernetesProblems } from "./kubernetes-problems.js";
 import { movedHostProblems } from "./moved-hosts.js";
 import { nodeProblems } from "./node-problems.js";
 import { poolProblems } from "./pool-text.js";
@@ -33,6 +34,7 @@ export function statusProblemsOf(context: ControlContext): Problem[] {
     ...uncheckableNodeProblems(context),
     ...nodeProblems(context),
     ...context.balancers.balancers().flatMap((status) => balancerProblems(status, context)),
+    ...kubernetesProblems(context),
     ...conflictProblems(context),
     ...rollbackProblems(context),
     ...agentProblems(context),

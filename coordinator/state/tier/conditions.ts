@@ -7,7 +7,13 @@ import { formatUtcTime } from "../../../common/text/time-format.js";
 import { lostAgentsReport } from "../agents/lost-agents.js";
 import { ACCEPTED } from "../context.js";
 import type { ApplyContext } from "../context.js";
-import type { CommandResult, ConditionRecord, NodeCertificateCondition } from "../model.js";
+import type {
+  CommandResult,
+  ConditionRecord,
+  KubernetesCondition,
+  NodeCertificateCondition,
+  StateView,
+} from "../model.js";
 import type { State } from "../state.js";
 import { createCertificateRuns, createLostAgentRuns } from "../triggers/create-runs.js";
 
@@ -39,11 +45,16 @@ export function noteCondition(
 
 /** Identifies the subject of a condition. A subject has at most one condition at a time. */
 export function conditionKey(condition: ConditionRecord): string {
+  if (condition.kind === "kubernetes") return `kubernetes ${condition.cluster} ${condition.object}`;
   if (condition.kind === "lostAgents") return `agents ${condition.reportedMs}`;
   if (condition.kind === "nodeCertificate") return nodeCertificateKey(condition.cluster, condition.endsAtMs);
   return condition.kind === "missing"
     ? `coordinator ${condition.coordinator}`
     : `certificate ${condition.certificate}`;
+}
+
+export function kubernetesConditions({ conditions }: Pick<StateView, "conditions">): KubernetesCondition[] {
+  return [...conditions.values()].filter((condition) => condition.kind === "kubernetes");
 }
 
 export function nodeCertificateKey(cluster: string, endsAtMs: number): string {
@@ -54,6 +65,8 @@ export function nodeCertificateKey(cluster: string, endsAtMs: number): string {
 export function isReported(stored: ConditionRecord | undefined, condition: ConditionRecord): boolean {
   if (stored?.kind === "lostAgents" && condition.kind === "lostAgents")
     return stored.agents.length <= condition.agents.length;
+  if (stored?.kind === "kubernetes" && condition.kind === "kubernetes")
+    return stored.message === condition.message && stored.consequence === condition.consequence;
   if (stored?.kind !== "ending" || condition.kind !== "ending") return stored !== undefined;
   return stored.endsAtMs === condition.endsAtMs;
 }
@@ -70,6 +83,7 @@ export function forgetCertificateOf({ conditions }: State, agent: string): void 
 }
 
 function emitConditionEvent(context: ApplyContext, condition: ConditionRecord, isOver: boolean): void {
+  if (condition.kind === "kubernetes") return;
   // Each agent has its own events.
   if (condition.kind === "lostAgents") return;
   if (condition.kind === "nodeCertificate") return emitNodeCertificateEvent(context, condition, isOver);

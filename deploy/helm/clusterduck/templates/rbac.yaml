@@ -14,16 +14,17 @@ rules:
   - apiGroups: [""]
     resources: [services]
     resourceNames: [{{ $name }}-primary]
-    verbs: [get, watch, patch]
+    verbs: [get, patch]
   {{- if .Values.service.replicas.enabled }}
   - apiGroups: [""]
     resources: [services]
     resourceNames: [{{ $name }}-replicas]
-    verbs: [get, watch]
+    verbs: [get]
+  # `create` with resourceNames allows only a server-side apply of that name.
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     resourceNames: [{{ $name }}-replicas]
-    verbs: [get, watch, create, patch]
+    verbs: [get, create, patch]
   {{- end }}
   - apiGroups: [apps]
     resources: [statefulsets/scale]

@@ -1,0 +1,75 @@
+/** Decides which servers the replica Service routes to. Pure. */
+import { summarizeReplication } from "../failover/replication-summary.js";
+import type { ClusterView, ServerView } from "../failover/view.js";
+import { heldStateOf } from "../state/state.js";
+
+export type ReadableReplica = { readonly addr: string; readonly ip: string; readonly runId: string };
+
+/** Time for a replica to connect to a new primary. Sentinel clients get the same tolerance. */
+const UNLINKED_MAX_MS = 2_000;
+const SILENT_MAX_MS = 3_000;
+/** A server that still runs this long after its stop was announced is not stopping. */
+const STOPPING_MAX_MS = 30_000;
+
+/** A replica enters when it is in sync. It stays until there is evidence against it, so reads survive a failover. */
+export function readableReplicas(
+  view: ClusterView,
+  primaryAddr: string | undefined,
+  before: readonly ReadableReplica[],
+): readonly ReadableReplica[] {
+  const { primary, inSync } = summarizeReplication(view, primaryAddr);
+  return view.servers
+    .flatMap((server) => {
+      const { addr, status, ip } = server;
+      if (addr === primaryAddr || isLeaving(view, server)) return [];
+      if (inSync.includes(addr) && status !== null && ip !== undefined)
+        return [{ addr, ip, runId: status.runId }];
+      const known = before.find((each) => each.addr === addr);
+      if (known === undefined) return [];
+      return (
+        status === null
+          ? isProbablyRunning(view, server, known)
+          : status.runId === known.runId && isCurrent(view, server, primary)
+      )
+        ? [known]
+        : [];
+    })
+    .sort((left, right) => (left.addr < right.addr ? -1 : 1));
+}
+
+function isLeaving({ nowMs }: ClusterView, { isOutOfService, status, attempts }: ServerView): boolean {
+  return (
+    isOutOfService ||
+    status?.isShuttingDown === true ||
+    nowMs - (attempts.stopAnnouncedMs ?? -Infinity) < STOPPING_MAX_MS
+  );
+}
+
+/** The leader has no response from the server, perhaps because it was only just elected. */
+function isProbablyRunning(
+  view: ClusterView,
+  { addr, failure, node, agent, respondedMs }: ServerView,
+  known: ReadableReplica,
+): boolean {
+  return (
+    (failure === null || failure.kind === "silent") &&
+    view.nowMs - respondedMs < SILENT_MAX_MS &&
+    heldStateOf(node) !== "down" &&
+    (agent?.runId || known.runId) === known.runId &&
+    view.evidence?.replicas[addr]?.exclusion == null
+  );
+}
+
+/** @param primary Null while no server accepts writes. A replica then misses nothing, even if it is detached. */
+function isCurrent(
+  view: ClusterView,
+  { addr, status, unlinkedSinceMs }: ServerView,
+  primary: string | null,
+): boolean {
+  if (status === null || status.isLoading || status.role === "primary") return false;
+  const exclusion = view.evidence?.replicas[addr]?.exclusion;
+  // A replica that still has a link may have copied the server that took the primary's address.
+  if (primary === null) return !(status.isLinkUp && exclusion === "syncing");
+  if (primary !== view.primary?.addr) return false;
+  return unlinkedSinceMs === null ? exclusion !== "lagging" : view.nowMs - unlinkedSinceMs < UNLINKED_MAX_MS;
+}

@@ -1,0 +1,124 @@
+/** Keeps the EndpointSlice of the replica Service. The slice has the Service's name, and is deleted with it. */
+import * as z from "zod";
+import { currentPrimary } from "../state/failover/primary.js";
+import { clusterNodes } from "../state/state.js";
+import { parseJsonAs } from "./api-client.js";
+import { KubernetesError, hasHttpStatus } from "./api-error.js";
+import {
+  MANAGED_BY_LABEL,
+  SERVICE_NAME_LABEL,
+  emptySlice,
+  hasAddressType,
+  slicePatch,
+} from "./endpoint-slice.js";
+import type { ObjectTask, ServiceTarget, TaskContext, TaskImpact } from "./object-task.js";
+import { ANNOTATIONS, SLICE_RESOURCE } from "./objects.js";
+import type { ServiceObject, SliceObject } from "./objects.js";
+import { readOwnService } from "./ownership.js";
+import { podOfNode } from "./pods.js";
+import { readableReplicas } from "./readable-replicas.js";
+import type { ReadableReplica } from "./readable-replicas.js";
+
+const storedReplicas = z.array(z.object({ addr: z.string(), ip: z.string(), runId: z.string() }));
+/** How long a new installation leaves an existing slice alone while its agents connect and it finds the primary. */
+const FIRST_PRIMARY_MAX_MS = 60_000;
+
+export class ReplicaService implements ObjectTask {
+  readonly object: string;
+  readonly cluster: string;
+  readonly #target: ServiceTarget;
+  readonly #context: TaskContext;
+  readonly #startedMs: number;
+  /** Null until the previous leader's list has been read. */
+  #replicas: readonly ReadableReplica[] | null = null;
+
+  constructor(target: ServiceTarget, context: TaskContext) {
+    this.object = `Service ${target.service}`;
+    this.cluster = target.cluster;
+    this.#target = target;
+    this.#context = context;
+    this.#startedMs = context.clock.monotonicMs();
+  }
+
+  async desired(): Promise<string> {
+    return this.#replicas === null
+      ? (this.#primaryAddr() ?? "")
+      : JSON.stringify(await this.#updateReplicas());
+  }
+
+  async reconcile(signal: AbortSignal): Promise<void> {
+    const { api, replica, confirmLeadership, term, clock, logger } = this.#context;
+    const { statefulSet, service: name } = this.#target;
+    const service = await readOwnService(this.#context, this.#target, signal);
+    const slice = await this.#readOrCreateSlice(service, signal);
+    if (this.#primaryAddr() === undefined && clock.monotonicMs() - this.#startedMs < FIRST_PRIMARY_MAX_MS)
+      return;
+    this.#replicas ??=
+      parseJsonAs(storedReplicas, slice.metadata.annotations[ANNOTATIONS.replicas] ?? "") ?? [];
+    const set = { name: statefulSet, namespace: service.metadata.namespace };
+    const pods = clusterNodes(replica.state, this.cluster).filter((node) => podOfNode(set, node) !== null);
+    const replicas = (await this.#updateReplicas()).filter(({ addr }) =>
+      pods.some((node) => node.addr === addr),
+    );
+    const patch = slicePatch(service, slice, { statefulSet, term, replicas });
+    if (patch !== null) {
+      await confirmLeadership();
+      await api.patch(SLICE_RESOURCE, name, patch, signal);
+      logger.info("kubernetes.replicas_published", {
+        cluster: this.cluster,
+        service: this.#target.service,
+        nodes: replicas.map(({ addr }) => addr),
+      });
+    }
+    assertRoutable(service, slice, replicas);
+  }
+
+  impact(): TaskImpact {
+    return {
+      severity: "warning",
+      consequence: `Reads through ${this.object} may fail, or reach a server that is not a replica in sync`,
+    };
+  }
+
+  async #updateReplicas(): Promise<readonly ReadableReplica[]> {
+    const view = await this.#context.viewOf(this.cluster);
+    return (this.#replicas = readableReplicas(view, this.#primaryAddr(), this.#replicas ?? []));
+  }
+
+  #primaryAddr(): string | undefined {
+    return currentPrimary(this.#context.replica.state, this.cluster)?.node.addr;
+  }
+
+  async #readOrCreateSlice(service: ServiceObject, signal: AbortSignal): Promise<SliceObject> {
+    const { api } = this.#context;
+    const { statefulSet, service: name } = this.#target;
+    const slice = await api.get(SLICE_RESOURCE, name, signal).catch((thrown: unknown) => {
+      if (!hasHttpStatus(thrown, 404)) throw thrown;
+      return api.apply(SLICE_RESOURCE, name, emptySlice(service, statefulSet), signal);
+    });
+    const { [SERVICE_NAME_LABEL]: owner = name, [MANAGED_BY_LABEL]: manager } = slice.metadata.labels;
+    if (owner === name || manager === "clusterduck") return slice;
+    throw new KubernetesError(
+      `EndpointSlice ${name} belongs to Service ${owner}, so the leader does not change it`,
+      "Rename that EndpointSlice or the replica Service",
+    );
+  }
+}
+
+function assertRoutable(
+  { spec }: ServiceObject,
+  slice: SliceObject,
+  replicas: readonly ReadableReplica[],
+): void {
+  if (Object.keys(spec.selector).length > 0)
+    throw new KubernetesError(
+      "The Service has a selector, so Kubernetes adds pods to it whatever their role",
+      "Delete the Service, and create it without a selector",
+    );
+  const other = replicas.find((each) => !hasAddressType(each, slice));
+  if (other !== undefined)
+    throw new KubernetesError(
+      `The Service uses ${slice.addressType}, but ${other.addr} responds at ${other.ip}`,
+      "Give this Service and the StatefulSet's headless Service the same single entry in ipFamilies",
+    );
+}
