@@ -21,7 +21,9 @@ import { KnownServices } from "./discovery/known-services.js";
 import { FenceLog } from "./fence-log.js";
 import { Fencers } from "./fencing/fencers.js";
 import { agentIdentity, buildHello } from "./identity.js";
+import { preparePodStop } from "./pre-stop/pod-stop.js";
 import { prepareStop } from "./pre-stop/prepare-stop.js";
+import { RedisReadiness } from "./probes/redis-readiness.js";
 import { LocalProxies } from "./proxies/local-proxies.js";
 import { localVerdictOf } from "./proxies/local-verdict.js";
 import type { LocalVerdict } from "./proxies/local-verdict.js";
@@ -49,6 +51,7 @@ export class Agent {
   readonly services: KnownServices;
   readonly clients: ClientTracker;
   readonly refusedWrites: RefusedWriteLog;
+  readonly readiness: RedisReadiness;
   readonly #options: AgentDeps;
   readonly #identity;
   readonly #startedMs: number;
@@ -126,6 +129,7 @@ export class Agent {
       memories: new Map(Object.entries(state.fencing)),
       onMemoryChange: () => this.#saver.saveStateDurably(),
     });
+    this.readiness = new RedisReadiness({ nodes: () => this.#nodes, fencers: this.#fencers, clock });
     this.#backups = new BackupQueue({
       dir: config.stateDir,
       clock,
@@ -263,11 +267,20 @@ export class Agent {
 
   /** Serves `duck-agent pre-stop`. */
   preStop(query: URLSearchParams, signal: AbortSignal): Promise<string> {
+    return prepareStop(query, this.#stopContext(signal));
+  }
+
+  /** Serves `PRE-STOP` on `agent.pre_stop_socket`. */
+  preStopPod(timeoutMs: number, signal: AbortSignal): Promise<string> {
+    return preparePodStop({ ...this.#stopContext(signal), fencers: this.#fencers, timeoutMs });
+  }
+
+  #stopContext(signal: AbortSignal) {
     const coordinators = () =>
       this.#coordinators
         .streams()
         .map(({ session }) => (session?.isWelcomed === true ? session.switchovers : null));
-    return prepareStop(query, { nodes: this.#nodes, coordinators, clock: this.#options.clock, signal });
+    return { nodes: this.#nodes, coordinators, clock: this.#options.clock, signal };
   }
 
   /** Whether a connected coordinator knows a leader. */

@@ -7,6 +7,8 @@ import { snakeCase } from "../common/text/snake-case.js";
 const STARTUP_KEYS = ["id", "stateDir", "tls", "execChecks", "extensions"] as const;
 const LISTENER_KEYS = [
   "agentCheck",
+  "probes",
+  "preStopSocket",
   "sentinel",
   "consulApi",
   "dns",

@@ -3,6 +3,7 @@ import { serveAgentCheck } from "./proxies/agent-check.js";
 import { Agent } from "./agent.js";
 import { serveDiscovery } from "./discovery/serve.js";
 import type { AgentDeps } from "./dependencies.js";
+import { serveProbes } from "./probes/server.js";
 import { StateStore } from "./state-store.js";
 import { serveStatus } from "./status.js";
 
@@ -56,6 +57,17 @@ export async function runAgentWith(dependencies: AgentDeps): Promise<void> {
         noteQuery: agent.clients.noteServicesQuery,
       })),
     );
+    if (config.preStopSocket !== null) {
+      const { servePreStopSocket } = await import("./pre-stop/socket.js");
+      listeners.push(
+        await servePreStopSocket(config.preStopSocket, (timeoutMs, signal) =>
+          agent.preStopPod(timeoutMs, signal),
+        ),
+      );
+    }
+    // Opened last: /livez lets Redis start, and `run` starts fencing before a request can arrive.
+    if (config.probes !== null)
+      listeners.push(await serveProbes(config.probes, () => agent.readiness.check()));
     await agent.run();
   } finally {
     await Promise.all(listeners.map((listener) => listener.close()));

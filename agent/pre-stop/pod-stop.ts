@@ -44,7 +44,7 @@ async function release(assigned: ScheduledNode, stop: PodStop): Promise<string> 
     const { state, status } = await observe(assigned, clock);
     if (state === "notRunning" || state === "fenced")
       return `${node.addr} accepts no writes, and can be stopped`;
-    if (guard === undefined && status?.connectedReplicas === 0)
+    if (guard === undefined && state === "primary" && status?.connectedReplicas === 0)
       return `${node.addr} has no replicas; no switchover is needed`;
     // A replica waits for a leader too. It may be the target of a switchover in progress, and the primary is fenced if it
     // loses a promotable replica while there is no leader.

@@ -39,6 +39,8 @@ export function agentStartSettings(config: AgentConfig): Partial<AgentConfig> {
     dnsTrustedClients,
     consulApi,
     agentCheck,
+    probes: config.probes,
+    preStopSocket: config.preStopSocket,
     sentinel,
   };
 }

@@ -68,6 +68,14 @@ function gatedSettings(config: ReplicatedConfig): readonly GatedSetting[] {
       clusters.some(({ failoverPolicy }) => failoverPolicy?.presumeDeadAfterMs !== undefined),
       "failover_policy.presume_dead_after",
     ],
+    [
+      "podFailover",
+      clusters.some(
+        ({ failoverPolicy: policy }) =>
+          (policy?.connectBy ?? policy?.bootstrapExpect ?? policy?.waitForPrimaryMs) !== undefined,
+      ),
+      "connect_by, bootstrap_expect or wait_for_primary in failover_policy",
+    ],
     ["observedFailover", clusters.some(({ failover }) => failover === "observe"), "failover: observe"],
     ["frontendRoutes", frontends.some(({ routes }) => routes !== undefined), "routes in a frontend"],
     [
