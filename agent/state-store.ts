@@ -97,7 +97,11 @@ const fenceSchema = z.object({
   isReported: z.boolean(),
   isObserved: z.literal(true).exactOptional(),
 });
-const guardSchema = z.object({ others: z.array(z.string()), peers: z.array(z.string()).exactOptional() });
+const guardSchema = z.object({
+  others: z.array(z.string()),
+  peers: z.array(z.string()).exactOptional(),
+  routes: z.record(z.string(), z.string()).exactOptional(),
+});
 /** This schema is the migration step for agent state: a field that is added later needs a default here. */
 const stateSchema = z.object({
   version: z.literal(FORMAT),

@@ -27,6 +27,11 @@ export type DriverOptions = {
   readonly onLoss?: () => void;
   /** Only commands that read are sent. All others succeed without reaching the server. */
   readonly isDryRun?: boolean;
+  /**
+   * The IP address and port to use for each node's name. Callers and TLS see only the names. If a lost node's address
+   * has passed to another node, it counts as that of the earlier entry.
+   */
+  readonly routes?: () => Readonly<Record<string, string>>;
   /** Replaces the network in tests. */
   readonly connect?: ConnectRedis | undefined;
 };
@@ -60,14 +65,14 @@ export class RedisDriver {
   }
 
   async status(): Promise<ServerStatus> {
-    return parseStatus(await this.info());
+    return this.#statusOf(await this.info());
   }
 
   /** Like `status`, but first increments the server's `failsafeQueries`. */
   async countedStatus(): Promise<ServerStatus> {
     const fields = await this.#info(RECONNECTS_MAX, true);
     const wouldCount = this.#options.isDryRun === true && fields.has("total_error_replies");
-    return { ...parseStatus(fields), ...(wouldCount ? { failsafeQueries: 0 } : {}) };
+    return { ...this.#statusOf(fields), ...(wouldCount ? { failsafeQueries: 0 } : {}) };
   }
 
   /** Increments `failsafeQueries`. Every user may send HELLO, and no client asks for protocol version 0. */
@@ -129,7 +134,7 @@ export class RedisDriver {
   }
 
   async replicateFrom(addr: string): Promise<void> {
-    const primary = parseAddress(addr);
+    const primary = parseAddress(this.#routeTo(addr));
     if (primary.kind === "unix")
       throw new ClusterduckError("CONFLICT", `Redis cannot replicate from the Unix socket ${addr}`);
     await this.#changeRole(primary.host, String(primary.port));
@@ -258,7 +263,7 @@ export class RedisDriver {
    */
   async #findAcceptedPassword(user: string, passwords: readonly string[]): Promise<string | undefined> {
     if (passwords.every((each) => each === this.#connection?.password)) return passwords[0];
-    const load = endpointLoader(this.#options.checks, this.addr);
+    const load = this.#endpointLoader();
     const login = { username: user || undefined, passwords, database: 0, isBrief: true };
     const fresh = new RedisDriver(this.#options);
     fresh.#connection = new RedisConnection(async () => ({ ...(await load()), ...login }), ignore);
@@ -323,8 +328,25 @@ export class RedisDriver {
   }
 
   #connect(): RedisSocket {
-    const { addr, checks, connect, onLoss = ignore } = this.#options;
-    return connect?.(addr, onLoss) ?? new RedisConnection(endpointLoader(checks, addr), onLoss);
+    const { addr, connect, onLoss = ignore } = this.#options;
+    return connect?.(this.#routeTo(addr), onLoss) ?? new RedisConnection(this.#endpointLoader(), onLoss);
+  }
+
+  #endpointLoader(): ReturnType<typeof endpointLoader> {
+    return endpointLoader(this.#options.checks, this.#nameOf(this.addr), this.#routeTo(this.addr));
+  }
+
+  #statusOf(fields: InfoFields): ServerStatus {
+    const status = parseStatus(fields);
+    return { ...status, source: this.#nameOf(status.source) };
+  }
+
+  #routeTo(addr: string): string {
+    return this.#options.routes?.()[addr] ?? addr;
+  }
+
+  #nameOf(addr: string): string {
+    return Object.entries(this.#options.routes?.() ?? {}).find(([, route]) => route === addr)?.[0] ?? addr;
   }
 
   #wrapError(cause: unknown, command: string): ClusterduckError {

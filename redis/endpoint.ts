@@ -29,14 +29,18 @@ export async function loadEndpoint(
 }
 
 /** Connects with the credentials and TLS settings of the cluster's health checks. */
-export function endpointLoader(checks: readonly CheckConfig[], addr: string): () => Promise<RedisEndpoint> {
+export function endpointLoader(
+  checks: readonly CheckConfig[],
+  addr: string,
+  reach = addr,
+): () => Promise<RedisEndpoint> {
   const options = checks.find(({ type }) => type === "info" || type === "basic")?.options ?? {};
   const { username, password, password_file, tls, database } = options;
   const picked = { username, password, password_file, tls, database };
   const defined = Object.fromEntries(Object.entries(picked).filter(([, value]) => value !== undefined));
   const address = parseAddress(addr);
   return async () => ({
-    ...(await loadEndpoint({ address, reach: address }, infoOptions.parse(defined))),
+    ...(await loadEndpoint({ address, reach: parseAddress(reach) }, infoOptions.parse(defined))),
     isBrief: false,
   });
 }

@@ -62,6 +62,7 @@ export class Fencers {
   #saved: ReadonlyMap<NodeKey, FencingMemory>;
   #saveRetryAtMs = Infinity;
   #leaderRespondedMs: number;
+  #assigned: ReadonlyMap<NodeKey, ScheduledNode> = new Map();
   #objections: Lease["objections"] = {};
   /** The processes that are about to stop. */
   readonly #stops = new Map<NodeKey, { readonly runId: string; readonly untilMs: number }>();
@@ -85,6 +86,7 @@ export class Fencers {
       ),
     );
     for (const key of this.#ceded) wanted.delete(key);
+    this.#assigned = wanted;
     for (const [key, { node, fencer, stopping }] of new Map(this.#entries)) {
       const next = wanted.get(key);
       const isSameMode = next !== undefined && (next.guard === undefined) === (node.guard === undefined);
@@ -247,6 +249,7 @@ export class Fencers {
         connect,
         onLoss,
         timeoutMs: PEER_TIMEOUT_MS,
+        routes: () => ({ [addr]: addr, ...this.#assigned.get(key)?.guard?.routes }),
         isDryRun: isObserved,
       });
     const fencer: FencerRunner = new FencerRunner({

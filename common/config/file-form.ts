@@ -12,6 +12,7 @@ import type {
   BalancerConfig,
   CheckConfig,
   ClusterConfig,
+  FailoverPolicy,
   EnvoyConfig,
   JsonObject,
   NodeConfig,
@@ -66,7 +67,7 @@ function toJson(
 
 function clusterForm(cluster: ClusterConfig, receivers: readonly string[]): Mapping {
   const { pool, policy, incidents = CONFIG_DEFAULTS.incidents } = cluster;
-  const failover = cluster.failoverPolicy ?? CONFIG_DEFAULTS.failover;
+  const failover: FailoverPolicy = cluster.failoverPolicy ?? CONFIG_DEFAULTS.failover;
   const ownTriggers = cluster.triggers.filter(({ id }) => !receivers.includes(id));
   const { presumeDeadAfterMs = CONFIG_DEFAULTS.failover.presumeDeadAfterMs } = failover;
   const failoverPolicy = {

@@ -35,6 +35,8 @@ export type FencingPolicy = {
   readonly others: readonly string[];
   /** The same nodes by their configured addresses. Absent if they equal `others`, and from older coordinators. */
   readonly peers?: readonly string[];
+  /** With `connect_by: ip`, the IP address and port of each node of the cluster, by its configured address. */
+  readonly routes?: Readonly<Record<string, string>>;
 };
 
 /** An observer's estimate of its own overload, after Lifeguard (Dadgar et al., 2018). */

@@ -6,6 +6,7 @@ import type {
   AssignedNodeSchema,
 } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { CheckConfig, CheckType, ClusterType } from "../config/model.js";
+import { mapValues } from "../map-values.js";
 import type { FencingPolicy, ScheduledNode } from "../model/assignment.js";
 import { fromDuration, fromName, fromNodeRef, fromUint64, invalidMessage, toUint64 } from "./values.js";
 
@@ -33,8 +34,8 @@ export function encodeScheduledNode(scheduled: ScheduledNode): NodeInit {
   };
 }
 
-function encodeGuard({ others, peers = [] }: FencingPolicy): NonNullable<NodeInit["guard"]> {
-  return { others: [...others], peers: [...peers] };
+function encodeGuard({ others, peers = [], routes = {} }: FencingPolicy): NonNullable<NodeInit["guard"]> {
+  return { others: [...others], peers: [...peers], routes };
 }
 
 /**
@@ -53,9 +54,13 @@ export function decodeScheduledNode(wire: AssignedNode | undefined): ScheduledNo
   };
 }
 
-function decodeGuard({ others, peers }: NonNullable<AssignedNode["guard"]>): FencingPolicy {
+function decodeGuard({ others, peers, routes }: NonNullable<AssignedNode["guard"]>): FencingPolicy {
   const read = (addr: string): string => fromName(addr, "the address of a fenced node's peer");
-  return { others: others.map(read), ...(peers.length === 0 ? {} : { peers: peers.map(read) }) };
+  return {
+    others: others.map(read),
+    ...(peers.length === 0 ? {} : { peers: peers.map(read) }),
+    ...(Object.keys(routes).length === 0 ? {} : { routes: mapValues(routes, read) }),
+  };
 }
 
 function decodeCheck(wire: AssignedCheck): CheckConfig {

@@ -11,7 +11,7 @@ import type { NodeRecord } from "../state/model.js";
 import { reportedRoleOf } from "./checked-role.js";
 import { toBallotEvidence, toEvidence } from "./evidence.js";
 import type { Evidence, ObserverRole } from "./evidence.js";
-import { expectedRunId, verifyProcess } from "./process-identity.js";
+import { expectedRunId, verifyProcess, withoutStaleLookups } from "./process-identity.js";
 import type { ReportStore } from "./report-store.js";
 import { evaluateNode, evaluateUnchecked, stoppedVerdict } from "./verdict.js";
 import type { Verdict } from "./verdict.js";
@@ -112,8 +112,9 @@ export class NodeEvaluator {
           collected.push(toEvidence({ observer: id, role, history }, check, observer, nowMs));
       }
     }
+    const current = cluster.failoverPolicy?.connectBy === "ip" ? withoutStaleLookups(collected) : collected;
     return this.#hasIdentity(record, cluster, agent)
-      ? verifyProcess(this.#context.state, collected, record)
+      ? verifyProcess(this.#context.state, current, record)
       : collected;
   }
 

@@ -73,6 +73,24 @@ export function verifyProcess(
   });
 }
 
+/** Discounts remote observers that have not found the server at its agent's IP address, because DNS may be outdated. */
+export function withoutStaleLookups(evidence: readonly Evidence[]): readonly Evidence[] {
+  const local = agentReportOf(evidence);
+  const ip = local !== undefined && isResponding(local) ? local.history.facts["ip"] : undefined;
+  if (ip === undefined || isLoopbackHost(ip)) return evidence;
+  return evidence.filter(
+    ({
+      role,
+      history: {
+        facts,
+        report: { observation },
+      },
+    }) =>
+      role === "local" ||
+      (facts["ip"] === ip && !(observation.outcome === "failed" && observation.reason === "dns")),
+  );
+}
+
 function agentReportOf(evidence: readonly Evidence[]): Evidence | undefined {
   return evidence.find(
     (each) =>

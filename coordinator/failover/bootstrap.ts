@@ -61,6 +61,17 @@ export function chooseFirstPrimary(servers: readonly ServerView[]): FirstPrimary
   return { kind: "chosen", addr: first.addr, reason };
 }
 
+/** Agents register one by one, and the last may have the newest data. A primary with a replica in sync needs no wait. */
+export function missingServers(servers: readonly ServerView[], expected: number): FailoverProblem | null {
+  const ready = servers.filter(isLive).filter(({ status }) => !status.isLoading);
+  const isWorking = ready.some(({ status }) => status.role === "primary" && status.activeReplicas > 0);
+  if (isWorking || ready.length >= expected) return null;
+  return {
+    message: `No primary is chosen yet, because only ${ready.length} of ${counted(expected, "server")} responded (bootstrap_expect), and the others may hold newer data`,
+    hint: "Start the missing servers and their agents, or choose the primary with duckctl nodes promote",
+  };
+}
+
 /** A replica may know its primary by another name, but then they share a replication ID. */
 function isReplicaOf({ status }: LiveServer, primary: LiveServer): boolean {
   return (
@@ -112,6 +123,11 @@ function withoutPrimary(ready: readonly LiveServer[], unavailable: readonly Serv
 
 function conflictingPrimaries(withData: readonly LiveServer[]): FirstPrimary {
   const descriptions = withData.map(({ addr, status }) => `${addr} (${counted(status.keys, "key")})`);
+  if (withData.every(({ status }) => status.role === "fenced"))
+    return undecided(
+      `Cannot choose a primary: ${descriptions.join(" and ")} started fenced, each with its own data. Nothing was changed`,
+      CHOOSE_HINT,
+    );
   return undecided(
     `Cannot choose a primary: ${descriptions.join(" and ")} are each a primary with its own data. Nothing was changed`,
     "Keep the one whose data you need, and empty each of the others: redis-cli -h HOST -p PORT FLUSHALL",

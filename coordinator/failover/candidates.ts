@@ -154,10 +154,17 @@ export function isKnownBehind(view: ClusterView, { addr, status }: LiveServer): 
 
 /** Whether an eligible replica lacks at most the writes that were in flight when the primary was lost. */
 export function isUpToDate(view: ClusterView, server: LiveServer): boolean {
-  const { addr, status } = server;
-  if (view.inProgress?.to === addr) return true;
-  const hasRestarted = status.linkDownMs === null && view.evidence?.replicas[addr]?.runId !== status.runId;
-  return !hasRestarted && !isKnownBehind(view, server);
+  if (view.inProgress?.to === server.addr) return true;
+  return !isRestartedReplica(view, server) && !isKnownBehind(view, server);
+}
+
+/** With `wait_for_primary`, a replica that has restarted is assumed to have stopped before its primary did. */
+export function defersToPrimary(view: ClusterView, server: LiveServer): boolean {
+  return view.policy.waitForPrimaryMs !== undefined && isRestartedReplica(view, server);
+}
+
+function isRestartedReplica({ evidence }: ClusterView, { addr, status }: LiveServer): boolean {
+  return status.linkDownMs === null && evidence?.replicas[addr]?.runId !== status.runId;
 }
 
 /** Whether a restarted server holds clearly fewer keys than the primary did. */

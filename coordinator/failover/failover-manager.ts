@@ -7,9 +7,10 @@ import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Fleet } from "../fleet/fleet.js";
 import type { Command } from "../state/commands.js";
 import type { FailoverRecord } from "../state/model.js";
-import { currentPrimary, primaryRecord } from "../state/failover/primary.js";
+import { ipRoutesOf } from "../state/failover/routes.js";
+import { currentPrimary, failoverPolicyOf, primaryRecord } from "../state/failover/primary.js";
 import type { Requester } from "../state/requests.js";
-import { clusterConfig } from "../state/state.js";
+import { clusterConfig, clusterNodes } from "../state/state.js";
 import { assess } from "./assessment.js";
 import type { Assessment } from "./assessment.js";
 import { knownLossBytes } from "./candidates.js";
@@ -226,7 +227,9 @@ export class FailoverManager {
   async #responds({ cluster, addr }: NodeRef, runId: string): Promise<boolean> {
     const { replica, clock, connect } = this.#options;
     const checks = clusterConfig(replica.state, cluster)?.checks ?? [];
-    const driver = new RedisDriver({ addr, checks, clock, connect, timeoutMs: COMMAND_TIMEOUT_MS });
+    const routes = () =>
+      ipRoutesOf(failoverPolicyOf(replica.state, cluster), clusterNodes(replica.state, cluster));
+    const driver = new RedisDriver({ addr, routes, checks, clock, connect, timeoutMs: COMMAND_TIMEOUT_MS });
     try {
       const status = await driver.status();
       return runId === "" || status.runId === runId;

@@ -1,10 +1,17 @@
 /** An address is not an identity: decides whether the process that responds at a node's address is that node. Pure. */
+import type { ClusterConfig } from "../../common/config/model.js";
 import { LEASE_MS } from "../../common/model/lease.js";
 import type { ServerStatus } from "../../redis/status.js";
+import type { NodeRecord } from "../state/model.js";
 import type { AgentView, ClusterView, FailoverProblem, ProbeFailure, ServerView } from "./view.js";
 
 /** The agent reports a restarted server within milliseconds, so a shorter mismatch is no problem. */
 const MISMATCH_REPORTED_AFTER_MS = 3_000;
+
+const UNIDENTIFIED: ProbeFailure = {
+  kind: "unidentified",
+  message: "the server at this address is not the one that the node's agent reports",
+};
 
 /** An agent that reports no run ID, and knows no lease terms. */
 export function isOldAgent(agent: AgentView | null): boolean {
@@ -27,10 +34,22 @@ export function identityFailure(
     (status.isLinkUp && status.replicationId === evidence?.history[0]?.id);
   const hasOtherServer = isReporting && agent.state !== "unable" && agent.runId !== "";
   if (isKnown && !hasOtherServer) return null;
-  return {
-    kind: "unidentified",
-    message: "the server at this address is not the one that the node's agent reports",
-  };
+  return UNIDENTIFIED;
+}
+
+/**
+ * A single or new server has no fencing reports. Where addresses move (`connect_by: ip`), it must be the process that its
+ * agent's health check has reached.
+ */
+export function unguardedIdentityFailure(
+  cluster: Pick<ClusterConfig, "failover" | "failoverPolicy" | "checks"> | undefined,
+  { runId, declaredBy }: Pick<NodeRecord, "runId" | "declaredBy">,
+  status: ServerStatus,
+): ProbeFailure | null {
+  if (cluster?.failover !== "auto" || cluster.failoverPolicy?.connectBy !== "ip") return null;
+  const isReported =
+    runId !== undefined || (declaredBy !== null && cluster.checks.some(({ type }) => type === "info"));
+  return isReported && runId !== status.runId ? UNIDENTIFIED : null;
 }
 
 /** Of nodes that are one process, only the first in `preferred`, or else in `servers`, keeps its status. */

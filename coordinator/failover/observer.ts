@@ -13,10 +13,11 @@ import { failoverInProgress, isForeignNode } from "../state/failover/failovers.j
 import { allows } from "../state/features.js";
 import type { FailoverRecord, NodeRecord, ReplicationEvidence } from "../state/model.js";
 import { failoverPolicyOf, lastChange, primaryRecord } from "../state/failover/primary.js";
+import { ipRoutesOf } from "../state/failover/routes.js";
 import { clusterConfig, clusterNodes } from "../state/state.js";
 import { isOutOfService } from "./drained-primaries.js";
 import { EvidenceTracker } from "./evidence.js";
-import { identityFailure, withoutDuplicates } from "./identity.js";
+import { identityFailure, unguardedIdentityFailure, withoutDuplicates } from "./identity.js";
 import { nextTerms } from "./lease-terms.js";
 import type { Leases } from "./leases.js";
 import { isServing } from "./primary-health.js";
@@ -242,8 +243,9 @@ export class ClusterObserver {
 
   #identify(addr: string, status: ServerStatus): ProbeFailure | null {
     const { cluster, replica, clock } = this.#options;
+    const known = replica.state.nodes.get(nodeKey({ cluster, addr }));
     // Reconfiguring the server that has taken a stopped container's address would erase its data.
-    if (replica.state.nodes.get(nodeKey({ cluster, addr }))?.isStopped === true)
+    if (known?.isStopped === true)
       return {
         kind: "unidentified",
         message: "its container is not running, so another server has its address",
@@ -251,7 +253,22 @@ export class ClusterObserver {
     const record = primaryRecord(replica.state, cluster);
     const evidence = record?.id === this.#tracker?.recordId ? this.#tracker?.evidence : record?.replication;
     const node = { addr, agent: this.#agentOf(addr), lastRunId: this.#servers.get(addr)?.runId ?? "" };
+    if (node.agent === null && known !== undefined)
+      return unguardedIdentityFailure(clusterConfig(replica.state, cluster), known, status);
     return identityFailure({ record, evidence, nowMs: clock.monotonicMs() }, node, status);
+  }
+
+  /** The primary comes first, because a replica of an address that two nodes have had replicates from that one. */
+  #routes(): Readonly<Record<string, string>> {
+    const {
+      cluster,
+      replica: { state },
+    } = this.#options;
+    const policy = failoverPolicyOf(state, cluster);
+    if (policy.connectBy !== "ip") return {};
+    const primary = (failoverInProgress(state, cluster) ?? primaryRecord(state, cluster))?.to;
+    const nodes = clusterNodes(state, cluster);
+    return ipRoutesOf(policy, [...nodes.filter(({ addr }) => addr === primary), ...nodes]);
   }
 
   #syncServers(): void {
@@ -266,7 +283,14 @@ export class ClusterObserver {
       this.#servers.delete(addr);
     }
     for (const addr of addrs.filter((each) => !this.#servers.has(each))) {
-      const driver = new RedisDriver({ addr, checks, clock, connect, timeoutMs: COMMAND_TIMEOUT_MS });
+      const driver = new RedisDriver({
+        addr,
+        checks,
+        clock,
+        connect,
+        timeoutMs: COMMAND_TIMEOUT_MS,
+        routes: () => this.#routes(),
+      });
       this.#servers.set(addr, {
         probe: new Probe(driver, clock, onChange, (status) => this.#identify(addr, status)),
         attempts: NO_ATTEMPTS,

@@ -1,6 +1,6 @@
 /** Plans adoption: recording an existing primary as the committed one, at bootstrap or after external role changes. */
 import { BY_ADOPTION, BY_INITIAL_PRIMARY } from "../../common/model/failover.js";
-import { chooseFirstPrimary } from "./bootstrap.js";
+import { chooseFirstPrimary, missingServers } from "./bootstrap.js";
 import { compareData } from "./replication-history.js";
 import { planCommitOrPromote } from "./plan-promotion.js";
 import { isServing, mayBeSlow } from "./primary-health.js";
@@ -25,6 +25,9 @@ export function planBootstrap(view: ClusterView): FailoverAction {
   const isFoundRunning = choice.kind === "chosen" && serverAt(view, choice.addr)?.status?.role === "primary";
   if (view.record !== undefined && !isFoundRunning && view.servers.some(({ status }) => status?.keys !== 0))
     return wait(operatorDecision(view, `The primary ${view.record.to} was removed from the cluster`));
+  const missing =
+    view.record === undefined ? missingServers(view.servers, view.policy.bootstrapExpect ?? 0) : null;
+  if (missing !== null) return wait(missing);
   if (choice.kind === "undecided") return wait(choice.problem);
   const { problem, retryAtMs = 0 } = serverAt(view, choice.addr)?.attempts ?? {};
   if (view.nowMs < retryAtMs) return problem == null ? wait() : wait(problem);

@@ -1,6 +1,7 @@
 /** Decides how the dataset of a fenced server is protected before its resync. Pure. */
 import type { DatasetComparison, DatasetOrder } from "../../common/model/backup.js";
 import { datasetId } from "../../redis/backup/dataset-id.js";
+import { ipRoutesOf } from "../state/failover/routes.js";
 import { divergedBytes } from "./replication-history.js";
 import { isLive } from "./view.js";
 import type { ClusterView, LiveServer } from "./view.js";
@@ -35,5 +36,6 @@ export function planComparison(
   if (!isLive(primary) || history.some(({ id }) => id === status.replicationId)) return null;
   // An offset that grew after a restart counts either expired keys, or writes that exceed max_discard.
   const discardBytesMax = divergedBytes(history, status) === null ? policy.maxDiscardBytes : 0;
-  return { primary: primary.addr, runId: primary.status.runId, discardBytesMax };
+  const addr = ipRoutesOf(policy, [primary.node])[primary.addr] ?? primary.addr;
+  return { primary: addr, runId: primary.status.runId, discardBytesMax };
 }

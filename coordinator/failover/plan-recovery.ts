@@ -3,6 +3,7 @@ import { BY_AUTO_FAILOVER } from "../../common/model/failover.js";
 import { formatUtcTime } from "../../common/text/time-format.js";
 import {
   canHoldLease,
+  defersToPrimary,
   eligibleReplicas,
   hasFewerKeys,
   ineligibility,
@@ -143,8 +144,10 @@ function planFailover(view: ClusterView, reason: string): FailoverAction {
     return wait(operatorDecision(view, `${reason}, and no replica is eligible for automatic failover`));
   // A primary that returns loses nothing, which is better than promoting a replica that lacks writes.
   const isHostLost = primary?.failure?.kind === "silent" && !isKnownBehind(view, best);
-  const untilMs =
-    (primary?.respondedMs ?? 0) + Math.min(policy.busyTimeoutMs, isHostLost ? REBOOT_MS : Infinity);
+  const waitMs =
+    (defersToPrimary(view, best) ? policy.waitForPrimaryMs : undefined) ??
+    Math.min(policy.busyTimeoutMs, isHostLost ? REBOOT_MS : Infinity);
+  const untilMs = (primary?.respondedMs ?? 0) + waitMs;
   if (!isUpToDate(view, best) && (nowMs < untilMs || primary?.status?.isLoading === true)) {
     const until =
       primary?.status?.isLoading === true
@@ -224,6 +227,9 @@ function hasNewerData(view: ClusterView, server: LiveServer, primary: LiveServer
   // A stale replica has more keys than a primary on which keys were deleted.
   const isIntactAof =
     primary.status.hasAof && view.evidence !== undefined && !hasFewerKeys(view, primary.status);
+  // The primary may have deleted keys after the replica stopped. Only a large shortfall suggests a damaged volume.
+  const isSimilarAof = primary.status.hasAof && 2 * primary.status.keys >= server.status.keys;
+  if (isSimilarAof && defersToPrimary(view, server)) return false;
   const isPlausible = !isIntactAof || (isRecent && !isKnownBehind(view, server));
   return isPlausible && server.status.keys > primary.status.keys;
 }

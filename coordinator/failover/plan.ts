@@ -1,13 +1,14 @@
 /** Decides the next step for one Redis cluster. Pure. Start here: the rules are in order of priority. */
 import { leavesRolesAlone } from "../../common/config/cluster-types.js";
 import { isAutomatic } from "../../common/model/failover.js";
+import { defersToPrimary } from "./candidates.js";
 import { planAdoption, planBootstrap } from "./plan-adoption.js";
 import { planRecovery, planRejectingPrimary } from "./plan-recovery.js";
 import { planRepairs } from "./plan-repairs.js";
 import { planRequest } from "./plan-request.js";
 import { isServing } from "./primary-health.js";
 import { fencedWhilePaused } from "./problems.js";
-import { serverAt, wait } from "./view.js";
+import { isLive, serverAt, wait } from "./view.js";
 import type { FailoverAction, ClusterView } from "./view.js";
 
 export function plan(view: ClusterView): FailoverAction {
@@ -54,6 +55,10 @@ function planInterruptedSwitchover(view: ClusterView, from: string, to: string):
     return { kind: "abort", note: "the coordinator that led the switchover stopped" };
   if (old?.status === null && next?.status?.role === "replica")
     return { kind: "abort", note: `${from} does not respond` };
+  // The old primary may have resumed when its write pause ended, and no client is routed to the target before the commit.
+  const isReloaded = isLive(next) && next.status.role === "fenced" && next.status.previous === null;
+  if (view.mode === "auto" && isReloaded && defersToPrimary(view, next))
+    return { kind: "abort", note: `${to} restarted` };
   return planRequest(view, { kind: "promote", addr: to, isForced: false });
 }
 

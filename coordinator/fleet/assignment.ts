@@ -15,7 +15,8 @@ import type { AppliedEntry } from "../replica/replica.js";
 import { definitionOf } from "../state/commands.js";
 import { allows } from "../state/features.js";
 import type { NodeRecord, StateView } from "../state/model.js";
-import { isObserved, primaryRecord } from "../state/failover/primary.js";
+import { ipRoutesOf } from "../state/failover/routes.js";
+import { failoverPolicyOf, isObserved, primaryRecord } from "../state/failover/primary.js";
 import { clusterConfig, clusterNodes, declaredNodes } from "../state/state.js";
 
 export type PlannedAgent = VerifiedLocation & { readonly id: string; readonly isConnected: boolean };
@@ -214,10 +215,13 @@ function fencingPolicyOf(state: PlanState, record: NodeRecord): FencingPolicy | 
   if (!allows(state, "leases") || primaryRecord(state, cluster.name) === undefined) return null;
   const others = clusterNodes(state, cluster.name).filter((other) => other !== record);
   if (others.length === 0) return null;
-  if (cluster.failsafe === false) return { others: [] };
+  const routes = ipRoutesOf(failoverPolicyOf(state, cluster.name), [record, ...others]);
+  const routing = Object.keys(routes).length === 0 ? {} : { routes };
+  if (cluster.failsafe === false) return { others: [], ...routing };
   const hasNames = others.some((other) => numericAddrOf(other) !== other.addr);
   return {
     others: others.map(numericAddrOf),
+    ...routing,
     ...(hasNames ? { peers: others.map(({ addr }) => addr) } : {}),
   };
 }

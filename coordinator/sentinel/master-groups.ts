@@ -6,6 +6,7 @@ import type { Instance, MasterGroup } from "../../sentinel/known-clusters.js";
 import { failoverInProgress } from "../state/failover/failovers.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import { currentPrimary, failoverPolicyOf, lastChange, primaryRecord } from "../state/failover/primary.js";
+import { routedIpOf } from "../state/failover/routes.js";
 import { heldStateOf, clusterNodes } from "../state/state.js";
 import { isPrimaryFenced, isReplicaFenced } from "./fenced-servers.js";
 import type { ServerReport } from "./server-reports.js";
@@ -33,7 +34,10 @@ function groupOf(
   last: MasterGroup | undefined,
   reports: Reports,
 ): MasterGroup | null {
-  const instances = new Map(clusterNodes(state, name).flatMap((node) => entriesOf(node, reports)));
+  const policy = failoverPolicyOf(state, name);
+  const instances = new Map(
+    clusterNodes(state, name).flatMap((node) => entriesOf(node, reports, routedIpOf(policy, node))),
+  );
   const current = currentPrimary(state, name)?.node.addr;
   const lastPrimary = [...instances.values()].find(
     (each) => last !== undefined && instanceName(each) === instanceName(last.primary),
@@ -45,8 +49,12 @@ function groupOf(
   const record = primaryRecord(state, name);
   const hasReplacedPrimary =
     record?.to === current && (record?.replaced ?? record?.from ?? current) !== current;
+  // Clients get the announced address only of a promoted primary.
   const isPromoted =
-    hasReplacedPrimary || last?.isPromoted === true || (last !== undefined && primary !== lastPrimary);
+    policy.connectBy === "ip" ||
+    hasReplacedPrimary ||
+    last?.isPromoted === true ||
+    (last !== undefined && primary !== lastPrimary);
   const pending = failoverInProgress(state, name);
   const target = pending === undefined ? undefined : instances.get(pending.to);
   const reportOf = (addr = ""): ServerReport | undefined => reports.get(nodeKey({ cluster: name, addr }));
@@ -67,7 +75,7 @@ function groupOf(
     primary: isPrimaryFenced(state, name, reportOf(current), last) ? { ...primary, isFenced: true } : primary,
     replicas,
     epoch: Number(lastChange(state, name)?.id ?? 0),
-    downAfterMs: failoverPolicyOf(state, name).downAfterMs,
+    downAfterMs: policy.downAfterMs,
     ...(isPromoted ? { isPromoted } : {}),
     ...(target === undefined || target === primary
       ? {}
@@ -76,18 +84,24 @@ function groupOf(
 }
 
 /** The node as a Sentinel instance, keyed by address. Empty for a Unix socket, which the protocol cannot express. */
-function entriesOf(node: NodeRecord, reports: Reports): readonly (readonly [addr: string, Instance])[] {
+function entriesOf(
+  node: NodeRecord,
+  reports: Reports,
+  ip: string | undefined,
+): readonly (readonly [addr: string, Instance])[] {
   const address = parseAddress(node.addr);
   if (address.kind !== "tcp") return [];
   const isDown = heldStateOf(node) === "down";
   const report = reports.get(nodeKey(node));
+  const announcedAs =
+    report?.info.announcedAs ?? (ip === undefined ? null : { host: ip, port: address.port });
   const instance: Instance = {
     host: address.host,
     port: address.port,
     isDown,
     ...(isDown && !node.isConclusive ? { isSilent: true } : {}),
     ...(node.symptom === "foreign" ? { isForeign: true } : {}),
-    ...(report === undefined ? {} : { info: report.info, progress: report.progress }),
+    ...(report === undefined ? {} : { info: { ...report.info, announcedAs }, progress: report.progress }),
   };
   return [[node.addr, instance]];
 }
