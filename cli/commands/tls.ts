@@ -12,6 +12,7 @@ import type { Grant } from "../../common/auth/roles.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { clusterOption, roleOption } from "../input/grant-options.js";
 import type { GrantOptions } from "../input/grant-options.js";
+import { DEFAULT_INSTALLATION } from "../../common/tls/authority.js";
 import { isHostName } from "../../common/net/host-name.js";
 import { durationOption, parseTlsName } from "../input/options.js";
 import type { GlobalOptions } from "../client/session.js";
@@ -92,7 +93,7 @@ export function defineTlsInit(init: Command, { io }: CommandContext): void {
     )
     .addOption(
       new Option("--cluster <name>", "the name of this installation")
-        .default("clusterduck")
+        .default(DEFAULT_INSTALLATION)
         .argParser(parseInstallationName),
     )
     .addOption(

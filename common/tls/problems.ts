@@ -1,4 +1,5 @@
 import { formatRoughDuration } from "../text/duration.js";
+import { installationOfCa } from "./authority.js";
 import type { Certificate } from "./certificate.js";
 import { describeCertificate, isSelfSigned, validityAt } from "./certificate.js";
 import type { TlsRole } from "./identity.js";
@@ -7,6 +8,13 @@ import type { TlsRole } from "./identity.js";
 export type CertificateProblem = { readonly message: string; readonly hint: string };
 
 export const RENEW_COMMAND = "duckctl tls renew";
+
+/** How an operator renews a certificate or the CA. `duckctl` signs only with a CA that clusterduck created. */
+export function renewalAdvice(part: "cert" | "ca", authorities: readonly Certificate[]): string {
+  if (authorities.every(({ commonName }) => installationOfCa(commonName) === null))
+    return "Renew it with the tool that issued it; the new files are loaded automatically";
+  return part === "ca" ? `${RENEW_COMMAND} --authority` : RENEW_COMMAND;
+}
 
 export const SHARING_HINT =
   "A shared certificate lists only coordinators or only agents, and their URIs differ only in the name";

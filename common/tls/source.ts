@@ -7,7 +7,7 @@ import { isSelfSigned } from "./certificate.js";
 import { isRenewalDue } from "./renewal.js";
 import type { ExpectedIdentity, TlsMaterial } from "./material.js";
 import { needsOperator, tlsFileLabel, readTlsMaterial } from "./material.js";
-import { validityProblemOf, formatTimeLeft } from "./problems.js";
+import { validityProblemOf, formatTimeLeft, renewalAdvice } from "./problems.js";
 
 /** Provides the latest valid TLS files, and reloads them when they change. */
 export interface TlsSource {
@@ -181,11 +181,9 @@ class FileTlsSource implements TlsSource {
         (part === "ca" || needsOperator(this.#material, wallMs))
       ) {
         const hint =
-          part === "ca"
-            ? "duckctl tls renew --authority"
-            : isSelfSigned(certificate)
-              ? "The agent renews it automatically when it can reach a coordinator"
-              : "duckctl tls renew";
+          part === "cert" && isSelfSigned(certificate)
+            ? "The agent renews it automatically when it can reach a coordinator"
+            : renewalAdvice(part, this.#material.authorities);
         logger.warn("tls.ends_soon", { file, left: formatTimeLeft(certificate, wallMs), hint });
       } else continue;
       this.#warnedAtMs = nowMs;

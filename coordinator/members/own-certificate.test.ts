@@ -13,6 +13,8 @@ import type { KeyPair } from "../../common/tls/issue.js";
 import { readTlsOnce } from "../../common/tls/source.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { EC_KEY, foreignCa, mountCertificate, mountSecret } from "../../test/support/secret-volume.js";
+import type { ControlContext } from "../api/context.js";
+import { certificateProblems } from "../api/status/certificate-problems.js";
 import { ownCertificate } from "./own-certificate.js";
 
 const SELF_ISSUED = "tls: { ca: ca.crt }, ca_key: ca.key";
@@ -149,6 +151,29 @@ test("an automatic renewal keeps all names of a shared certificate", async (t) =
 
   assert.equal(await tls.reload(), true);
   assert.deepEqual([tls.material.identity.name, tls.material.own.names], ["duck-1", ["duck-0", "duck-1"]]);
+});
+
+test("the expiry warning of a shared certificate names this coordinator, and no duckctl command", async (t) => {
+  const ca = foreignCa();
+  const files = mountCertificate(await temporaryFolder(t), ca, ["prod/member/duck-0", "prod/member/duck-1"]);
+  const {
+    tls: { material },
+    time,
+  } = await open(t, ca, `tls: ${JSON.stringify(files)}`);
+  const replica = { state: { conditions: new Map() } };
+  const context = {
+    coordinatorId: "duck-1",
+    replica,
+    tls: { ...time, material },
+  } as unknown as ControlContext;
+  assert.deepEqual(certificateProblems(context), []);
+
+  time.days = 80;
+
+  const text = certificateProblems(context)
+    .map(({ message, hint }) => `${message}. ${hint}`)
+    .join();
+  assert.match(text, /member "duck-1" \(shared with 1 more\) expires in \w+\. Renew it with the tool/);
 });
 
 test("incomplete settings are refused", async (t) => {

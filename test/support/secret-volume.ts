@@ -48,7 +48,7 @@ let rsaKey: string | undefined;
  * Mounts a Secret in cert-manager's form: an RSA key in PKCS #1, an empty subject and no extended key usage.
  * @param holders Such as `prod/member/c1`.
  */
-export function mountCertificate(dir: string, ca: KeyPair, holders: readonly string[], days = 90) {
+export function mountCertificate(dir: string, ca: KeyPair, holders: readonly string[]) {
   rsaKey ??= generateKeyPairSync("rsa", { modulusLength: 2048 })
     .privateKey.export({ type: "pkcs1", format: "pem" })
     .toString();
@@ -58,7 +58,7 @@ export function mountCertificate(dir: string, ca: KeyPair, holders: readonly str
     "keyUsage=critical,digitalSignature,keyEncipherment",
     `subjectAltName=critical,${names.join()}`,
   ];
-  const cert = request(`-subj / -days ${days} -key key -addext ${extensions.join(" -addext ")}`, ca, rsaKey);
+  const cert = request(`-subj / -days 90 -key key -addext ${extensions.join(" -addext ")}`, ca, rsaKey);
   mountSecret(dir, { "ca.crt": ca.cert, "tls.crt": cert, "tls.key": rsaKey });
   return { ca: join(dir, "ca.crt"), cert: join(dir, "tls.crt"), key: join(dir, "tls.key") };
 }

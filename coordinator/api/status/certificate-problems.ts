@@ -1,7 +1,7 @@
 import { formatRoughDuration } from "../../../common/text/duration.js";
 import { describeCertificate, validityAt } from "../../../common/tls/certificate.js";
 import { isRenewalDue } from "../../../common/tls/renewal.js";
-import { RENEW_COMMAND } from "../../../common/tls/problems.js";
+import { RENEW_COMMAND, renewalAdvice } from "../../../common/tls/problems.js";
 import { needsOperator } from "../../../common/tls/material.js";
 import { renewalNote } from "../../state/tier/conditions.js";
 import type { ControlContext, Problem } from "../context.js";
@@ -36,7 +36,7 @@ function ownProblems({ tls, coordinatorId }: ControlContext): Problem[] {
         wallMs,
         problem,
       );
-      const hint = certificate.isAuthority ? `${RENEW_COMMAND} --authority` : renewalHint(problem);
+      const hint = certificate.isAuthority ? renewalAdvice("ca", authorities) : renewalHint(problem, tls);
       if (severity === "warning") return { severity, subject, message, hint };
       // A clock that runs ahead has the same symptom.
       return { severity, subject, message: `${message}; the coordinator's clock shows ${now}`, hint };
@@ -44,7 +44,7 @@ function ownProblems({ tls, coordinatorId }: ControlContext): Problem[] {
 }
 
 /** The certificates of agents and other coordinators, from the replicated state. */
-function peerProblems({ replica, coordinatorId, clock }: ControlContext): Problem[] {
+function peerProblems({ replica, coordinatorId, clock, tls }: ControlContext): Problem[] {
   const { conditions, joinedAgents } = replica.state;
   return [...conditions.values()].flatMap((condition): Problem[] => {
     if (condition.kind !== "ending") return [];
@@ -57,14 +57,15 @@ function peerProblems({ replica, coordinatorId, clock }: ControlContext): Proble
         hint:
           agent !== undefined && joinedAgents.has(agent)
             ? `The agent's log shows why the renewal failed. If the certificate has expired, join again: duckctl agents add ${agent}`
-            : renewalHint(renewalProblem),
+            : renewalHint(renewalProblem, tls),
       },
     ];
   });
 }
 
-function renewalHint(problem: string | null | undefined): string {
-  return problem ? "Fix the cause on that host; the coordinator retries every few seconds" : RENEW_COMMAND;
+function renewalHint(problem: string | null | undefined, tls: ControlContext["tls"]): string {
+  if (problem) return "Fix the cause on that host; the coordinator retries every few seconds";
+  return tls ? renewalAdvice("cert", tls.material.authorities) : RENEW_COMMAND;
 }
 
 function expiry(

@@ -1,0 +1,77 @@
+/** Real coordinators and agents that all mount the same Secret, like the pods of a StatefulSet. */
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { atEnd, temporaryFolder } from "../support/at-end.js";
+import { lastDuckctlOutput, runDuckctl, succeed } from "../support/duckctl.js";
+import { longTest } from "../support/effort.js";
+import { freePorts } from "../support/free-port.js";
+import { runProgram } from "../support/program.js";
+import { foreignCa, mountCertificate } from "../support/secret-volume.js";
+import { until } from "../support/until.js";
+
+longTest("coordinators and agents with shared certificates form a tier, grow and fail over", async (t) => {
+  const dir = await temporaryFolder(t);
+  const addresses = (await freePorts(9)).map((port) => `127.0.0.1:${port}`);
+  const [grpc, raft, deadNode = ""] = [addresses.slice(0, 4), addresses.slice(4, 8), addresses[8]];
+  const ca = foreignCa();
+  const mount = (role: string, ...names: string[]) =>
+    mountCertificate(
+      join(dir, role),
+      ca,
+      names.map((name) => `clusterduck/${role}/${name}`),
+    );
+  const start = (program: "duck-agent" | "duck-coordinator", id: string, config: object) => {
+    writeFileSync(join(dir, `${id}.yaml`), JSON.stringify(config));
+    const running = runProgram(program, ["-c", join(dir, `${id}.yaml`)]);
+    atEnd(t, () => running.kill());
+    return running;
+  };
+  const shared = mount("member", "c0", "c1", "c2");
+  const startCoordinator = (at: number) => ({
+    duckctl: (...args: readonly string[]) => runDuckctl([...args, "--server", grpc[at] ?? ""]),
+    id: `c${at}`,
+    ...start("duck-coordinator", `c${at}`, {
+      clusters: { web: { type: "tcp", health_checks: [{ type: "tcp", every: "500ms" }] } },
+      coordinator: { id: `c${at}`, data_dir: `c${at}`, listen: grpc[at], http: false, tls: shared },
+      transports: [
+        {
+          type: "raft",
+          address: raft[at],
+          bootstrap: raft.slice(0, 3),
+          passphrase: "a long shared passphrase",
+        },
+      ],
+    }),
+  });
+  const shows = ({ duckctl }: ReturnType<typeof startCoordinator>, command: string, pattern: RegExp) =>
+    until(async () => pattern.exec((await duckctl(...command.split(" "))).out), lastDuckctlOutput);
+  const first = startCoordinator(0);
+  const tier = [first, startCoordinator(1), startCoordinator(2)];
+  await shows(first, "coordinators list -o name", /^c0\nc1\nc2\n$/);
+
+  const tls = mount("agent", "a0", "a1", "a2");
+  for (const id of ["a0", "a1", "a2"])
+    start("duck-agent", id, {
+      agent: { id, state_dir: id, coordinators: grpc.slice(0, 3), tls, dns: false, http: false },
+    });
+  for (const each of tier) await shows(each, "agents list -o name", /^a0\na1\na2\n$/);
+
+  mount("member", "c3", "c0", "c1", "c2");
+  for (const each of tier) await each.event(({ event }) => event === "tls.reloaded");
+  const joiner = startCoordinator(3);
+  tier.push(joiner);
+  await shows(joiner, "coordinators list", /(?:\bfollower\b[^]*){3}/);
+
+  const [, leader] = await shows(first, "status -o json", /"leaderId": "(c\d)"/);
+  await tier.find(({ id }) => id === leader)?.kill();
+  for (const [at, each] of tier.filter(({ id }) => id !== leader).entries()) {
+    await shows(each, "status -o json", new RegExp(`"leaderId": "(?!${leader})c`));
+    await succeed(each, "nodes", "add", "web", deadNode.replace(".1:", `.${at + 1}:`));
+  }
+  await shows(leader === "c0" ? joiner : first, "nodes list web", /(?: down [^]*){3}/);
+  assert.deepEqual(
+    tier.flatMap(({ events }) => events.filter(({ event }) => event === "tls.denied")),
+    [],
+  );
+});
