@@ -525,6 +525,22 @@ test("a reconfigured agent connects to added coordinators and disconnects from r
   assert.match(one.heard.events[1] ?? "", /^lost a1: /);
 });
 
+test("a reconfigured agent stays connected to a removed coordinator that is still a member", async (t) => {
+  const state = new ManualState();
+  const known: { id: string; agentAddress: string }[] = [];
+  const one = await startCoordinator(t, { state, id: "c1", members: () => known });
+  const two = await startCoordinator(t, { state, id: "c2", members: () => known });
+  known.push({ id: "c1", agentAddress: one.address }, { id: "c2", agentAddress: two.address });
+  const { config, running } = await startAgent(t, { coordinators: [one.address, two.address] });
+  await until(() => one.heard.heartbeats > 1 && two.heard.heartbeats > 1, "heartbeats at both");
+
+  running.reconfigure({ ...config, coordinators: [two.address] });
+  const { heartbeats } = one.heard;
+  await until(() => one.heard.heartbeats > heartbeats + 2, "further heartbeats");
+
+  assert.deepEqual(one.heard.events, ["found a1"]);
+});
+
 test("an agent that knows one coordinator discovers the others and opens one stream to each", async (t) => {
   const state = new ManualState();
   const known: { id: string; agentAddress: string }[] = [];
