@@ -140,7 +140,8 @@ export class ConfigWatch {
     const { program, path, compare } = this.#options;
     try {
       const { needsReload, restartKeys } = await compare();
-      if (needsReload) this.#report("has changed and needs a reload", `${program} reload -c ${path}`);
+      if (needsReload)
+        this.#report("has changed and needs a reload", `${program} reload -c ${path} --pid ${process.pid}`);
       else this.#reportRestart(restartKeys);
     } catch (error) {
       const { message, hint } = describeRejection(error, path);

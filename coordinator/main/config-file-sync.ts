@@ -235,7 +235,7 @@ export class ConfigFileSync {
     if (!hasChanged && (sharedSinceMs(file) === null || !allows(state, "projectedFiles")))
       return { hasChanged };
     const removals = isAgreed ? [] : this.#removalsToConfirm(next);
-    if (removals.length > 0) throw this.#confirmationError(removals);
+    if (removals.length > 0) throw this.#confirmationError(removals, file);
     const outcome = await this.#propose(next, file, revision);
     return outcome && { ...outcome, hasChanged };
   }
@@ -311,12 +311,14 @@ export class ConfigFileSync {
     throw new FileRefused("CONFLICT", `Cannot apply the file: ${result.message}`);
   }
 
-  #confirmationError(removals: readonly string[]): FileRefused {
+  #confirmationError(removals: readonly string[], file: ConfigFile): FileRefused {
+    // A container usually has no pid file.
+    const pid = file.projectedAtMs == null ? "" : ` --pid ${process.pid}`;
     const path = this.#options.source?.path ?? "FILE";
     return new FileRefused(
       "INVALID_ARGUMENT",
       `The file was not applied, because it needs confirmation: it removes ${removals.join(", ")}`,
-      { hint: `To confirm: duck-coordinator reload --yes -c ${path}` },
+      { hint: `To confirm: duck-coordinator reload --yes -c ${path}${pid}` },
     );
   }
 

@@ -78,8 +78,16 @@ longTest(
     await shows("c2", /No problems/);
     await hasZone("west");
 
+    // Confirming a removal on one coordinator resolves it for all.
+    for (const member of tier.members) project(member, one);
+    await shows("c1", /c1: .*needs confirmation/, /c2: .*needs confirmation/);
+    const [, command = ""] =
+      /duck-coordinator (reload --yes .*)/.exec((await tier.duckctl("status")).out) ?? [];
+    assert.equal(await runProgram("duck-coordinator", command.split(" ")).ended, 0);
+    await shows("c1", /No problems/);
+
     // A process setting and an ordinary file are warnings.
-    project(c3, two, (text) => text.replace("data_dir: data", "data_dir: other"));
+    project(c3, one, (text) => text.replace("data_dir: data", "data_dir: other"));
     rmSync(agentFile);
     writeFileSync(agentFile, agentYaml("zone: north"));
     await shows(

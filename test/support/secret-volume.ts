@@ -1,32 +1,17 @@
 /** Certificates as Helm and cert-manager create them, in a directory that changes like a mounted Secret. */
 import { execFileSync } from "node:child_process";
 import { createPrivateKey, generateKeyPairSync } from "node:crypto";
-import {
-  chmodSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { basename, join } from "node:path";
+import { join } from "node:path";
 import { publicPem } from "../../common/tls/certificate.js";
 import type { KeyPair } from "../../common/tls/issue.js";
 import { needProgram } from "./needs.js";
+import { projectVolume } from "./projected-volume.js";
 
 /** Replaces all files with one rename of the `..data` link, as the kubelet does. */
 export function mountSecret(dir: string, files: Readonly<Record<string, string>>): void {
-  mkdirSync(dir, { recursive: true });
-  const version = mkdtempSync(join(dir, "..version-"));
-  chmodSync(version, 0o755);
-  for (const [name, text] of Object.entries(files)) writeFileSync(join(version, name), text, { mode: 0o440 });
-  symlinkSync(basename(version), join(dir, "..data_tmp"));
-  renameSync(join(dir, "..data_tmp"), join(dir, "..data"));
-  for (const name of Object.keys(files))
-    if (!existsSync(join(dir, name))) symlinkSync(join("..data", name), join(dir, name));
+  projectVolume(dir, files, 0o440);
 }
 
 export const EC_KEY = "ec -pkeyopt ec_paramgen_curve:P-256";

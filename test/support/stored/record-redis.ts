@@ -3,8 +3,10 @@ import type { ChildProcess } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { projectVolume } from "../projected-volume.js";
 import type { Recorder } from "./recorder.js";
 
+const PROJECTED_LEVEL = 21;
 const OBSERVED_LEVEL = 20;
 /** Observes the same servers, with a shorter `down_after`. */
 const OBSERVED = `  trial: { type: redis, failover: observe, failover_policy: { down_after: 1s }, nodes: [127.0.0.1:6401, 127.0.0.1:6402], health_checks: [{ type: info }] }\n`;
@@ -25,7 +27,8 @@ export async function recordRedisFailover(recorder: Recorder, level: number): Pr
   };
   const primary = redis("6401");
   const replica = redis("6402", "--replicaof", "127.0.0.1", "6401");
-  recorder.write("clusterduck.yaml", yamlOf(level));
+  if (level >= PROJECTED_LEVEL) projectVolume(recorder.folder, { "clusterduck.yaml": yamlOf(level) });
+  else recorder.write("clusterduck.yaml", yamlOf(level));
   await recorder.start("duck-coordinator");
   await recorder.start("duck-agent");
   // Versions report their progress differently, so each step gets ample time. The tests verify the result.
