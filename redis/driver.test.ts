@@ -9,6 +9,27 @@ import { startRedis } from "../test/support/redis-server.js";
 import { until } from "../test/support/until.js";
 import { RedisDriver } from "./driver.js";
 
+test("routes replace DNS in connections and REPLICAOF, and callers see only names", async (t) => {
+  const [primary, replica] = await Promise.all([startRedis(), startRedis()]);
+  atEnd(t, () => Promise.all([primary.stop(), replica.stop()]));
+  const routes = () => ({ "a.test:1": primary.addr, "lost.test:1": primary.addr, "b.test:1": replica.addr });
+  const driver = new RedisDriver({
+    addr: "b.test:1",
+    checks: [],
+    clock: systemClock,
+    timeoutMs: null,
+    routes,
+  });
+  atEnd(t, () => driver.close());
+
+  await driver.status();
+  await driver.replicateFrom("a.test:1");
+
+  assert.equal((await driver.info()).get("master_host"), "127.0.0.1");
+  assert.equal((await driver.status()).source, "a.test:1");
+  assert.equal((await driver.countedStatus()).source, "a.test:1");
+});
+
 test("a command is never sent to a process that started after the last status", async (t) => {
   const config = { replicaof: "127.0.0.1 0" };
   const first = await startRedis({ config });

@@ -65,6 +65,19 @@ test("the last primary stays announced while every node reports the replica role
   assert.equal(after[0]?.primary.host, "b");
 });
 
+test("clients get the primary's IP address only with connect_by: ip", () => {
+  const state = stateOf({ "a:1": { role: "primary", ip: "192.0.2.1" } });
+  const report = serverReport({ cluster: "cache", addr: "a:1" }, { role: "primary", run_id: "r" }, 0);
+  const hosts = () =>
+    masterGroups(state, [], new Map([["cache/a:1", report]])).map(
+      (each) => clientEndpoint(each.primary, each).host,
+    );
+
+  assert.deepEqual(hosts(), ["a"]);
+  Object.assign(state.config.value.clusters["cache"], { failoverPolicy: { connectBy: "ip" } });
+  assert.deepEqual(hosts(), ["192.0.2.1"]);
+});
+
 test("a promoted replica keeps the address that it announces", () => {
   const facts = { role: "replica", run_id: "r", replica_announce_ip: "public", replica_announce_port: "7" };
   const report = serverReport({ cluster: "cache", addr: "b:1" }, facts, 0);

@@ -1,0 +1,24 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import type { Evidence } from "./evidence.js";
+import { withoutStaleLookups } from "./process-identity.js";
+
+function seen(role: string, ip: string | undefined, reason?: string): Evidence {
+  const observation = { outcome: reason === undefined ? "passed" : "failed", reason };
+  const history = { facts: { ip }, process: { runId: "run" }, report: { observation } };
+  return { role, status: reason === undefined ? "passing" : "failing", history } as unknown as Evidence;
+}
+
+test("outdated DNS answers are no evidence against a server that responds to its agent", () => {
+  const [local, current] = [seen("local", "192.0.2.2"), seen("own", "192.0.2.2", "timedOut")];
+  const stale = [
+    seen("own", "192.0.2.1", "timedOut"),
+    seen("own", undefined, "refused"),
+    seen("own", "192.0.2.2", "dns"),
+  ];
+
+  assert.deepEqual(withoutStaleLookups([local, current, ...stale]), [local, current]);
+  for (const all of [stale, [seen("local", "192.0.2.2", "refused"), ...stale]])
+    assert.deepEqual(withoutStaleLookups(all), all);
+});
