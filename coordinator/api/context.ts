@@ -19,6 +19,7 @@ import type { Declarations } from "../fleet/declarations.js";
 import type { Fleet } from "../fleet/fleet.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { MeasurementStore } from "../measurements/measurement-store.js";
+import type { MemberReadiness } from "../members/member-readiness.js";
 import type { TierWatch } from "../members/tier-watch.js";
 import type { Replica } from "../replica/replica.js";
 import type { Readiness } from "../readiness/readiness.js";
@@ -73,6 +74,8 @@ export type ControlContext = {
   readonly takeSnapshot: () => AsyncIterable<Uint8Array>;
   /** The health of the coordinators, as this one sees it. */
   readonly tier: Pick<TierWatch, "members" | "missingSummary" | "noLeaderReport" | "knownAtMs">;
+  /** Only a Raft member has it. */
+  readonly memberReadiness?: Pick<MemberReadiness, "problem"> | null;
   readonly tierControl: TierControl;
   /** Since when no leader has confirmed the state, or null if the state is current. Absent if that is not tracked. */
   readonly unconfirmedSinceMs?: () => number | null;

@@ -39,6 +39,8 @@ export type MemberTrouble = MemberProblem & {
 
 /** What this coordinator knows about one member (a coordinator that shares the log), which may be itself. */
 export type MemberStatus = Member & {
+  /** Its ID within Raft, which differs from `id` after it has rejoined. Absent with etcd. */
+  readonly raftId?: string;
   /**
    * Time since its last message: 0 for the local member, null if none has arrived since startup. While there is a
    * leader, only the leader receives messages from all members. During an election, every member does.

@@ -14,6 +14,9 @@ import { contactFile } from "../members/contact-file.js";
 import { GapRecorder } from "../members/gap-recorder.js";
 import { openLog } from "../members/open-log.js";
 import type { OpenedLog } from "../members/open-log.js";
+import { MemberReadiness } from "../members/member-readiness.js";
+import { rejoinAfterMsOf, rejoinPeersOf, watchForRemoval } from "../members/rejoin.js";
+import { recoverIfRequested } from "../offline/requested-recovery.js";
 import { memberRosterOf } from "../members/member-roster.js";
 import { ownCertificate } from "../members/own-certificate.js";
 import { TierPassphrase } from "../members/tier-passphrase.js";
@@ -31,6 +34,8 @@ export type OpenedState = {
   readonly membership: OpenedLog["tier"];
   readonly replica: OpenReplica;
   readonly watch: TierWatch;
+  /** Null for a standalone coordinator, and with etcd. */
+  readonly memberReadiness: MemberReadiness | null;
   readonly gaps: Pick<GapRecorder, "unconfirmedSinceMs">;
   /** The clock for decisions. See `leaderClock`. */
   readonly clock: Clock;
@@ -67,6 +72,7 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
     for (const listen of [config.grpc, config.http, ...raftListen])
       if (listen !== null) await assertCanListen(listen);
   }
+  await recoverIfRequested(config, { clock, logger: logger.child("tier") });
   const { log, tier: membership } = await openLog({
     config,
     tls,
@@ -97,7 +103,7 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
     onFailure: options.onFailure,
   });
   closers.add(() => replica.close());
-  membership?.transport?.restrictTo(memberRosterOf({ log, state: replica.state, file: membership.file }));
+  const memberReadiness = startRaftMember(options, { tls, passphrase, log, membership, replica }, closers);
   const watch = new TierWatch({
     id: config.id,
     log,
@@ -122,5 +128,31 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
   });
   closers.add(() => gaps.close());
   if (membership === null) await raceDeadline(clock, GAP_COMMIT_WAIT_MS, gaps.record(), null);
-  return { tls, passphrase, log, membership, replica, watch, gaps, clock: decisionClock };
+  return { tls, passphrase, log, membership, replica, watch, memberReadiness, gaps, clock: decisionClock };
+}
+
+/**
+ * Restricts the transport to members, and watches for a removal until the coordinator has caught up. A coordinator
+ * that is removed after that stays out, or it would undo each removal.
+ */
+function startRaftMember(
+  options: CoordinatorOptions,
+  opened: Pick<OpenedState, "tls" | "passphrase" | "log" | "membership" | "replica">,
+  closers: Closers,
+): MemberReadiness | null {
+  const { tls, log, membership, replica } = opened;
+  if (membership === null || membership.transport === null) return null;
+  const { file, address, transport } = membership;
+  const { clock, onFailure } = options;
+  const { coordinator: config } = options.file.config;
+  const passphrase = rejoinAfterMsOf(config) === null ? null : opened.passphrase;
+  transport.restrictTo(memberRosterOf({ log, state: replica.state, file, passphrase }));
+  const readiness = new MemberReadiness({ id: config.id, log, replica, transport, clock });
+  const starting = new AbortController();
+  const { signal } = starting;
+  closers.add(() => starting.abort());
+  void readiness.catchUp(signal).then(() => starting.abort());
+  const peers = rejoinPeersOf(config, address);
+  watchForRemoval({ directory: config.dataDir, file, peers, tls, clock, signal }).catch(onFailure);
+  return readiness;
 }

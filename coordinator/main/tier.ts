@@ -4,6 +4,7 @@ import { createGrpcServer } from "../../common/grpc/server.js";
 import { bindService } from "../../common/grpc/service.js";
 import { TierService } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import { MAX_FRAME_BYTES } from "../log/transport/codec.js";
+import type { Peer } from "../log/transport/peer-transport.js";
 import { handleJoin } from "../members/join-handler.js";
 import { handleForwarded } from "../api/rpc/forward-to-leader.js";
 import type { FoundingView } from "../members/bootstrap-protocol.js";
@@ -12,7 +13,9 @@ import type { OwnIdentity } from "../members/identity.js";
 import { identifyProcess } from "../../common/process/processes.js";
 import { localProxiesToWire } from "../deliver/local-proxies.js";
 import { LeaderHistory } from "../members/leader-history.js";
-import { introduceHandler } from "../members/introduction.js";
+import { supportsRejoinOf } from "../members/former-member.js";
+import { introduceHandler, introduceTo } from "../members/introduction.js";
+import { rejoinAfterMsOf } from "../members/rejoin.js";
 import { MembershipReconciler } from "../members/membership-reconciler.js";
 import { VoteReceiver } from "../decide/loop/vote-receiver.js";
 import { VoteSender } from "../decide/loop/vote-sender.js";
@@ -54,7 +57,7 @@ export async function startTier(parts: TierOptions, closers: Closers): Promise<T
   const { tls, passphrase, log, replica, watch, clock } = opened;
   const { decisions, envoys } = parts.loops;
   const { clients, control, rateLimiter, notes, syncStatuses } = parts.servers;
-  const { clusterId, incarnation } = membership.file;
+  const { clusterId, incarnation, founders } = membership.file;
   const logger = options.logger.child("tier");
   const self = () => identity.self();
   const boot = identifyProcess(process.pid)?.boot ?? "";
@@ -99,14 +102,24 @@ export async function startTier(parts: TierOptions, closers: Closers): Promise<T
     clients.close();
     watch.close();
   });
-  const joinOptions = { ...opened, self, clusterId, incarnation, reconciler, clients, logger };
+  const diskIdAt = ({ id: member, address }: Peer): Promise<string | null> =>
+    introduceTo(clients.at(address), address, foundingViewOf(parts, member), {
+      version: self().version,
+      passphrase,
+      call: { timeoutMs: INTRODUCE_TIMEOUT_MS },
+    }).then(
+      (view) => view?.self.diskId ?? null,
+      () => null,
+    );
+  const rejoin = { founders, diskIdAt, rejoinAfterMs: rejoinAfterMsOf(options.file.config.coordinator) };
+  const joinOptions = { ...opened, ...rejoin, self, clusterId, incarnation, reconciler, clients, logger };
   const service = bindService(
     TierService,
     {
       report: (requests, context) => receiver.serve(requests, context),
       forwardCall: handleForwarded(control, log),
       introduce: introduceHandler({
-        view: () => foundingViewOf(parts),
+        view: (caller) => foundingViewOf(parts, caller),
         onView: () => undefined,
         version: self().version,
         passphrase,
@@ -143,22 +156,29 @@ export async function startTier(parts: TierOptions, closers: Closers): Promise<T
   };
 }
 
+const INTRODUCE_TIMEOUT_MS = 2_000;
 /** Fits both the largest log entry and a forwarded call that carries a configuration file. */
 const MESSAGE_BYTES_MAX = Math.max(MAX_FRAME_BYTES, CONFIG_LIMITS.fileBytes + 128 * 1024);
 
 /** The response of an existing tier's member to a coordinator that is bootstrapping. */
-function foundingViewOf({ opened, membership, identity }: TierOptions): FoundingView {
+function foundingViewOf(
+  { options, opened, membership, identity }: TierOptions,
+  peerId: string,
+): FoundingView {
   const { replica, log } = opened;
   const { clusterId, founders } = membership.file;
   const own = founderOf(identity.self());
-  // The replicated state may not list all founders yet.
-  const reported = [...replica.state.members.values()].map(founderOf);
+  // The replicated state may not list all founders yet. One that was removed before it reported has no disk ID there.
+  const reported = [...replica.state.members.values()].filter(({ diskId }) => diskId !== "").map(founderOf);
   const members = [...new Map([...founders, own, ...reported].map((each) => [each.id, each])).values()];
   return {
     self: own,
     expect: log.status().members.length,
-    known: members,
-    promised: null,
+    // The caller contacts these, and would wait for the addresses of removed members.
+    known: members.filter(({ id }) => (replica.state.members.get(id)?.removedAtMs ?? null) === null),
+    promised: founders.length === 0 ? null : founders,
+    acceptsRejoin:
+      rejoinAfterMsOf(options.file.config.coordinator) !== null && supportsRejoinOf(replica.state, peerId),
     clusterId: replica.state.clusterId || clusterId,
     members,
   };

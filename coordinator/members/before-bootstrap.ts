@@ -8,6 +8,7 @@ import type { Logger } from "../../common/logging/logger.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { RaftService } from "../../proto/gen/clusterduck/v1/raft_pb.js";
 import { TierService } from "../../proto/gen/clusterduck/v1/tier_pb.js";
+import { coordinatorIdOf } from "../log/raft-id.js";
 import { dataLostRefusal, refusalError } from "./bootstrap-protocol.js";
 import { assertCertifiedAs } from "./identity.js";
 
@@ -36,9 +37,10 @@ export async function assertNotFormerMember(options: {
       exchange: async function* (requests, { identity }) {
         for await (const { envelope } of requests) {
           if (envelope === undefined) break;
-          assertCertifiedAs(envelope.from, identity);
-          if (envelope.to === id && envelope.clusterId !== "" && envelope.from !== id) {
-            callers.push(envelope);
+          const from = coordinatorIdOf(envelope.from);
+          assertCertifiedAs(from, identity);
+          if (coordinatorIdOf(envelope.to) === id && envelope.clusterId !== "" && from !== id) {
+            callers.push({ from, clusterId: envelope.clusterId });
             contacted.abort();
           }
           break;

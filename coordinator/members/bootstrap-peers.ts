@@ -11,6 +11,8 @@ import type { TierPassphrase } from "./tier-passphrase.js";
 const REQUEST_TIMEOUT_MS = 2_000;
 /** Long enough that a wrong passphrase does not trigger the peer's lockout. */
 const REFUSAL_BACKOFF_MS = 15_000;
+/** A stale name may lead to another server, whose certificate is not trusted. No lockout applies to that. */
+const UNTRUSTED_BACKOFF_MS = 1_000;
 /** The errors that mean that the peer is unreachable, as opposed to refusing. */
 const UNREACHABLE_CODES: ReadonlySet<ErrorCode> = new Set(["UNREACHABLE", "TIMED_OUT", "STOPPING"]);
 
@@ -105,7 +107,8 @@ export class BootstrapPeers {
       this.#refusals.delete(peer);
       return;
     }
-    const untilMs = this.#options.clock.monotonicMs() + REFUSAL_BACKOFF_MS;
+    const backoffMs = thrown.code === "UNAUTHENTICATED" ? UNTRUSTED_BACKOFF_MS : REFUSAL_BACKOFF_MS;
+    const untilMs = this.#options.clock.monotonicMs() + backoffMs;
     this.#refusals.set(peer, { reason: `${thrown.message}. ${thrown.hint ?? ""}`.trim(), untilMs });
   }
 }

@@ -109,6 +109,74 @@ test("no order of messages creates two tiers that share a founder", () => {
   );
 });
 
+const pod = (id: string, changes: Partial<FoundingView> = {}): FoundingView =>
+  view(id, { acceptsRejoin: true, ...changes });
+const OLD_LIST = ["c1", "c2", "c3"].map((id) => founder(id));
+const WIPED = pod("c3", { self: founder("c3", "new-disk") });
+const NEW_LIST = [founder("c1"), founder("c2"), WIPED.self];
+const RUNNING = pod("c2", { clusterId: clusterIdOf(OLD_LIST), members: OLD_LIST, promised: OLD_LIST });
+
+test("a coordinator that lost its data directory rejoins only if both sides allow it", () => {
+  assert.equal(nextBootstrapStep(WIPED, [RUNNING]).kind, "join");
+  assert.equal(nextBootstrapStep({ ...WIPED, promised: NEW_LIST }, [RUNNING]).kind, "join");
+  assert.equal(nextBootstrapStep(WIPED, [{ ...RUNNING, acceptsRejoin: false }]).kind, "refuse");
+  assert.equal(nextBootstrapStep({ ...WIPED, acceptsRejoin: false }, [RUNNING]).kind, "refuse");
+});
+
+test("founders agree on a new list when one loses its data directory, unless the old list was completed", () => {
+  const behind = pod("c2", { promised: OLD_LIST });
+  const ahead = pod("c1", { promised: NEW_LIST });
+
+  assert.deepEqual(nextBootstrapStep(behind, [ahead, WIPED]), { kind: "promise", founders: NEW_LIST });
+  assert.equal(nextBootstrapStep(ahead, [behind, WIPED]).kind, "wait");
+  assert.deepEqual(nextBootstrapStep(ahead, [RUNNING, WIPED]), {
+    kind: "create",
+    clusterId: RUNNING.clusterId,
+    founders: OLD_LIST,
+  });
+});
+
+test("new coordinators wait for the existing ones, even if they are the majority", () => {
+  assert.equal(nextBootstrapStep(pod("c4"), [pod("c5")]).kind, "wait");
+  assert.equal(nextBootstrapStep(pod("c4"), [pod("c5"), { ...RUNNING, expect: 1 }]).kind, "join");
+});
+
+test("no order of messages and lost data directories leaves two tiers, or a bootstrap that is stuck", () => {
+  const ids = ["c1", "c2", "c3"];
+  const action = fc.record({
+    who: fc.constantFrom(...ids),
+    misses: fc.constantFrom("", "", "", ...ids),
+    dice: fc.nat(5),
+  });
+  const calm = [...ids, ...ids, ...ids].map((who) => ({ who, misses: "", dice: 1 }));
+  fc.assert(
+    fc.property(fc.array(action, { maxLength: 40, size: "max" }), (actions) => {
+      const views = new Map(ids.map((id) => [id, pod(id)]));
+      const tiers = () => new Set([...views.values()].flatMap(({ clusterId }) => clusterId || []));
+      for (const [at, { who, misses, dice }] of [...actions, ...calm].entries()) {
+        if (dice === 0) views.set(who, pod(who, { self: founder(who, `disk-${at}`) }));
+        const own = views.get(who);
+        if (own?.clusterId !== "") continue;
+        const step = nextBootstrapStep(
+          own,
+          [...views.values()].filter(({ self }) => ![who, misses].includes(self.id)),
+        );
+        assert.notEqual(step.kind, "refuse");
+        if (step.kind === "promise") views.set(who, { ...own, promised: step.founders });
+        if (step.kind === "create")
+          views.set(who, {
+            ...own,
+            clusterId: step.clusterId,
+            members: step.founders,
+            promised: step.founders,
+          });
+        assert.ok(tiers().size <= 1);
+      }
+      assert.equal(tiers().size, 1);
+    }),
+  );
+});
+
 function describeStep(step: BootstrapStep): string {
   return step.kind === "refuse" ? `${step.problem}. ${step.remedy}` : step.kind;
 }

@@ -27,6 +27,8 @@ export type FoundingView = {
   readonly clusterId: string;
   /** Current and former members of that tier. */
   readonly members: readonly Founder[];
+  /** A coordinator that has lost its data directory may return under its ID. */
+  readonly acceptsRejoin?: boolean;
 };
 
 export type BootstrapStep =
@@ -91,15 +93,33 @@ function stepAfterPromise(
   known: readonly Founder[],
 ): BootstrapStep {
   const others = promised.filter(({ id }) => id !== own.self.id);
+  if (own.acceptsRejoin === true) {
+    // A list with a lost data directory may never be completed. The new list has the same IDs and addresses, so a
+    // founder that has completed the old list keeps the new one from becoming a second tier.
+    const founders = promised.map((founder) =>
+      others.includes(founder) ? successorOf(founder, peers) : founder,
+    );
+    if (canonicalList(founders) !== canonicalList(promised)) return { kind: "promise", founders };
+  }
   for (const { id, diskId } of others) {
     const view = peers.find(({ self }) => self.id === id);
     if (view === undefined || view.promised === null) {
       if (view !== undefined && view.self.diskId !== diskId) return brokenPromise(id);
       return { kind: "wait", known, missing: 0 };
     }
-    if (canonicalList(view.promised) !== canonicalList(promised)) return brokenPromise(id);
+    if (canonicalList(view.promised) === canonicalList(promised)) continue;
+    const willAgree =
+      own.acceptsRejoin === true && describeFounders(view.promised) === describeFounders(promised);
+    return willAgree ? { kind: "wait", known, missing: 0 } : brokenPromise(id);
   }
   return { kind: "create", clusterId: clusterIdOf(promised), founders: sortedById(promised) };
+}
+
+/** The coordinator that now responds with a founder's ID and address, or else that founder. */
+function successorOf(founder: Founder, peers: readonly FoundingView[]): Founder {
+  return (
+    peers.find(({ self }) => self.id === founder.id && self.address === founder.address)?.self ?? founder
+  );
 }
 
 function brokenPromise(id: string): BootstrapStep {
@@ -111,23 +131,27 @@ function brokenPromise(id: string): BootstrapStep {
 
 /** The step to take if a peer already belongs to a tier. Null if none does. */
 function existingTierStep(own: FoundingView, peers: readonly FoundingView[]): BootstrapStep | null {
-  const tierPeer = peers.find(({ clusterId }) => clusterId !== "");
+  const tierPeers = peers.filter(({ clusterId }) => clusterId !== "");
+  const tierPeer = tierPeers.find(({ acceptsRejoin }) => acceptsRejoin === true) ?? tierPeers[0];
   if (tierPeer === undefined) return null;
   const { clusterId, members, self } = tierPeer;
   const ownRecord = members.find(({ id }) => id === own.self.id);
-  if (
-    ownRecord?.diskId === own.self.diskId &&
-    own.promised !== null &&
-    clusterIdOf(own.promised) === clusterId
-  )
-    return { kind: "create", clusterId, founders: own.promised };
-  if (ownRecord !== undefined && ownRecord.diskId !== own.self.diskId)
+  if (ownRecord?.diskId === own.self.diskId && own.promised !== null) {
+    // This coordinator may have changed its promise after the peer had completed the earlier list.
+    const founders = [own.promised, tierPeer.promised ?? []].find(
+      (list) => clusterIdOf(list) === clusterId && list.some(({ diskId }) => diskId === own.self.diskId),
+    );
+    if (founders !== undefined) return { kind: "create", clusterId, founders };
+  }
+  const mayRejoin = own.acceptsRejoin === true && tierPeer.acceptsRejoin === true;
+  if (ownRecord !== undefined && ownRecord.diskId !== own.self.diskId && !mayRejoin)
     return dataLostRefusal(own.self.id, clusterId);
   const refusal = refuse(
     `Coordinator "${self.id}" at ${self.address} already belongs to coordinator tier ${clusterId}`,
     "Join the existing coordinators instead: `duckctl coordinators add ID` prints the command. Or give this coordinator their passphrase",
   );
-  if (own.promised !== null) return refusal;
+  // A list that includes a member of a tier cannot be completed.
+  if (own.promised !== null && !(mayRejoin && own.promised.some(({ id }) => id === self.id))) return refusal;
   const addresses = [...new Set([self, ...members].map(({ address }) => address))];
   return { kind: "join", clusterId, addresses, refusal };
 }

@@ -1,5 +1,6 @@
 import type { ListenConfig } from "../../common/config/model.js";
 import { ClusterduckError } from "../../common/errors.js";
+import type { ErrorCode } from "../../common/errors.js";
 import { createGrpcServer } from "../../common/grpc/server.js";
 import type { BoundService } from "../../common/grpc/service.js";
 import { BootstrapPeers } from "./bootstrap-peers.js";
@@ -19,7 +20,9 @@ export type BootstrapTierOptions = BootstrapPeersOptions & {
   readonly listen: ListenConfig;
   readonly expect: number;
   /** Joins an existing tier at one of these addresses. Null if joining is not allowed. */
-  readonly join: ((addresses: readonly string[]) => Promise<TierFile>) | null;
+  readonly join: ((addresses: readonly string[], file: TierFile) => Promise<TierFile>) | null;
+  /** Lost data directories need no operator, and a join is retried until it succeeds. */
+  readonly acceptsRejoin?: boolean;
   /** Keep serving until all founders have finished. Not needed if this process goes on to run as a member. */
   readonly shouldLinger: boolean;
   /** Called with a description of what bootstrap is waiting for, whenever that changes. */
@@ -27,6 +30,13 @@ export type BootstrapTierOptions = BootstrapPeersOptions & {
 };
 
 const POLL_MS = 300;
+const JOIN_RETRY_MS = 1_000;
+/** Errors of a join that waiting does not resolve. */
+const FINAL_CODES: ReadonlySet<ErrorCode> = new Set([
+  "DISK_FAILED",
+  "INVALID_ARGUMENT",
+  "VERSION_UNSUPPORTED",
+]);
 const LINGER_MAX_MS = 60_000;
 /** Consecutive requests without a response after which `#linger` stops waiting for a founder. */
 const FAILURES_MAX = 10;
@@ -93,14 +103,18 @@ class Bootstrap {
           break;
         case "create": {
           const { clusterId, founders } = step;
-          await this.#save({ ...this.#file, clusterId, founders });
+          await this.#save({ ...this.#file, clusterId, founders, promised: founders });
           await this.#linger();
           return this.#file;
         }
         case "join": {
           const { join } = this.#options;
           if (join === null) throw refusalError(step.refusal);
-          return join(step.addresses);
+          if (this.#options.acceptsRejoin !== true) return join(step.addresses, this.#file);
+          const joined = await this.#tryJoin(join, step.clusterId);
+          if (joined !== null) return joined;
+          await clock.sleep(JOIN_RETRY_MS, signal);
+          break;
         }
         case "refuse":
           throw refusalError(step);
@@ -113,10 +127,31 @@ class Bootstrap {
     this.#peers.close();
   }
 
+  /** Joins through the members that have just responded. Null if it is worth trying again. */
+  async #tryJoin(
+    join: NonNullable<BootstrapTierOptions["join"]>,
+    clusterId: string,
+  ): Promise<TierFile | null> {
+    const members = this.#peers.views.filter((view) => view.clusterId === clusterId);
+    try {
+      return await join(
+        members.map(({ self }) => self.address),
+        this.#file,
+      );
+    } catch (thrown) {
+      if (!(thrown instanceof ClusterduckError) || FINAL_CODES.has(thrown.code)) throw thrown;
+      this.#report(
+        `waiting to join coordinator tier ${clusterId}. ${thrown.message}. ${thrown.hint ?? ""}`.trim(),
+      );
+      return null;
+    }
+  }
+
   #view(): FoundingView {
     const { promised, clusterId, founders } = this.#file;
     const known = this.#peers.views.map(({ self }) => self);
-    return { self: this.#self, expect: this.#options.expect, known, promised, clusterId, members: founders };
+    const { expect, acceptsRejoin = false } = this.#options;
+    return { self: this.#self, expect, acceptsRejoin, known, promised, clusterId, members: founders };
   }
 
   async #save(file: TierFile): Promise<void> {
@@ -129,6 +164,10 @@ class Bootstrap {
       missing === 0
         ? "all coordinators found; waiting for each to confirm the member list"
         : `waiting for ${missing} more of ${this.#options.expect} coordinators; ${this.#describePeers()}`;
+    this.#report(message);
+  }
+
+  #report(message: string): void {
     if (message === this.#progress) return;
     this.#progress = message;
     this.#options.onProgress(message);

@@ -32,7 +32,7 @@ export async function introduceTo(
 /** The server side of `introduceTo`, used both during bootstrap and by members of a running tier. */
 export function introduceHandler(
   options: IntroductionOptions & {
-    readonly view: () => FoundingView;
+    readonly view: (callerId: string) => FoundingView;
     readonly onView: (view: FoundingView) => void;
   },
 ): (
@@ -46,7 +46,7 @@ export function introduceHandler(
     assertCertifiedAs(peerView.self.id, context.identity);
     const confirmation = passphrase.admit(request.proof, callerOf(peerView), context);
     onView(peerView);
-    return { view: encodeView(view(), version), confirmation };
+    return { view: encodeView(view(peerView.self.id), version), confirmation };
   };
 }
 
@@ -71,6 +71,7 @@ export function decodeView(wire: WireView): FoundingView {
     promised: wire.promised.length === 0 ? null : wire.promised.map(decodeFounder),
     clusterId: wire.clusterId,
     members: wire.members.map(decodeFounder),
+    ...(wire.acceptsRejoin ? { acceptsRejoin: true } : {}),
   };
 }
 

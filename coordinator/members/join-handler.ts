@@ -1,14 +1,14 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { CallContext } from "../../common/grpc/service.js";
-import type { Logger } from "../../common/logging/logger.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import type { JoinRequest, JoinResponseSchema } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import { selfRegistrationError } from "../log/etcd/members.js";
-import type { ReplicatedLog } from "../log/replicated-log.js";
-import type { Replica } from "../replica/replica.js";
+import { raftIdOf } from "../log/raft-id.js";
+import { allows } from "../state/features.js";
 import type { Founder } from "./bootstrap-protocol.js";
+import { removeFormerMember } from "./former-member.js";
+import type { FormerMemberOptions } from "./former-member.js";
 import { assertCertifiedAs, decodeMember, founderOf } from "./identity.js";
 import type { RunningMember } from "./identity.js";
 import { joinSubject } from "./join-tier.js";
@@ -22,20 +22,16 @@ import { ensureTierSecret } from "./tier-secret.js";
 import type { TierWatch } from "./tier-watch.js";
 import { withLeader } from "./with-leader.js";
 
-export type JoinHandlerOptions = {
+export type JoinHandlerOptions = FormerMemberOptions & {
   readonly self: () => RunningMember;
   readonly clusterId: string;
   /** See `TierFile.incarnation`. */
   readonly incarnation: string;
-  readonly log: ReplicatedLog;
-  readonly replica: Replica;
   readonly reconciler: MembershipReconciler;
   readonly watch: TierWatch;
   readonly clients: MemberClients;
   readonly tls: TlsSource | null;
   readonly passphrase: TierPassphrase;
-  readonly clock: Clock;
-  readonly logger: Logger;
 };
 
 /** A join may have to wait for an election, and for a membership change in progress. */
@@ -64,7 +60,7 @@ export async function handleJoin(
   }
   const confirmation = passphrase.admit(request.proof, { id: caller, subject }, context);
   const response = await withLeader(options, {
-    local: () => addLearner(options, member, request.token),
+    local: () => options.reconciler.inTurn(() => addLearner(options, member, request.token)),
     remote: async (leader, signal) => {
       if (request.isForwarded)
         throw new ClusterduckError("NOT_LEADER", `Coordinator "${id}" is not the leader`);
@@ -74,8 +70,8 @@ export async function handleJoin(
       const forwarded = { ...fields, isForwarded: true, forwardedBy: id, proof: proved.proof };
       const response = await leader.join(forwarded, { signal });
       proved.assertConfirmed(response.confirmation);
-      const { clusterId, incarnation, members, membershipKey } = response;
-      return { clusterId, incarnation, members, membershipKey };
+      const { clusterId, incarnation, members, membershipKey, rejoinIndex } = response;
+      return { clusterId, incarnation, members, membershipKey, rejoinIndex };
     },
     // Joining is idempotent.
     isRepeatable: true,
@@ -91,7 +87,13 @@ async function addLearner(
   options: JoinHandlerOptions,
   member: RunningMember,
   tokenText: string,
-): Promise<{ clusterId: string; incarnation: string; members: Founder[]; membershipKey: Uint8Array }> {
+): Promise<{
+  clusterId: string;
+  incarnation: string;
+  members: Founder[];
+  membershipKey: Uint8Array;
+  rejoinIndex: bigint;
+}> {
   const { replica, log, reconciler, logger, clusterId, incarnation } = options;
   // With etcd, members add themselves. Refuse before recording, because a recorded ID can never be reused.
   if (log.status().storeSilentMs !== undefined) throw selfRegistrationError(member.id);
@@ -105,12 +107,27 @@ async function addLearner(
       },
     );
   }
-  await reconciler.record(member, token === null ? undefined : { id: token.id });
+  // A token admits only a new ID, and may turn out to be revoked.
+  const rejoinAfterMs = token === null ? options.rejoinAfterMs : null;
+  const isRejoin = await removeFormerMember({ ...options, rejoinAfterMs }, member);
+  // The former member may have held the feature level back.
+  if (isRejoin && !allows(replica.state, "rejoinedMembers")) {
+    throw new ClusterduckError(
+      "CONFLICT",
+      `Coordinator "${member.id}" can rejoin when all members have reported their version`,
+      { hint: "Try again in a moment" },
+    );
+  }
+  await reconciler.record(member, token === null ? { isRejoin } : { token: { id: token.id } });
+  const rejoinIndex = replica.state.members.get(member.id)?.rejoinIndex ?? 0;
   const isMember = (): boolean => log.status().members.some((each) => each.id === member.id);
   if (!isMember()) {
     try {
-      // Concurrent joins are serialized here.
-      await log.changeMembership({ kind: "add", id: member.id, address: member.raftAddress });
+      await log.changeMembership({
+        kind: "add",
+        id: raftIdOf(member.id, rejoinIndex),
+        address: member.raftAddress,
+      });
       logger.info("tier.member_added", { coordinator: member.id, address: member.raftAddress });
     } catch (thrown) {
       // A duplicate of this request may have added the member first.
@@ -125,6 +142,7 @@ async function addLearner(
     incarnation,
     members: [...state.members.values()].filter(({ removedAtMs }) => removedAtMs === null).map(founderOf),
     membershipKey: membershipKeyOf(state.joinSecret),
+    rejoinIndex: BigInt(rejoinIndex),
   };
 }
 

@@ -63,7 +63,7 @@ export function joiningMemberOf(
 /** The tier file of a coordinator that was admitted with this response. */
 export function joinedFile(
   file: TierFile,
-  { clusterId, incarnation, members, membershipKey }: JoinResponse,
+  { clusterId, incarnation, members, membershipKey, rejoinIndex }: JoinResponse,
 ): TierFile {
   const introducedTo = members.map(({ id }) => id);
   return {
@@ -71,6 +71,7 @@ export function joinedFile(
     clusterId,
     incarnation,
     introducedTo,
+    ...(rejoinIndex > 0n ? { rejoinIndex: Number(rejoinIndex) } : {}),
     membershipKey: Buffer.from(membershipKey).toString("base64url"),
   };
 }

@@ -45,6 +45,7 @@ export class MembershipReconciler {
   readonly #caughtUpRounds = new Map<string, number>();
   readonly #orphanedSinceMs = new Map<string, number>();
   readonly #cancel: () => void;
+  #lastAdmission: Promise<unknown> = Promise.resolve();
   #isBusy = false;
   #isClosed = false;
   /** Avoids logging the same error repeatedly. */
@@ -58,7 +59,13 @@ export class MembershipReconciler {
   }
 
   /** Commits a member's description of itself. @throws ClusterduckError CONFLICT if it may not be a member. */
-  async record(member: TierMember, token?: { readonly id: string }): Promise<void> {
+  async record(
+    member: TierMember,
+    {
+      token,
+      isRejoin = false,
+    }: { readonly token?: { readonly id: string }; readonly isRejoin?: boolean } = {},
+  ): Promise<void> {
     const { id, raftAddress, agentAddress, httpAddress, version, networkIdentity, diskId } = member;
     const { featureLevel = 0, sentinelAddress } = member;
     const addresses = { id, raftAddress, agentAddress, httpAddress };
@@ -79,9 +86,17 @@ export class MembershipReconciler {
       member: reported,
       ...(isLeader ? { isLeader } : {}),
       ...(token === undefined ? {} : { token }),
+      ...(isRejoin ? { isRejoin } : {}),
     } as const;
     const { result } = await replica.propose(command, `coordinator:${id}`);
     assertAccepted(result);
+  }
+
+  /** Runs admissions one at a time, so that two coordinators with one ID cannot interleave their steps. */
+  inTurn<Result>(admit: () => Promise<Result>): Promise<Result> {
+    const result = this.#lastAdmission.then(admit);
+    this.#lastAdmission = result.catch(() => undefined);
+    return result;
   }
 
   /** Updates a member's Raft address in the log. @throws the same as `ReplicatedLog.changeMembership`. */
@@ -181,7 +196,7 @@ export class MembershipReconciler {
 }
 
 function isRecordCurrent(
-  { sinceMs: _since, removedAtMs, ...known }: MemberRecord,
+  { sinceMs: _since, rejoinIndex: _index, removedAtMs, ...known }: MemberRecord,
   reported: TierMember,
 ): boolean {
   return removedAtMs === null && isDeepStrictEqual({ featureLevel: 0, ...known }, { ...reported });

@@ -8,6 +8,7 @@ import type { Random } from "../../common/async/random.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { advertisedAddress } from "./addresses.js";
 import { openRaftLog, openSingleMemberLog } from "../log/embedded/open-raft-log.js";
+import { withCoordinatorIds } from "../log/embedded/with-coordinator-ids.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { realDisk } from "../log/storage/disk.js";
 import { assertNoUnfinishedRestore } from "../log/storage/restore-snapshot.js";
@@ -17,10 +18,12 @@ import { hasSegments, openInEtcd } from "./open-in-etcd.js";
 import { assertNotFormerMember } from "./before-bootstrap.js";
 import { bootstrapTier } from "./bootstrap-tier.js";
 import { joinDurably } from "./join-tier.js";
+import { rejoinAfterMsOf, rejoinPeersOf, setDataAside } from "./rejoin.js";
 import type { TierPassphrase } from "./tier-passphrase.js";
 import { clusterIdOf } from "./bootstrap-protocol.js";
 import {
   assertTierFileNotLost,
+  localIdentityOf,
   newIncarnation,
   newTierFile,
   readTierFile,
@@ -109,7 +112,14 @@ async function openMember(
   const { dataDir, id, raft } = config;
   const address = raftAddressOf(config);
   const hasLog = await hasSegments(dataDir);
-  if (stored.hasLog && !hasLog) throw logLostError(id, stored, dataDir);
+  const isLogLost = stored.hasLog && !hasLog;
+  if ((isLogLost || stored.isRemoved === true) && rejoinPeersOf(config, address).length > 0) {
+    const directory = await setDataAside(dataDir, clock.wallMs());
+    const message = `Coordinator "${id}" ${stored.isRemoved === true ? "was removed" : "has lost its log"}, and rejoins without its old data`;
+    logger.warn("tier.data_set_aside", { message, directory });
+    return openMember(options, newTierFile(id), { hasTierFile: false, isLogUsable: true });
+  }
+  if (isLogLost) throw logLostError(id, stored, dataDir);
   // A standalone coordinator becomes the first member of its tier. The installation's ID is in its log.
   const wasStandalone = stored.clusterId === "" && hasLog;
   const file = wasStandalone
@@ -117,10 +127,9 @@ async function openMember(
     : stored.clusterId === ""
       ? await bootstrapOrJoin(options, { file: stored, hasTierFile, address })
       : stored;
+  const own = localIdentityOf(file);
   const transport = createGrpcTransport({
-    memberId: id,
-    clusterId: file.clusterId,
-    incarnation: file.incarnation,
+    ...own,
     tls,
     electionMs: raft.electionMs,
     clock,
@@ -134,7 +143,7 @@ async function openMember(
   }));
   const log = await openRaftLog({
     dir: dataDir,
-    memberId: id,
+    memberId: own.memberId,
     clusterId: file.clusterId,
     address,
     founding: initialMembers.length === 0 ? null : initialMembers,
@@ -145,7 +154,10 @@ async function openMember(
     random,
     logger: logger.child("log"),
   });
-  return { log, tier: { file: { ...file, hasLog: true }, address, transport } };
+  return {
+    log: withCoordinatorIds(log, own.memberId),
+    tier: { file: { ...file, hasLog: true }, address, transport },
+  };
 }
 
 /** Starts a new incarnation. The log may be a snapshot restored over a former member, whose peers must be kept out. */
@@ -195,7 +207,10 @@ async function bootstrapOrJoin(
     listen: raft.address,
     bootstrap: others,
     expect: others.length + 1,
-    join: passphrase.isSet ? (addresses) => joinTier(options, { file, address, addresses }) : null,
+    join: passphrase.isSet
+      ? (addresses, current) => joinTier(options, { file: current, address, addresses })
+      : null,
+    acceptsRejoin: rejoinAfterMsOf(config) !== null,
     shouldLinger: false,
     logger: logger.child("tier"),
     onProgress: (message) => logger.info("tier.waiting", { message }),

@@ -9,7 +9,7 @@ type LogAndState = {
 
 /**
  * On the leader, removes a member from the log and then marks it as removed in the state. The record stays, so that the
- * member is refused if it returns and its ID is never reused.
+ * member is refused if it returns and its Raft ID is never reused.
  */
 export async function removeMember(
   { log, replica }: LogAndState,

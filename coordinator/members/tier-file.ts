@@ -3,8 +3,10 @@ import { mkdir, open, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import writeFileAtomic from "write-file-atomic";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { coordinatorIdOf, raftIdOf } from "../log/raft-id.js";
 import { realDisk } from "../log/storage/disk.js";
 import { newestMembers, readDirectory, readMembersOf } from "../log/storage/read-directory.js";
+import type { LocalIdentity } from "../log/transport/peer-auth.js";
 import { quoteList } from "../state/state.js";
 import type { Founder } from "./bootstrap-protocol.js";
 
@@ -29,9 +31,13 @@ export type TierFile = {
   readonly hasLog: boolean;
   /** The state is in etcd. Any log in this directory predates the migration. */
   readonly isInEtcd: boolean;
+  /** Part of the Raft ID of a coordinator that has rejoined. See `raftIdOf`. */
+  readonly rejoinIndex?: number;
+  /** A peer has reported that this Raft ID was removed. The next start sets the data aside and rejoins. */
+  readonly isRemoved?: boolean;
 };
 
-const TIER_FILE = "tier.json";
+export const TIER_FILE = "tier.json";
 const FORMAT = "clusterduck-tier";
 const VERSION = 1;
 
@@ -50,6 +56,15 @@ export function newTierFile(coordinatorId: string): TierFile {
   };
 }
 
+export function localIdentityOf({
+  coordinatorId,
+  rejoinIndex,
+  clusterId,
+  incarnation,
+}: TierFile): LocalIdentity {
+  return { memberId: raftIdOf(coordinatorId, rejoinIndex), clusterId, incarnation };
+}
+
 export function newIncarnation(): string {
   return randomBytes(8).toString("hex");
 }
@@ -61,7 +76,8 @@ export function newIncarnation(): string {
  */
 export async function beginIncarnation(directory: string): Promise<void> {
   const file = await readTierFile(directory);
-  if (file !== null) await writeTierFile(directory, { ...file, incarnation: newIncarnation() });
+  if (file !== null)
+    await writeTierFile(directory, { ...file, incarnation: newIncarnation(), isRemoved: false });
 }
 
 /**
@@ -77,6 +93,9 @@ export async function resetTierFileForSnapshot(clusterId: string, directory: str
     founders: [],
     promised: null,
     isInEtcd: false,
+    // The restored log lists its only member under the coordinator ID.
+    rejoinIndex: 0,
+    isRemoved: false,
   };
   await writeTierFile(directory, { ...file, ...reset });
 }
@@ -138,9 +157,11 @@ function parse(text: string, path: string): TierFile {
     );
   }
   const { coordinatorId, diskId, promised, clusterId, incarnation, founders, hasLog } = json;
-  const { introducedTo = [], membershipKey = "", isInEtcd = false } = json;
+  const { introducedTo = [], membershipKey = "", isInEtcd = false, rejoinIndex = 0, isRemoved } = json;
   if (typeof coordinatorId !== "string" || typeof diskId !== "string" || diskId === "")
     throw corruptError("coordinatorId or diskId is missing");
+  if (!Number.isSafeInteger(rejoinIndex) || rejoinIndex < 0)
+    throw corruptError("rejoinIndex is not a log index");
   return {
     coordinatorId,
     diskId,
@@ -152,6 +173,8 @@ function parse(text: string, path: string): TierFile {
     membershipKey,
     hasLog: hasLog === true,
     isInEtcd,
+    ...(rejoinIndex === 0 ? {} : { rejoinIndex }),
+    ...(isRemoved === true ? { isRemoved } : {}),
   };
 }
 
@@ -187,7 +210,7 @@ async function readLogMembership(id: string, directory: string): Promise<LogMemb
     fromEntries.length > 0 || snapshots.length === 0 ? fromEntries : await readMembersOf(directory, content);
   if (members === null) return { kind: "unusable" };
   const { clusterId } = replay.identity;
-  const others = members.filter((member) => member.id !== id).map((member) => member.id);
+  const others = members.filter((member) => member.id !== id).map((member) => coordinatorIdOf(member.id));
   const isWaiting = members.length === 0 && clusterId !== "";
   return others.length > 0 || isWaiting ? { kind: "member", clusterId, others } : { kind: "alone" };
 }

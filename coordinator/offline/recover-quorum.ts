@@ -7,13 +7,11 @@ import { systemClock } from "../../common/async/clock.js";
 import type { Clock } from "../../common/async/clock.js";
 import { withDeadline } from "../../common/async/deadline.js";
 import { ClusterduckError } from "../../common/errors.js";
-import { createGrpcClient } from "../../common/grpc/client.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { majorityOf } from "../../common/model/majority.js";
 import { counted } from "../../common/text/plural.js";
 import type { TlsSource } from "../../common/tls/source.js";
-import { untilAborted } from "../../common/async/any-signal.js";
-import { RaftService } from "../../proto/gen/clusterduck/v1/raft_pb.js";
+import { coordinatorIdOf, raftIdOf } from "../log/raft-id.js";
 import { isLogUpToDate } from "../log/raft/entry.js";
 import { encodeMembership } from "../log/raft/membership.js";
 import type { Member, Membership } from "../log/raft/membership.js";
@@ -23,9 +21,9 @@ import { LogStorage } from "../log/storage/log-storage.js";
 import { newestMembers } from "../log/storage/read-directory.js";
 import { termBeyond } from "../log/storage/restore-snapshot.js";
 import { verifyLog } from "../log/storage/verify.js";
-import { isMemberRemovedError } from "../log/transport/peer-auth.js";
 import type { LocalIdentity } from "../log/transport/peer-auth.js";
-import { decodeEnvelope, encodeEnvelope } from "../log/transport/codec.js";
+import { probePeer } from "../log/transport/probe-peer.js";
+import type { PeerProbe } from "../log/transport/probe-peer.js";
 import { beginIncarnation, readTierFile } from "../members/tier-file.js";
 
 /** The data directory of a surviving coordinator. */
@@ -76,15 +74,16 @@ export async function forceNewTier(
   try {
     const term = termBeyond(storage.hardState.term, storage.last.term);
     const index = storage.last.index + 1;
-    const soleMember: Membership = [{ id: coordinatorId, role: "voter", address: options.address }];
+    const raftId = raftIdOf(coordinatorId, (await readTierFile(directory))?.rejoinIndex);
+    const soleMember: Membership = [{ id: raftId, role: "voter", address: options.address }];
     const members = newestMembers(storage.membership, storage.entries);
-    const lost = members.filter(({ id }) => id !== coordinatorId).map(({ id }) => id);
+    const lost = members.map(({ id }) => coordinatorIdOf(id)).filter((id) => id !== coordinatorId);
     // Do this first, so that even after a crash the changed log never meets members that have the old one.
     await beginIncarnation(directory);
     await storage.append({
       entries: [{ index, term, kind: "members", payload: encodeMembership(soleMember) }],
       // This log is the only one left, so all of its entries count as committed.
-      hardState: { term, vote: coordinatorId, commit: index },
+      hardState: { term, vote: raftId, commit: index },
     });
     return { last: { index, term }, lost };
   } finally {
@@ -129,8 +128,7 @@ export type MemberProbe = {
   readonly id: string;
   readonly role: Member["role"];
   readonly address: string;
-  /** `unreachable` includes a peer that rejects the connection or has a different ID. */
-  readonly state: "reachable" | "removed" | "unreachable";
+  readonly state: PeerProbe;
 };
 
 /** Shared by all probes. It is long, because mistaking a busy member for a lost one would cause split brain. */
@@ -150,8 +148,8 @@ export async function probeMembers(options: ProbeOptions): Promise<readonly Memb
   return withDeadline(systemClock, PROBE_TIMEOUT_MS, (signal) =>
     Promise.all(
       others.map(async ({ id, role, address }) => {
-        const state = await probeMember({ id, address }, options, signal);
-        return { id, role, address, state };
+        const state = await probePeer({ id, address }, { ...options, connectMs: PROBE_TIMEOUT_MS }, signal);
+        return { id: coordinatorIdOf(id), role, address, state };
       }),
     ),
   );
@@ -175,7 +173,8 @@ export function assertQuorumLost(selfId: string, members: Membership, probes: re
   const voters = members.filter(({ role }) => role === "voter");
   const reachable = probes.filter(({ role, state }) => role === "voter" && state === "reachable");
   // This member counts too, because the operator can start it.
-  const availableVoters = reachable.length + (voters.some(({ id }) => id === selfId) ? 1 : 0);
+  const availableVoters =
+    reachable.length + (voters.some(({ id }) => coordinatorIdOf(id) === selfId) ? 1 : 0);
   if (reachable.length === 0 || availableVoters < majorityOf(voters.length)) return;
   throw new ClusterduckError(
     "CONFLICT",
@@ -184,33 +183,6 @@ export function assertQuorumLost(selfId: string, members: Membership, probes: re
       hint: `No recovery is needed: start "${selfId}" again. To create a second, separate coordinator tier anyway, use --despite-answers`,
     },
   );
-}
-
-async function probeMember(
-  { id, address }: Pick<Member, "id" | "address">,
-  { own, tls }: ProbeOptions,
-  signal: AbortSignal,
-): Promise<MemberProbe["state"]> {
-  const { memberId: from, ...tier } = own;
-  const ended = new AbortController();
-  const either = AbortSignal.any([signal, ended.signal]);
-  // Keep the stream open until the peer has responded.
-  const frames = async function* () {
-    yield { envelope: encodeEnvelope({ ...tier, from, to: id, messages: [] }) };
-    await untilAborted(either);
-  };
-  const client = createGrpcClient(RaftService, address, { tls, member: id, connectMs: PROBE_TIMEOUT_MS });
-  try {
-    for await (const { envelope } of client.call.exchange(frames(), { signal: either })) {
-      return decodeEnvelope(envelope).from === id ? "reachable" : "unreachable";
-    }
-    return "unreachable";
-  } catch (thrown) {
-    return thrown instanceof ClusterduckError && isMemberRemovedError(thrown) ? "removed" : "unreachable";
-  } finally {
-    ended.abort();
-    client.close();
-  }
 }
 
 function namesOf(probes: readonly MemberProbe[]): string {

@@ -31,17 +31,22 @@ import {
   readSurvivors,
 } from "./recover-quorum.js";
 import type { Survivor } from "./recover-quorum.js";
+import { requestRecovery } from "./requested-recovery.js";
 import { bootstrapTier } from "../members/bootstrap-tier.js";
 import { raftAddressOf } from "../members/open-log.js";
 import { joinDurably } from "../members/join-tier.js";
-import { assertTierFileNotLost, newTierFile, readTierFile } from "../members/tier-file.js";
+import { assertTierFileNotLost, localIdentityOf, newTierFile, readTierFile } from "../members/tier-file.js";
 import type { TierFile } from "../members/tier-file.js";
 import { ownCertificate } from "../members/own-certificate.js";
 import { TierPassphrase } from "../members/tier-passphrase.js";
 
 const DEFAULT_RAFT_PORT = 9910;
 
-type RecoverFlags = CommonFlags & { readonly yes?: true; readonly despiteAnswers?: true };
+type RecoverFlags = CommonFlags & {
+  readonly yes?: true;
+  readonly despiteAnswers?: true;
+  readonly atNextStart?: true;
+};
 
 /** Adds `bootstrap` and `recover-quorum`, which set the membership of a stopped coordinator. */
 export function addTierCommands(context: DaemonCommands): void {
@@ -140,6 +145,7 @@ function addRecoverCommand({ program, io, withCommonFlags }: DaemonCommands): vo
   withCommonFlags(program.command("recover-quorum"))
     .argument("[directory...]", "data directories of the other surviving coordinators, or copies of them")
     .option("--yes", "do not ask for confirmation")
+    .option("--at-next-start", "recover when the coordinator starts again; for a running container")
     .option(
       "--despite-answers",
       "recover even if the other coordinators are reachable or have removed this one; creates a second, separate coordinator tier",
@@ -177,6 +183,12 @@ function addRecoverCommand({ program, io, withCommonFlags }: DaemonCommands): vo
         isConfirmed: flags.yes === true,
         hint: "Check the list of survivors above, then repeat the command with --yes",
       });
+      if (flags.atNextStart === true) {
+        await requestRecovery(best);
+        io.out(`Coordinator "${best.coordinatorId}" becomes the only member at its next start\n`);
+        io.err("Restart it now. The request is discarded if it follows a leader before that\n");
+        return;
+      }
       const { last, lost } = await forceNewTier(best, {
         address,
         clock: systemClock,
@@ -197,8 +209,8 @@ async function assertRecoveryNeeded(config: CoordinatorConfig, survivor: Survivo
   const members = (await readNewestMembers(survivor.directory)) ?? [];
   const tls = await loadTls(config, errorLogger());
   const { coordinatorId, clusterId, directory } = survivor;
-  const incarnation = (await readTierFile(directory))?.incarnation ?? "";
-  const own = { memberId: coordinatorId, clusterId, incarnation };
+  const file = await readTierFile(directory);
+  const own = file === null ? { memberId: coordinatorId, clusterId } : localIdentityOf(file);
   assertQuorumLost(coordinatorId, members, await probeMembers({ own, members, tls }));
 }
 

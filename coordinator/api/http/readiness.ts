@@ -7,9 +7,11 @@ export function readinessOf({
   log,
   replica,
   tier,
-}: Pick<ControlContext, "log" | "replica" | "tier">): readonly ReadinessCheck[] {
+  memberReadiness = null,
+}: Pick<ControlContext, "log" | "replica" | "tier" | "memberReadiness">): readonly ReadinessCheck[] {
   const { leaderId, term } = log.leadership();
   const { commitIndex } = log.status();
+  const problem = memberReadiness?.problem() ?? null;
   return [
     {
       name: "leader",
@@ -26,5 +28,8 @@ export function readinessOf({
       isOk: replica.state.config.revision > 0,
       detail: replica.state.config.revision > 0 ? `revision ${replica.state.config.revision}` : "none yet",
     },
+    ...(memberReadiness === null
+      ? []
+      : [{ name: "member", isOk: problem === null, detail: problem ?? "voter" }]),
   ];
 }

@@ -3,6 +3,7 @@ import type { Clock } from "../../../common/async/clock.js";
 import type { Logger } from "../../../common/logging/logger.js";
 import { systemRandom } from "../../../common/async/random.js";
 import type { Random } from "../../../common/async/random.js";
+import { coordinatorIdOf } from "../raft-id.js";
 import { DiskMonitor } from "./log-writer.js";
 import { EmbeddedRaftLog } from "./raft-log.js";
 import type { RaftLog } from "./raft-log.js";
@@ -54,7 +55,12 @@ const SLOW_WRITE_MS = 2_000;
 export async function openRaftLog(options: RaftLogOptions): Promise<RaftLog> {
   const { memberId, clock, logger, disk = realDisk, timing = RAFT_TIMING_DEFAULTS } = options;
   const ticks = ticksOf(timing);
-  const storage = await LogStorage.open({ ...options, directory: options.dir, disk });
+  const storage = await LogStorage.open({
+    ...options,
+    memberId: coordinatorIdOf(memberId),
+    directory: options.dir,
+    disk,
+  });
   try {
     const restored = await restoreState(storage, options);
     await options.onStored?.();
@@ -115,6 +121,7 @@ export function openSingleMemberLog(options: SingleMemberLogOptions): Promise<Ra
 }
 
 type BootstrapOptions = {
+  /** The Raft ID. */
   readonly memberId: string;
   /** The address at which peers reach this member. Empty if there is no transport. */
   readonly address: string;

@@ -1,5 +1,6 @@
 /** Builds the status of the embedded Raft log. Only tests read the fields beyond `LogStatus`. */
 import type { Clock } from "../../../common/async/clock.js";
+import { coordinatorIdOf } from "../raft-id.js";
 import type { Position } from "../raft/entry.js";
 import type { ProgressState } from "../raft/progress.js";
 import type { RaftRole } from "../raft/ready.js";
@@ -84,10 +85,11 @@ function problemOf(
   id: string,
 ): { readonly problem?: MemberProblem } {
   if (progress?.hasLostEntries === true) {
+    const name = coordinatorIdOf(id);
     return {
       problem: {
-        message: `Coordinator "${id}" has lost log entries that it acknowledged: its data directory was wiped or restored from an older copy. It may also have lost its election votes, so it must not keep running under this ID`,
-        hint: `Stop ${id} and run duckctl coordinators remove ${id}. Then move its data directory away, give it a new coordinator.id and add it: duckctl coordinators add NEW_ID`,
+        message: `Coordinator "${name}" has lost log entries that it acknowledged: its data directory was wiped or restored from an older copy. It may also have lost its election votes, so it must not keep running under this ID`,
+        hint: `Stop ${name} and run duckctl coordinators remove ${name}. Then move its data directory away, give it a new coordinator.id and add it: duckctl coordinators add NEW_ID`,
       },
     };
   }

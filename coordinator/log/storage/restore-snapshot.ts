@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import { findMember } from "../raft/membership.js";
+import { coordinatorIdOf } from "../raft-id.js";
 import type { Membership } from "../raft/membership.js";
 import type { LogPosition } from "../replicated-log.js";
 import { createAtomically, realDisk } from "./disk.js";
@@ -75,7 +75,9 @@ export async function restoreSnapshot(
 
 /** The other members are lost or continue separately, so the restored coordinator must not wait for them. */
 function soleMembership(memberId: string, { membership = [] }: SnapshotHeader): Membership {
-  const self = findMember(membership, memberId) ?? (membership.length === 1 ? membership[0] : undefined);
+  const self =
+    membership.find(({ id }) => coordinatorIdOf(id) === memberId) ??
+    (membership.length === 1 ? membership[0] : undefined);
   return [{ id: memberId, role: "voter", address: self?.address ?? "" }];
 }
 

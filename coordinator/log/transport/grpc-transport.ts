@@ -9,6 +9,7 @@ import type { Random } from "../../../common/async/random.js";
 import type { TlsSource } from "../../../common/tls/source.js";
 import { RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type { ExchangeRequest, ExchangeResponseSchema } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
+import { coordinatorIdOf } from "../raft-id.js";
 import type { RaftMessage, MessageOf } from "../raft/message.js";
 import { IncarnationMismatch, RefusedPeers } from "./peer-auth.js";
 import type { LocalIdentity, MemberRoster } from "./peer-auth.js";
@@ -32,6 +33,8 @@ export type GrpcTransportOptions = LocalIdentity & {
 export type GrpcTransport = PeerTransport & {
   /** The service to register with this member's gRPC server. */
   readonly service: BoundService;
+  /** Whether a peer has reached this member at its address since it started. */
+  readonly hasAcceptedStream: boolean;
   /** Restricts inbound streams to members. Call it before the server starts: the default accepts any peer. */
   restrictTo(roster: MemberRoster): void;
 };
@@ -53,6 +56,7 @@ export function createGrpcTransport(options: GrpcTransportOptions): GrpcTranspor
 
 class Transport implements GrpcTransport {
   readonly service: BoundService;
+  hasAcceptedStream = false;
   readonly #options: GrpcTransportOptions;
   readonly #connectionOptions: PeerConnectionOptions;
   readonly #connections = new Map<string, PeerConnection>();
@@ -120,15 +124,18 @@ class Transport implements GrpcTransport {
   setPeers(peers: readonly Peer[]): void {
     if (this.#isClosed) return;
     const peersById = new Map(peers.map((peer) => [peer.id, peer]));
+    const coordinatorIds = new Set(peers.map(({ id }) => coordinatorIdOf(id)));
     for (const [id, connection] of this.#connections) {
       const peer = peersById.get(id);
-      if (peer === undefined) this.#closeAfterLinger(id, connection);
-      else if (peer.address !== connection.address) this.#drop(id, connection);
+      // The address of a coordinator that has rejoined would only reject its former Raft ID.
+      if (!coordinatorIds.has(coordinatorIdOf(id))) this.#closeAfterLinger(id, connection);
+      else if (peer?.address !== connection.address) this.#drop(id, connection);
     }
     for (const peer of peers) {
       this.#lingering.get(peer.id)?.();
       this.#lingering.delete(peer.id);
       if (this.#connections.has(peer.id) || peer.address === "") continue;
+      if (coordinatorIdOf(peer.id) === coordinatorIdOf(this.#options.memberId)) continue;
       this.#connections.set(peer.id, new PeerConnection(this.#connectionOptions, peer));
     }
   }
@@ -209,6 +216,7 @@ class Transport implements GrpcTransport {
       throw thrown;
     });
     if (stream === null) return;
+    this.hasAcceptedStream = true;
     this.#inbound.get(stream.peer)?.end();
     this.#inbound.set(stream.peer, stream);
     this.#connections.get(stream.peer)?.reconnectNow();

@@ -3,7 +3,7 @@ import type { CallContext } from "../../../common/grpc/service.js";
 import { invalidMessage } from "../../../common/wire/values.js";
 import type { ExchangeRequest, ExchangeResponseSchema } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type { RaftMessage } from "../raft/message.js";
-import { verifySender, refuseOutsider, refuseRemoved, memberRemovedError } from "./peer-auth.js";
+import { verifySender, refuseOutsider, memberRemovedError } from "./peer-auth.js";
 import type { LocalIdentity, MemberRoster } from "./peer-auth.js";
 import { decodeEnvelope, encodeEnvelope } from "./codec.js";
 import type { ReceivedEnvelope } from "./codec.js";
@@ -53,7 +53,7 @@ export class InboundStream {
     const next = await requests.next();
     if (next.done === true) return null;
     const envelope = decodeEnvelope(next.value.envelope);
-    verifySender(options.own, envelope, options.context.identity);
+    verifySender(options.own, envelope, options.context.identity, options.roster);
     refuseOutsider(envelope.from, envelope.membershipProof, options.roster);
     return new InboundStream(envelope.from, requests, options, envelope);
   }
@@ -108,10 +108,9 @@ export class InboundStream {
         const next = await this.#requests.next();
         if (next.done === true || this.#ended.signal.aborted) break;
         const envelope = decodeEnvelope(next.value.envelope);
-        verifySender(own, envelope, context.identity);
+        verifySender(own, envelope, context.identity, roster);
         if (envelope.from !== this.peer)
           throw invalidMessage(`a message from "${envelope.from}" arrived on the stream of "${this.peer}"`);
-        refuseRemoved(this.peer, roster);
         this.#dispatch(envelope);
       }
     } catch (thrown) {

@@ -4,11 +4,12 @@ import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logging/logger.js";
 import type { TlsIdentity } from "../../../common/tls/identity.js";
+import { coordinatorIdOf } from "../raft-id.js";
 
 /** This member's view of the membership. A peer that it does not know yet must present a membership proof. */
 export type MemberRoster = {
   readonly isMember: (id: string) => boolean;
-  /** Removal is permanent, because IDs are never reused. */
+  /** Removal is permanent, because Raft IDs are never reused. */
   readonly isRemoved: (id: string) => boolean;
   /** The membership proof for a coordinator: a value that only members can compute. Empty if this member cannot yet. */
   readonly proofFor: (id: string) => Uint8Array;
@@ -16,6 +17,7 @@ export type MemberRoster = {
 
 /** How this member identifies itself to peers. */
 export type LocalIdentity = {
+  /** The Raft ID. */
   readonly memberId: string;
   /** The ID of the coordinator tier. If it is empty (not assigned yet), it is not compared. */
   readonly clusterId: string;
@@ -58,9 +60,14 @@ export class IncarnationMismatch extends ClusterduckError {
  * that it does not belong to.
  * @throws ClusterduckError CONFLICT or PERMISSION_DENIED, which is shown to the sender's operator.
  */
-export function verifySender(own: LocalIdentity, sender: Sender, identity: TlsIdentity | null): void {
+export function verifySender(
+  own: LocalIdentity,
+  sender: Sender,
+  identity: TlsIdentity | null,
+  roster?: MemberRoster,
+): void {
   const { clusterId, from, to } = sender;
-  if (identity !== null && identity.name !== from) {
+  if (identity !== null && identity.name !== coordinatorIdOf(from)) {
     throw new ClusterduckError(
       "PERMISSION_DENIED",
       `Rejected coordinator "${from}": its certificate was issued to "${identity.name}"`,
@@ -76,6 +83,8 @@ export function verifySender(own: LocalIdentity, sender: Sender, identity: TlsId
   }
   const [theirs, ours] = [incarnationOf(sender), incarnationOf(own)];
   if (theirs !== "" && ours !== "" && theirs !== ours) throw new IncarnationMismatch(own, sender);
+  // Before the recipient is checked, because a removed coordinator may know only former Raft IDs of the others.
+  if (roster !== undefined) refuseRemoved(from, roster);
   if (to !== own.memberId) {
     throw new ClusterduckError(
       "CONFLICT",
@@ -112,19 +121,19 @@ export function refuseOutsider(id: string, proof: Uint8Array, roster: MemberRost
     "PERMISSION_DENIED",
     `Coordinator "${id}" is not a member of this coordinator tier`,
     {
-      hint: `Add it: duckctl coordinators add ${id}`,
+      hint: `Add it: duckctl coordinators add ${coordinatorIdOf(id)}`,
     },
   );
 }
 
 /** @throws ClusterduckError PERMISSION_DENIED */
-export function refuseRemoved(id: string, { isRemoved }: Pick<MemberRoster, "isRemoved">): void {
+function refuseRemoved(id: string, { isRemoved }: Pick<MemberRoster, "isRemoved">): void {
   if (isRemoved(id)) throw memberRemovedError(id);
 }
 
 export function memberRemovedError(id: string): ClusterduckError {
-  return new ClusterduckError("PERMISSION_DENIED", `Coordinator "${id}" ${REMOVED_SUFFIX}`, {
-    hint: "Stop it. To add it again, give it a new coordinator.id and an empty data directory, and run: duckctl coordinators add NEW_ID",
+  return new ClusterduckError("PERMISSION_DENIED", `Coordinator "${coordinatorIdOf(id)}" ${REMOVED_SUFFIX}`, {
+    hint: "Stop it. To add it again, give it a new coordinator.id and an empty data directory, and run: duckctl coordinators add NEW_ID. With a passphrase and replace_dead_after, a restart suffices",
   });
 }
 

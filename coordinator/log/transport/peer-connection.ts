@@ -8,6 +8,7 @@ import type { Random } from "../../../common/async/random.js";
 import type { TlsSource } from "../../../common/tls/source.js";
 import { untilAborted, withAnySignal } from "../../../common/async/any-signal.js";
 import { RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
+import { coordinatorIdOf } from "../raft-id.js";
 import type { RaftMessage } from "../raft/message.js";
 import { verifySender } from "./peer-auth.js";
 import type { LocalIdentity } from "./peer-auth.js";
@@ -44,6 +45,12 @@ type StreamControls = {
 
 /** The backoff is short because attempts are cheap and a restarted peer should rejoin quickly. */
 const RECONNECT_BACKOFF = { firstMs: 50, maxMs: 1_000, jitter: [0.5, 1] } as const;
+/**
+ * Each attempt resolves the peer's name again. A cached name may lead to an address that drops packets, so most
+ * attempts give up early. The others have the default timeout, for a slow resolver or network.
+ */
+const SHORT_ATTEMPT = { connectMs: 1_500, handshakeMs: 5_000 } as const;
+const LONG_ATTEMPT_EVERY = 5;
 /** Attempts per snapshot transfer before the failure is reported to the core, which may start another. */
 const SNAPSHOT_ATTEMPTS = 3;
 
@@ -59,6 +66,7 @@ export class PeerConnection {
   #sending = new AbortController();
   #isConnected = false;
   #isRefused = false;
+  #failures = 0;
   #problem: string | null = null;
 
   constructor(options: PeerConnectionOptions, peer: Peer) {
@@ -130,17 +138,19 @@ export class PeerConnection {
     const messageBytesMax = MAX_FRAME_BYTES;
     const { id, address } = this.#peer;
     // `member` verifies the server's certificate, since the server sends messages and receives snapshots.
-    return createGrpcClient(RaftService, address, { tls, keepaliveMs, messageBytesMax, member: id });
+    const member = coordinatorIdOf(id);
+    const isShort = this.#failures % LONG_ATTEMPT_EVERY !== 0;
+    const timeouts = isShort && !this.#isConnected ? SHORT_ATTEMPT : {};
+    return createGrpcClient(RaftService, address, { tls, keepaliveMs, messageBytesMax, member, ...timeouts });
   }
 
   async #run(): Promise<void> {
     const { clock, random, onUnreachable, onDisconnected } = this.#options;
     const { signal } = this.#abort;
-    let failures = 0;
     while (!signal.aborted) {
       const problem = await this.#exchange();
       const wasConnected = this.#isConnected;
-      failures = wasConnected ? 1 : failures + 1;
+      this.#failures = wasConnected ? 1 : this.#failures + 1;
       this.#isConnected = false;
       this.#queue.clear();
       if (signal.aborted) return;
@@ -148,7 +158,7 @@ export class PeerConnection {
       if (wasConnected) onDisconnected(this.#peer.id);
       onUnreachable(this.#peer.id);
       this.#skipBackoff = new AbortController();
-      const backoffMs = jitteredBackoffMs(RECONNECT_BACKOFF, failures, random);
+      const backoffMs = jitteredBackoffMs(RECONNECT_BACKOFF, this.#failures, random);
       await withAnySignal([signal, this.#skipBackoff.signal], (either) => clock.sleep(backoffMs, either));
     }
   }

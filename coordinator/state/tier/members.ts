@@ -9,7 +9,9 @@ import { quoteList } from "../state.js";
 
 type SetMemberCommand = {
   readonly type: "setMember";
-  readonly member: Omit<MemberRecord, "sinceMs" | "removedAtMs">;
+  readonly member: Omit<MemberRecord, "sinceMs" | "removedAtMs" | "rejoinIndex">;
+  /** A removed coordinator returns with a new data directory, and gets a new Raft ID. */
+  readonly isRejoin?: true;
   /** The leader updates its own record. It has the log, so its disk may have changed (a restored snapshot). */
   readonly isLeader?: true;
   /** The single-use token that the coordinator joins with. */
@@ -19,28 +21,36 @@ type SetMemberCommand = {
 /** Adds or updates a coordinator. One with a new data directory has lost its Raft votes, and is rejected. */
 export function setMember(
   context: ApplyContext,
-  { member, token, isLeader }: SetMemberCommand,
+  { member, token, isLeader, isRejoin }: SetMemberCommand,
 ): CommandResult {
   const { state, atMs } = context;
-  const existing = state.members.get(member.id);
+  const known = state.members.get(member.id);
+  const isReadmitted = isRejoin === true && known?.removedAtMs !== null;
+  const existing = isReadmitted ? undefined : known;
   const refusal =
     levelRefusal(context, member) ??
     (token === undefined ? null : coordinatorTokenRefusal(context, token.id, member, existing)) ??
     (existing === undefined ? null : refusalOf(existing, member, isLeader === true));
   if (refusal !== null) return refusal;
   if (token !== undefined) redeemJoinToken(context, token.id);
-  state.members.set(member.id, { ...member, sinceMs: existing?.sinceMs ?? atMs, removedAtMs: null });
+  const rejoinIndex = isReadmitted ? context.index : existing?.rejoinIndex;
+  state.members.set(member.id, {
+    ...member,
+    ...(rejoinIndex === undefined ? {} : { rejoinIndex }),
+    sinceMs: existing?.sinceMs ?? atMs,
+    removedAtMs: null,
+  });
   if (existing !== undefined) return ACCEPTED;
   const { id, raftAddress, version } = member;
   context.emit({
     type: "coordinator.added",
-    message: `Coordinator "${id}" at ${raftAddress} was added`,
+    message: `Coordinator "${id}" at ${raftAddress} ${isReadmitted ? "rejoined with a new data directory" : "was added"}`,
     data: { coordinator: id, raftAddress, version, by: context.by },
   });
   return ACCEPTED;
 }
 
-/** The ID of a removed coordinator is never used again. */
+/** The Raft ID of a removed coordinator is never used again. */
 type RemoveMemberCommand = { readonly type: "removeMember"; readonly memberId: string };
 
 /** Idempotent, because any leader may propose the removal again. */
