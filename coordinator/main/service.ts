@@ -9,6 +9,7 @@ import { initService } from "../../common/daemon/service.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { systemRandom } from "../../common/async/random.js";
+import { RejoinNeeded } from "../members/rejoin.js";
 import type { RunningCoordinator } from "./coordinator.js";
 import type { CoordinatorOptions } from "./options.js";
 import type { ConfigFile, ConfigFileSource } from "./file-config.js";
@@ -43,9 +44,6 @@ export async function runCoordinatorService(request: ServiceRequest): Promise<vo
   let reloader: FileReloader | null = null;
   let coordinator: RunningCoordinator | null = null;
   let end: (failure: { readonly error: unknown } | null) => void = () => undefined;
-  const ended = new Promise<{ readonly error: unknown } | null>((resolve) => {
-    end = resolve;
-  });
   const stopping = new AbortController();
   const service = initService({
     program: request.program,
@@ -67,7 +65,12 @@ export async function runCoordinatorService(request: ServiceRequest): Promise<vo
       return reloader.reload(consent);
     },
   });
-  try {
+  /** Starts the coordinator, and returns its failure, if any, when it has stopped. */
+  const run = async (): Promise<{ readonly error: unknown } | null> => {
+    const ended = new Promise<{ readonly error: unknown } | null>((resolve) => {
+      end = resolve;
+    });
+    const running = new AbortController();
     coordinator = await request.start({
       file,
       ...("source" in config && { source: config.source, isLastGoodCopy: "rejection" in config.start }),
@@ -83,12 +86,22 @@ export async function runCoordinatorService(request: ServiceRequest): Promise<vo
     });
     if ("source" in config) {
       reloader = new FileReloader({ ...request, ...config, coordinator });
-      void reloader.watch.run(service.betweenReloads, stopping.signal);
+      void reloader.watch.run(service.betweenReloads, AbortSignal.any([stopping.signal, running.signal]));
     }
     request.onStarted?.(coordinator);
     await service.ready(`coordinator ${coordinator.id} at ${coordinator.grpcAddress}`);
     const failure = await ended;
+    running.abort();
     await coordinator.stop();
+    return failure;
+  };
+  try {
+    let failure = await run();
+    while (failure?.error instanceof RejoinNeeded) {
+      coordinator = null;
+      reloader = null;
+      failure = stopping.signal.aborted ? null : await run();
+    }
     if (failure !== null) throw failure.error;
   } catch (thrown) {
     // Stopped while waiting for the other founders.

@@ -1,4 +1,4 @@
-import { randomBytes } from "node:crypto";
+import { createHmac, randomBytes } from "node:crypto";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Clock } from "../../common/async/clock.js";
 import type { SecretConfig } from "../../common/config/model.js";
@@ -102,6 +102,12 @@ export class TierPassphrase {
 
   get isSet(): boolean {
     return this.#key !== null;
+  }
+
+  /** Derives a key that only a holder of both `key` and the passphrase has. Empty if either is missing. */
+  bind(key: Uint8Array): Uint8Array {
+    if (this.#key === null || key.length === 0) return new Uint8Array();
+    return createHmac("sha256", key).update(this.#key).digest();
   }
 
   /** A single-use nonce for the caller's proof. Empty if there is no passphrase. */

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { systemClock } from "../../common/async/clock.js";
+import type { CoordinatorConfig } from "../../common/config/model.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { encodeMembership, foundingEntry } from "../log/raft/membership.js";
@@ -10,6 +11,7 @@ import { readNewestMembers } from "../log/storage/read-directory.js";
 import { newTierFile, readTierFile, writeTierFile } from "../members/tier-file.js";
 import { assertQuorumLost, assertOneTier, forceNewTier, bestSurvivor } from "./recover-quorum.js";
 import type { MemberProbe, Survivor } from "./recover-quorum.js";
+import { recoverIfRequested, requestRecovery } from "./requested-recovery.js";
 
 const survivor = (
   coordinatorId: string,
@@ -34,6 +36,37 @@ test("the best survivor has the highest last term, then the longest log, and the
   assert.equal(bestSurvivor([long, late])?.coordinatorId, "c2");
   assert.equal(bestSurvivor([late, later, long])?.coordinatorId, "c3");
   assert.equal(bestSurvivor([late, { ...late, coordinatorId: "c9" }])?.coordinatorId, "c2");
+});
+
+test("a requested recovery is discarded if the log has grown since", async (t) => {
+  const directory = await temporaryFolder(t, "duck-recover-");
+  const options = { clock: systemClock, logger: silentLogger };
+  const members = ["c1", "c2", "c3"].map((id) => ({ id, role: "voter" as const, address: `${id}:1` }));
+  const storage = await LogStorage.open({
+    ...options,
+    directory,
+    memberId: "c1",
+    clusterId: "k1",
+    disk: realDisk,
+  });
+  await storage.append({
+    entries: [foundingEntry(members), { index: 2, term: 2, kind: "noop", payload: new Uint8Array() }],
+    hardState: { term: 2, vote: null, commit: 1 },
+  });
+  await storage.close();
+  await writeTierFile(directory, { ...newTierFile("c1"), clusterId: "k1", hasLog: true });
+  const config = {
+    dataDir: directory,
+    raft: { address: { port: 1 }, advertise: "c1:1" },
+  } as CoordinatorConfig;
+
+  await requestRecovery(survivor("c1", 1, 1, { directory }));
+  await recoverIfRequested(config, options);
+  assert.deepEqual(await readNewestMembers(directory), members);
+
+  await requestRecovery(survivor("c1", 2, 2, { directory }));
+  await recoverIfRequested(config, options);
+  assert.deepEqual(await readNewestMembers(directory), members.slice(0, 1));
 });
 
 test("a damaged log is never chosen", () => {

@@ -39,6 +39,25 @@ test("the id of a removed coordinator is never used again", () => {
   );
 });
 
+test("each rejoin needs a removal first and gets a higher index, which updates and snapshots keep", () => {
+  const tier = startTier();
+  const rejoin = (diskId: string) => tier.propose({ ...joining("c2", diskId), isRejoin: true });
+  const index = () => restoreMachine(snapshotOf(tier.machine)).view.members.get("c2")?.rejoinIndex;
+  tier.propose(joining("c2", "disk-1"));
+  assert.match(refusalOf(rejoin("disk-2")), /different data directory/);
+
+  for (const diskId of ["disk-2", "disk-3"]) {
+    tier.propose({ type: "removeMember", memberId: "c2" });
+    rejoin(diskId);
+    const admittedAt = tier.machine.view.index;
+    rejoin(diskId);
+    tier.propose(joining("c2", diskId));
+
+    assert.equal(index(), admittedAt);
+    assert.match(refusalOf(tier.propose(joining("c2", "disk-1"))), /different data directory/);
+  }
+});
+
 test("a member can update its record without being added again", () => {
   const tier = startTier();
   tier.propose(joining("c2", "disk-1"));
