@@ -91,6 +91,14 @@ export function bootstrapTierService(id: string, overrides: BootstrapHandlers = 
   return bindService(TierService, handlers, ["member"]);
 }
 
+/** The Raft service before bootstrap has finished. Without it, peers would report a wrong port. */
+export function bootstrapRaftService(id: string): BoundService {
+  const notYet = async function* (): AsyncGenerator<never> {
+    throw notReadyError(id);
+  };
+  return bindService(RaftService, { exchange: notYet, installSnapshot: notYet }, ["member"]);
+}
+
 function notReadyError(id: string): ClusterduckError {
   return new ClusterduckError(
     "UNREACHABLE",

@@ -10,7 +10,7 @@ import type { Founder, FoundingView } from "./bootstrap-protocol.js";
 import { introduceHandler } from "./introduction.js";
 import { writeTierFile } from "./tier-file.js";
 import type { TierFile } from "./tier-file.js";
-import { bootstrapTierService } from "./before-bootstrap.js";
+import { bootstrapRaftService, bootstrapTierService } from "./before-bootstrap.js";
 
 export type BootstrapTierOptions = BootstrapPeersOptions & {
   readonly directory: string;
@@ -50,7 +50,7 @@ export async function bootstrapTier(options: BootstrapTierOptions): Promise<Tier
   const server = await createGrpcServer({
     listen: options.listen,
     logger: options.logger,
-    services: [bootstrap.service],
+    services: [bootstrap.service, bootstrapRaftService(options.file.coordinatorId)],
     tls: options.tls,
     hasSocket: true,
   });

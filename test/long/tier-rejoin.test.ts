@@ -45,8 +45,8 @@ function ready({ id, http }: TierProcess): Promise<true> {
   );
 }
 
-function logged(member: TierProcess, text: RegExp): Promise<true> {
-  return eventually(`${member.id} to log ${text}`, async () => text.test(member.program().text()));
+function logged(member: TierProcess, text: RegExp): Promise<unknown> {
+  return member.program().event((line) => text.test(JSON.stringify(line)));
 }
 
 test("coordinators rejoin under their IDs without an operator", { skip: USES_ETCD_STORE }, async (t) => {
