@@ -203,6 +203,8 @@ export class Agent {
         reconfigure: (next) => this.#reconfigure(next),
         isFencing: () => this.#nodes.some(({ guard }) => guard !== undefined),
         reconnect: (address) => this.#coordinators.resendHello(address),
+        hasLeader: () => this.hasLeader,
+        clusterId: () => this.#clusterId,
         isConnected: () => this.#coordinators.streams().some((stream) => stream.isConnected),
         coordinators: () => this.#coordinators.streams().map((stream) => stream.status().address),
       });

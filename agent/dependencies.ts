@@ -39,6 +39,10 @@ export type RunningAgent = {
   readonly isConnected: () => boolean;
   /** Whether the agent fences a Redis server. Its lease is not renewed while the agent restarts. */
   readonly isFencing: () => boolean;
+  /** Whether a connected coordinator knows a leader. */
+  readonly hasLeader: () => boolean;
+  /** The installation ID. Empty until a coordinator has welcomed the agent. */
+  readonly clusterId: () => string;
   /** The addresses of all known coordinators. */
   readonly coordinators: () => readonly string[];
 };

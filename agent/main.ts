@@ -3,6 +3,8 @@ import { createHealthCheck } from "../checks/registry.js";
 import { createSchedule } from "../checks/schedule/scheduler.js";
 import { openTlsSource } from "../common/tls/source.js";
 import type { TlsSource } from "../common/tls/source.js";
+import { prepareAutomaticJoin } from "./join/automatic-join.js";
+import { runJoiningAgent } from "./join/run-joining-agent.js";
 import { TrustedAuthorities, isJoinedTls } from "./join/trusted-authorities.js";
 import { runCertificateRenewal } from "./join/certificate-renewal.js";
 import type { AgentDeps, RunningAgent } from "./dependencies.js";
@@ -27,6 +29,7 @@ export type RunningAgentProgram = RunningAgent & {
 export async function runAgent(options: AgentOptions): Promise<void> {
   const { config, clock, random, logger, signal } = options;
   const { execChecks, extensions, stateDir } = config;
+  await prepareAutomaticJoin(options);
   const tls =
     config.tls === null
       ? null
@@ -42,8 +45,12 @@ export async function runAgent(options: AgentOptions): Promise<void> {
     tls === null
       ? undefined
       : { tls, trusted: new TrustedAuthorities(tls), reconnect, clock, random, logger };
+  const run = (dependencies: AgentDeps): Promise<void> =>
+    tls === null || config.joinTokenFile === undefined
+      ? runAgentWith(dependencies)
+      : runJoiningAgent(dependencies, tls);
   try {
-    await runAgentWith({
+    await run({
       createSchedule: (onReports) =>
         createSchedule({ clock, random, createCheck: createHealthCheck, execChecks, extensions, onReports }),
       createApplier: createAppliers({ stateDir, clock }),

@@ -4,6 +4,7 @@ import { mkdtemp, rename } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { resetFencingTokens } from "../../appliers/file/reset-tokens.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { mapValues } from "../../common/map-values.js";
 import { isRunning } from "../../common/process/processes.js";
 import { backupRoot } from "../../redis/backup/backup-folder.js";
 import { ServerNotes } from "../servers/server-notes.js";
@@ -48,11 +49,7 @@ export async function setAsideState(stateDir: string): Promise<string> {
     ...["runs", SERVICES_FILE, STATE_FILE].map((name) => join(stateDir, name)),
   ];
   try {
-    for (const kind of ["haproxy", "nginx", "envoy", "template"] as const)
-      await resetFencingTokens(stateDir, kind);
-    const archive = await mkdtemp(join(stateDir, "former-installation-"));
-    for (const path of paths) if (existsSync(path)) await rename(path, join(archive, basename(path)));
-    return archive;
+    return await leaveInstallation(stateDir, paths);
   } catch (cause) {
     throw new ClusterduckError(
       "DISK_FAILED",
@@ -63,4 +60,31 @@ export async function setAsideState(stateDir: string): Promise<string> {
       },
     );
   }
+}
+
+/**
+ * Prepares the state of a stopped agent for an installation that has replaced its own. The assignment and the fencing
+ * memory stay, so that a primary stays writable and a former primary stays fenced. Returns the backups' new directory.
+ */
+export async function carryOverState(stateDir: string, clusterId: string): Promise<string> {
+  const store = new StateStore(stateDir);
+  const state = await store.load();
+  const paths = [backupRoot(stateDir), join(stateDir, "runs"), join(stateDir, SERVICES_FILE)];
+  const archive = await leaveInstallation(stateDir, paths);
+  // The new leader may use the same ID for other lease terms.
+  const fencing = mapValues(state.fencing, ({ terms, ...memory }) => ({
+    ...memory,
+    terms: terms && { ...terms, id: "former" },
+  }));
+  await store.save({ ...state, clusterId, coordinators: [], fencing });
+  return archive;
+}
+
+/** Resets the appliers' log positions, and moves `paths` to a new directory, which it returns. */
+async function leaveInstallation(stateDir: string, paths: readonly string[]): Promise<string> {
+  for (const kind of ["haproxy", "nginx", "envoy", "template"] as const)
+    await resetFencingTokens(stateDir, kind);
+  const archive = await mkdtemp(join(stateDir, "former-installation-"));
+  for (const path of paths) if (existsSync(path)) await rename(path, join(archive, basename(path)));
+  return archive;
 }

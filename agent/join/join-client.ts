@@ -161,11 +161,14 @@ async function fetchPinnedCa(
 }
 
 /** Saved before the request, so that a retry after a lost response uses the same certificate and keeps the name. */
-async function ensurePendingCertificate(options: AgentJoinOptions, tier: string): Promise<OwnCertificate> {
+export async function ensurePendingCertificate(
+  options: Pick<AgentJoinOptions, "agentId" | "files" | "clock">,
+  tier: string,
+): Promise<OwnCertificate> {
   const { agentId, files, clock } = options;
   const file = pendingFile(files);
   const identity = { role: "agent", name: agentId, cluster: tier } as const;
-  const saved = await readOwnCertificate(file);
+  const saved = await readOwnCertificate(file).catch(() => null);
   const isUsable =
     saved?.certificate.uris[0] === identityUri(identity) &&
     !isPastHalfLife(saved.certificate, clock.wallMs());
@@ -175,6 +178,6 @@ async function ensurePendingCertificate(options: AgentJoinOptions, tier: string)
   return created;
 }
 
-function pendingFile({ cert }: TlsConfig): string {
+export function pendingFile({ cert }: TlsConfig): string {
   return `${cert}.joining`;
 }

@@ -2,7 +2,7 @@ import { isSelfSigned, parseCertificates, publicPem } from "../../common/tls/cer
 import type { TlsSource } from "../../common/tls/source.js";
 import { writeAuthorities } from "./own-certificate.js";
 
-/** Whether `duck-agent join` created these files. The agent rewrites no others. */
+/** Whether a join created this certificate. The agent rewrites no others. */
 export function isJoinedTls({ material, config }: TlsSource): boolean {
   return isSelfSigned(material.own) && config.cert === config.key;
 }
@@ -26,7 +26,8 @@ export class TrustedAuthorities {
    * @throws ClusterduckError DISK_FAILED, CONFIG_INVALID
    */
   async adopt(authorities: string, connection?: object): Promise<void> {
-    if (!isJoinedTls(this.#tls)) return;
+    // With `join_token_file`, the CA file belongs to the operator.
+    if (!isJoinedTls(this.#tls) || "isAutomatic" in this.#tls.config) return;
     parseCertificates(authorities, "the coordinator's CA certificates");
     if (connection !== undefined) this.#reported.set(connection, authorities);
     const all = publicPem([authorities, ...this.#reported.values()].sort().join("\n"));

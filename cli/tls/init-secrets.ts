@@ -5,6 +5,7 @@ import { link, mkdir, mkdtemp, rename, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { ClusterduckError } from "../../common/errors.js";
 import { syncDirectory } from "../../common/system/sync-directory.js";
+import { DEFAULT_INSTALLATION } from "../../common/tls/authority.js";
 import { readPem, replaceFile, unwritable } from "../../common/tls/files.js";
 
 const RANDOM_FILES = ["password", "passphrase", "agent-token", "admin-token", "metrics-token"];
@@ -65,7 +66,7 @@ async function assertCompletable(dir: string, missing: readonly string[]): Promi
 
 async function stage(dir: string, wallMs: number): Promise<void> {
   const { createAuthority } = await import("../../common/tls/issue.js");
-  const { cert, key } = await createAuthority({ cluster: "clusterduck", wallMs });
+  const { cert, key } = await createAuthority({ cluster: DEFAULT_INSTALLATION, wallMs });
   await mkdir(dir, { recursive: true, mode: 0o755 });
   await rm(join(dir, STAGING), { recursive: true, force: true });
   const temporary = await mkdtemp(join(dir, `${STAGING}-`));

@@ -7,6 +7,7 @@ import type { BoundService } from "../../common/grpc/service.js";
 import type { CertificateSummary } from "../../common/grpc/tls-listener.js";
 import { createTokenCommand, trustsPinnedCa, verifyJoinToken } from "../../common/auth/join-token.js";
 import type { JoinToken } from "../../common/auth/join-token.js";
+import { TOKENS_PER_FILE_MAX } from "../../common/auth/token-file.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { isSelfSigned, parseCertificates, publicPem, validityAt } from "../../common/tls/certificate.js";
 import { identityUri, isTlsName } from "../../common/tls/identity.js";
@@ -18,10 +19,12 @@ import type { Replica } from "../replica/replica.js";
 import { assertAccepted } from "../state/context.js";
 import { refusalToCertify } from "../state/agents/joined-agents.js";
 import type { CertifyAgentCommand } from "../state/agents/joined-agents.js";
+import { allows } from "../state/features.js";
 import type { StateView } from "../state/model.js";
 import type { CallerRateLimiter } from "./access/rate-limiter.js";
 import type { AuditNotes } from "./access/audit-notes.js";
 import { auditCallerOf } from "./access/guard.js";
+import type { TokenFiles } from "./access/token-files.js";
 
 export type AgentJoinServiceOptions = {
   readonly replica: Pick<Replica, "state" | "propose">;
@@ -30,8 +33,11 @@ export type AgentJoinServiceOptions = {
   readonly ownAddress: () => string;
   readonly rateLimiter: Pick<CallerRateLimiter, "chargeRequest">;
   readonly notes: Pick<AuditNotes, "add">;
+  readonly tokenFiles: TokenFiles;
   readonly clock: Clock;
 };
+
+type Credential = CertifyAgentCommand["shown"];
 
 /** Tolerance for clock skew between hosts, and for the time between creating a certificate and receiving it. */
 const CLOCK_SKEW_MS = 10 * 60_000;
@@ -59,7 +65,7 @@ export function agentJoinService(options: AgentJoinServiceOptions): BoundService
     const mayBeNew = "token" in credential && !replica.state.joinTokens.has(credential.token);
     const refusal = mayBeNew ? null : refusalToCertify(replica.state, command, clock.wallMs());
     if (refusal !== null) {
-      auditRefusal(who, refusal, "token" in credential ? undefined : who.name);
+      auditRefusal(who, refusal, "certificate" in credential ? who.name : undefined);
       throw new ClusterduckError("NOT_ADMITTED", refusal);
     }
     const by = describeCaller({ name: `agent "${agentId}"`, from: who.from });
@@ -73,30 +79,34 @@ export function agentJoinService(options: AgentJoinServiceOptions): BoundService
       getTier: async (_request, { who }) => {
         rateLimiter.chargeRequest(who);
         const { material } = requireTls(tls);
-        return { tier: material.identity.cluster, authorities: publicPem(material.ca) };
+        return {
+          tier: material.identity.cluster,
+          authorities: publicPem(material.ca),
+          clusterId: replica.state.clusterId,
+        };
       },
 
-      joinAgent: async ({ token: text, agentId, certificate: pem }, { who }) => {
+      joinAgent: async ({ token: text, agentId, certificate: pem, sharedTokens }, { who }) => {
         rateLimiter.chargeRequest(who);
         const { material } = requireTls(tls);
-        let token: JoinToken;
+        let shown: Credential;
         try {
-          token = requireAgentToken(verifyJoinToken(text, replica.state.joinSecret, clock.wallMs()));
-          if (!trustsPinnedCa(tls, token.authority))
-            throw new ClusterduckError(
-              "NOT_ADMITTED",
-              "The join token is for a CA that this coordinator does not trust",
-              {
-                hint: `Create a new token: ${createTokenCommand(token)}`,
-              },
-            );
+          shown =
+            sharedTokens.length > 0
+              ? verifySharedTokens(sharedTokens, options)
+              : verifyAgentToken(text, options);
         } catch (thrown) {
           auditRefusal(who, messageOf(thrown));
           throw thrown;
         }
         const identity = { role: "agent", name: agentId, cluster: material.identity.cluster } as const;
         const certificate = parseSelfSigned(pem, identity, clock.wallMs());
-        await certify({ agentId, certificate, shown: { token: token.id } }, who);
+        if ("isSharedToken" in shown && !allows(replica.state, "sharedAgentToken"))
+          throw new ClusterduckError(
+            "UNREACHABLE",
+            "Cannot join with the shared token yet: the coordinators are starting, or not all of them are upgraded",
+          );
+        await certify({ agentId, certificate, shown }, who);
         return {
           authorities: publicPem(material.ca),
           addresses: [...agentAddresses(replica.state, options.ownAddress())],
@@ -159,6 +169,30 @@ export function requireTls(tls: TlsSource | null): TlsSource {
     "CONFLICT",
     "Agents cannot join: this coordinator has no TLS certificates and accepts only local connections",
     { hint: "Create certificates with duckctl tls init, and set coordinator: {tls: …}" },
+  );
+}
+
+function verifySharedTokens(tokens: readonly string[], { tokenFiles }: AgentJoinServiceOptions): Credential {
+  if (tokens.slice(0, TOKENS_PER_FILE_MAX).some((token) => tokenFiles.find("agent", token) !== null))
+    return { isSharedToken: true };
+  throw new ClusterduckError(
+    "NOT_ADMITTED",
+    tokenFiles.isConfigured("agent")
+      ? "The token in agent.join_token_file is not in coordinator.agent_token_file"
+      : "The coordinator accepts no shared token: coordinator.agent_token_file is not set",
+    { hint: "Give the agents and all coordinators the same token file" },
+  );
+}
+
+function verifyAgentToken(text: string, { replica, tls, clock }: AgentJoinServiceOptions): Credential {
+  const token = requireAgentToken(verifyJoinToken(text, replica.state.joinSecret, clock.wallMs()));
+  if (trustsPinnedCa(tls, token.authority)) return { token: token.id };
+  throw new ClusterduckError(
+    "NOT_ADMITTED",
+    "The join token is for a CA that this coordinator does not trust",
+    {
+      hint: `Create a new token: ${createTokenCommand(token)}`,
+    },
   );
 }
 

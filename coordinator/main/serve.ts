@@ -17,6 +17,7 @@ import { CallerRateLimiter } from "../api/access/rate-limiter.js";
 import { AuditNotes } from "../api/access/audit-notes.js";
 import { auditCallerOf, guardService } from "../api/access/guard.js";
 import { Sessions } from "../api/access/sessions.js";
+import { TokenFiles } from "../api/access/token-files.js";
 import { CredentialWatcher } from "../api/access/credential-watcher.js";
 import type { ControlContext } from "../api/context.js";
 import { controlService } from "../api/control-service.js";
@@ -98,11 +99,13 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
     const others = () => log.status().members.flatMap(({ id }) => (id === config.id ? [] : [id]));
     closers.add(tls.onChange(() => void clients.presentCertificate(others())));
   }
-  const sessions = new Sessions({ state: replica.state, clock });
+  const tokenFiles = new TokenFiles(config, options.clock, logger.child("access"));
+  closers.add(tokenFiles.close);
+  const sessions = new Sessions({ state: replica.state, clock, tokenFiles });
   const rateLimiter = new CallerRateLimiter(clock);
   const notes = new AuditNotes({ replica, id: config.id, clock, logger: logger.child("access") });
   closers.add(() => notes.close());
-  const credentialWatcher = new CredentialWatcher({ replica, clock });
+  const credentialWatcher = new CredentialWatcher({ replica, clock, tokenFiles });
   closers.add(() => credentialWatcher.close());
   const syncStatuses = (): readonly BalancerSyncStatus[] => {
     const { isLeader } = log.leadership();
@@ -147,6 +150,7 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
     rateLimiter,
     notes,
     clock,
+    tokenFiles,
     ownAddress: () => identity.agentAddress,
   });
   const grpcOptions = {
@@ -169,7 +173,7 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
     streams,
     hasSocket: true,
     isForFleet: true,
-    readToken: tokenAuthenticator({ replica, notes, clock }),
+    readToken: tokenAuthenticator({ replica, notes, clock, tokenFiles }),
     onSent: (who, bytes) => rateLimiter.chargeBytes(who, bytes),
   });
   closers.add(() => server.close());
@@ -182,6 +186,7 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
   const metrics = createMetrics(context);
   const access = createHttpAuth({
     id: config.id,
+    tokenFiles,
     replica,
     sessions,
     notes,
@@ -192,7 +197,15 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
   });
   let httpAddress: string | null = null;
   if (config.http !== null) {
-    const httpOptions = { context, metrics, control: guardedControl, access, tls, publicTls: config.httpTls };
+    const httpOptions = {
+      context,
+      metrics,
+      control: guardedControl,
+      access,
+      tokenFiles,
+      tls,
+      publicTls: config.httpTls,
+    };
     const http = await startHttpServer(config.http, httpOptions);
     closers.add(() => http.close());
     httpAddress = http.address;

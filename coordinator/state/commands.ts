@@ -336,7 +336,11 @@ const COMMANDS = {
     apply: certifyAgent,
     // Agents renew their certificates automatically. Only a join is recorded.
     audit: ({ agentId, shown }) =>
-      "token" in shown ? { what: `join as agent ${agentId} with token ${shown.token}` } : null,
+      "certificate" in shown
+        ? null
+        : {
+            what: `join as agent ${agentId} with ${"token" in shown ? `token ${shown.token}` : "the shared token"}`,
+          },
     touches: NONE,
     updates: { observers: false, decider: true, runHosts: false, pools: false, agents: false },
   }),

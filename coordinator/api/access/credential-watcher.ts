@@ -2,6 +2,7 @@ import type { Caller } from "../../../common/auth/roles.js";
 import type { Clock } from "../../../common/async/clock.js";
 import type { Replica } from "../../replica/replica.js";
 import type { StateView } from "../../state/model.js";
+import type { TokenFiles } from "./token-files.js";
 import { invalidityReason } from "./tokens.js";
 
 const CHECK_INTERVAL_MS = 1_000;
@@ -9,6 +10,7 @@ const CHECK_INTERVAL_MS = 1_000;
 export type CredentialWatcherOptions = {
   readonly replica: Pick<Replica, "state" | "onApplied">;
   readonly clock: Clock;
+  readonly tokenFiles?: TokenFiles;
 };
 
 /** Ends open streams whose access token or session has expired or was revoked. */
@@ -50,10 +52,10 @@ export class CredentialWatcher {
   }
 
   #notifyInvalid(): void {
-    const { replica, clock } = this.#options;
+    const { replica, clock, tokenFiles } = this.#options;
     const wallMs = clock.wallMs();
     for (const [key, { caller, onInvalid }] of this.#watched) {
-      if (!isExpiredOrRevoked(replica.state, caller, wallMs)) continue;
+      if (!isExpiredOrRevoked(replica.state, caller, wallMs, tokenFiles)) continue;
       this.#watched.delete(key);
       onInvalid();
     }
@@ -64,9 +66,10 @@ export function isExpiredOrRevoked(
   { accessTokens, revokedSessions }: Pick<StateView, "accessTokens" | "revokedSessions">,
   { tokenId, session }: Pick<Caller, "tokenId" | "session">,
   wallMs: number,
+  tokenFiles?: TokenFiles,
 ): boolean {
   if (session !== undefined && (session.untilMs <= wallMs || revokedSessions.has(session.id))) return true;
-  if (tokenId === undefined) return false;
+  if (tokenId === undefined || tokenFiles?.hasId("admin", tokenId) === true) return false;
   const token = accessTokens.get(tokenId);
   return token === undefined || invalidityReason(token, wallMs) !== null;
 }

@@ -25,7 +25,8 @@ import { ensureTierSecret } from "../../members/tier-secret.js";
 import { callerOfSession } from "./sessions.js";
 import type { Sessions } from "./sessions.js";
 import type { CredentialWatcher } from "./credential-watcher.js";
-import { callerOfToken, verifyAccessToken } from "./tokens.js";
+import type { TokenFiles } from "./token-files.js";
+import { callerOfAdminToken, callerOfToken, verifyAccessToken } from "./tokens.js";
 
 /** Authentication and authorization of HTTP requests. */
 export interface HttpAuth {
@@ -71,6 +72,7 @@ export type HttpAuthOptions = {
   readonly rateLimiter: CallerRateLimiter;
   readonly credentialWatcher: CredentialWatcher;
   readonly clock: Clock;
+  readonly tokenFiles?: TokenFiles;
   /** The coordinator's own TLS material. Null if TLS is not configured. */
   readonly tls: TlsSource | null;
 };
@@ -82,10 +84,14 @@ export function tokenAuthenticator({
   replica,
   notes,
   clock,
-}: Pick<HttpAuthOptions, "replica" | "notes" | "clock">): TokenAuthenticator {
+  tokenFiles,
+}: Pick<HttpAuthOptions, "replica" | "notes" | "clock" | "tokenFiles">): TokenAuthenticator {
   return (token, from) => {
     try {
-      return callerOfToken(verifyAccessToken(replica.state, token, clock.wallMs()));
+      return (
+        callerOfAdminToken(tokenFiles, token) ??
+        callerOfToken(verifyAccessToken(replica.state, token, clock.wallMs()))
+      );
     } catch (thrown) {
       notes.add({
         by: auditCallerOf({ name: "unknown", from }),

@@ -5,7 +5,8 @@ import { ClusterduckError } from "../../../common/errors.js";
 import { SESSION_MAX_MS, SESSION_PREFIX } from "../../state/access/tokens.js";
 import type { StateView } from "../../state/model.js";
 import { isExpiredOrRevoked } from "./credential-watcher.js";
-import { TOKEN_PREFIX, verifyAccessToken } from "./tokens.js";
+import type { TokenFiles } from "./token-files.js";
+import { TOKEN_PREFIX, callerOfAdminToken, verifyAccessToken } from "./tokens.js";
 
 /** The signed payload of a session cookie. The field names are part of the cookie format. */
 export type SessionClaims = Grant & {
@@ -40,6 +41,7 @@ type CodeHolder = Pick<SessionClaims, "name" | "role" | "clusters" | "tokenId">;
 export type SessionOptions = {
   readonly state: Pick<StateView, "clusterId" | "joinSecret" | "accessTokens" | "revokedSessions">;
   readonly clock: Clock;
+  readonly tokenFiles?: TokenFiles;
 };
 
 /**
@@ -81,7 +83,7 @@ export class Sessions {
 
   /** Starts a session with a single-use code or an access token. @throws ClusterduckError UNAUTHENTICATED */
   begin(code: string): SessionClaims {
-    const { state, clock } = this.#options;
+    const { state, clock, tokenFiles } = this.#options;
     const id = `${SESSION_PREFIX}${randomBytes(6).toString("hex")}`;
     const wallMs = clock.wallMs();
     const key = hashOf(code);
@@ -89,10 +91,12 @@ export class Sessions {
     this.#codes.delete(key);
     if (issued !== undefined && issued.untilMs > clock.monotonicMs())
       return { ...issued.holder, id, untilMs: wallMs + CODE_SESSION_LIFETIME_MS };
+    const admin = callerOfAdminToken(tokenFiles, code);
+    if (admin !== null) return { ...admin, id, untilMs: wallMs + SESSION_MAX_MS };
     if (!code.startsWith(TOKEN_PREFIX))
       throw new ClusterduckError(
         "UNAUTHENTICATED",
-        "Invalid sign-in code: a code works only once and expires after 1 minute",
+        `Invalid ${tokenFiles?.isConfigured("admin") === true ? "admin token or " : ""}sign-in code: a code works only once and expires after 1 minute`,
         { hint: "duckctl dashboard" },
       );
     const { id: tokenId, name, role, clusters, expiresAtMs } = verifyAccessToken(state, code, wallMs);
@@ -111,14 +115,14 @@ export class Sessions {
   decodeCookie(cookie: string): SessionClaims | null {
     const [payload = "", signature = ""] = cookie.split(".");
     const given = Buffer.from(signature, "base64url");
-    const { state, clock } = this.#options;
+    const { state, clock, tokenFiles } = this.#options;
     const secrets = [this.#localSecret, ...(state.joinSecret === "" ? [] : [state.joinSecret])];
     const isSigned = secrets
       .map((secret) => sign(payload, secret))
       .some((expected) => given.length === expected.length && timingSafeEqual(given, expected));
     if (!isSigned) return null;
     const claims = JSON.parse(Buffer.from(payload, "base64url").toString()) as SessionClaims;
-    return isExpiredOrRevoked(state, callerOfSession(claims), clock.wallMs()) ? null : claims;
+    return isExpiredOrRevoked(state, callerOfSession(claims), clock.wallMs(), tokenFiles) ? null : claims;
   }
 }
 

@@ -1,8 +1,10 @@
 /** Verifies access tokens. The replicated state stores only their SHA-256 hashes. */
 import { createHash, timingSafeEqual } from "node:crypto";
+import { ADMIN_GRANT } from "../../../common/auth/roles.js";
 import type { Caller } from "../../../common/auth/roles.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { AccessTokenRecord, StateView } from "../../state/model.js";
+import type { TokenFiles } from "./token-files.js";
 
 /** Distinguishes access tokens from sign-in codes, and lets secret scanners find leaked tokens. */
 export const TOKEN_PREFIX = "duck_";
@@ -39,6 +41,15 @@ export function invalidityReason(
 
 export function callerOfToken({ id, name, role, clusters }: AccessTokenRecord): Omit<Caller, "from"> {
   return { name: `token "${name}"`, role, clusters, tokenId: id };
+}
+
+/** The caller, if the token is in `admin_token_file`. Its name cannot be that of a stored token, which is quoted. */
+export function callerOfAdminToken(
+  tokenFiles: TokenFiles | undefined,
+  token: string,
+): (Omit<Caller, "from"> & { readonly tokenId: string }) | null {
+  const tokenId = tokenFiles?.find("admin", token) ?? null;
+  return tokenId === null ? null : { ...ADMIN_GRANT, name: "admin token", tokenId };
 }
 
 function unauthenticated(message: string): ClusterduckError {

@@ -10,6 +10,7 @@ import { ADMIN_GRANT, describeGrant } from "../../../common/auth/roles.js";
 import type { ListenConfig, TlsConfig } from "../../../common/config/model.js";
 import { ClusterduckError, hasCode, messageOf } from "../../../common/errors.js";
 import { authorise } from "../../../common/grpc/authorise.js";
+import { bearerToken } from "../../../common/grpc/caller.js";
 import type { BoundService } from "../../../common/grpc/service.js";
 import { limitConnections } from "../../../common/net/connection-limit.js";
 import { isLoopbackHost } from "../../../common/net/loopback.js";
@@ -21,6 +22,7 @@ import { watchPeerCertificate } from "../../../common/tls/peer-watch.js";
 import type { TlsSource } from "../../../common/tls/source.js";
 import { peerProblemOf } from "../../../common/tls/problems.js";
 import type { HttpAuth } from "../access/http-auth.js";
+import type { TokenFiles } from "../access/token-files.js";
 import type { ControlContext } from "../context.js";
 import { addRestApi } from "./api.js";
 import type { Metrics } from "./metrics.js";
@@ -58,6 +60,7 @@ export type HttpServerOptions = {
   /** The control service, including authorization and forwarding to the leader. */
   readonly control: BoundService;
   readonly access: HttpAuth;
+  readonly tokenFiles: TokenFiles;
   readonly tls: TlsSource | null;
   /** The certificate for browsers. If null, they get the coordinator's own. */
   readonly publicTls: Pick<TlsConfig, "cert" | "key"> | null;
@@ -65,7 +68,7 @@ export type HttpServerOptions = {
 
 /**
  * Serves the web UI, `/api/v1`, `/livez`, `/readyz[?verbose]` and `/metrics`. Loopback uses plain HTTP, so local
- * monitoring needs no certificate. Other addresses use TLS, and `/metrics` then requires a client certificate.
+ * monitoring needs no certificate. Other addresses use TLS, and `/metrics` then requires a client certificate or a token.
  * @throws ClusterduckError LISTEN_FAILED if the address cannot be bound, or is not loopback and TLS is missing.
  */
 export async function startHttpServer(listen: ListenConfig, options: HttpServerOptions): Promise<HttpServer> {
@@ -160,7 +163,7 @@ function httpsOptions(tls: TlsSource) {
 
 function addRoutes(
   server: FastifyInstance,
-  { context, metrics }: HttpServerOptions,
+  { context, metrics, tokenFiles }: HttpServerOptions,
   tls: TlsSource | null,
 ): void {
   server.get("/livez", async (_request, reply) => reply.type("text/plain").send("ok\n"));
@@ -179,13 +182,20 @@ function addRoutes(
   });
 
   server.get("/metrics", async (request, reply) => {
-    if (tls !== null && !authorizeMetrics(request, reply, tls)) return reply;
+    if (tls !== null && !authorizeMetrics(request, reply, tls, tokenFiles)) return reply;
     return reply.type(metrics.registry.contentType).send(await metrics.registry.metrics());
   });
 }
 
-/** Whether the client certificate grants access to all clusters. If not, sends the error response. */
-function authorizeMetrics({ raw }: FastifyRequest, reply: FastifyReply, tls: TlsSource): boolean {
+/** Whether the metrics token or the client certificate grants access to all clusters. If not, sends the error response. */
+function authorizeMetrics(
+  { raw }: FastifyRequest,
+  reply: FastifyReply,
+  tls: TlsSource,
+  tokenFiles: TokenFiles,
+): boolean {
+  const token = bearerToken(raw.headers.authorization);
+  if (token !== null && tokenFiles.find("metrics", token) !== null) return true;
   const socket = raw.socket as TLSSocket;
   const bytes = (socket.getPeerCertificate() as { readonly raw?: Buffer }).raw;
   const certificate = bytes === undefined ? null : readCertificate(new X509Certificate(bytes));
@@ -204,6 +214,12 @@ function authorizeMetrics({ raw }: FastifyRequest, reply: FastifyReply, tls: Tls
       denied?.message ??
       `Permission denied: metrics require access to all clusters, and you are ${describeGrant(grant)}`;
     void reply.code(403).type("text/plain").send(`${detail}\n`);
+    return false;
+  }
+  if (certificate === null && tokenFiles.isConfigured("metrics")) {
+    const detail =
+      "Metrics require a bearer token from coordinator.metrics_token_file, or a client certificate";
+    void reply.code(401).header("www-authenticate", "Bearer").type("text/plain").send(`${detail}\n`);
     return false;
   }
   const { message, hint } = peerProblemOf(String(socket.authorizationError), certificate, {

@@ -19,8 +19,11 @@ export type CertifyAgentCommand = {
   readonly type: "certifyAgent";
   readonly agentId: string;
   readonly certificate: AgentCertificate;
-  /** The agent's credential: the ID of a join token, or the fingerprint of its current certificate. */
-  readonly shown: { readonly token: string } | { readonly certificate: string };
+  /** The agent's credential: a join token's ID, its current certificate's fingerprint, or the verified shared token. */
+  readonly shown:
+    | { readonly token: string }
+    | { readonly certificate: string }
+    | { readonly isSharedToken: true };
 };
 
 /** Handles both a join (with a token) and a renewal (with the current certificate). */
@@ -31,13 +34,18 @@ export function certifyAgent(context: ApplyContext, command: CertifyAgentCommand
   if (refusal !== null) return refused("NOT_ADMITTED", refusal);
   const existing = unexpired(state.joinedAgents.get(agentId), atMs);
   if (hasFingerprint(existing, certificate.fingerprint)) return ACCEPTED;
-  for (const [id, certificates] of state.joinedAgents)
-    if (unexpired(certificates, atMs).length === 0) state.joinedAgents.delete(id);
+  for (const [id, certificates] of state.joinedAgents) {
+    // An expired certificate still shows that the shared token may register this name again.
+    const mayRejoin = hasUsedSharedToken(certificates) && state.agents.has(id);
+    if (!mayRejoin && unexpired(certificates, atMs).length === 0) state.joinedAgents.delete(id);
+  }
   // The current certificate stays valid until it expires, because the agent may fail to save the new one.
   const presented = existing.filter(
     ({ fingerprint }) => "certificate" in shown && fingerprint === shown.certificate,
   );
-  state.joinedAgents.set(agentId, [certificate, ...presented]);
+  const isFromSharedToken = "isSharedToken" in shown || hasUsedSharedToken(presented);
+  const added = isFromSharedToken ? { ...certificate, isFromSharedToken } : certificate;
+  state.joinedAgents.set(agentId, [added, ...presented]);
   const token = "token" in shown ? state.joinTokens.get(shown.token) : undefined;
   if (token?.agents !== undefined) countTokenUse(context, token, token.agents);
   return ACCEPTED;
@@ -58,10 +66,30 @@ export function refusalToCertify(
     const isTooSoon = existing.some(({ endsAtMs }) => certificate.endsAtMs < endsAtMs + RENEWAL_GAP_MS);
     return isTooSoon ? `Agent "${agentId}" has already renewed its certificate in the last 24 hours` : null;
   }
+  if ("isSharedToken" in shown) return sharedTokenRefusal(state, agentId, existing.length > 0);
   return (
     agentTokenRefusal(state.joinTokens.get(shown.token), agentId, atMs) ??
     nameRefusal(state, agentId, existing.length > 0)
   );
+}
+
+/** The shared token may take a free name, or that of a disconnected agent which joined with it. */
+function sharedTokenRefusal(
+  { agents, joinedAgents }: Pick<StateView, "agents" | "joinedAgents">,
+  agentId: string,
+  hasJoined: boolean,
+): string | null {
+  const existing = agents.get(agentId);
+  if (existing === undefined && !hasJoined) return null;
+  if (!hasUsedSharedToken(joinedAgents.get(agentId) ?? []))
+    return `Agent "${agentId}" already exists, and did not join with the shared token: set another agent.id, or remove the old agent with duckctl agents remove ${agentId}`;
+  return existing?.state === "connected"
+    ? `Agent "${agentId}" is still connected on ${existing.host}: wait until it disconnects, or set another agent.id`
+    : null;
+}
+
+function hasUsedSharedToken(certificates: readonly AgentCertificate[]): boolean {
+  return certificates.some(({ isFromSharedToken }) => isFromSharedToken === true);
 }
 
 function hasFingerprint(certificates: readonly AgentCertificate[], wanted: string): boolean {

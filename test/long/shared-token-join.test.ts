@@ -1,0 +1,158 @@
+/** Agents with `join_token_file` join, and join again, without an operator. */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { replaceFile } from "../../common/tls/files.js";
+import { createAuthority, createSelfSigned } from "../../common/tls/issue.js";
+import { atEnd } from "../support/at-end.js";
+import { lastDuckctlOutput, succeed } from "../support/duckctl.js";
+import { freePort } from "../support/free-port.js";
+import type { RunningProgram } from "../support/program.js";
+import { startRedis } from "../support/redis-server.js";
+import { DAY_MS } from "../support/tls.js";
+import { COORDINATOR_SECRETS, tokenInstallation } from "../support/token-installation.js";
+import { until } from "../support/until.js";
+
+const redisCli = ({ port }: { readonly port: number }, ...words: readonly string[]): string =>
+  execFileSync("redis-cli", ["-p", String(port), ...words], { encoding: "utf8" }).trim();
+
+/** Waits for a matching line among those that are logged from now on. */
+function nextLine(program: RunningProgram, pattern: RegExp): Promise<unknown> {
+  const earlier = new Set(program.events);
+  return program.event((line) => !earlier.has(line) && pattern.test(JSON.stringify(line)));
+}
+
+test("agents join with the shared token", async (t) => {
+  const grpc = `127.0.0.1:${await freePort()}`;
+  const site = await tokenInstallation(t, grpc);
+  const path = (name: string): string => join(site.folder, name);
+  const { cert, key } = await createAuthority({ cluster: "prod", wallMs: Date.now() });
+  site.updateSecret({ "ca.crt": cert, "ca.key": key });
+  const config = { "repl-diskless-sync-delay": "0" };
+  const first = await startRedis({ config });
+  atEnd(t, () => first.stop());
+  const second = await startRedis({ config: { ...config, replicaof: `127.0.0.1 ${first.port}` } });
+  atEnd(t, () => second.stop());
+  assert.equal(redisCli(first, "set", "kept", "yes"), "OK");
+  const sentinel = { port: await freePort() };
+  const coordinatorConfig = {
+    clusters: {
+      cache: {
+        type: "redis",
+        failover: "auto",
+        agents: ["a*"],
+        health_checks: [{ type: "info", require_role: "primary", every: "1s" }],
+      },
+    },
+    coordinator: { ...COORDINATOR_SECRETS, id: "c1", data_dir: "data", listen: grpc, http: false },
+    transports: [{ type: "raft", address: `127.0.0.1:${await freePort()}` }],
+  };
+  const startAgent = (id: string, more: object = {}) =>
+    site.run("duck-agent", {
+      agent: {
+        id,
+        state_dir: id,
+        coordinators: [grpc],
+        tls: { ca: "trust/ca.crt" },
+        join_token_file: "trust/agent-token",
+        dns: false,
+        http: false,
+        ...more,
+      },
+    });
+  const startSecond = () => startAgent("a2", { nodes: [{ cluster: "cache", addr: second.addr }] });
+  const a1 = startAgent("a1", { nodes: [{ cluster: "cache", addr: first.addr }], sentinel: sentinel.port });
+  let a2 = startSecond();
+  const bothConnect = () => Promise.all([a1, a2].map((agent) => nextLine(agent, /stream\.connected/)));
+  const switchOverTo = async (server: typeof first): Promise<void> => {
+    await until(
+      async () => (await site.duckctl("nodes", "promote", "cache", server.addr)).code === 0,
+      lastDuckctlOutput,
+    );
+    await until(() => redisCli(server, "set", "new", "1") === "OK", "the new primary accepts writes");
+    await until(
+      () => redisCli(sentinel, "sentinel", "get-master-addr-by-name", "cache").endsWith(`\n${server.port}`),
+      "the agent names the new primary",
+    );
+    for (const each of [first, second])
+      await until(() => redisCli(each, "get", "kept") === "yes", "the data is kept");
+  };
+
+  await nextLine(a1, /agent\.started/);
+  assert.equal(redisCli(sentinel, "ping"), "PONG");
+  let coordinator = site.run("duck-coordinator", coordinatorConfig);
+  await bothConnect();
+  assert.match(await succeed(site, "audit", "list"), /join as agent a1 with the shared token/);
+
+  await t.test("not with another CA, a wrong token, or the name of a connected agent", async () => {
+    writeFileSync(path("other-ca"), (await createAuthority({ cluster: "prod", wallMs: Date.now() })).cert);
+    writeFileSync(path("other-token"), site.secret("admin-token"));
+    const twin = startAgent("a1", {
+      state_dir: "twin",
+      tls: { ca: "other-ca" },
+      join_token_file: "other-token",
+    });
+    await nextLine(twin, /agent\.join_failed/);
+    assert.doesNotMatch(await succeed(site, "audit", "list"), /join as an agent/);
+
+    writeFileSync(path("other-ca"), cert);
+    twin.signal("SIGHUP");
+    await nextLine(twin, /is not in coordinator\.agent_token_file/);
+    writeFileSync(path("other-token"), `${"x".repeat(48)}\n${site.secret("agent-token")}\n`);
+    await nextLine(twin, /is still connected/);
+    await twin.kill();
+  });
+
+  await t.test("again after a lost volume", async () => {
+    await succeed(site, "snapshot", "save", path("backup"));
+    await a2.kill();
+    rmSync(path("a2"), { recursive: true });
+    await nextLine((a2 = startSecond()), /stream\.connected/);
+  });
+
+  await t.test("again after a restore that lacks the current certificate", async () => {
+    await coordinator.kill();
+    const restore = site.run("duck-coordinator", coordinatorConfig, "snapshot", "restore", path("backup"));
+    assert.equal(await restore.ended, 0, restore.text());
+    coordinator = site.run("duck-coordinator", coordinatorConfig);
+    await bothConnect();
+    await switchOverTo(second);
+  });
+
+  await t.test("again after the coordinators lost their data, whose terms were higher", async () => {
+    await coordinator.kill();
+    rmSync(path("data"), { recursive: true });
+    coordinator = site.run("duck-coordinator", coordinatorConfig);
+    await bothConnect();
+    await until(() => redisCli(second, "set", "new", "2") === "OK", "the primary accepts writes");
+    await switchOverTo(first);
+  });
+
+  await t.test(
+    "with an expired, group-writable certificate, and with a new key after a removal",
+    async () => {
+      const file = path("a3/tls/agent.pem");
+      const expired = await createSelfSigned(
+        { role: "agent", name: "a3", cluster: "prod" },
+        { wallMs: Date.now() - 100 * DAY_MS },
+      );
+      await replaceFile(file, `${expired.cert}${expired.key}`, 0o600);
+      execFileSync("chmod", ["-R", "g+rw", path("a3")]);
+      const a3 = startAgent("a3");
+      await nextLine(a3, /stream\.connected/);
+      const revoked = readFileSync(file, "utf8");
+
+      await Promise.all([nextLine(a3, /agent\.joined/), succeed(site, "agents", "remove", "a3", "--force")]);
+
+      assert.notEqual(readFileSync(file, "utf8"), revoked);
+    },
+  );
+
+  const stored = execFileSync("find", [path("data"), path("a1"), "-type", "f", "-exec", "cat", "{}", "+"], {
+    maxBuffer: Infinity,
+  });
+  for (const token of ["agent-token", "admin-token"].map(site.secret))
+    assert.ok(!stored.includes(token) && !site.logs().includes(token));
+});
