@@ -96,7 +96,8 @@ export class Delivery {
         for (const balancer of this.#balancers.values()) balancer.onElected();
       }),
     );
-    this.#track(this.#run());
+    // Not tracked, because without a leader it would delay a stop.
+    void this.#catchUp().then(() => this.#track(this.#run()));
     this.#track(this.#watchHealth());
   }
 
@@ -121,19 +122,25 @@ export class Delivery {
     await this.#recorder.close();
   }
 
-  async #run(): Promise<void> {
+  /** Resolves when the state is current, or after a stop. Never rejects. */
+  async #catchUp(): Promise<void> {
     const { replica, clock, logger } = this.#options;
     const { signal } = this.#stopping;
     for (;;) {
       try {
         await replica.readBarrier();
-        break;
+        return;
       } catch (thrown) {
         if (signal.aborted) return;
         logger.debug("delivery.waiting_for_log", { error: messageOf(thrown) });
         await clock.sleep(READY_POLL_MS, signal);
       }
     }
+  }
+
+  async #run(): Promise<void> {
+    const { clock } = this.#options;
+    const { signal } = this.#stopping;
     if (signal.aborted) return;
     this.#caughtUpMs = clock.monotonicMs();
     this.#updateAll();

@@ -335,6 +335,7 @@ function controlContext(
       return { httpAddress: identity.httpAddress, isHttps: http !== null && !isLoopbackHost(http.host) };
     },
     tier: watch,
+    memberReadiness: opened.memberReadiness,
     tierControl: tierControl({ id, replica, log, tls, clock, agentAddress: () => identity.agentAddress }),
   };
 }

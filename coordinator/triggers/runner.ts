@@ -222,6 +222,8 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
   const cleanUp = async (): Promise<void> => {
     // Without the barrier, the state may be older than the files.
     await replica.readBarrier();
+    // A stop does not wait for the barrier, which needs a leader.
+    if (stopping.signal.aborted) return;
     keeper.keepOnly([...openRuns(replica.state.runs)].filter((run) => run.outcome === "started"));
   };
 
@@ -247,7 +249,6 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
       await Promise.all([...executing.values()].map(({ settled }) => settled));
       cancelKill();
       cancelStopCommitting();
-      await cleanedUp;
       await keeper.close();
     },
   };

@@ -101,6 +101,8 @@ test("coordinators rejoin under their IDs without an operator", { skip: USES_ETC
 
     await assertComplete();
     assert.ok((await rejoinIndexOf(first)) > before);
+    // Its stop did not wait for a leader.
+    assert.doesNotMatch(JSON.stringify(first.program().events), /no leader was confirmed/);
     const aside = readdirSync(dataOf(first)).find((file) => file.startsWith("replaced-")) ?? "none";
     assert.ok(existsSync(join(dataOf(first), aside, "tier.json")));
     assert.ok(readdirSync(join(dataOf(first), aside)).length > 1);
