@@ -8,7 +8,7 @@ import { parseArgs } from "node:util";
 import { CACHE, programEnvironment } from "../../scripts/programs/find.mjs";
 import { buildImages } from "./images.js";
 import { CHECKOUT, LAB_SCRIPT } from "./lab.js";
-import { TOOLS, installTools } from "./tools.js";
+import { TOOLS, downloadBaseSystem, installTools } from "./tools.js";
 
 const USAGE = `Usage: npm run drills -- [kubernetes|compose] [NAME...] [--keep] [--list]
   --keep  Leave the lab running. The next run reuses it, with new images
@@ -42,6 +42,7 @@ async function main(): Promise<void> {
   Object.assign(process.env, programEnvironment(process.env), { DUCK_LAB_TOOLS: TOOLS });
   if (spawnSync(LAB_SCRIPT, ["kubernetes", "check"], { stdio: "inherit" }).status !== 0) process.exit(2);
   await installTools();
+  if (suites.some(({ engine }) => engine === "compose")) await downloadBaseSystem();
   console.error("Building the images ...");
   mkdirSync(IMAGES, { recursive: true });
   await buildImages(IMAGES);

@@ -2,6 +2,7 @@
 import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 
+import { downloadForPackageTests } from "../../scripts/package-test-downloads.mjs";
 import { APT_OPTIONS } from "../../scripts/programs/debian-system.mjs";
 import { CACHE, findCommand, findProgram } from "../../scripts/programs/find.mjs";
 import { installPrograms } from "../../scripts/programs/install.mjs";
@@ -39,6 +40,12 @@ const CONDA_PACKAGES = [
 ];
 /** These take precedence over the machine's own. The libraries' commands in the conda environment do not. */
 const CONDA_COMMANDS = /^(kube.*|helm|coredns|docker-compose|podman)$/;
+
+/** For the stand-ins on which the Compose drill builds the Containerfile. */
+export async function downloadBaseSystem(): Promise<void> {
+  await installPrograms(["mmdebstrap"]);
+  downloadForPackageTests();
+}
 
 export async function installTools(): Promise<void> {
   await installPrograms(TEST_PROGRAMS);

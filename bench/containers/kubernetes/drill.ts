@@ -25,7 +25,7 @@ type InstallDrill = Named & { readonly goal: null; run(): Promise<void> };
 export type Drill = MeasuredDrill | InstallDrill;
 
 export type Result = {
-  readonly drill: Drill;
+  readonly drill: Pick<Drill, "name" | "title" | "goal">;
   readonly figures: Figures | null;
   readonly failures: readonly string[];
 };

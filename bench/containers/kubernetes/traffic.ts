@@ -19,15 +19,20 @@ export type Figures = {
   readonly timeline: readonly string[];
 };
 
+/** A Helm release or a Compose project. */
+type Deployment = Pick<Release, "target"> & {
+  pods(kind: "redis"): Promise<readonly { readonly ip: string }[]>;
+};
+
 export class Traffic {
-  readonly #release: Release;
+  readonly #release: Deployment;
   readonly #client: Writer;
   /** By IP address, because a pod may keep running after Kubernetes has forgotten it. */
   readonly #probes = new Map<string, Writer>();
   readonly #discovery: Promise<void>;
   #isStopped = false;
 
-  constructor(release: Release) {
+  constructor(release: Deployment) {
     this.#release = release;
     this.#client = startWriter(release.target());
     this.#discovery = this.#discoverPods();
