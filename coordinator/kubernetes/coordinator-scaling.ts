@@ -20,9 +20,8 @@ type Options = {
 
 /** Shorter than the 10 s after which a coordinator is reported as lost. */
 const GONE_AFTER_MS = 3_000;
-const STOP_READ_TIMEOUT_MS = 2_000;
 /** Fits into a pod's default grace period of 30 s. */
-const STOP_DELAY_MAX_MS = 15_000;
+const STOP_DELAY_MAX_MS = 20_000;
 
 export function coordinatorScaling(
   { id, statefulSet, log }: Options,
@@ -80,11 +79,11 @@ export async function awaitScaleDown(
   { id, statefulSet, log }: Options,
   { api, clock }: Pick<TaskContext, "api" | "clock">,
 ): Promise<void> {
-  const scale = await api
-    .get(SCALE_RESOURCE, statefulSet, AbortSignal.timeout(STOP_READ_TIMEOUT_MS))
-    .catch(() => null);
-  if (scale === null) return;
   const untilMs = clock.monotonicMs() + STOP_DELAY_MAX_MS;
+  const signal = AbortSignal.timeout(STOP_DELAY_MAX_MS);
+  const read = () => api.get(SCALE_RESOURCE, statefulSet, signal).catch(() => null);
+  const scale = (await read()) ?? (await read());
+  if (scale === null) return;
   while (clock.monotonicMs() < untilMs) {
     const { surplus, losesQuorum } = split(log.status().members, scale);
     if (!losesQuorum || !surplus.some((member) => member.id === id)) return;

@@ -6,7 +6,7 @@ import type { TaskContext } from "./object-task.js";
 import type { TaskLoop } from "./task-loop.js";
 
 /** A conflict or a closed connection is retried in less time than this. */
-const REPORT_AFTER_MS = { error: 1_000, warning: 4_000 };
+const REPORT_AFTER_MS = { misrouted: 1_000, failed: 4_000, slow: 15_000 };
 /** Error texts may differ with every attempt, and must not fill the log. */
 const REWORD_EVERY_MS = 30_000;
 
@@ -30,9 +30,10 @@ export function problemReporter(
       const { object, cluster } = task;
       const stored = [...unclaimed].find((each) => each.object === object && each.cluster === cluster);
       if (stored !== undefined) unclaimed.delete(stored);
-      const { forMs, message, hint } = delay;
+      const { forMs, hasFailed, message, hint } = delay;
       const impact = task.impact(stored);
-      if (forMs < REPORT_AFTER_MS[impact.selected === undefined ? "warning" : impact.severity]) continue;
+      const isMisrouted = impact.severity === "error" && impact.selected !== undefined;
+      if (forMs < REPORT_AFTER_MS[isMisrouted ? "misrouted" : hasFailed ? "failed" : "slow"]) continue;
       const sinceMs = stored?.sinceMs ?? Math.round(clock.wallMs() - forMs);
       const condition = {
         kind: "kubernetes",

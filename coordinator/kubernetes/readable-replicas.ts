@@ -8,8 +8,6 @@ export type ReadableReplica = { readonly addr: string; readonly ip: string; read
 /** Time for a replica to connect to a new primary. Sentinel clients get the same tolerance. */
 const UNLINKED_MAX_MS = 2_000;
 const SILENT_MAX_MS = 3_000;
-/** A server that still runs this long after its stop was announced is not stopping. */
-const STOPPING_MAX_MS = 30_000;
 
 /** A replica enters when it is in sync. It stays until there is evidence against it, so reads survive a failover. */
 export function readableReplicas(
@@ -21,7 +19,7 @@ export function readableReplicas(
   return view.servers
     .flatMap((server) => {
       const { addr, status, ip } = server;
-      if (addr === primaryAddr || isLeaving(view, server)) return [];
+      if (addr === primaryAddr || isLeaving(server)) return [];
       if (inSync.includes(addr) && status !== null && ip !== undefined)
         return [{ addr, ip, runId: status.runId }];
       const known = before.find((each) => each.addr === addr);
@@ -37,12 +35,8 @@ export function readableReplicas(
     .sort((left, right) => (left.addr < right.addr ? -1 : 1));
 }
 
-function isLeaving({ nowMs }: ClusterView, { isOutOfService, status, attempts }: ServerView): boolean {
-  return (
-    isOutOfService ||
-    status?.isShuttingDown === true ||
-    nowMs - (attempts.stopAnnouncedMs ?? -Infinity) < STOPPING_MAX_MS
-  );
+function isLeaving({ isOutOfService, status, agent }: ServerView): boolean {
+  return isOutOfService || status?.isShuttingDown === true || agent?.isStopping === true;
 }
 
 /** The leader has no response from the server, perhaps because it was only just elected. */

@@ -27,10 +27,16 @@ export class TaskLoop {
   }
 
   /** For how long and why the task has not succeeded. Null if it is up to date. */
-  get delay(): { readonly forMs: number; readonly message: string; readonly hint: string } | null {
+  get delay(): {
+    readonly forMs: number;
+    readonly hasFailed: boolean;
+    readonly message: string;
+    readonly hint: string;
+  } | null {
     if (this.#pendingSinceMs === null) return null;
     return {
       forMs: this.#context.clock.monotonicMs() - this.#pendingSinceMs,
+      hasFailed: this.#error !== null,
       message: this.#error?.message ?? "The Kubernetes API server has not responded yet",
       hint: this.#error?.hint ?? API_SERVER_HINT,
     };

@@ -163,6 +163,22 @@ groups:
           summary: "Trigger {{ $labels.trigger }} of cluster {{ $labels.cluster }} has failed"
           description: "Run `duckctl triggers runs {{ $labels.cluster }}` to see the error."
           runbook: docs/troubleshooting.md#clusterducktriggerfails
+      - alert: ClusterduckKubernetesPrimaryMisrouted
+        expr: max by (job, namespace, installation) (clusterduck_kubernetes_problems{level="error"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "A Kubernetes Service may not route to the Redis primary"
+          description: "Run `duckctl status` to see the cause."
+          runbook: docs/troubleshooting.md#clusterduckkubernetesprimarymisrouted
+      - alert: ClusterduckKubernetesUpdatesFail
+        expr: max by (job, namespace, installation) (clusterduck_kubernetes_problems{level="warning"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The leader cannot read or update a Kubernetes object"
+          description: "Run `duckctl status` to see the cause."
+          runbook: docs/troubleshooting.md#clusterduckkubernetesupdatesfail
       - alert: ClusterduckConfigurationRefused
         expr: min by (job, namespace, installation, instance) (clusterduck_config_last_reload_successful) == 0
         labels: { severity: warning }

@@ -32,6 +32,30 @@ tests:
       - { eval_time: 10m, alertname: ClusterduckNoSpareCoordinator }
       - { eval_time: 2m, alertname: ClusterduckProxyBehind }
       - { eval_time: 10m, alertname: ClusterduckAgentSilent }
+  - name: the Kubernetes API server is unavailable
+    interval: 15s
+    input_series:
+      - { series: 'clusterduck_kubernetes_problems{level="error", instance="c1"}', values: 0x24 1x36 }
+      - { series: 'clusterduck_kubernetes_problems{level="warning", instance="c1"}', values: 3x60 }
+    alert_rule_test:
+      - { eval_time: 4m, alertname: ClusterduckKubernetesPrimaryMisrouted }
+      - eval_time: 10m
+        alertname: ClusterduckKubernetesPrimaryMisrouted
+        exp_alerts:
+          - exp_labels: { severity: critical }
+            exp_annotations:
+              summary: "A Kubernetes Service may not route to the Redis primary"
+              description: "Run `duckctl status` to see the cause."
+              runbook: docs/troubleshooting.md#clusterduckkubernetesprimarymisrouted
+      - { eval_time: 4m, alertname: ClusterduckKubernetesUpdatesFail }
+      - eval_time: 10m
+        alertname: ClusterduckKubernetesUpdatesFail
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations:
+              summary: "The leader cannot read or update a Kubernetes object"
+              description: "Run `duckctl status` to see the cause."
+              runbook: docs/troubleshooting.md#clusterduckkubernetesupdatesfail
   - name: a cluster has lost its nodes
     interval: 15s
     input_series:

@@ -20,11 +20,12 @@ rules:
     resources: [services]
     resourceNames: [{{ $name }}-replicas]
     verbs: [get]
-  # `create` with resourceNames allows only a server-side apply of that name.
+  # `create` with resourceNames allows only a server-side apply of that name. Some clusters, such as OpenShift,
+  # require `delete` for setting the owner.
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     resourceNames: [{{ $name }}-replicas]
-    verbs: [get, create, patch]
+    verbs: [get, create, patch, delete]
   {{- end }}
   - apiGroups: [apps]
     resources: [statefulsets/scale]

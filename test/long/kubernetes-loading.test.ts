@@ -1,0 +1,34 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+
+import { atEnd, temporaryFolder } from "../support/at-end.js";
+import { freePort } from "../support/free-port.js";
+import { runProgram } from "../support/program.js";
+
+/** Runs the bundle with a log line in the initialization of coordinator/kubernetes/objects.ts, which every task imports. */
+const TRACE = `const fs = require("node:fs"), read = fs.readFileSync;
+fs.readFileSync = (path, ...more) => !String(path).endsWith("bundles/duck-coordinator.js") ? read(path, ...more)
+  : Buffer.from(read(path, "latin1").replaceAll("\\\\\\n", "").replace('"clusterduck/moved-at"', '(console.error("kubernetes loaded"), $&)'));`;
+
+test("the coordinator loads the Kubernetes code only when it is configured", async (t) => {
+  const isLoadedWith = async (keys: string): Promise<boolean> => {
+    const folder = await temporaryFolder(t);
+    const [file, trace] = [join(folder, "clusterduck.yaml"), join(folder, "trace.cjs")];
+    writeFileSync(
+      file,
+      `coordinator: {id: c1, data_dir: data, listen: ${await freePort()}, http: off, ${keys}}`,
+    );
+    writeFileSync(trace, TRACE);
+    const program = runProgram("duck-coordinator", ["-c", file], {
+      ...process.env,
+      NODE_OPTIONS: `--require "${trace}"`,
+    });
+    atEnd(t, () => program.kill());
+    await program.event(({ event }) => event === "coordinator.started");
+    return program.text().includes("kubernetes loaded");
+  };
+
+  assert.deepEqual([await isLoadedWith(""), await isLoadedWith("kubernetes: {}")], [false, true]);
+});
