@@ -1,6 +1,9 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { createGrpcClient } from "../../../common/grpc/client.js";
+import { createSelfSigned } from "../../../common/tls/issue.js";
+import { AgentJoinService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { until } from "../until.js";
 import type { Recorder } from "./recorder.js";
 import {
@@ -9,6 +12,7 @@ import {
   QUERIES,
   RECORDED_PORTS,
   RESTART_LEVEL,
+  SHARED_TOKEN_LEVEL,
   clustersYaml,
   connectionFlags,
   hostYaml,
@@ -20,6 +24,7 @@ import type { Shown } from "./scenario.js";
 
 /** Longer than the delay before an incident is reported. */
 const QUIET_MS = 12_000;
+const SHARED_TOKEN = "made-up-".repeat(6);
 
 /**
  * Operates a coordinator and an agent as a user would, and keeps what they stored.
@@ -36,6 +41,7 @@ export async function recordTier(recorder: Recorder, level: number, etcd: string
   const services = await Promise.all(LIVE_NODES.map((name) => serveNode(folder, name)));
   const dead = await serveNode(folder, "dead");
   await recorder.run("duckctl", ..."tls init --dir tls --cluster prod --name c1 --host 127.0.0.1".split(" "));
+  if (level >= SHARED_TOKEN_LEVEL) recorder.write("tls/agent-token", SHARED_TOKEN);
   recorder.write("clusters.yaml", clustersYaml(level, "roundrobin"));
   recorder.write("applied.yaml", clustersYaml(level, "leastconn"));
   recorder.write(
@@ -57,6 +63,7 @@ export async function recordTier(recorder: Recorder, level: number, etcd: string
   if ((QUERIES["access list"] ?? 0) <= level)
     await duckctl("access create deploy --role operator --cluster web");
   await until(async () => (await count("healthy")) === LIVE_NODES.length + 1, "all nodes are healthy");
+  if (level >= SHARED_TOKEN_LEVEL) await joinWithSharedToken(folder);
   if (level >= RESTART_LEVEL)
     await duckctl("clusters restart web --command deploy --drain-timeout 0s --reason v2");
   dead.close().closeAllConnections();
@@ -82,4 +89,17 @@ export async function recordTier(recorder: Recorder, level: number, etcd: string
   recorder.keep("data", "data-stopped");
   for (const path of ["agent", "tls", "backup.snap", "clusters.yaml", "applied.yaml"]) recorder.keep(path);
   return { atMs: Date.now(), answers, servers, agent: { clusterId, nodes } };
+}
+
+/** Registers a certificate without starting an agent, which would be reported as lost when the fixture is opened. */
+async function joinWithSharedToken(folder: string): Promise<void> {
+  const { cert } = await createSelfSigned(
+    { role: "agent", name: "pod", cluster: "prod" },
+    { wallMs: Date.now() },
+  );
+  const authority = readFileSync(join(folder, "tls/ca.crt"), "utf8");
+  const client = createGrpcClient(AgentJoinService, `127.0.0.1:${RECORDED_PORTS.grpc}`, { authority });
+  await client.call
+    .joinAgent({ agentId: "pod", certificate: cert, sharedTokens: [SHARED_TOKEN] })
+    .finally(() => client.close());
 }

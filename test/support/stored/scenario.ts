@@ -134,6 +134,9 @@ export const RECORDED_PORTS: Ports = { grpc: 7400, raft: 9910 };
 /** The first level whose agent reads its node from `targets.json`. A fixture has only the agent's saved list. */
 export const SOURCE_LEVEL = 18;
 
+/** The first level with a certificate that was registered with the shared token. */
+export const SHARED_TOKEN_LEVEL = 21;
+
 /** The sections of the configuration that belong to one host. @param etcd An endpoint, or null for the built-in log. */
 export function hostYaml(level: number, { grpc, raft }: Ports, etcd: string | null): string {
   const nodes =
@@ -142,8 +145,9 @@ export function hostYaml(level: number, { grpc, raft }: Ports, etcd: string | nu
       : `nodes: [{ cluster: app, addr: "${nodeAddr("declared")}", rack: r1 }]`;
   const tls = (role: string): string =>
     `{ ca: tls/ca.crt, cert: tls/${role}-c1.crt, key: tls/${role}-c1.key }`;
+  const token = level >= SHARED_TOKEN_LEVEL ? ", agent_token_file: tls/agent-token" : "";
   const store = etcd === null ? "" : `, store: { etcd: { endpoints: ["${etcd}"] } }`;
-  return `coordinator: { id: c1, data_dir: data, listen: ${grpc}, http: off, tls: ${tls("member")}${store} }
+  return `coordinator: { id: c1, data_dir: data, listen: ${grpc}, http: off, tls: ${tls("member")}${token}${store} }
 transports: [{ type: raft, address: "127.0.0.1:${raft}" }]
 agent:
   id: c1
