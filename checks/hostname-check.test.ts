@@ -55,6 +55,21 @@ test("the check reports the address that responds, and sends the host name in th
   assert.deepEqual(hosts, [`web.test:${port}`]);
 });
 
+test("a Redis server that responds but fails the check reports its address too", async () => {
+  const address = { kind: "tcp", host: "redis.test", port: 1 } as const;
+  const failure = { outcome: "failed", reason: "staleReplica", latencyMs: 1, facts: { run_id: "r" } };
+  const dns = new DnsCache(new VirtualClock(), async () => records("127.0.0.12"));
+  const create = () => ({ run: async () => failure, close: () => undefined });
+  const check = new HostnameCheck(
+    checkContext({ type: "info", address, options: {} }),
+    address.host,
+    create,
+    dns,
+  );
+
+  assert.deepEqual((await runOnce(check)).facts, { run_id: "r", ip: "127.0.0.12" });
+});
+
 test("the check finds a service that restarts at another address", async (t) => {
   const clock = new VirtualClock();
   const { port } = await listen(t, "127.0.0.12");

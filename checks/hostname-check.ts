@@ -44,7 +44,10 @@ export class HostnameCheck implements HealthCheck {
         this.#preferredIp = ip;
         return { ...observation, facts: { ...observation.facts, ip } };
       }
-      firstFailure ??= observation;
+      // An empty Redis replica fails its check until the leader has reached it at this address.
+      const { facts } = observation;
+      firstFailure ??=
+        facts?.["run_id"] === undefined ? observation : { ...observation, facts: { ...facts, ip } };
       if (signal.aborted) break;
     }
     this.#dns.refresh(this.#hostname);

@@ -73,11 +73,16 @@ export function verifyProcess(
   });
 }
 
+/** The IP address at which the node's agent has reached its server, even if that server fails the check. */
+export function agentReportedIp(evidence: readonly Evidence[]): string | undefined {
+  const ip = agentReportOf(evidence)?.history.facts["ip"];
+  return ip === undefined || isLoopbackHost(ip) ? undefined : ip;
+}
+
 /** Discounts remote observers that have not found the server at its agent's IP address, because DNS may be outdated. */
 export function withoutStaleLookups(evidence: readonly Evidence[]): readonly Evidence[] {
-  const local = agentReportOf(evidence);
-  const ip = local !== undefined && isResponding(local) ? local.history.facts["ip"] : undefined;
-  if (ip === undefined || isLoopbackHost(ip)) return evidence;
+  const ip = agentReportedIp(evidence.filter(isResponding));
+  if (ip === undefined) return evidence;
   return evidence.filter(
     ({
       role,

@@ -9,6 +9,7 @@ import { clusterConfig } from "../state/state.js";
 import type { NodeStateChange } from "./decision-queue.js";
 import { chooseNodeIp, roleOf } from "./evidence.js";
 import type { EvaluatedNode } from "./node-evaluator.js";
+import { agentReportedIp } from "./process-identity.js";
 import { symptomOf } from "./symptom.js";
 import { SILENCE_MS } from "./tally.js";
 import type { Tally } from "./tally.js";
@@ -43,9 +44,10 @@ export function desiredChange(
     reported.role === "primary" && record.role === null && isForeignNode(state, record);
   const { role, standby } = isAnotherPrimary ? ANOTHER_PRIMARY : reported;
   const updatesIp = (to === "healthy" || to === "degraded") && allows(state, "resolvedIps");
-  const ip = updatesIp ? chooseNodeIp(evidence, record.ip) : record.ip;
-  const runId = to === "unknown" ? record.runId : reportedRunId;
   const cluster = clusterConfig(state, record.cluster);
+  const agentIp = cluster?.failoverPolicy?.connectBy === "ip" ? agentReportedIp(evidence) : undefined;
+  const ip = agentIp ?? (updatesIp ? chooseNodeIp(evidence, record.ip) : record.ip);
+  const runId = to === "unknown" ? record.runId : reportedRunId;
   const hasSymptoms = cluster?.failover === "auto" && allows(state, "verifiedRouting");
   const symptom = hasSymptoms ? symptomOf(record, { to, runId }, evidence) : undefined;
   // Nothing would update this role. A decision that was in flight while its check was removed may have committed it.

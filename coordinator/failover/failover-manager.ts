@@ -139,11 +139,6 @@ export class FailoverManager {
     return summarizeReplication(view, currentPrimary(this.#options.replica.state, cluster)?.node.addr);
   }
 
-  /** Whether the node's agent has announced that its server is about to stop. Every coordinator knows this. */
-  isStopping(node: NodeRef): boolean {
-    return this.#leases.agentOf(node)?.isStopping === true;
-  }
-
   /** The leader's latest observations of a cluster. */
   async viewOf(cluster: string): Promise<ClusterView> {
     return this.#reconcilerOf(cluster).recentView();

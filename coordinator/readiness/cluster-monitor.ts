@@ -2,6 +2,7 @@ import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { failoverPolicyOf } from "../state/failover/primary.js";
+import { ipRoutesOf } from "../state/failover/routes.js";
 import { clusterConfig, clusterNodes } from "../state/state.js";
 import { buildChecklist } from "./checklist.js";
 import type { Checklist, ChecklistSources } from "./checklist.js";
@@ -114,7 +115,8 @@ export class ClusterMonitor {
     const cluster = clusterConfig(replica.state, this.#cluster);
     if (cluster === undefined)
       throw new ClusterduckError("NOT_FOUND", `Cluster "${this.#cluster}" was removed`);
-    const addrs = clusterNodes(replica.state, cluster.name).map(({ addr }) => addr);
+    const nodes = clusterNodes(replica.state, cluster.name);
+    const addrs = nodes.map(({ addr }) => addr);
     const startMs = clock.monotonicMs();
     const members = JSON.stringify(this.#options.coordinators.members(), ["id", "state"]);
     if (members !== this.#members) this.#inspectAtMs = 0;
@@ -123,11 +125,15 @@ export class ClusterMonitor {
     if (inspection === undefined || isForced || startMs >= this.#inspectAtMs || !covers(inspection, addrs)) {
       const retriesDenied = isForced || startMs >= this.#retryDeniedAtMs || this.#hasServerProblem();
       if (retriesDenied) this.#retryDeniedAtMs = startMs + RETRY_DENIED_MS;
+      const routes = ipRoutesOf(failoverPolicyOf(replica.state, cluster.name), nodes);
+      const runIds = new Map(
+        nodes.filter(({ addr }) => addr in routes).map(({ addr, runId }) => [addr, runId]),
+      );
       this.#inspectAtMs = startMs + INSPECT_MS.healthy;
       const isReadOnly = cluster.failover === "observe";
       const earlier = retriesDenied ? undefined : inspection;
       [inspection, this.#coordinatorItems] = await Promise.all([
-        inspectServers(addrs, { checks: cluster.checks, clock, signal, earlier, isReadOnly }),
+        inspectServers(addrs, { checks: cluster.checks, routes, runIds, clock, signal, earlier, isReadOnly }),
         checkCoordinators(cluster.name, failoverPolicyOf(replica.state, cluster.name), this.#options),
       ]);
       this.#inspection = inspection;

@@ -9,6 +9,8 @@ import { endpointLoader } from "../../redis/endpoint.js";
 import { parseInfo } from "../../redis/info-text.js";
 import { ConnectionError } from "../../redis/resp/connection-error.js";
 import { ReplyError } from "../../redis/resp/reply-reader.js";
+import { failoverPolicyOf } from "../state/failover/primary.js";
+import { ipRoutesOf } from "../state/failover/routes.js";
 import type { StateView } from "../state/model.js";
 import { clusterConfig, clusterNodes } from "../state/state.js";
 import { isLoginRejection, withConnection } from "./inspect.js";
@@ -45,15 +47,17 @@ export async function probeFromThisHost(
     throw new ClusterduckError("NOT_FOUND", `Redis cluster "${cluster}" not found`);
   // Every connection listens to it.
   setMaxListeners(0, signal);
-  const servers = clusterNodes(state, cluster).map(({ addr }) =>
-    probeServer(addr, { checks: config.checks, clock, signal }),
+  const nodes = clusterNodes(state, cluster);
+  const routes = ipRoutesOf(failoverPolicyOf(state, cluster), nodes);
+  const servers = nodes.map(({ addr }) =>
+    probeServer(addr, { checks: config.checks, clock, signal, routes }),
   );
   return { servers: await Promise.all(servers), backupError: await backupFolderError(dataDir, cluster) };
 }
 
 async function probeServer(addr: string, options: InspectOptions): Promise<ServerProbe> {
   try {
-    const endpoint = await endpointLoader(options.checks, addr)();
+    const endpoint = await endpointLoader(options.checks, addr, options.routes?.[addr])();
     const info = await withConnection(endpoint, options, (connection) => connection.send("INFO", []));
     return { addr, runId: parseInfo(String(info)).get("run_id") ?? "", failure: "", error: "" };
   } catch (thrown) {

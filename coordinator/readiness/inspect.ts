@@ -64,6 +64,9 @@ export type Inspection = {
 };
 
 export type InspectOptions = {
+  /** With `connect_by: ip`: where to connect, and which process to expect there, by node address. */
+  readonly routes?: Readonly<Record<string, string>>;
+  readonly runIds?: ReadonlyMap<string, string | undefined>;
   readonly checks: readonly CheckConfig[];
   readonly clock: Clock;
   readonly signal: AbortSignal;
@@ -103,10 +106,13 @@ async function inspectServer(
   options: InspectOptions,
 ): Promise<ProbedServer | UninspectedServer> {
   try {
-    const endpoint = await endpointLoader(options.checks, addr)();
+    const endpoint = await endpointLoader(options.checks, addr, options.routes?.[addr])();
     const user = endpoint.username ?? "default";
     const found = await withConnection(endpoint, options, async (connection) => {
       const info = parseInfo(String(await connection.send("INFO", [])));
+      const expected = options.runIds?.get(addr);
+      if (expected !== undefined && expected !== info.get("run_id"))
+        throw new Error("the server at this address is not the one that the node's agent reports");
       const known = options.earlier?.servers.find((server) => server.addr === addr);
       const earlier = known?.info.get("run_id") === info.get("run_id") ? known?.rights : undefined;
       const mayRead = earlier === undefined || Object.keys(known?.settings ?? {}).length > 0;
