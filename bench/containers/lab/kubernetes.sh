@@ -22,11 +22,22 @@ up() {
 }
 
 load() {
-  local n archive
+  local n job jobs=()
   for n in "${NODES[@]}"; do
-    is_running "node$n" || power-on "node$n"
-    await 60 on "node$n" ctr version
-    for archive in "$1"/*.tar; do on "node$n" ctr -n k8s.io images import - <"$archive" >/dev/null; done
+    load_into "node$n" "$1" &
+    jobs+=($!)
+  done
+  for job in "${jobs[@]}"; do wait "$job"; done
+}
+
+load_into() { # NODE FOLDER
+  local archive loaded
+  is_running "$1" || power-on "$1" # An interrupted drill may have left it off.
+  await 60 on "$1" ctr version
+  for archive in "$2"/*.tar; do
+    loaded=$WORK/$1/${archive##*/}.loaded
+    [ "$loaded" -nt "$archive" ] || on "$1" ctr -n k8s.io images import - <"$archive" >/dev/null
+    touch "$loaded"
   done
 }
 
