@@ -14,9 +14,8 @@ clusters:
   {{ $cluster }}:
     type: redis
     failover: auto
-    {{- with .Values.failoverPolicy }}
-    failover_policy: {{ toJson . }}
-    {{- end }}
+    {{- $policy := dict "connect_by" "ip" "bootstrap_expect" .Values.redis.replicaCount "wait_for_primary" "5m" }}
+    failover_policy: {{ mergeOverwrite $policy (.Values.failoverPolicy | default dict) | toJson }}
     agents: ["{{ $name }}-redis-*"]
     health_checks:
       - { type: info, require_role: primary, every: 1s, password_file: /secrets/auth/password }

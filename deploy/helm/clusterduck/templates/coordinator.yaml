@@ -5,7 +5,8 @@ containers:
   - name: coordinator
     command: [tini, --, duck-coordinator]
     {{- $mounts := dict "data" "/var/lib/clusterduck" "trust" "/secrets/trust" }}
-    {{- include "clusterduck.container" (dict "root" . "image" .Values.image "values" .Values.coordinator "mounts" $mounts) | nindent 4 }}
+    {{- $lastValidConfig := dict "name" "DUCK_CONFIG_COPY_DIR" "value" "/var/lib/clusterduck/coordinator" }}
+    {{- include "clusterduck.container" (dict "root" . "image" .Values.image "values" .Values.coordinator "mounts" $mounts "env" (list $lastValidConfig)) | nindent 4 }}
     ports:
       - { name: grpc, containerPort: 7400 }
       - { name: raft, containerPort: 9910 }

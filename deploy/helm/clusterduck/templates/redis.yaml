@@ -8,7 +8,8 @@ initContainers:
     restartPolicy: Always
     command: [duck-agent]
     {{- $mounts := dict "data" "/data" "hooks" "/run/hooks" "trust" "/secrets/trust" }}
-    {{- include "clusterduck.container" (dict "root" . "image" .Values.image "values" .Values.agent "mounts" $mounts) | nindent 4 }}
+    {{- $lastValidConfig := dict "name" "DUCK_CONFIG_COPY_DIR" "value" "/data/agent" }}
+    {{- include "clusterduck.container" (dict "root" . "image" .Values.image "values" .Values.agent "mounts" $mounts "env" (list $lastValidConfig)) | nindent 4 }}
     ports:
       - { name: probes, containerPort: 8602 }
       - { name: sentinel, containerPort: 26379 }
