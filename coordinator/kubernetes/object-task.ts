@@ -38,6 +38,8 @@ export interface ObjectTask {
   readonly cluster: string;
   /** Summarizes the desired state. When it changes, the object is reconciled immediately. */
   desired?(): Promise<string>;
+  /** Such a change also cancels a pending attempt. With frequent changes and a slow API server, none would finish. */
+  readonly isUrgent?: boolean;
   reconcile(signal: AbortSignal): Promise<void>;
   /** What it means for users that `reconcile` does not succeed. */
   impact(reported: KubernetesCondition | undefined): TaskImpact;

@@ -19,6 +19,7 @@ const ANY_POD = "*";
 export class PrimaryService implements ObjectTask {
   readonly object: string;
   readonly cluster: string;
+  readonly isUrgent = true;
   readonly #target: ServiceTarget;
   readonly #context: TaskContext;
   /** See `KubernetesCondition.selected`. */

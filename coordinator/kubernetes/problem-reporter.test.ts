@@ -19,6 +19,7 @@ async function start(t, reconcile, level = SINCE.kubernetesProblems) {
   const task = {
     object: "Service s",
     cluster: "cache",
+    isUrgent: true,
     reconcile,
     impact: () => ({ severity: "warning", consequence: "" }),
   };
@@ -84,4 +85,19 @@ test("a leader without coordinator.kubernetes resolves its predecessor's problem
 
   assert.equal(nextConditionCommand(state, { ...inputs, hasKubernetes: true }), null);
   assert.equal(nextConditionCommand(state, { ...inputs, hasKubernetes: false }).isOver, true);
+});
+
+test("replicas that change faster than the API server responds are still written", async (t) => {
+  const { clock, task, loop } = await start(t, failing(0));
+  let writes = 0;
+  const reconcile = async (signal) => {
+    await clock.sleep(1_000, signal);
+    if (!signal.aborted) writes++;
+  };
+  Object.assign(task, { isUrgent: false, reconcile, desired: async () => String(clock.monotonicMs()) });
+  repeatWithPause(clock, 250, () => loop.check());
+
+  await clock.advance(4_000);
+
+  assert.equal(writes, 3);
 });

@@ -42,7 +42,7 @@ export class TaskLoop {
     };
   }
 
-  /** Starts a new round if the desired state has changed. That also cancels a request that hangs. Never rejects. */
+  /** Starts a new round if the desired state has changed. Never rejects. */
   async check(): Promise<void> {
     if (this.#isChecking || this.task.desired === undefined) return;
     this.#isChecking = true;
@@ -57,9 +57,10 @@ export class TaskLoop {
     const { clock, signal: term } = this.#context;
     while (!term.aborted) {
       this.#round = new AbortController();
-      await withAnySignal([term, this.#round.signal], async (signal) =>
-        clock.sleep(await this.#attempt(signal), signal),
-      );
+      await withAnySignal([term, this.#round.signal], async (round) => {
+        const pauseMs = await this.#attempt(this.task.isUrgent === true ? round : term);
+        await clock.sleep(pauseMs, round);
+      });
     }
   }
 

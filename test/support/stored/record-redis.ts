@@ -11,9 +11,13 @@ const OBSERVED_LEVEL = 20;
 /** Observes the same servers, with a shorter `down_after`. */
 const OBSERVED = `  trial: { type: redis, failover: observe, failover_policy: { down_after: 1s }, nodes: [127.0.0.1:6401, 127.0.0.1:6402], health_checks: [{ type: info }] }\n`;
 
+const KUBERNETES_LEVEL = 21;
+/** The missing token stores a condition, without any request. */
+const KUBERNETES = `, kubernetes: { server: "https://kubernetes.test", token_file: missing, stateful_set: c }`;
+
 const yamlOf = (level: number): string => `clusters:
   cache: { type: redis, failover: auto, nodes: [127.0.0.1:6401, 127.0.0.1:6402], health_checks: [{ type: info }] }
-${level >= OBSERVED_LEVEL ? OBSERVED : ""}coordinator: { id: c1, data_dir: coordinator }
+${level >= OBSERVED_LEVEL ? OBSERVED : ""}coordinator: { id: c1, data_dir: coordinator${level >= KUBERNETES_LEVEL ? KUBERNETES : ""} }
 agent: { id: a1, state_dir: agent }
 `;
 

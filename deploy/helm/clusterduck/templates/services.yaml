@@ -2,9 +2,13 @@
 {{- define "clusterduck.service" -}}
 {{- $root := first . -}}
 {{- $values := get $root.Values.service (index . 1) -}}
+{{- $annotations := deepCopy ($values.annotations | default dict) -}}
+{{- if eq (index . 2) "redis" -}}
+{{- $_ := set $annotations "clusterduck/stateful-set" (print (include "clusterduck.fullname" $root) "-redis") -}}
+{{- end -}}
 apiVersion: v1
 kind: Service
-{{ include "clusterduck.metadata" (dict "root" $root "component" (index . 1) "annotations" $values.annotations) }}
+{{ include "clusterduck.metadata" (dict "root" $root "component" (index . 1) "annotations" $annotations) }}
 spec:
   {{- pick $values "type" "loadBalancerClass" "loadBalancerSourceRanges" | toYaml | nindent 2 }}
   ports: [{{ merge (pick $values "port" "nodePort") (dict "name" (index . 2) "targetPort" (last .)) | toJson }}]
