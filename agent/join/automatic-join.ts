@@ -6,6 +6,8 @@ import { readTokenFile } from "../../common/auth/token-file.js";
 import { ClusterduckError, hasCode, messageOf } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { CallOptions, ServiceClient } from "../../common/grpc/service.js";
+import { explainTls } from "../../common/grpc/tls-connector.js";
+import { TransportError } from "../../common/grpc/transport-error.js";
 import { DEFAULT_INSTALLATION, isKeyOf } from "../../common/tls/authority.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { AgentJoinService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
@@ -83,7 +85,6 @@ export class AutomaticJoin {
         // While a coordinator with a leader accepts the agent, one that refuses it is only behind in the log.
         const movedTo = address === undefined || agent.hasLeader() ? null : await this.#join(address, agent);
         if (movedTo !== null) return movedTo;
-        this.#error = null;
       } catch (error) {
         if (!signal.aborted && messageOf(error) !== messageOf(this.#error))
           logger.warn("agent.join_failed", { coordinator: address, error });
@@ -100,13 +101,16 @@ export class AutomaticJoin {
     this.#failed.delete(address);
     try {
       for await (const response of responses) {
-        if (response.message.case === "welcome") this.#attempts = 0;
         yield response;
+        if (response.message.case !== "welcome") continue;
+        this.#attempts = 0;
+        this.#error = null;
       }
     } catch (thrown) {
       const isUnknown = hasCode(thrown, "UNAUTHENTICATED");
       const isRefused = isUnknown || hasCode(thrown, "CONFLICT");
-      if (isRefused || this.#agent?.clusterId() === "") {
+      // The streams' own backoff would leave a pod without a lease for up to a minute.
+      if (isRefused || this.#agent?.isConnected() === false) {
         this.#failed.add(address);
         if (isRefused) this.#refusing.add(address);
         this.#wakeup.wake();
@@ -140,6 +144,7 @@ export class AutomaticJoin {
       await tls.reload();
       logger.info("agent.joined", { agent: agentId, coordinator: address });
     }
+    this.#error = null;
     return isMove ? clusterId : null;
   }
 
@@ -168,7 +173,11 @@ export class AutomaticJoin {
   }
 
   #getTier(address: string): Promise<GetTierResponse> {
-    return this.#call(address, null, (service, call) => service.getTier({}, call));
+    return this.#call(address, null, (service, call) => service.getTier({}, call)).catch(
+      (thrown: unknown) => {
+        throw thrown instanceof TransportError ? explainTls(thrown, address, this.#options.tls) : thrown;
+      },
+    );
   }
 
   /** With or without the agent's certificate (`tls`), the peer must be a coordinator that the CA has signed. */

@@ -64,6 +64,14 @@ test("agents join with the shared token", async (t) => {
     });
   const startSecond = () => startAgent("a2", { nodes: [{ cluster: "cache", addr: second.addr }] });
   const a1 = startAgent("a1", { nodes: [{ cluster: "cache", addr: first.addr }], sentinel: sentinel.port });
+  // This agent starts with an expired certificate, on a volume that the kubelet has made group-writable.
+  const pair = path("a2/tls/agent.pem");
+  const expired = await createSelfSigned(
+    { role: "agent", name: "a2", cluster: "prod" },
+    { wallMs: Date.now() - 100 * DAY_MS },
+  );
+  await replaceFile(pair, `${expired.cert}${expired.key}`, 0o600);
+  execFileSync("chmod", ["-R", "g+rw", path("a2")]);
   let a2 = startSecond();
   const bothConnect = () => Promise.all([a1, a2].map((agent) => nextLine(agent, /stream\.connected/)));
   const switchOverTo = async (server: typeof first): Promise<void> => {
@@ -94,7 +102,7 @@ test("agents join with the shared token", async (t) => {
       tls: { ca: "other-ca" },
       join_token_file: "other-token",
     });
-    await nextLine(twin, /agent\.join_failed/);
+    await nextLine(twin, /agent\.join_failed.*not signed by a CA in/);
     assert.doesNotMatch(await succeed(site, "audit", "list"), /join as an agent/);
 
     writeFileSync(path("other-ca"), cert);
@@ -124,31 +132,31 @@ test("agents join with the shared token", async (t) => {
   await t.test("again after the coordinators lost their data, whose terms were higher", async () => {
     await coordinator.kill();
     rmSync(path("data"), { recursive: true });
+    const text = readFileSync(a2.file, "utf8");
+    writeFileSync(a2.file, text.replace(grpc, `${grpc}","127.0.0.1:${await freePort()}`));
+    a2.signal("SIGHUP");
+    await nextLine(a2, /config\.reloaded/);
     coordinator = site.run("duck-coordinator", coordinatorConfig);
-    await bothConnect();
+    // The primary's agent stays until the new installation has a majority, so the replica registers first.
+    await Promise.all([nextLine(a1, /stream\.connected/), nextLine(a2, /has 1 of the 2 addresses/)]);
+    writeFileSync(a2.file, text);
+    a2.signal("SIGHUP");
+    await nextLine(a2, /stream\.connected/);
     await until(() => redisCli(second, "set", "new", "2") === "OK", "the primary accepts writes");
     await switchOverTo(first);
   });
 
-  await t.test(
-    "with an expired, group-writable certificate, and with a new key after a removal",
-    async () => {
-      const file = path("a3/tls/agent.pem");
-      const expired = await createSelfSigned(
-        { role: "agent", name: "a3", cluster: "prod" },
-        { wallMs: Date.now() - 100 * DAY_MS },
-      );
-      await replaceFile(file, `${expired.cert}${expired.key}`, 0o600);
-      execFileSync("chmod", ["-R", "g+rw", path("a3")]);
-      const a3 = startAgent("a3");
-      await nextLine(a3, /stream\.connected/);
-      const revoked = readFileSync(file, "utf8");
+  await t.test("again with a new key after a removal", async () => {
+    const revoked = readFileSync(pair, "utf8");
 
-      await Promise.all([nextLine(a3, /agent\.joined/), succeed(site, "agents", "remove", "a3", "--force")]);
+    await Promise.all([
+      nextLine(a2, /agent\.joined/),
+      succeed(site, "agents", "remove", "a2", "--connected"),
+    ]);
 
-      assert.notEqual(readFileSync(file, "utf8"), revoked);
-    },
-  );
+    assert.notEqual(readFileSync(pair, "utf8"), revoked);
+    await until(async () => (await succeed(site, "nodes", "list")).includes(second.addr), "the node is back");
+  });
 
   const stored = execFileSync("find", [path("data"), path("a1"), "-type", "f", "-exec", "cat", "{}", "+"], {
     maxBuffer: Infinity,

@@ -40,7 +40,7 @@ export async function tokenInstallation(t: TestContext, server: string) {
       const program = runProgram(name, [...args, "-c", file]);
       atEnd(t, () => program.kill());
       programs.push(program);
-      return program;
+      return { ...program, file };
     },
     duckctl: (...args: readonly string[]) =>
       runDuckctl(args, {

@@ -125,3 +125,61 @@ test("a join is recorded in the audit log with its token, and survives a snapsho
   assert.ok(lines.some((line) => line.endsWith('make a join token for up to 2 agents named "web-*"')));
   assert.deepEqual(restoreMachine(snapshotOf(machine)).view.joinedAgents, machine.view.joinedAgents);
 });
+
+function sharedTier() {
+  const tier = tierWith();
+  const certify = (agentId: string, fingerprint: string, day = 0, current?: string): CommandResult => {
+    const certificate = { fingerprint, endsAtMs: (day + 90) * DAY_MS };
+    const shown = current === undefined ? ({ isSharedToken: true } as const) : { certificate: current };
+    return tier.apply({ type: "certifyAgent", agentId, certificate, shown }, 1_000 + day * DAY_MS);
+  };
+  const details = {
+    bootId: "b",
+    host: "h",
+    zone: "z",
+    labels: {},
+    version: "1",
+    proxies: [],
+    networkIdentity: "",
+  };
+  const connect = (id: string) => tier.apply({ type: "agentFound", agent: { ...details, id } });
+  const lose = (agentId: string) => tier.apply({ type: "agentLost", agentId, bootId: "b", cause: "gone" });
+  return { ...tier, certify, connect, lose };
+}
+
+test("the shared token takes the name of its own agent only once that is lost, and revokes the old certificate", () => {
+  const { machine, certify, connect, lose } = sharedTier();
+  certify("a", "aa");
+  connect("a");
+
+  assert.match(refusalOf(certify("a", "bb")), /still connected on h/);
+  lose("a");
+  assert.ok(certify("a", "bb").isAccepted);
+
+  assert.deepEqual(
+    machine.view.joinedAgents.get("a")?.map(({ fingerprint }) => fingerprint),
+    ["bb"],
+  );
+});
+
+test("the shared token cannot take the name of a lost agent with a join token or a CA-signed certificate", () => {
+  const { join, certify, connect, lose } = sharedTier();
+  join("web-1", "aa");
+  join("web-2", "bb");
+  for (const id of ["web-1", "signed"]) assert.ok(connect(id).isAccepted && lose(id).isAccepted);
+
+  for (const id of ["web-1", "web-2", "signed"])
+    assert.match(refusalOf(certify(id, "cc")), /did not join with the shared token/);
+  assert.match(refusalOf(certify("web-1", "cc", 200)), /did not join with the shared token/);
+});
+
+test("the shared token keeps its right to a name across renewals, an expiry and other agents' joins", () => {
+  const { certify, connect, lose } = sharedTier();
+  certify("a", "aa");
+  connect("a");
+  lose("a");
+  assert.ok(certify("a", "bb", 50, "aa").isAccepted && certify("a", "cc", 100, "bb").isAccepted);
+  assert.ok(certify("other", "dd", 300).isAccepted);
+
+  assert.ok(certify("a", "ee", 300).isAccepted);
+});

@@ -1,0 +1,121 @@
+/** The admin and metrics tokens, on three coordinators behind one port, as behind a Service or a forwarded port. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import type { IncomingMessage } from "node:http";
+import { request } from "node:https";
+import { connect, createServer } from "node:net";
+import { pipeline } from "node:stream";
+import { test } from "node:test";
+import { atEnd } from "../support/at-end.js";
+import { lastDuckctlOutput } from "../support/duckctl.js";
+import { freePort, freePorts } from "../support/free-port.js";
+import { COORDINATOR_SECRETS, tokenInstallation } from "../support/token-installation.js";
+import { until } from "../support/until.js";
+
+test("token files authenticate at every coordinator behind a Service", async (t) => {
+  const [grpc, raft, http, port] = [
+    await freePorts(3),
+    await freePorts(3),
+    await freePorts(3),
+    await freePort(),
+  ];
+  const site = await tokenInstallation(t, `127.0.0.1:${grpc[0]}`);
+  const bootstrap = raft.map((each) => `127.0.0.1:${each}`);
+  const coordinators = bootstrap.map((address, at) =>
+    site.run("duck-coordinator", {
+      coordinator: {
+        ...COORDINATOR_SECRETS,
+        id: `c${at}`,
+        data_dir: `c${at}`,
+        listen: grpc[at],
+        http: `0.0.0.0:${http[at]}`,
+        tls_hosts: "ui.test",
+      },
+      transports: [{ type: "raft", address, bootstrap, passphrase_file: "trust/passphrase" }],
+    }),
+  );
+  for (const each of coordinators) await each.event(({ event }) => event === "coordinator.started");
+  let backends = http;
+  let turn = 0;
+  const service = createServer((socket) => {
+    pipeline(socket, connect(backends[turn++ % backends.length] ?? 0, "127.0.0.1"), socket, () => undefined);
+  });
+  await once(service.listen(port, "127.0.0.1"), "listening");
+  atEnd(t, () => void service.close());
+  const send = async (
+    path: string,
+    headers: Record<string, string>,
+    body?: object,
+  ): Promise<IncomingMessage> => {
+    const method = body === undefined ? "GET" : "POST";
+    const sent = request({
+      host: "127.0.0.1",
+      port,
+      path,
+      method,
+      headers,
+      ca: site.secret("ca.crt"),
+      agent: false,
+    });
+    const [response] = (await once(sent.end(JSON.stringify(body)), "response")) as [IncomingMessage];
+    return response.on("error", () => undefined).resume();
+  };
+  const allRespond = (status: number, path: string, headers: Record<string, string>) =>
+    until(
+      async () =>
+        (await Promise.all(backends.map(() => send(path, headers)))).every(
+          ({ statusCode }) => statusCode === status,
+        ),
+      `${path} responds with ${status}`,
+    );
+  const bearer = (name: string) => ({ authorization: `Bearer ${site.secret(name)}` });
+  const signIn = (name: string, host = `localhost:${port}`, origin = `https://${host}`) =>
+    send(
+      "/api/v1/session",
+      { host, origin, "content-type": "application/json" },
+      { code: site.secret(name) },
+    );
+  await allRespond(200, "/api/v1/nodes", bearer("admin-token"));
+
+  let cookie = "";
+  for (const host of [`localhost:${port}`, `127.0.0.1:${port}`, "ui.test"]) {
+    cookie = (await signIn("admin-token", host)).headers["set-cookie"]?.[0]?.split(";")[0] ?? "";
+    await allRespond(200, "/", { host });
+    await allRespond(200, "/api/v1/config", { host, cookie });
+  }
+  await until(
+    async () => /admin token.*sign in/.test((await site.duckctl("audit", "list")).out),
+    lastDuckctlOutput,
+  );
+
+  await t.test("each token has one purpose, and other origins are refused", async () => {
+    assert.equal((await signIn("admin-token", "ui.test", "https://other.test")).statusCode, 403);
+    for (const name of ["agent-token", "metrics-token"]) {
+      assert.equal((await signIn(name)).statusCode, 401);
+      await allRespond(401, "/api/v1/nodes", bearer(name));
+    }
+    for (const headers of [{}, bearer("agent-token")]) await allRespond(401, "/metrics", headers);
+  });
+
+  await t.test("a session and its stream last until their token leaves the file", async () => {
+    const [old, next] = [bearer("admin-token"), "n".repeat(48)];
+    const stream = await send("/api/v1/events", { cookie, accept: "text/event-stream" });
+    site.updateSecret({ "admin-token": `${next}\n${site.secret("admin-token")}\n` });
+    await allRespond(200, "/api/v1/session", { authorization: `Bearer ${next}` });
+    await allRespond(200, "/api/v1/session", { cookie });
+    assert.equal(stream.closed, false);
+
+    site.updateSecret({ "admin-token": next });
+
+    for (const headers of [old, { cookie }]) await allRespond(401, "/api/v1/session", headers);
+    await until(() => stream.closed, "the stream ends");
+  });
+
+  await t.test("the metrics token works without a leader", async () => {
+    for (const each of coordinators.slice(1)) await each.kill();
+    backends = http.slice(0, 1);
+    await allRespond(503, "/readyz", {});
+
+    await allRespond(200, "/metrics", bearer("metrics-token"));
+  });
+});
