@@ -1,6 +1,6 @@
 /** Downloads what the packaging tests install, because the tests themselves have no network. */
 import { execFileSync } from "node:child_process";
-import { copyFileSync, existsSync, mkdirSync, readFileSync, renameSync } from "node:fs";
+import { copyFileSync, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -9,7 +9,7 @@ import { findCommand } from "./programs/find.mjs";
 const root = fileURLToPath(new URL("..", import.meta.url));
 const CACHE = join(root, "node_modules", ".cache");
 const SUITE = "bookworm";
-const PACKAGES = ["systemd-sysv", "logrotate", "dbus", "systemd-resolved", "passwd", "libstdc++6"];
+const PACKAGES = ["systemd-sysv", "logrotate", "dbus", "systemd-resolved", "passwd", "libstdc++6", "apt"];
 
 /** The root file system of a minimal Debian host. An archive keeps its devices and setuid programs out of the clone. */
 export const DEBIAN_IMAGE = join(CACHE, `debian-${SUITE}-${PACKAGES.join("-")}.tar`);
@@ -36,6 +36,18 @@ export function dependencyTarballs() {
     const spec = `${name ?? key.split("node_modules/").at(-1)}@${version}`;
     return [{ key, spec, integrity, file: join(CACHE, "tarballs", `${spec.replace("/", "+")}.tgz`) }];
   });
+}
+
+/**
+ * Makes npm take the locked dependencies from the downloaded files. It still verifies their hashes.
+ * @param {string} lockFile
+ */
+export function resolveToTarballs(lockFile) {
+  /** @type {{ packages: Record<string, object> }} */
+  const lock = JSON.parse(readFileSync(lockFile, "utf8"));
+  for (const { key, file } of dependencyTarballs())
+    lock.packages[key] = { ...lock.packages[key], resolved: `file:${file}` };
+  writeFileSync(lockFile, JSON.stringify(lock));
 }
 
 /** `npm ci` has usually left every tarball in npm's cache, which names its files by their hash. */
@@ -69,6 +81,8 @@ function downloadDebian() {
     "--format=tar",
     "--variant=essential",
     `--include=${PACKAGES.join()}`,
+    // The Containerfile installs tini from this folder: see test/support/base-images.ts.
+    '--customize-hook=cd "$1/srv" && APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get download tini',
     ...dpkg,
   ];
   // mmdebstrap takes a third of debootstrap's CPU time. The namespace removes its mounts even if it is killed.

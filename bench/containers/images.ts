@@ -10,6 +10,7 @@ import {
   existsSync,
   mkdirSync,
   realpathSync,
+  rmSync,
   statSync,
   symlinkSync,
 } from "node:fs";
@@ -17,18 +18,26 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 import { VERSION } from "../../common/version.js";
+import { buildExecutable } from "../../scripts/package/executable.js";
 import { findProgram } from "../../scripts/programs/find.mjs";
 import { run } from "../../scripts/programs/run.mjs";
-import { putFile, putPrograms, writeImageArchive, writeLayer } from "../../test/support/image-archive.js";
+import {
+  putFile,
+  putLibraries,
+  putPrograms,
+  writeImageArchive,
+  writeLayer,
+} from "../../test/support/image-archive.js";
 import type { Image } from "../../test/support/image-archive.js";
 import { CHECKOUT } from "./lab.js";
 import { TOOLS } from "./tools.js";
 
+const ENTRYPOINT = join(CHECKOUT, "deploy/container/entrypoint.sh");
 const REDIS_VERSION = "8.8";
 /** Essential packages, which every image based on Debian has. */
-const BASE_PACKAGES = ["coreutils", "dash", "bash", "sed", "grep", "findutils", "hostname"];
+const BASE_PACKAGES = ["coreutils", "dash", "bash", "sed", "grep", "findutils", "diffutils", "hostname"];
 
-/** Writes the archives FOLDER/*.tar. Only clusterduck's own is written on every run. */
+/** Writes the archives FOLDER/*.tar, unless they are current. */
 export async function buildImages(folder: string): Promise<void> {
   const layer = (name: string, fill: (root: string) => void): string => {
     const file = join(folder, "layers", name);
@@ -67,16 +76,18 @@ export async function buildImages(folder: string): Promise<void> {
         },
       },
     ]);
-  const node = layer(`node-${process.version}`, (root) => putPrograms(root, "usr/bin", [process.execPath]));
-  writeImageArchive(join(folder, "clusterduck.tar"), [
+  const own = join(folder, "clusterduck.tar");
+  if (isCurrent(own, join(CHECKOUT, "dist/duckctl.js"), ENTRYPOINT)) return;
+  const work = join(folder, "executable");
+  mkdirSync(work, { recursive: true });
+  await buildExecutable(join(work, "clusterduck"), work);
+  const programs = writeLayer(join(work, "layer"), (root) =>
+    fillClusterduck(root, join(work, "clusterduck")),
+  );
+  writeImageArchive(own, [
     {
       tags: [`clusterduck:${VERSION}`, "clusterduck:latest"],
-      layers: [
-        base,
-        layer("tini", fillTini),
-        node,
-        writeLayer(join(folder, "layers/clusterduck"), fillClusterduck),
-      ],
+      layers: [base, layer("tini", fillTini), programs],
       config: {
         User: "999:999",
         Entrypoint: ["tini", "-s", "--", "clusterduck-entrypoint"],
@@ -84,6 +95,7 @@ export async function buildImages(folder: string): Promise<void> {
       },
     },
   ]);
+  rmSync(work, { recursive: true });
 }
 
 function fillBase(root: string): void {
@@ -93,6 +105,8 @@ function fillBase(root: string): void {
     "/usr/bin/setpriv",
     "/usr/bin/getent",
   ]);
+  // glibc and libstdc++. Debian's images have the latter because apt needs it.
+  putLibraries(root, [process.execPath]);
   for (const name of ["bin", "lib", "lib64"]) symlinkSync(`usr/${name}`, join(root, name));
   putFolder(root, "tmp", 0, 0o1777);
   putFolder(root, "run", 0);
@@ -127,13 +141,14 @@ function fillHaproxy(root: string): void {
   ]);
 }
 
-/** The layout of deploy/Containerfile, with dist/ instead of the single executable, which is slow to build. */
-function fillClusterduck(root: string): void {
-  for (const name of ["bin", "dist", "package.json"])
-    cpSync(join(CHECKOUT, name), join(root, "usr/lib/clusterduck", name), { recursive: true });
-  cpSync(join(CHECKOUT, "deploy/container/entrypoint.sh"), join(root, "usr/bin/clusterduck-entrypoint"));
+/** The layout of deploy/Containerfile. Building that file would also install the dependencies and bundle the sources again. */
+function fillClusterduck(root: string, executable: string): void {
+  cpSync(executable, join(root, "usr/lib/clusterduck/clusterduck"));
+  cpSync(ENTRYPOINT, join(root, "usr/bin/clusterduck-entrypoint"));
   for (const name of ["duckctl", "duck-agent", "duck-coordinator"])
-    symlinkSync(`../lib/clusterduck/bin/${name}.js`, join(root, "usr/bin", name));
+    symlinkSync("../lib/clusterduck/clusterduck", join(root, "usr/bin", name));
+  for (const path of ["opt/clusterduck", "secrets/trust", "secrets/agent", "secrets/auth"])
+    putFolder(root, path, 999);
   putUser(root, "clusterduck", 999, "/var/lib/clusterduck");
   putFolder(root, "var/lib/clusterduck", 999, 0o1777);
   putFolder(root, "etc/clusterduck", 0);
@@ -173,7 +188,8 @@ function pathOf(name: "haproxy" | "valkey-server"): string {
   return realpathSync(findProgram(name) ?? name);
 }
 
-/** A cached file is current if it is newer than this recipe. */
-function isCurrent(file: string): boolean {
-  return existsSync(file) && statSync(file).mtimeMs > statSync(fileURLToPath(import.meta.url)).mtimeMs;
+/** A cached file is current if it is newer than its inputs and this recipe. */
+function isCurrent(file: string, ...inputs: readonly string[]): boolean {
+  const isOlder = (input: string): boolean => statSync(input).mtimeMs < statSync(file).mtimeMs;
+  return existsSync(file) && [fileURLToPath(import.meta.url), ...inputs].every(isOlder);
 }

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 
 import { VERSION } from "../../common/version.js";
-import { dependencyTarballs } from "../../scripts/package-test-downloads.mjs";
+import { dependencyTarballs, resolveToTarballs } from "../../scripts/package-test-downloads.mjs";
 import { temporaryFolder } from "../support/at-end.js";
 import { commitAll } from "../support/git.js";
 import { assertNoticesInstalled, assertProgramsWork, offlineNpm } from "../support/npm-install.js";
@@ -78,14 +78,6 @@ function removeTestTools(manifestFile: string): void {
     tools.includes(key) ? undefined : value,
   );
   writeFileSync(manifestFile, JSON.stringify(manifest));
-}
-
-/** Makes npm take the locked dependencies from the downloaded files. It still verifies their hashes. */
-function resolveToTarballs(lockFile: string): void {
-  const lock = JSON.parse(readFileSync(lockFile, "utf8")) as { packages: Record<string, object> };
-  for (const { key, file } of dependencyTarballs())
-    lock.packages[key] = { ...lock.packages[key], resolved: `file:${file}` };
-  writeFileSync(lockFile, JSON.stringify(lock));
 }
 
 function versionsIn(bin: string): ReadonlySet<string> {

@@ -57,17 +57,21 @@ export function putFile(root: string, path: string, text: string, mode = 0o644):
   writeFileSync(join(root, path), text, { mode });
 }
 
-/** Copies programs of this machine into `folder`, and their shared libraries into /usr/lib and /usr/lib64. */
+/** Copies programs of this machine into `folder`, with their shared libraries. */
 export function putPrograms(root: string, folder: string, programs: readonly string[]): void {
-  const copy = (from: string, to: string): void =>
-    cpSync(from, join(root, to, basename(from)), { dereference: true });
-  for (const program of programs) copy(program, folder);
+  for (const program of programs) copyInto(join(root, folder), program);
+  putLibraries(root, programs);
+}
+
+export function putLibraries(root: string, programs: readonly string[]): void {
   // ldd also fails for scripts and static programs, which need no libraries.
-  const { stdout } = spawnSync("ldd", programs, { encoding: "utf8" });
-  for (const library of new Set(
-    stdout.split("\n").flatMap((line) => /^\t[^/]*(\/.*) \(0x/.exec(line)?.[1] ?? []),
-  ))
-    copy(library, library.startsWith("/lib64/") ? "usr/lib64" : "usr/lib");
+  const lines = spawnSync("ldd", programs, { encoding: "utf8" }).stdout.split("\n");
+  for (const library of new Set(lines.flatMap((line) => /^\t[^/]*(\/.*) \(0x/.exec(line)?.[1] ?? [])))
+    copyInto(join(root, library.startsWith("/lib64/") ? "usr/lib64" : "usr/lib"), library);
+}
+
+function copyInto(folder: string, file: string): void {
+  cpSync(file, join(folder, basename(file)), { dereference: true });
 }
 
 function writeTar(file: string, options: readonly string[], fill: (folder: string) => void): string {

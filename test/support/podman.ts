@@ -13,12 +13,14 @@ import { promisify } from "node:util";
 import { messageOf } from "../../common/errors.js";
 import { atEnd } from "./at-end.js";
 import { freePort } from "./free-port.js";
+import { putFile } from "./image-archive.js";
 import { needProgram } from "./needs.js";
 import { until } from "./until.js";
 
 const SERVER = fileURLToPath(new URL("../../examples/first-run/web-server.mjs", import.meta.url));
 
 const TIMEOUT_MS = 45_000;
+const BUILD_TIMEOUT_MS = 300_000;
 
 /** Podman itself failed or hung. That depends on the machine's kernel and sandbox, and not on clusterduck. */
 class PodmanFailure extends Error {}
@@ -26,12 +28,16 @@ class PodmanFailure extends Error {}
 type Podman = ReturnType<typeof createPodman>;
 
 /** Runs `body`, or skips the test with the reason if Podman does not work on this machine. */
-export async function withPodman(t: TestContext, body: (engine: Podman) => Promise<void>): Promise<void> {
+export async function withPodman(
+  t: TestContext,
+  body: (engine: Podman) => Promise<void>,
+  storageDriver: "vfs" | "overlay" = "vfs",
+): Promise<void> {
   if (process.getuid?.() !== 0) return t.skip("Podman needs root here");
   // Its helper programs are in the same folder.
   const bin = dirname(realpathSync(needProgram("podman")));
   const PATH = `${bin}${delimiter}${process.env["PATH"]}`;
-  const engine = createPodman(t, bin, PATH);
+  const engine = createPodman(t, bin, PATH, storageDriver);
   try {
     await probe(engine).catch(failed);
     await body(engine);
@@ -78,7 +84,7 @@ async function removeFolder(folder: string): Promise<void> {
   await rm(folder, { recursive: true, force: true, maxRetries: 3 });
 }
 
-function createPodman(t: TestContext, bin: string, PATH: string) {
+function createPodman(t: TestContext, bin: string, PATH: string, storageDriver: string) {
   const folder = mkdtempSync(join(tmpdir(), "duck-"));
   const report = (thrown: unknown): void =>
     t.diagnostic(`Cannot clean up after Podman: ${messageOf(thrown)}`);
@@ -96,15 +102,20 @@ lock_type = "file"
 default_ulimits = []
 `,
   );
-  const env = { PATH, CONTAINERS_CONF: at("containers.conf"), PODMAN_IGNORE_CGROUPSV1_WARNING: "1" };
+  // Podman loads no image without a signature policy.
+  putFile(folder, ".config/containers/policy.json", '{"default": [{"type": "insecureAcceptAnything"}]}');
+  const env = {
+    PATH,
+    HOME: folder,
+    TMPDIR: folder,
+    CONTAINERS_CONF: at("containers.conf"),
+    PODMAN_IGNORE_CGROUPSV1_WARNING: "1",
+  };
   const own = ["root", "runroot", "tmpdir", "network-config-dir"].map((flag) => `--${flag}=${at(flag)}`);
-  const flags = [...own, "--storage-driver=vfs"];
-  const podman = (...args: readonly string[]) =>
-    promisify(execFile)("podman", [...flags, ...args], {
-      env,
-      timeout: TIMEOUT_MS,
-      killSignal: "SIGKILL",
-    }).catch(failed);
+  const flags = [...own, `--storage-driver=${storageDriver}`];
+  const execute = (args: readonly string[], timeout: number) =>
+    promisify(execFile)("podman", [...flags, ...args], { env, timeout, killSignal: "SIGKILL" });
+  const podman = (...args: readonly string[]) => execute(args, TIMEOUT_MS).catch(failed);
   const volumes = [
     ...["/usr", "/lib", "/lib64"].filter(existsSync).map((path) => `${path}:${path}`),
     `${process.execPath}:/node`,
@@ -115,6 +126,8 @@ default_ulimits = []
   return {
     socket: at("api.sock"),
     podman,
+    /** Returns the command's stdout. Unlike with `podman`, a failure fails the test instead of skipping it. */
+    output: async (...args: readonly string[]) => (await execute(args, BUILD_TIMEOUT_MS)).stdout,
     /** Starts an HTTP server on loopback, as a node of cluster `web`. */
     runServer: (name: string, port: number, ...labels: readonly string[]) => {
       const all = ["cluster=web", `port=${port}`, ...labels].map((label) => `--label=clusterduck.${label}`);

@@ -1,0 +1,119 @@
+/** Stops and kills containers and processes while clients write. */
+import assert from "node:assert/strict";
+import { setTimeout as delay } from "node:timers/promises";
+
+import { eventually } from "../kubernetes/api.js";
+import { SWITCHOVER, UNDISTURBED } from "../kubernetes/drill.js";
+import type { Goal } from "../kubernetes/drill.js";
+import type { Traffic } from "../kubernetes/traffic.js";
+import { withHealthChecks } from "./engine.js";
+import { compose } from "./project.js";
+import type { Project } from "./project.js";
+
+type Scene = { readonly project: Project; readonly primary: string; readonly traffic: Traffic };
+
+export type ComposeDrill = {
+  readonly name: string;
+  readonly title: string;
+  readonly goal: Goal;
+  run(scene: Scene): Promise<unknown>;
+};
+
+const DOWN_AFTER_MS = 5_000;
+const VANISHED: Goal = { pauseMs: DOWN_AFTER_MS + 5_000 };
+const COORDINATORS = ["coordinator-1", "coordinator-2", "coordinator-3"];
+
+export const COMPOSE_DRILLS: readonly ComposeDrill[] = [
+  {
+    name: "stop",
+    title: "Primary's container stopped",
+    goal: SWITCHOVER,
+    run: (scene) => interrupt("stop", scene),
+  },
+  {
+    name: "kill",
+    title: "Primary's container killed",
+    goal: VANISHED,
+    run: (scene) => interrupt("kill", scene),
+  },
+  {
+    name: "restart",
+    title: "Primary's container restarted",
+    goal: SWITCHOVER,
+    run: ({ primary }) => compose("restart", "--no-deps", primary),
+  },
+  {
+    name: "redis-crash",
+    title: "Redis process killed",
+    goal: { pauseMs: 3_000 },
+    run: ({ project, primary }) => project.killProcess(primary, "redis-server"),
+  },
+  {
+    name: "agent-crash",
+    title: "Agent process killed",
+    goal: UNDISTURBED,
+    async run({ project, primary }) {
+      await project.killProcess(primary, "duck-agent");
+      await delay(2 * DOWN_AFTER_MS);
+      assert.equal(await project.primary(), primary);
+    },
+  },
+  {
+    name: "both-crash",
+    title: "Agent killed, then Redis",
+    goal: VANISHED,
+    async run({ project, primary }) {
+      await project.killProcess(primary, "duck-agent");
+      await project.killProcess(primary, "redis-server");
+    },
+  },
+  {
+    name: "agent-crash-stop",
+    title: "Agent killed, then its container stopped",
+    goal: SWITCHOVER,
+    async run(scene) {
+      await scene.project.killProcess(scene.primary, "duck-agent");
+      await interrupt("stop", scene);
+    },
+  },
+  {
+    name: "replace",
+    title: "Coordinators and servers replaced in turn",
+    goal: SWITCHOVER,
+    async run() {
+      for (const service of [...COORDINATORS, "redis-1", "redis-2", "redis-3"])
+        await withHealthChecks(compose("up", "--wait", "--no-deps", "--force-recreate", service));
+    },
+  },
+  {
+    name: "kill-coordinators",
+    title: "All coordinators killed",
+    goal: UNDISTURBED,
+    async run() {
+      await compose("kill", ...COORDINATORS);
+      await delay(2 * DOWN_AFTER_MS);
+      await compose("up", "-d");
+    },
+  },
+  { name: "restart-all", title: "`restart`", goal: { lost: 0 }, run: () => compose("restart") },
+  {
+    name: "down-up",
+    title: "`down`, then `up`",
+    goal: { lost: 0 },
+    run: () => compose("down").then(() => compose("up", "-d")),
+  },
+  {
+    name: "kill-all",
+    title: "`kill`, then `up`",
+    goal: {},
+    run: () => compose("kill").then(() => compose("up", "-d")),
+  },
+];
+
+/** The container stays down until another server has accepted writes. */
+async function interrupt(command: "stop" | "kill", { project, primary, traffic }: Scene): Promise<void> {
+  await compose(command, primary);
+  await traffic.untilWriting();
+  await eventually(async () => assert.notEqual(await project.primary(), primary));
+  await compose("start", primary);
+}
