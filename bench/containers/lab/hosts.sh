@@ -33,7 +33,11 @@ create_lab() {
   [ ! -e "$WORK" ] || fail "$WORK exists. Remove the lab first: $SELF $ENGINE down"
   mkdir "$WORK" "$WORK"/{log,tmp}
   own_cgroups | sed "s|\$|/${WORK##*/}|" >"$WORK/cgroups"
-  while read -r _ path; do make_cgroup "$path"; done <"$WORK/cgroups"
+  while read -r _ path; do
+    make_cgroup "$path"
+    # By default a cgroup has the CPU weight of one process, and the lab runs about 20.
+    [ ! -e "$path/cpu.shares" ] || echo $((20 * 1024)) >"$path/cpu.shares"
+  done <"$WORK/cgroups"
 }
 
 down() {
