@@ -10,6 +10,7 @@ import { silentLogger } from "../../common/logging/logger.js";
 import { createMetrics } from "../../coordinator/api/http/metrics.js";
 import { GUEST_GRANT } from "../../common/auth/roles.js";
 import type { HttpAuth } from "../../coordinator/api/access/http-auth.js";
+import { TokenFiles } from "../../coordinator/api/access/token-files.js";
 import type { ControlContext } from "../../coordinator/api/context.js";
 import { startHttpServer } from "../../coordinator/api/http/server.js";
 import type { HttpServerOptions } from "../../coordinator/api/http/server.js";
@@ -232,7 +233,8 @@ function partsOf(context: ControlContext): HttpServerOptions {
   const control = bindService(ControlService, {} as ServiceHandlers<typeof ControlService>);
   const access = { callerOf: () => ({ ...GUEST_GRANT, name: "guest", from: "" }) } as unknown as HttpAuth;
   const metrics = createMetrics(context);
-  return { context, control, access, metrics, tls: null, publicTls: null };
+  const tokenFiles = new TokenFiles({}, systemClock, silentLogger);
+  return { context, control, access, metrics, tokenFiles, tls: null, publicTls: null };
 }
 
 /** The context that the HTTP server sees in a coordinator that has just started and has no leader. */

@@ -56,8 +56,8 @@ const PROGRAM_USES = [
 const SKIPPED = /^npm (test|run )/;
 const STARTS_COORDINATOR =
   /^npm start\b|duck-coordinator( --dev| -d| -c)|duck-coordinator (run|init|status|validate)/;
-/** The `tls` and `contexts` commands work on local files and need no coordinator. */
-const NEEDS_COORDINATOR = /\bduckctl (?!tls |contexts )|:8484\b/;
+/** The `tls`, `secrets` and `contexts` commands work on local files and need no coordinator. */
+const NEEDS_COORDINATOR = /\bduckctl (?!tls |secrets |contexts )|:8484\b/;
 /** Read-only commands. They are retried, because the documented state may take a moment to appear. */
 const READ_COMMANDS =
   /^(npx )?(duckctl|duck-coordinator (status|log)|duck-agent (status|log)|curl|dig|redis-cli -p \d+ SENTINEL get-master-addr-by-name|cat|grep|head|tail|ls)\b/;
