@@ -20,6 +20,7 @@ import { assertMayListen } from "../../../common/tls/require-tls.js";
 import { tlsServerOptions } from "../../../common/tls/material.js";
 import { watchPeerCertificate } from "../../../common/tls/peer-watch.js";
 import type { TlsSource } from "../../../common/tls/source.js";
+import { identityAs } from "../../../common/tls/identity.js";
 import { peerProblemOf } from "../../../common/tls/problems.js";
 import type { HttpAuth } from "../access/http-auth.js";
 import type { TokenFiles } from "../access/token-files.js";
@@ -200,7 +201,8 @@ function authorizeMetrics(
   const bytes = (socket.getPeerCertificate() as { readonly raw?: Buffer }).raw;
   const certificate = bytes === undefined ? null : readCertificate(new X509Certificate(bytes));
   if (socket.authorized) {
-    const caller = certificate?.identity ?? null;
+    const caller =
+      certificate && (identityAs(certificate, tls.material.identity.name) ?? certificate.identity);
     const denied = authorise({
       service: "metrics",
       allowedRoles: ["client"],
