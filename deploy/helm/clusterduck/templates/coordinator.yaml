@@ -16,10 +16,14 @@ containers:
       httpGet: { path: /readyz, port: 8484, scheme: HTTPS }
       periodSeconds: 2
       timeoutSeconds: 3
-    # A coordinator may wait for its peers for a long time at its first start.
+    # A coordinator serves no HTTP while it waits for its peers to bootstrap or join, and a restart would not help.
+    startupProbe:
+      httpGet: { path: /livez, port: 8484, scheme: HTTPS }
+      periodSeconds: 2
+      timeoutSeconds: 3
+      failureThreshold: 1800
     livenessProbe:
       httpGet: { path: /livez, port: 8484, scheme: HTTPS }
-      initialDelaySeconds: 300
       timeoutSeconds: 5
       failureThreshold: 6
   {{- with .Values.coordinator.extraContainers }}
