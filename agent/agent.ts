@@ -23,7 +23,7 @@ import { Fencers } from "./fencing/fencers.js";
 import { agentIdentity, buildHello } from "./identity.js";
 import { preparePodStop } from "./pre-stop/pod-stop.js";
 import { prepareStop } from "./pre-stop/prepare-stop.js";
-import { RedisReadiness } from "./probes/redis-readiness.js";
+import { ReadinessProbe } from "./probes/redis-readiness.js";
 import { LocalProxies } from "./proxies/local-proxies.js";
 import { localVerdictOf } from "./proxies/local-verdict.js";
 import type { LocalVerdict } from "./proxies/local-verdict.js";
@@ -51,7 +51,7 @@ export class Agent {
   readonly services: KnownServices;
   readonly clients: ClientTracker;
   readonly refusedWrites: RefusedWriteLog;
-  readonly readiness: RedisReadiness;
+  readonly readiness: ReadinessProbe;
   readonly #options: AgentDeps;
   readonly #identity;
   readonly #startedMs: number;
@@ -129,7 +129,7 @@ export class Agent {
       memories: new Map(Object.entries(state.fencing)),
       onMemoryChange: () => this.#saver.saveStateDurably(),
     });
-    this.readiness = new RedisReadiness({ nodes: () => this.#nodes, fencers: this.#fencers, clock });
+    this.readiness = new ReadinessProbe({ nodes: () => this.#nodes, fencers: this.#fencers, clock });
     this.#backups = new BackupQueue({
       dir: config.stateDir,
       clock,

@@ -4,14 +4,14 @@ import { test } from "node:test";
 import { systemClock } from "../../common/async/clock.js";
 import type { ServerStatus } from "../../redis/status.js";
 import { aStatus } from "../../test/support/failover-views.js";
-import { RedisReadiness } from "./redis-readiness.js";
+import { ReadinessProbe } from "./redis-readiness.js";
 
 type Seen = Partial<ServerStatus> | "unknown" | "notRunning";
 const IN_SYNC = { isLinkUp: true };
 
 function aProbe() {
   let now = { seen: IN_SYNC as Seen, atMs: 0, objection: null as string | null };
-  const readiness = new RedisReadiness({
+  const readiness = new ReadinessProbe({
     nodes: () => [{ node: { cluster: "cache", addr: "b:1" }, epoch: 1, clusterType: "redis", checks: [] }],
     fencers: { isStopping: () => false, objectionTo: () => now.objection },
     clock: { ...systemClock, monotonicMs: () => now.atMs },

@@ -9,7 +9,7 @@ import type { ObservedRedis } from "../pre-stop/select-server.js";
 
 export type PodReadiness = { readonly isReady: boolean; readonly reason: string };
 
-type RedisReadinessOptions = {
+type ReadinessProbeOptions = {
   readonly nodes: () => readonly ScheduledNode[];
   readonly fencers: Pick<Fencers, "isStopping" | "objectionTo">;
   readonly clock: Clock;
@@ -21,12 +21,12 @@ const TOLERANCE_MS = 10_000;
 /** Below the kubelet's default probe timeout. */
 const INFO_TIMEOUT_MS = 800;
 
-export class RedisReadiness {
-  readonly #options: RedisReadinessOptions;
+export class ReadinessProbe {
+  readonly #options: ReadinessProbeOptions;
   readonly #ready = new Map<NodeKey, { readonly runId: string; problemSinceMs?: number }>();
   #pending: Promise<PodReadiness> | null = null;
 
-  constructor(options: RedisReadinessOptions) {
+  constructor(options: ReadinessProbeOptions) {
     this.#options = options;
   }
 
