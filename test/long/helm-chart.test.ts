@@ -137,6 +137,7 @@ test("pods restart only for settings that they cannot reload", () => {
     }),
     [],
   );
+  assert.deepEqual(restarted({ service: { sentinel: { enabled: false } } }), ["coordinator", "redis"]);
   assert.deepEqual(restarted({ redis: { config: "maxmemory 1gb" } }), ["redis"]);
   assert.deepEqual(restarted({ coordinator: { config: { coordinator: { snapshot_entries: 5_000_000 } } } }), [
     "coordinator",

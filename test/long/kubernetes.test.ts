@@ -101,7 +101,6 @@ async function testChart(t, { call, send, get, helm, account }) {
   await t.test("changes that would break the running release are refused", async () => {
     await assert.rejects(helm("upgrade", "--set", "auth.password=another"), /auth.password differs/);
     await assert.rejects(helm("upgrade", "--set", "clusterName=another"), /clusterName cannot change/);
-    await assert.rejects(helm("upgrade", "--set", "coordinator.replicaCount=1"), /would lose the quorum/);
     const secrets = parseAllDocuments(await helm("template"))
       .map((each) => each.toJS())
       .filter((each) => each?.kind === "Secret");

@@ -22,6 +22,7 @@ clusters:
 coordinator:
   id: ${POD_NAME}
   data_dir: /var/lib/clusterduck/coordinator
+  pid_file: /tmp/duck-coordinator.pid
   listen: 0.0.0.0:7400
   advertise: ${POD_NAME}.{{ $host }}:7400
   http: 0.0.0.0:8484

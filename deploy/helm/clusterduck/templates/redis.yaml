@@ -56,5 +56,5 @@ data: {{- merge (dict "clusterduck.yaml" (toYaml $config)) $files | toYaml | nin
   "port" (dict "name" "redis" "port" 6379)
   "pod" (include "clusterduck.redisPod" .)
   "trustKeys" (list "ca.crt" "agent-token")
-  "restartOn" $files
+  "restartOn" (list $files (pick $config.agent "sentinel" "dns" "http" "consul_api" "agent_check" "exec_checks" "extensions" "tls"))
 ) }}

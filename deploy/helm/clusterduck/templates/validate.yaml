@@ -25,13 +25,6 @@
 {{- end }}
 {{- end }}
 
-{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (print $name "-coordinator") }}
-{{- $majority := add1 (div .spec.replicas 2) }}
-{{- if lt (int64 $.Values.coordinator.replicaCount) $majority }}
-{{- fail (printf "coordinator.replicaCount: going from %v to %v would lose the quorum; keep at least %d" .spec.replicas $.Values.coordinator.replicaCount $majority) }}
-{{- end }}
-{{- end }}
-
 {{- with lookup "v1" "ConfigMap" .Release.Namespace (print $name "-redis") }}
 {{- $running := dig "agent" "nodes" list (get .data "clusterduck.yaml" | fromYaml) | first | default dict }}
 {{- $wanted := include "clusterduck.clusterName" $ }}
