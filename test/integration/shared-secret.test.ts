@@ -49,6 +49,7 @@ longTest("coordinators and agents with shared certificates form a tier, grow and
     until(async () => pattern.exec((await duckctl(...command.split(" "))).out), lastDuckctlOutput);
   const first = startCoordinator(0);
   const tier = [first, startCoordinator(1), startCoordinator(2)];
+  for (const each of tier) await each.event(({ event }) => event === "coordinator.started");
   await shows(first, "coordinators list -o name", /^(?:c[012]\n){3}$/);
 
   const tls = mount("agent", "a0", "a1", "a2");
