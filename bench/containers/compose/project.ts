@@ -9,7 +9,8 @@ import type { RedisTarget } from "../plain-client.js";
 import { passesHealthCheck, runningContainers, withHealthChecks } from "./engine.js";
 import type { Container } from "./engine.js";
 
-const HEAL_TIMEOUT_MS = 120_000;
+/** A server that returns compares or saves its dataset first, at a low CPU priority. */
+const HEAL_TIMEOUT_MS = 300_000;
 
 export function compose(...args: readonly string[]): Promise<string> {
   return inLab(["docker-compose", ...args], { cwd: join(CHECKOUT, "deploy/compose") });
