@@ -57,6 +57,8 @@ export class AutomaticJoin {
   readonly #failed = new Set<string>();
   /** The coordinators that have refused the agent since its last attempt to join. They are known to be reachable. */
   readonly #refusing = new Set<string>();
+  /** The newest stream to each address. */
+  readonly #streams = new Map<string, ReturnType<ConnectStream>>();
   readonly #wakeup = new Wakeup();
   #agent: RunningAgent | null = null;
   /** Why the last join failed. */
@@ -99,6 +101,7 @@ export class AutomaticJoin {
 
   async *#watchStream(address: string, responses: ReturnType<ConnectStream>): ReturnType<ConnectStream> {
     this.#failed.delete(address);
+    this.#streams.set(address, responses);
     try {
       for await (const response of responses) {
         yield response;
@@ -107,6 +110,8 @@ export class AutomaticJoin {
         this.#error = null;
       }
     } catch (thrown) {
+      // A superseded stream ends with CONFLICT. A retry would supersede its successor, and so on without end.
+      if (this.#streams.get(address) !== responses) throw thrown;
       const isUnknown = hasCode(thrown, "UNAUTHENTICATED");
       const isRefused = isUnknown || hasCode(thrown, "CONFLICT");
       // The streams' own backoff would leave a pod without a lease for up to a minute.
