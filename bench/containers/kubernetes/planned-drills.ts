@@ -75,10 +75,11 @@ export const RECONFIGURATION_DRILLS: readonly Drill[] = [
   },
   {
     name: "scale-coordinators",
-    title: "Coordinators scaled to 5 and 3",
+    title: "Coordinators scaled to 5, 1 and 3",
     goal: UNDISTURBED,
     async run(release) {
       await scale(release, "coordinator", 5);
+      await scale(release, "coordinator", 1);
       await scale(release, "coordinator", 3);
     },
   },
