@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 
 import { DEBIAN_IMAGE } from "../../scripts/package-test-downloads.mjs";
-import { putFile, writeImageArchive, writeLayer } from "./image-archive.js";
+import { putFile, sha256Of, writeImageArchive, writeLayer } from "./image-archive.js";
 
 /**
  * Writes an archive with both images into `folder`, and returns its path.
@@ -30,7 +30,7 @@ function fillSlim(root: string): void {
   const index = readdirSync(join(root, "srv")).map((name) => {
     const file = join(root, "srv", name);
     const fields = execFileSync("dpkg-deb", ["--field", file], { encoding: "utf8" });
-    return `${fields}Filename: ./${name}\nSize: ${statSync(file).size}\n`;
+    return `${fields}Filename: ./${name}\nSize: ${statSync(file).size}\nSHA256: ${sha256Of(file)}\n`;
   });
   putFile(root, "srv/Packages", index.join("\n"));
   putFile(root, "etc/apt/sources.list", "deb [trusted=yes] file:/srv ./\n");

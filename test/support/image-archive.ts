@@ -87,6 +87,6 @@ function writeTar(file: string, options: readonly string[], fill: (folder: strin
   }
 }
 
-function sha256Of(file: string): string {
+export function sha256Of(file: string): string {
   return execFileSync("openssl", ["sha256", "-binary", file]).toString("hex");
 }
