@@ -168,7 +168,20 @@ function eventsOf(last: MasterGroup | undefined, current: MasterGroup): readonly
   return [current.primary, ...current.replicas].flatMap((instance): readonly SentinelEvent[] => {
     const known = before.get(instanceName(instance));
     if (known === undefined) return [{ kind: "joined", instance, cluster: current }];
-    if (isDownForClients(known) === isDownForClients(instance)) return [];
-    return [{ kind: isDownForClients(instance) ? "down" : "up", instance, cluster: current }];
+    const events: SentinelEvent[] = [];
+    // Some clients keep an address until an event replaces it.
+    if (hasMoved(known, instance)) {
+      if (instance !== current.primary) events.push({ kind: "joined", instance, cluster: current });
+      else if (current.isPromoted === true) events.push({ kind: "switched", from: last, to: current });
+    }
+    if (isDownForClients(known) !== isDownForClients(instance))
+      events.push({ kind: isDownForClients(instance) ? "down" : "up", instance, cluster: current });
+    return events;
   });
+}
+
+/** Whether a server's announced address has changed, as it does when its pod is replaced. */
+function hasMoved(before: Instance, after: Instance): boolean {
+  const [from, to] = [before.info?.announcedAs ?? null, after.info?.announcedAs ?? null];
+  return from !== null && to !== null && instanceName(from) !== instanceName(to);
 }

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { clientEndpoint } from "../../sentinel/known-clusters.js";
+import { announcementsOf } from "../../sentinel/announcements.js";
+import { KnownClusters, clientEndpoint } from "../../sentinel/known-clusters.js";
 import { nodeRecord } from "../../test/support/fake-replica.js";
 import type { FailoverRecord, NodeRecord, StateView } from "../state/model.js";
 import { serverReport } from "./server-reports.js";
@@ -76,6 +77,29 @@ test("clients get the primary's IP address only with connect_by: ip", () => {
   assert.deepEqual(hosts(), ["a"]);
   Object.assign(state.config.value.clusters["cache"], { failoverPolicy: { connectBy: "ip" } });
   assert.deepEqual(hosts(), ["192.0.2.1"]);
+});
+
+test("subscribers learn the new IP address of a server that returns in the same role", () => {
+  const known = new KnownClusters({ monotonicMs: () => 0 });
+  const published: string[] = [];
+  known.onChange((events) => {
+    for (const { channel, text } of events.flatMap((each) => announcementsOf(each, { quorum: 2 })))
+      published.push(`${channel} ${text}`);
+  });
+  const report = serverReport({ cluster: "cache", addr: "a:1" }, { run_id: "r" }, 0);
+  const move = (a: string, b: string, checked = ["cache/a:1", "cache/b:1"]): readonly string[] => {
+    const state = stateOf({ "a:1": { role: "primary", ip: a }, "b:1": { role: "replica", ip: b } });
+    Object.assign(state.config.value.clusters["cache"], { failoverPolicy: { connectBy: "ip" } });
+    known.update(masterGroups(state, known.all, new Map(checked.map((key) => [key, report]))));
+    return published.splice(0);
+  };
+  move("192.0.2.1", "192.0.2.2", []);
+
+  assert.deepEqual(move("192.0.2.1", "192.0.2.2"), []);
+  assert.deepEqual(move("192.0.2.1", "192.0.2.3"), [
+    "+slave slave 192.0.2.3:1 192.0.2.3 1 @ cache 192.0.2.1 1",
+  ]);
+  assert.equal(move("192.0.2.4", "192.0.2.3")[0], "+switch-master cache 192.0.2.1 1 192.0.2.4 1");
 });
 
 test("a promoted replica keeps the address that it announces", () => {
