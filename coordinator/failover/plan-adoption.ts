@@ -15,8 +15,12 @@ export function planBootstrap(view: ClusterView): FailoverAction {
     (left, right) => Number(left.isOutOfService) - Number(right.isOutOfService),
   );
   // While the last known primary is still at work, a server that restarted fenced is no rival.
+  // With `bootstrap_expect`, new coordinators recognize that primary by its data and a connected replica.
+  const isNew = view.record === undefined && view.policy.bootstrapExpect !== undefined;
   const isStillPrimary = view.servers.some(
-    ({ status }) => status?.role === "primary" && status.runId === view.expiredRunId,
+    ({ status }) =>
+      status?.role === "primary" &&
+      (status.runId === view.expiredRunId || (isNew && status.activeReplicas > 0 && status.keys > 0)),
   );
   const choice = chooseFirstPrimary(
     inServiceFirst.filter(({ status }) => !isStillPrimary || status?.role !== "fenced"),

@@ -132,8 +132,10 @@ function planFailover(view: ClusterView, reason: string): FailoverAction {
     primary === undefined || !mayAcceptWrites(view, primary) || yieldsTo(view, primary, addr);
   const usable = eligible.filter(({ addr, attempts }) => attempts.retryAtMs <= nowMs && isSafe(addr));
   // As the primary, a replica that is out of service would get no traffic, and an absent agent may fence its server.
+  // A restarted replica would delay the failover by `wait_for_primary`.
   const hasDrawback = (server: LiveServer): boolean =>
     server.isOutOfService ||
+    (defersToPrimary(view, server) && !isUpToDate(view, server)) ||
     ((server.agent?.isStopping === true || isAgentAbsent(view, server)) && !wasPromotedByUs(view, server));
   const alternative =
     usable[0] !== undefined && hasDrawback(usable[0])

@@ -77,6 +77,14 @@ test("wait_for_primary delays only the promotion of a replica that has restarted
   assert.equal(planned([exited(0), aServer("b:1", {})]), "b:1");
 });
 
+test("a replica that restarted from a snapshot does not make a running one wait for the primary", () => {
+  const restarted = aServer("b:1", { role: "fenced", runId: "new", linkDownMs: null });
+  const evidence = someEvidence({ lastSeen: { atMs: 0, offset: 900, settledOffset: 900 } });
+
+  assert.match(planned([exited(0), restarted], { evidence }), /waits for the primary/);
+  assert.equal(planned([exited(0), restarted, aServer("c:1", {})], { evidence }), "c:1");
+});
+
 test("wait_for_primary keeps the primary's last deletions, but not a volume that has lost its data", () => {
   assert.equal(planned([reloaded("a:1", 97), reloaded("b:1")]), "a:1");
   assert.equal(planned([reloaded("a:1", 97), reloaded("b:1")], DEFAULTS), "b:1");
@@ -103,6 +111,24 @@ test("bootstrap_expect chooses no first primary while a server may bring newer d
   assert.match(first(empty, stale, reloaded("c:1")), /started fenced.*nodes promote/);
   assert.equal(first(empty, stale, reloaded("c:1", 0)), "b:1");
   assert.equal(first(aServer("a:1", { role: "primary", activeReplicas: 1 })), "a:1");
+});
+
+test("bootstrap_expect adopts a running primary although one of its replicas has restarted fenced", () => {
+  const first = (status: object, changes = {}, other = reloaded("b:1")) =>
+    planned(
+      [
+        aServer("a:1", { role: "primary", activeReplicas: 1, ...status }),
+        other,
+        aServer("c:1", { isLinkUp: true }),
+      ],
+      { record: undefined, primary: undefined, evidence: undefined, ...changes },
+    );
+
+  assert.equal(first({}), "a:1");
+  assert.notEqual(first({ keys: 0 }), "a:1");
+  assert.match(first({ activeReplicas: 0 }), /Cannot choose/);
+  assert.match(first({}, DEFAULTS), /Cannot choose/);
+  assert.match(first({}, {}, aServer("b:1", { role: "primary" })), /Cannot choose/);
 });
 
 test("connect_by: ip accepts a single or new server only as the process that its agent reports", () => {
