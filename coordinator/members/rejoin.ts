@@ -22,11 +22,13 @@ export function rejoinAfterMsOf({ raft, store }: CoordinatorConfig): number | nu
 
 /**
  * The Raft addresses through which a coordinator with obsolete data rejoins. Empty if it must not: one that is missing
- * from its own `bootstrap` list is not meant to be a member.
+ * from its own `bootstrap` list is not meant to be a member, unless a StatefulSet decides that. `kubectl scale` adds
+ * pods without changing the list.
  */
 export function rejoinPeersOf(config: CoordinatorConfig, address: string): readonly string[] {
   const { bootstrap } = config.raft;
-  const isEnabled = rejoinAfterMsOf(config) !== null && bootstrap.includes(address);
+  const isWanted = bootstrap.includes(address) || (config.kubernetes?.statefulSet ?? null) !== null;
+  const isEnabled = rejoinAfterMsOf(config) !== null && isWanted;
   return isEnabled ? bootstrap.filter((peer) => peer !== address) : [];
 }
 

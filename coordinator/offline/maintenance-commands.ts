@@ -10,6 +10,7 @@ import { counted } from "../../common/text/plural.js";
 import { formatBytes } from "../../common/text/format-bytes.js";
 import { restoreFileIntoEtcd } from "./restore-etcd.js";
 import { confirm } from "./confirm.js";
+import { coordinatorIdOf } from "../log/raft-id.js";
 import { readNewestMembers } from "../log/storage/read-directory.js";
 import { readCommandEntry, skipEntry } from "../replica/skipped-entries.js";
 import { replaceMemberHint, RESTORE_HINT } from "../log/storage/recover.js";
@@ -129,7 +130,7 @@ async function confirmRestore(id: string, directory: string, isConfirmed: boolea
 }
 
 /** The tier's ID and its other members (null if the log does not show them). Null if the directory has no tier. */
-async function readTierSummary(
+export async function readTierSummary(
   directory: string,
 ): Promise<{ readonly clusterId: string; readonly others: readonly string[] | null } | null> {
   const file = await readTierFile(directory);
@@ -139,7 +140,9 @@ async function readTierSummary(
   const areMembersKnown = members !== null && members.length > 0;
   return {
     clusterId,
-    others: areMembersKnown ? members.map(({ id }) => id).filter((id) => id !== coordinatorId) : null,
+    others: areMembersKnown
+      ? members.map(({ id }) => coordinatorIdOf(id)).filter((id) => id !== coordinatorId)
+      : null,
   };
 }
 

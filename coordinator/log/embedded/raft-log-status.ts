@@ -75,7 +75,10 @@ export function raftLogStatus(source: StatusSource): RaftLogStatus {
     }),
     refusedPeers: links
       .filter(({ id, isRefused }) => isRefused && !core.membership.some((member) => member.id === id))
-      .map(({ id, problem }) => ({ id, problem: { message: problem ?? "", hint: LIST_MEMBERS_HINT } })),
+      .map(({ id, problem }) => ({
+        id: coordinatorIdOf(id),
+        problem: { message: problem ?? "", hint: LIST_MEMBERS_HINT },
+      })),
   };
 }
 
@@ -89,7 +92,7 @@ function problemOf(
     return {
       problem: {
         message: `Coordinator "${name}" has lost log entries that it acknowledged: its data directory was wiped or restored from an older copy. It may also have lost its election votes, so it must not keep running under this ID`,
-        hint: `Stop ${name} and run duckctl coordinators remove ${name}. Then move its data directory away, give it a new coordinator.id and add it: duckctl coordinators add NEW_ID`,
+        hint: `Stop ${name} and run duckctl coordinators remove ${name}. Then move its data directory away, give it a new coordinator.id and add it: duckctl coordinators add NEW_ID. With a passphrase and replace_dead_after, starting it after the removal suffices`,
       },
     };
   }

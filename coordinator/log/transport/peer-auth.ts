@@ -142,6 +142,11 @@ export function isMemberRemovedError({ code, message }: ClusterduckError): boole
   return code === "PERMISSION_DENIED" && message.endsWith(REMOVED_SUFFIX);
 }
 
+/** The Raft ID of a peer of the same tier and incarnation that rejected a request for another recipient. Otherwise null. */
+export function actualRecipientOf({ code, message }: ClusterduckError): string | null {
+  return code === "CONFLICT" ? (/: this is coordinator "([^"]+)"$/.exec(message)?.[1] ?? null) : null;
+}
+
 type TierIdentity = Pick<LocalIdentity, "clusterId" | "incarnation">;
 
 /** The tier's incarnation. The original tier uses its ID as its incarnation. Empty if neither is known yet. */

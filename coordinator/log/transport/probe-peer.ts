@@ -3,13 +3,13 @@ import { ClusterduckError } from "../../../common/errors.js";
 import { createGrpcClient } from "../../../common/grpc/client.js";
 import type { TlsSource } from "../../../common/tls/source.js";
 import { RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
-import { coordinatorIdOf } from "../raft-id.js";
+import { coordinatorIdOf, rejoinIndexOf } from "../raft-id.js";
 import { decodeEnvelope, encodeEnvelope } from "./codec.js";
-import { isMemberRemovedError } from "./peer-auth.js";
+import { actualRecipientOf, isMemberRemovedError } from "./peer-auth.js";
 import type { LocalIdentity } from "./peer-auth.js";
 import type { Peer } from "./peer-transport.js";
 
-/** `removed`: the peer reports that the caller was removed. `unreachable` includes any other rejection. */
+/** `removed`: the peer reports that the caller was removed. `unreachable` includes a coordinator with another ID or tier. */
 export type PeerProbe = "reachable" | "removed" | "unreachable";
 
 /** A recipient that no coordinator can be. Any member rejects it, and leaves the caller's real stream open. */
@@ -38,10 +38,19 @@ export function probePeer(
       }
       return "unreachable";
     } catch (thrown) {
-      return thrown instanceof ClusterduckError && isMemberRemovedError(thrown) ? "removed" : "unreachable";
+      return thrown instanceof ClusterduckError ? resultOfRejection(id, thrown) : "unreachable";
     } finally {
       ended.abort();
       client.close();
     }
   });
+}
+
+/** A peer that has rejoined while the caller was away is part of a running tier, which a recovery would split. */
+function resultOfRejection(id: string, rejection: ClusterduckError): PeerProbe {
+  if (isMemberRemovedError(rejection)) return "removed";
+  const actual = actualRecipientOf(rejection) ?? id;
+  const hasRejoined =
+    coordinatorIdOf(actual) === coordinatorIdOf(id) && rejoinIndexOf(actual) > rejoinIndexOf(id);
+  return hasRejoined ? "reachable" : "unreachable";
 }
