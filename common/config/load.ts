@@ -30,6 +30,7 @@ export type ConfigInput =
   | { readonly path: string; readonly env?: Environment }
   | { readonly text: string; readonly fileName: string; readonly env?: Environment };
 
+const DAEMON_PATH_KEYS: ReadonlySet<string> = new Set(["data_dir", "state_dir", "pid_file"]);
 const FILE_SHAPE = new SchemaShape([fileSchema]);
 /** Characters at the start of a long text that are checked before all of it is parsed. */
 const SAMPLE_LENGTH = 16 * 1024;
@@ -64,10 +65,26 @@ export function readDaemonSections(path: string, env: Environment = process.env)
     });
     const config = isObject(source.data) ? validate(source, source.data, problems, fileName, env) : undefined;
     if (config !== undefined && problems.problems.length === 0) return config;
+    const paths = daemonPathsOf(source.data, problems);
+    const located = validate(source, paths, new YamlProblems(text, fileName), fileName, env);
+    if (located !== undefined) return located;
   } catch {
     // Fall back to the defaults.
   }
   return parseConfigText("", fileName, env);
+}
+
+/** The valid settings that locate a daemon's files, so that a mistake in another setting does not hide them. */
+function daemonPathsOf(data: YamlSource["data"], { problems }: YamlProblems): JsonObject {
+  const pathsIn = (name: string): JsonObject => {
+    const section = isObject(data) ? data[name] : undefined;
+    return Object.fromEntries(
+      Object.entries(isObject(section) ? section : {}).filter(
+        ([key]) => DAEMON_PATH_KEYS.has(key) && !problems.some(({ path }) => path === `${name}.${key}`),
+      ),
+    );
+  };
+  return { coordinator: pathsIn("coordinator"), agent: pathsIn("agent") };
 }
 
 /**

@@ -145,6 +145,18 @@ test("only an unusable projected file falls back to the copy of the settings tha
   assert.throws(() => restart(), { code: "CONFIG_INVALID" });
 });
 
+test("a mistake in a daemon's own section does not hide the directory of the copy", async (t) => {
+  const { path, write, change } = await watched(t, "projected");
+  await change(zoned("second"));
+
+  for (const mistake of ["zome: a", "tls: []", 'pid_file: "${DUCK_TEST_UNSET}"']) {
+    write(`agent: {state_dir: state, ${mistake}}`);
+    assert.equal(readStartFile(path, ({ agent }) => agent.stateDir).config.agent.zone, "second");
+    write(`coordinator: {data_dir: state, ${mistake}}`);
+    assert.equal(readStartFile(path, ({ coordinator }) => coordinator.dataDir).config.agent.zone, "second");
+  }
+});
+
 test("a file with a Raft passphrase is not copied", async (t) => {
   const { stateDir, change } = await watched(t, "projected");
   await change(zoned("second"));
