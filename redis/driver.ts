@@ -7,7 +7,7 @@ import { endpointLoader, isSameRedisUser } from "./endpoint.js";
 import { parseInfo } from "./info-text.js";
 import type { InfoFields } from "./info-text.js";
 import { ConnectionError, isHangUp } from "./resp/connection-error.js";
-import { RedisConnection } from "./resp/connection.js";
+import { CLIENT_NAME, RedisConnection } from "./resp/connection.js";
 import type { RedisSocket } from "./resp/connection.js";
 import { ReplyError } from "./resp/reply-reader.js";
 import type { RedisReply } from "./resp/reply-reader.js";
@@ -183,6 +183,19 @@ export class RedisDriver {
   async dropClients(): Promise<void> {
     await Promise.all(
       ["normal", "pubsub"].map((type) => this.#send("CLIENT", "KILL", "TYPE", type).catch(ignore)),
+    );
+  }
+
+  /** Like `dropClients`, but spares clusterduck's own connections, such as a running backup, if it may list them. */
+  async dropApplicationClients(): Promise<void> {
+    const list = await this.#send("CLIENT", "LIST", "TYPE", "normal").catch(() => null);
+    if (typeof list !== "string") return this.dropClients();
+    const filters = list
+      .split("\n")
+      .filter((line) => line.startsWith("id=") && !line.includes(` name=${CLIENT_NAME} `))
+      .map((line) => ["ID", line.slice("id=".length, line.indexOf(" "))]);
+    await Promise.all(
+      [...filters, ["TYPE", "pubsub"]].map((filter) => this.#send("CLIENT", "KILL", ...filter).catch(ignore)),
     );
   }
 

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { Redis } from "ioredis";
 
 import { systemClock } from "../../common/async/clock.js";
+import { BinaryConnection } from "../../redis/backup/binary-connection.js";
 import { atEnd } from "../../test/support/at-end.js";
 import { aServer, aView } from "../../test/support/failover-views.js";
 import { startRedis } from "../../test/support/redis-server.js";
@@ -34,6 +35,11 @@ test("a former primary's clients are disconnected three times and after a reject
     return times;
   };
 
+  await BinaryConnection.use(addr, [], async (backup) => {
+    assert.deepEqual(await disconnectTimesMs(ownRunId), [250, 2_000, 10_000, 20_000]);
+    assert.equal(String(await backup.call("PING")), "PONG", "a running backup keeps its connection");
+  });
+  await client.acl("SETUSER", "default", "-client|list");
   assert.deepEqual(await disconnectTimesMs(ownRunId), [250, 2_000, 10_000, 20_000]);
   assert.deepEqual(await disconnectTimesMs("another process"), []);
   await client.replicaof("NO", "ONE");

@@ -16,6 +16,8 @@ import type { TaskContext } from "./object-task.js";
 const CHECKS_SECONDS = [0.25, 0.5, 0.75, 1, 1.25, 1.5, 2, 2.5, 3, 4, 5, 7, 10, 15, 20, 30, 45, 60];
 /** An idle connection causes no error, so these checks always disconnect. */
 const UNCONDITIONAL_SECONDS = [0.25, 2, 10];
+/** A longer CLIENT LIST could exceed the size limit of a reply. */
+const LISTED_CLIENTS_MAX = 1_000;
 
 /** Call it once the Service has moved away from the node. Never rejects. */
 export async function disconnectStrayClients(
@@ -33,10 +35,11 @@ export async function disconnectStrayClients(
     const { runId, role } = parseStatus(info);
     // Another application's server may have the pod's address by now.
     if (runId !== known.runId) return driver.disconnect();
-    // Disconnecting would also interrupt the leader's commands of a failover.
+    // Disconnecting could also interrupt the leader's commands of a failover.
     if (role === "primary" || failoverInProgress(replica.state, cluster) !== undefined) return;
     if (info.get("errorstat_READONLY") === rejected) return;
-    await driver.dropClients();
+    if (Number(info.get("connected_clients")) > LISTED_CLIENTS_MAX) await driver.dropClients();
+    else await driver.dropApplicationClients();
     rejected = info.get("errorstat_READONLY");
   };
   for (const [index, seconds] of CHECKS_SECONDS.entries()) {

@@ -28,7 +28,7 @@ export type RedisSocket = Pick<
   Partial<Pick<RedisConnection, "isConnected" | "peer" | "remoteIp">>;
 
 /** Identifies our connections in CLIENT LIST. */
-const CLIENT_NAME = "clusterduck-check";
+export const CLIENT_NAME = "clusterduck-check";
 /** The connect timeout, in case the caller does not give up earlier. */
 const CONNECT_TIMEOUT_MS = 30_000;
 

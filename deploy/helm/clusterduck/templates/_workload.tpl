@@ -63,7 +63,8 @@ spec:
               {{- range .trustKeys }}
               - { key: {{ . }}, path: {{ . }} }
               {{- end }}
-        - { name: tmp, emptyDir: {} }
+        # In memory, because redis.conf holds the password, and Redis blocks while it rewrites that file in a failover.
+        - { name: tmp, emptyDir: { medium: Memory } }
         {{- if eq .component "redis" }}
         - { name: hooks, emptyDir: {} }
         {{- end }}
