@@ -11,7 +11,7 @@ import { AutomaticJoin } from "./automatic-join.js";
 
 test("a refused stream is retried, unless a newer stream has superseded it", async (context) => {
   const { signal } = context;
-  const reconnected: string[] = [];
+  const reconnected: (string | undefined)[] = [];
   const agent: Partial<RunningAgent> = {
     hasLeader: () => true,
     isConnected: () => true,
