@@ -94,7 +94,7 @@ test("the image runs without root, capabilities or a writable root file system",
           "-c",
           "/etc/clusterduck/clusterduck.yaml",
         );
-        await untilListed("old", "members", "c1");
+        await untilListed("old", "coordinators", "c1");
         await output("stop", "--time=60", "old");
         assert.equal(await output("wait", "old"), "0\n");
         assert.notDeepEqual(readdirSync(state), []);
