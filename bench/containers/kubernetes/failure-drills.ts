@@ -60,12 +60,10 @@ export const FAILURE_DRILLS: readonly Drill[] = [
     title: "Leader's volume lost",
     goal: UNDISTURBED,
     async run(release) {
-      const { leaderId } = await release.status();
-      await loseVolume(release, await release.leader());
-      assert.ok(
-        (await release.status()).coordinators.every(({ id }) => id !== leaderId),
-        `${leaderId} is still a member`,
-      );
+      const leader = await release.leader();
+      await loseVolume(release, leader);
+      // It must join as a new Raft member, because it has forgotten its votes.
+      assert.match(await kubectl("logs", leader.name), /"tier\.joined"/);
     },
   },
   powerOffDrill({
