@@ -120,7 +120,11 @@ function configure(world: FailoverWorld): void {
   const backlogBytes = pick(random, [2 ** 14, 2 ** 20]);
   const downAfterMs = pick(random, DOWN_AFTER_MS);
   const hasErrorStats = random() < 0.9;
-  world.configure({ downAfterMs });
+  // The Helm chart starts its servers detached, and sets these keys.
+  const podPolicy = startsDetached
+    ? { bootstrapExpect: world.servers.length, waitForPrimaryMs: 300_000 }
+    : {};
+  world.configure({ downAfterMs, ...podPolicy });
   for (const redis of world.servers) {
     redis.hasErrorStats = hasErrorStats;
     redis.disk.persistence = persistence ?? pick(random, modes);
