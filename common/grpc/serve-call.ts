@@ -113,9 +113,9 @@ async function respond(
   options: ServeOptions,
   run: (context: CallContext) => AsyncIterable<MessageFields>,
 ): Promise<void> {
+  if (options.stopping.aborted) return fail(call, options.stopping.reason, method, options);
   // Not AbortSignal.any: in Node.js 20 the long-lived `stopping` would retain every derived signal.
   const ending = new AbortController();
-  if (options.stopping.aborted) ending.abort(options.stopping.reason);
   const context = createContext(call, options, ending);
   const { signal } = context;
   const stop = () => {

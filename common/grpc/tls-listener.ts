@@ -27,7 +27,7 @@ export type TlsListener = {
   refusalOf(peer: string): ClusterduckError | null;
   /** Keeps a peer's connection open because it sent a valid token. Its calls without a token are still refused. */
   admit(peer: string): void;
-  /** Stops listening. Open connections stay. */
+  /** Stops listening. Connections stay open only if their handshake is complete. */
   close(): void;
   destroyConnections(): void;
 };
@@ -108,11 +108,14 @@ export function createTlsListener(server: Server, options: TlsListenOptions): Tl
   };
 
   const sockets = new Set<TLSSocket>();
+  let isClosed = false;
   const onSecureConnection = async (socket: TLSSocket): Promise<void> => {
     sockets.add(socket);
     socket.once("close", () => sockets.delete(socket)).on("error", () => undefined);
     const certificate = socket.authorized ? null : certificateOf(socket);
     if (certificate !== null && prepareVouch !== undefined) await prepareVouch(certificate);
+    // The shutdown has missed this connection, which would keep its peer from the next server on this port.
+    if (isClosed) socket.destroy();
     if (socket.destroyed) return;
     const isVouchedFor = certificate !== null && vouchFor(certificate);
     // grpc-js trusts this flag.
@@ -187,6 +190,7 @@ export function createTlsListener(server: Server, options: TlsListenOptions): Tl
     },
     admit: (peer) => refusals.get(peer)?.admit(),
     close: () => {
+      isClosed = true;
       unsubscribe();
       tcpServer.close();
     },
