@@ -7,8 +7,11 @@ import { lastDuckctlOutput, runDuckctl, succeed } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
 import { freePorts } from "../support/free-port.js";
 import { runProgram } from "../support/program.js";
+import type { RunningProgram } from "../support/program.js";
 import { foreignCa, mountCertificate } from "../support/secret-volume.js";
 import { until } from "../support/until.js";
+
+const logs = (program: RunningProgram, name: string) => program.event(({ event }) => event === name);
 
 longTest("coordinators and agents with shared certificates form a tier, grow and decide", async (t) => {
   const dir = await temporaryFolder(t);
@@ -47,9 +50,11 @@ longTest("coordinators and agents with shared certificates form a tier, grow and
   });
   const shows = ({ duckctl }: ReturnType<typeof startCoordinator>, command: string, pattern: RegExp) =>
     until(async () => pattern.exec((await duckctl(...command.split(" "))).out), lastDuckctlOutput);
+  // On a busy machine, several starts do not fit into one timeout.
   const first = startCoordinator(0);
+  await logs(first, "tier.waiting");
   const tier = [first, startCoordinator(1), startCoordinator(2)];
-  for (const each of tier) await each.event(({ event }) => event === "coordinator.started");
+  for (const each of tier) await logs(each, "coordinator.started");
   await shows(first, "coordinators list -o name", /^(?:c[012]\n){3}$/);
 
   const tls = mount("agent", "a0", "a1", "a2");
@@ -58,14 +63,16 @@ longTest("coordinators and agents with shared certificates form a tier, grow and
       agent: { id, state_dir: id, coordinators: grpc.slice(0, 3), tls, dns: false, http: false },
     }),
   );
+  for (const name of ["agent.started", "stream.connected"]) for (const each of agents) await logs(each, name);
   await shows(first, "agents list -o name", /^(?:a[012]\n){3}$/);
   for (const agent of agents) await agent.kill();
 
   mount("member", "c3", "c0", "c1", "c2");
   for (const each of tier) each.signal("SIGHUP");
-  for (const each of tier) await each.event(({ event }) => event === "tls.reloaded");
+  for (const each of tier) await logs(each, "tls.reloaded");
   const joiner = startCoordinator(3);
   tier.push(joiner);
+  await logs(joiner, "coordinator.started");
   await shows(joiner, "coordinators list", /(?:\bfollower\b[^]*){3}/);
 
   await succeed(joiner, "nodes", "add", "web", deadNode, "--timeout", "60s");
