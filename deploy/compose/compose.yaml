@@ -95,7 +95,8 @@ services:
     image: ${HAPROXY_IMAGE:-haproxy:3.4}
     hostname: haproxy
     command: [sh, /scripts/haproxy.sh]
-    working_dir: /data
+    # Not /data: Docker gives an empty volume to root if it is the working directory and the image lacks that path.
+    working_dir: /tmp
     volumes: [*config, *scripts, *programs, *agent-trust, *auth, "haproxy:/data"]
     ports:
       - ${BIND_ADDRESS:-127.0.0.1}:${WRITE_PORT:-6379}:6379

@@ -16,13 +16,20 @@ import { until } from "../support/until.js";
 
 const COMPOSE = fileURLToPath(new URL("../../deploy/compose", import.meta.url));
 
-type Service = { user: string; read_only: boolean; cap_drop: string[]; volumes: string[]; ports?: string[] };
+type Service = {
+  user: string;
+  read_only: boolean;
+  cap_drop: string[];
+  volumes: string[];
+  ports?: string[];
+  working_dir?: string;
+};
+
+const { services } = parse(readFileSync(join(COMPOSE, "compose.yaml"), "utf8"), { merge: true }) as {
+  services: Record<string, Service>;
+};
 
 test("Compose services are unprivileged and on loopback, and no agent can read the CA key", () => {
-  const { services } = parse(readFileSync(join(COMPOSE, "compose.yaml"), "utf8"), { merge: true }) as {
-    services: Record<string, Service>;
-  };
-
   for (const [name, { user, read_only, cap_drop, volumes, ports = [] }] of Object.entries(services)) {
     assert.deepEqual([user, read_only, cap_drop], ["999:999", true, ["ALL"]], name);
     assert.equal(
@@ -32,6 +39,11 @@ test("Compose services are unprivileged and on loopback, and no agent can read t
     );
     for (const port of ports) assert.match(port, /^\$\{BIND_ADDRESS:-127\.0\.0\.1\}:/);
   }
+});
+
+test("no working_dir is a volume, which Docker would give to root", () => {
+  for (const [name, { volumes, working_dir }] of Object.entries(services))
+    for (const volume of volumes) assert.notEqual(volume.split(":")[1], working_dir, name);
 });
 
 test("a crashed agent restarts alone, and a stop runs the hook, then stops the server, then the agent", async (t) => {
