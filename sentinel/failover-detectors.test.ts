@@ -45,14 +45,37 @@ test("ioredis is notified without delay when its connection to the old primary h
   await until(() => client.status === "ready" && client.stream.remotePort === next.port, "the client moves");
 });
 
+test("the old primary is probed at the address that clients were given", async (t) => {
+  const { switchOver, delays } = await start(t, { configuredHost: "127.0.0.2" });
+
+  switchOver();
+
+  await until(() => delays.length > 0, "the old primary is probed");
+  assert.deepEqual(delays, [2_000]);
+});
+
 /** The client reaches the Sentinel port through a gate that can hold new connections. Delays never end. */
-async function start(t: TestContext) {
+async function start(t: TestContext, { configuredHost = "127.0.0.1" } = {}) {
   const [old, next] = [await startRedis(), await startRedis()];
   atEnd(t, () => Promise.all([old.stop(), next.stop()]));
+  const info = {
+    runId: "",
+    isPrimary: true,
+    source: null,
+    isLinkUp: false,
+    priority: 100,
+    isAnnounced: true,
+  };
   const withPrimary = ({ port }: { port: number }) => [
     {
       name: "cache",
-      primary: { host: "127.0.0.1", port, isDown: false },
+      primary: {
+        host: configuredHost,
+        port,
+        isDown: false,
+        info: { ...info, announcedAs: { host: "127.0.0.1", port } },
+      },
+      isPromoted: true as const,
       replicas: [],
       epoch: 0,
       downAfterMs: 1_000,

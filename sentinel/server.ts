@@ -14,6 +14,7 @@ import { handleCommand } from "./commands.js";
 import type { SentinelClient } from "./commands.js";
 import { SentinelAuth } from "./sentinel-auth.js";
 import { isFailoverDetector, waitForReconnects } from "./failover-detectors.js";
+import { clientEndpoint } from "./known-clusters.js";
 import type { KnownClusters, SentinelEvent } from "./known-clusters.js";
 import { createListener } from "./listener.js";
 import type { SentinelTier } from "./records.js";
@@ -112,7 +113,7 @@ export async function startSentinel(options: SentinelOptions): Promise<SentinelS
     if (event.kind !== "switched" || detectors.length === 0) return publish(event, all);
     const others = all.filter(([, client]) => !isFailoverDetector(client));
     publish(event, others);
-    void waitForReconnects(event.from.primary, clock, closing.signal).then(() => {
+    void waitForReconnects(clientEndpoint(event.from.primary, event.from), clock, closing.signal).then(() => {
       const stillConnected = detectors.filter(([socket]) => clients.has(socket));
       publish(event, stillConnected);
     });
