@@ -33,7 +33,7 @@ function servers({ gone, lost = gone, primary = 0, ordinals = [0, 1, 2] }) {
       .apply({ type: "declareNodes", agentId: id, nodes: [{ cluster: "cache", addr, attributes: {} }] })
       .decide(`cache/${addr}`, "healthy", { role: ordinal === primary ? "primary" : "replica" });
   }
-  script.beginFailover("cache", null, addrOf(primary)).endFailover();
+  if (primary !== null) script.beginFailover("cache", null, addrOf(primary)).endFailover();
   for (const ordinal of gone) script.decide(`cache/${addrOf(ordinal)}`, "down");
   for (const ordinal of lost)
     script.apply({ type: "agentLost", agentId: `set-${ordinal}`, bootId: "b", cause: "" });
@@ -68,6 +68,7 @@ test("a server stays unless it is beyond the scale, gone, and not needed", async
     ["its agent runs", { gone: [2], lost: [] }, 2],
     ["Redis runs", { gone: [], lost: [2] }, 2],
     ["the primary is down", { gone: [0, 2] }, 2],
+    ["no primary is chosen yet", { gone: [2], primary: null }, 2],
     ["ordinals start at 5", { gone: [7], ordinals: [5, 6, 7], primary: 5 }, 3],
   ])
     assert.equal((await servers(setup).scale(replicas)).length, 3, why);

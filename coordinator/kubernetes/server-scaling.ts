@@ -3,7 +3,7 @@ import { assertAccepted } from "../state/context.js";
 import { failoverInProgress } from "../state/failover/failovers.js";
 import { currentPrimary } from "../state/failover/primary.js";
 import type { NodeRecord, StateView } from "../state/model.js";
-import { clusterNodes } from "../state/state.js";
+import { clusterConfig, clusterNodes } from "../state/state.js";
 import { KubernetesError } from "./api-error.js";
 import type { ObjectTask, ServiceTarget, TaskContext } from "./object-task.js";
 import { SCALE_RESOURCE } from "./objects.js";
@@ -66,7 +66,9 @@ function isAgentGone(state: StateView, agentId: string): boolean {
     .filter(({ declaredBy }) => declaredBy === agentId)
     .every((node) => {
       const primary = currentPrimary(state, node.cluster);
-      const isStable = primary?.isServing !== false && failoverInProgress(state, node.cluster) === undefined;
+      const needsPrimary = clusterConfig(state, node.cluster)?.failover === "auto";
+      const isStable =
+        (primary?.isServing ?? !needsPrimary) && failoverInProgress(state, node.cluster) === undefined;
       return (
         isStable && primary?.node.addr !== node.addr && (node.state === "down" || node.state === "unknown")
       );
