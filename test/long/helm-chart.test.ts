@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -21,9 +21,9 @@ const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const CHART = join(ROOT, "deploy/helm/clusterduck");
 const read = (...path) => readFileSync(join(...path), "utf8");
 
-function helm(args, values = {}) {
+function helm(args, values = {}, chart = CHART) {
   const input = typeof values === "string" ? values : JSON.stringify(values);
-  const { status, stdout, stderr } = spawnSync(needProgram("helm"), [...args, CHART, "-f", "-"], {
+  const { status, stdout, stderr } = spawnSync(needProgram("helm"), [...args, chart, "-f", "-"], {
     input,
     encoding: "utf8",
   });
@@ -31,9 +31,11 @@ function helm(args, values = {}) {
   return stdout;
 }
 
-function render(values = {}, release = "cache") {
+function render(values = {}, release = "cache", chart = CHART) {
   // Kubernetes reads YAML 1.1, in which "yes" is a boolean.
-  const documents = parseAllDocuments(helm(["template", "-n", "shop", release], values), { version: "1.1" });
+  const documents = parseAllDocuments(helm(["template", "-n", "shop", release], values, chart), {
+    version: "1.1",
+  });
   assert.deepEqual(
     documents.flatMap(({ errors }) => errors),
     [],
@@ -104,6 +106,63 @@ test("releases with similar or unusual names share no object, pod or secret", ()
     const selectors = objects.flatMap(({ spec }) => spec?.selector?.matchLabels ?? spec?.selector ?? []);
     for (const labels of [...selectors, pod("redis").metadata.labels, pod("coordinator").metadata.labels])
       assert.equal(labels["app.kubernetes.io/instance"], names[index]);
+  }
+});
+
+test("subcharts of one release share no object, and use the global registry and pull secrets", async (t) => {
+  const parent = await temporaryFolder(t);
+  const dependencies = ["cache", "job_Queue"].map((alias) => ({
+    name: "clusterduck",
+    version: ">0.0.0-0",
+    alias,
+  }));
+  writeFileSync(
+    join(parent, "Chart.yaml"),
+    JSON.stringify({ apiVersion: "v2", name: "app", version: "1.0.0", dependencies }),
+  );
+  cpSync(CHART, join(parent, "charts/clusterduck"), { recursive: true });
+  const global = { imageRegistry: "mirror.test", imagePullSecrets: ["a", { name: "b" }] };
+  const cache = { image: { registry: "own.test", tag: "1" }, imagePullSecrets: [{ name: "a" }] };
+
+  const { objects, pod } = render({ global, cache }, "app", parent);
+
+  const ids = objects.map(({ kind, metadata }) => `${kind}/${metadata.name}`);
+  assert.equal(new Set(ids).size, ids.length);
+  for (const id of ids) assert.match(id, /\/app-(cache|job-queue)-[a-z]+$/);
+  const { spec } = pod("cache-redis");
+  assert.deepEqual(
+    containersOf({ spec }).map(({ image }) => image.split(":")[0]),
+    ["own.test/clusterduck", "mirror.test/redis"],
+  );
+  assert.deepEqual(spec.imagePullSecrets, [{ name: "a" }, { name: "b" }]);
+});
+
+test("a tag of digits stays intact, and null removes limits", () => {
+  const { spec } = render("{ image: { tag: 20261228 }, redis: { resources: { limits: null } } }").pod(
+    "redis",
+  );
+
+  assert.equal(spec.initContainers[0].image, "clusterduck:20261228");
+  assert.equal(spec.containers[0].resources.limits ?? null, null);
+});
+
+test("PRE-STOP gets a third of the grace period, within the agent's limit", async (t) => {
+  const folder = await temporaryFolder(t);
+  for (const tool of ["redis-cli", "sleep"]) symlinkSync(needCommand("echo"), join(folder, tool));
+
+  for (const [seconds, timeout] of [
+    [60, "20s"],
+    [100, "33s"],
+    [86_400, "3600s"],
+  ]) {
+    const { one, pod } = render({ redis: { terminationGracePeriodSeconds: seconds } });
+    const [shell, ...args] = pod("redis").spec.containers[0].lifecycle.preStop.exec.command;
+    const script = one("ConfigMap", "redis").data["pre-stop.sh"];
+    const { stdout } = spawnSync(needCommand(shell), ["-c", script, ...args], {
+      env: { PATH: folder },
+      encoding: "utf8",
+    });
+    assert.deepEqual(stdout.match(/(?<=PRE-STOP ).*/g), [timeout, "5s"]);
   }
 });
 
@@ -221,6 +280,7 @@ test("an invalid value is rejected by its name", () => {
     ["redis: { replicas: 3 }", /redis.*replicas/],
     ["redis: { persistence: { size: 8GB } }", /size.*8GB/],
     ["redis: { image: { tag: 8.10 } }", /tag.*string/],
+    ["redis: { image: { tag: null } }", /set redis.image.tag/],
     ["redis: { config: 'REPLICAOF other 6379' }", /redis.config sets "REPLICAOF"/],
     ["coordinator: { replicaCount: 2 }", /replicaCount.*1, 3, 5, 7/],
     ["failoverPolicy: { down_after: soon }", /down_after.*soon/],

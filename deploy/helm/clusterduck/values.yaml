@@ -1,6 +1,6 @@
 # The app.kubernetes.io/name label.
 nameOverride: ""
-# The prefix of all object names. Default: the release name.
+# The prefix of all object names. Default: the release name. A subchart appends its name or alias.
 fullnameOverride: ""
 # The cluster's name in duckctl, and the master name for Sentinel clients. Default: the release name.
 clusterName: ""
@@ -10,12 +10,14 @@ commonAnnotations: {}
 
 # The image of coordinators and agents.
 image:
+  # Default for both images: global.imageRegistry, if a parent chart sets it.
   registry: ""
   repository: clusterduck
   # Default: the chart's appVersion.
   tag: ""
   digest: ""
   pullPolicy: IfNotPresent
+# global.imagePullSecrets is added.
 imagePullSecrets: []
 
 # The password of Redis and of the Sentinel Service.
@@ -38,7 +40,7 @@ failoverPolicy: {}
 redis:
   # The number of servers, including the primary.
   replicaCount: 3
-  # For Valkey: { repository: valkey/valkey, tag: "9.1" }.
+  # For Valkey: { repository: valkey/valkey, tag: "9.1" }. Quote the tag, because YAML reads 8.0 as 8.
   image:
     registry: ""
     repository: redis
@@ -57,7 +59,7 @@ redis:
     # Holds the AOF, a snapshot during a sync, and backups of diverged data.
     size: 8Gi
     annotations: {}
-  # Covers the switchover and the time that Redis needs to save.
+  # A stopping primary tries to switch over for a third of this time. Redis has the rest to save.
   terminationGracePeriodSeconds: 60
   podDisruptionBudget: { enabled: true }
   # "soft" prefers separate nodes, "hard" requires them, and "" sets no rule.

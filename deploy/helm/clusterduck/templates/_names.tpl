@@ -3,7 +3,9 @@ The prefix of all object names. A Service name is a DNS label that starts with a
 52 characters. A name that must change for this gets a hash, so that two releases never share a prefix.
 */}}
 {{- define "clusterduck.fullname" -}}
-{{- $name := .Values.fullnameOverride | default .Release.Name -}}
+{{- /* A subchart shares its release with the parent's objects, and with other aliases of this chart. */ -}}
+{{- $suffix := .Chart.IsRoot | ternary "" (print "-" .Chart.Name | lower | replace "_" "-") -}}
+{{- $name := .Values.fullnameOverride | default (print .Release.Name $suffix) -}}
 {{- if regexMatch "^[a-z][a-z0-9-]{0,39}$" $name -}}
 {{- $name -}}
 {{- else -}}

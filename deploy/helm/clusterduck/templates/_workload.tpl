@@ -37,7 +37,11 @@ spec:
       terminationGracePeriodSeconds: {{ $values.terminationGracePeriodSeconds }}
       {{- $optional := pick $values "nodeSelector" "tolerations" "topologySpreadConstraints" "priorityClassName" }}
       {{- $_ := set $optional "securityContext" $root.Values.podSecurityContext }}
-      {{- $_ := set $optional "imagePullSecrets" $root.Values.imagePullSecrets }}
+      {{- $pullSecrets := $root.Values.imagePullSecrets | default list }}
+      {{- range ($root.Values.global).imagePullSecrets }}
+      {{- $pullSecrets = append $pullSecrets (kindIs "string" . | ternary (dict "name" .) .) }}
+      {{- end }}
+      {{- $_ := set $optional "imagePullSecrets" (uniq $pullSecrets) }}
       {{- $_ := set $optional "affinity" (include "clusterduck.affinity" (list $values $selector) | fromYaml) }}
       {{- range $key, $value := $optional }}
       {{- if $value }}
@@ -120,11 +124,14 @@ spec:
 
 {{/* What all containers share. Argument: a dict with root, image, values, mounts (paths by volume name) and optionally env. */}}
 {{- define "clusterduck.container" -}}
-{{- $repository := list .image.registry .image.repository | compact | join "/" -}}
+{{- $registry := .image.registry | default (.root.Values.global).imageRegistry -}}
+{{- $repository := list $registry .image.repository | compact | join "/" -}}
+{{- /* Helm reads a number as a float, and would print a long one with an exponent. */ -}}
+{{- $tag := kindIs "float64" .image.tag | ternary (int64 .image.tag) .image.tag -}}
 {{- if .image.digest -}}
 image: {{ print $repository "@" .image.digest | quote }}
 {{- else -}}
-image: {{ print $repository ":" (.image.tag | default .root.Chart.AppVersion) | quote }}
+image: {{ print $repository ":" ($tag | default .root.Chart.AppVersion) | quote }}
 {{- end }}
 imagePullPolicy: {{ .image.pullPolicy }}
 terminationMessagePolicy: FallbackToLogsOnError

@@ -33,7 +33,9 @@ containers:
       - { name: redis, containerPort: 6379 }
     lifecycle:
       preStop:
-        exec: { command: [sh, /etc/clusterduck/pre-stop.sh] }
+        {{- /* The agent accepts a timeout of at most 1 h. */}}
+        {{- $seconds := div .Values.redis.terminationGracePeriodSeconds 3 | min 3600 }}
+        exec: { command: [sh, /etc/clusterduck/pre-stop.sh, {{ $seconds }}s] }
     readinessProbe:
       httpGet: { path: /readyz, port: 8602 }
       periodSeconds: 2

@@ -22,7 +22,7 @@ spec:
       # The alerting rules use these labels. A pod keeps its name across restarts, but not its address.
       relabelings:
         - { action: replace, targetLabel: job, replacement: clusterduck }
-        - { action: replace, targetLabel: installation, replacement: {{ quote $.Release.Name }} }
+        - { action: replace, targetLabel: installation, replacement: {{ include "clusterduck.fullname" $ | quote }} }
         - { action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name] }
         {{- with .relabelings }}
         {{- toYaml . | nindent 8 }}

@@ -14,6 +14,9 @@
 {{- if not (or .Values.serviceAccount.create .Values.serviceAccount.name) }}
 {{- fail "serviceAccount.create is false; set serviceAccount.name to an existing account" }}
 {{- end }}
+{{- if not (or .Values.redis.image.tag .Values.redis.image.digest) }}
+{{- fail "the Redis image has no version; set redis.image.tag or redis.image.digest" }}
+{{- end }}
 {{- with regexFind "(?im)^[ \t]*(replicaof|slaveof|requirepass|masterauth|primaryauth|port|dir|daemonize[ \t]+yes|cluster-enabled[ \t]+yes|user[ \t]+default)(\\s|$)" (.Values.redis.config | default "") }}
 {{- fail (printf "redis.config sets %q, but the chart manages roles, passwords, the port and the process; remove that line" (trim .)) }}
 {{- end }}
