@@ -78,7 +78,7 @@ export class KubernetesApi {
   ): Promise<Value> {
     const waitMs = this.#notBeforeMs - this.#clock.monotonicMs();
     if (waitMs > 0) await this.#clock.sleep(waitMs, signal);
-    const account = await readServiceAccount(this.#settings, this.#env);
+    const account = readServiceAccount(this.#settings, this.#env);
     const { response, body } = await this.#send(
       account,
       resource.path(account.namespace, name),

@@ -1,4 +1,4 @@
-import { readFile } from "node:fs/promises";
+import { readFileSync } from "node:fs";
 import { isIPv6 } from "node:net";
 import type { KubernetesConfig } from "../../common/config/model.js";
 import { messageOf } from "../../common/errors.js";
@@ -9,16 +9,19 @@ export type ServiceAccount = Readonly<Record<"server" | "namespace" | "ca" | "to
 
 const MOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
 
-/** Call it for every request, because the kubelet replaces the token and the CA while the pod runs. */
-export async function readServiceAccount(
+/**
+ * Call it for every request, because the kubelet replaces the token and the CA while the pod runs.
+ * The files are in memory. Asynchronous reads would take twelve turns of the event loop, which is busiest after a failover.
+ */
+export function readServiceAccount(
   settings: AccountSettings,
   env: Readonly<NodeJS.ProcessEnv>,
-): Promise<ServiceAccount> {
+): ServiceAccount {
   return {
     server: settings.server?.replace(/\/$/, "") ?? inClusterServer(env),
-    token: await read(settings.tokenFile ?? `${MOUNT}/token`, "token_file"),
-    ca: await read(settings.caFile ?? `${MOUNT}/ca.crt`, "ca_file"),
-    namespace: settings.namespace ?? (await read(`${MOUNT}/namespace`, "namespace")),
+    token: read(settings.tokenFile ?? `${MOUNT}/token`, "token_file"),
+    ca: read(settings.caFile ?? `${MOUNT}/ca.crt`, "ca_file"),
+    namespace: settings.namespace ?? read(`${MOUNT}/namespace`, "namespace"),
   };
 }
 
@@ -31,11 +34,14 @@ function inClusterServer(env: Readonly<NodeJS.ProcessEnv>): string {
   );
 }
 
-async function read(path: string, key: string): Promise<string> {
+function read(path: string, key: string): string {
   const hint = `Set automountServiceAccountToken: true for the coordinators' pods, or correct coordinator.kubernetes.${key}`;
-  const text = await readFile(path, "utf8").catch((thrown: unknown) => {
+  let text: string;
+  try {
+    text = readFileSync(path, "utf8");
+  } catch (thrown) {
     throw new KubernetesError(`Cannot read ${path}: ${messageOf(thrown)}`, hint);
-  });
+  }
   if (text.trim() === "") throw new KubernetesError(`${path} is empty`, hint);
   return text.trim();
 }
