@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 export const CHECKOUT = fileURLToPath(new URL("../..", import.meta.url));
 export const LAB_SCRIPT = join(CHECKOUT, "bench/containers/lab/lab.sh");
 
-const COMMAND_TIMEOUT_MS = 10 * 60_000;
+const COMMAND_TIMEOUT_MS = 20 * 60_000;
 
 type CommandOptions = { readonly cwd?: string; readonly input?: string };
 
