@@ -313,6 +313,7 @@ for (const program of ["redis-server", "valkey-server"]) {
     symlinkSync(needProgram(program), join(folder, program));
     for (const tool of ["sh", "cat", "env", "head", "sed", "tr"])
       symlinkSync(needCommand(tool), join(folder, tool));
+    writeFileSync(join(folder, "sleep"), '#!/bin/sh\necho "$1" >> delays', { mode: 0o755 });
     const cli = (password, ...args) =>
       spawnSync("redis-cli", ["-p", String(port), ...args], {
         env: { ...process.env, REDISCLI_AUTH: password },
@@ -341,6 +342,7 @@ for (const program of ["redis-server", "valkey-server"]) {
       cli(passwords[0], "SHUTDOWN");
       await exited;
     }
+    assert.equal(read(folder, "delays"), "3\n", "only a restart waits for the Service to move");
     assert.deepEqual(await start("\n"), [2, null], "an empty password must not open the server");
   });
 }

@@ -92,7 +92,7 @@ coordinator:
   # Merged into the coordinators' clusterduck.yaml, for example { notifications: ... }.
   config: {}
   resources:
-    requests: { cpu: 100m, memory: 192Mi }
+    requests: { cpu: 200m, memory: 192Mi }
   persistence:
     enabled: true
     storageClass: ""

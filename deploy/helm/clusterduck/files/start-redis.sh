@@ -11,8 +11,14 @@ if [ -z "$passwords" ]; then
 fi
 newest=$(printf '%s\n' "$passwords" | head -n 1)
 
-# Written at every start, so a role saved by CONFIG REWRITE never survives a restart.
 config=${TMPDIR:-/tmp}/redis.conf
+# Until the Service has followed the failover, a crashed primary must refuse connections. Its clients would stay on it otherwise.
+if [ -e "$config" ]; then
+  echo "The server has exited, and restarts in 3 s"
+  sleep 3
+fi
+
+# Written at every start, so a role saved by CONFIG REWRITE never survives a restart.
 {
   cat "$1"
   printf '\nrequirepass "%s"\nmasterauth "%s"\n' "$newest" "$newest"
