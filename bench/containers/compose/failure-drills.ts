@@ -40,7 +40,8 @@ export const COMPOSE_DRILLS: readonly ComposeDrill[] = [
     name: "restart",
     title: "Primary's container restarted",
     goal: SWITCHOVER,
-    run: ({ primary }) => compose("restart", "--no-deps", primary),
+    // Podman ignores stop_grace_period in a restart.
+    run: ({ primary }) => compose("restart", "--timeout", "60", "--no-deps", primary),
   },
   {
     name: "redis-crash",
