@@ -158,6 +158,8 @@ test("agents join with the shared token", async (t) => {
     await until(async () => (await succeed(site, "nodes", "list")).includes(second.addr), "the node is back");
   });
 
+  // A running program renames its temporary files while they are being read.
+  await Promise.all([coordinator.kill(), a1.kill()]);
   const stored = execFileSync("find", [path("data"), path("a1"), "-type", "f", "-exec", "cat", "{}", "+"], {
     maxBuffer: Infinity,
   });
