@@ -29,7 +29,7 @@ const JUNK_VALUES = ["", "junk!", "-5", "1e99", "99999999999999999999", "NaN", "
 /** Any other value could be created as a folder. */
 const JUNK_FOLDERS = ["", "/dev/null/nothing"];
 /** Commands that change the caller's files. A value that a coordinator rejects may be a valid name for them. */
-const LOCAL = new Set(["contexts", "tls", "gen-tls", "sentinels"]);
+const LOCAL = new Set(["contexts", "tls", "gen-tls", "secrets", "sentinels"]);
 /** The documented exit codes for an invalid call: usage, not found and conflict. */
 const EXPECTED = new Set([2, 3, 6]);
 /** The exit code when a local command cannot read or write a file, or when the editor fails. */
