@@ -146,15 +146,15 @@ test("no order of messages and lost data directories leaves two tiers, or a boot
   const action = fc.record({
     who: fc.constantFrom(...ids),
     misses: fc.constantFrom("", "", "", ...ids),
-    dice: fc.nat(5),
+    faultChoice: fc.nat(5),
   });
-  const calm = [...ids, ...ids, ...ids].map((who) => ({ who, misses: "", dice: 1 }));
+  const withoutFaults = [...ids, ...ids, ...ids].map((who) => ({ who, misses: "", faultChoice: 1 }));
   fc.assert(
     fc.property(fc.array(action, { maxLength: 40, size: "max" }), (actions) => {
       const views = new Map(ids.map((id) => [id, pod(id)]));
       const tiers = () => new Set([...views.values()].flatMap(({ clusterId }) => clusterId || []));
-      for (const [at, { who, misses, dice }] of [...actions, ...calm].entries()) {
-        if (dice === 0) views.set(who, pod(who, { self: founder(who, `disk-${at}`) }));
+      for (const [at, { who, misses, faultChoice }] of [...actions, ...withoutFaults].entries()) {
+        if (faultChoice === 0) views.set(who, pod(who, { self: founder(who, `disk-${at}`) }));
         const own = views.get(who);
         if (own?.clusterId !== "") continue;
         const step = nextBootstrapStep(
