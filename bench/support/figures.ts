@@ -1,3 +1,6 @@
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
+
 /** The nearest-rank percentile, with `share` from 0 to 1. NaN for an empty list. */
 export function percentile(values: readonly number[], share: number): number {
   const sorted = [...values].sort((one, other) => one - other);
@@ -29,6 +32,28 @@ export function textTable(header: readonly string[], rows: readonly (readonly st
       .join("  ")
       .trimEnd();
   return [line(header), ...rows.map(line), ""].join("\n");
+}
+
+/** A built checkout whose programs a benchmark runs. */
+export type Build = { readonly name: "clusterduck" | "baseline"; readonly checkout: string };
+
+export const THIS_BUILD: Build = { name: "clusterduck", checkout: resolve(import.meta.dirname, "../..") };
+
+/**
+ * Like `readOptions`, with `--baseline CHECKOUT`, which adds another build to measure in the same run.
+ * @throws Error if that checkout is not built.
+ */
+export function readComparison<Name extends string>(
+  args: readonly string[],
+  defaults: Readonly<Record<Name, number>>,
+): ReturnType<typeof readOptions<Name>> & { readonly builds: readonly Build[] } {
+  const at = args.indexOf("--baseline");
+  if (at === -1) return { ...readOptions(args, defaults), builds: [THIS_BUILD] };
+  const given = args[at + 1] ?? "";
+  if (given === "" || !existsSync(join(given, "dist")))
+    throw new Error(`Invalid --baseline "${given}": expected a checkout in which \`npm run build\` has run`);
+  const baseline: Build = { name: "baseline", checkout: resolve(given) };
+  return { ...readOptions(args.toSpliced(at, 2), defaults), builds: [THIS_BUILD, baseline] };
 }
 
 /** Parses `--name NUMBER` options and `--json`. @throws Error for an unknown option or a non-numeric value. */
