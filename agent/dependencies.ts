@@ -1,7 +1,7 @@
 import type { ApplierFactory } from "../appliers/applier.js";
 import type { Schedule } from "../checks/schedule.js";
 import type { Clock } from "../common/async/clock.js";
-import type { FileTrouble } from "../common/config/file-trouble.js";
+import type { FileTrouble } from "../common/config/files/file-trouble.js";
 import type { AgentConfig } from "../common/config/model.js";
 import type { Logger } from "../common/logging/logger.js";
 import type { ObservationReport } from "../common/model/observation.js";

@@ -3,7 +3,7 @@ import { hostname } from "node:os";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { AgentConfig } from "../common/config/model.js";
 import { nodeKey } from "../common/model/node.js";
-import { updateTimeoutOf } from "../common/config/update-timeout.js";
+import { updateTimeoutOf } from "../common/config/proxies/update-timeout.js";
 import { networkIdentity } from "../common/net/host-identity.js";
 import type { HelloSchema } from "../proto/gen/clusterduck/v1/agent_pb.js";
 import type { AddressHistory } from "./address-history.js";

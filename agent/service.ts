@@ -1,12 +1,12 @@
 import { resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { FileTroubleTracker } from "../common/config/file-trouble.js";
+import { FileTroubleTracker } from "../common/config/files/file-trouble.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
 import type { AgentConfig } from "../common/config/model.js";
-import type { StartFile } from "../common/config/last-good-file.js";
+import type { StartFile } from "../common/config/files/last-good-file.js";
 import { parseConfigAsync } from "../common/config/parse-async.js";
-import { assertHasSettings } from "../common/config/projected-file.js";
-import { readConfigText } from "../common/config/read-file.js";
+import { assertHasSettings } from "../common/config/files/projected-file.js";
+import { readConfigText } from "../common/config/files/read-file.js";
 import { ConfigWatch } from "../common/daemon/config-watch.js";
 import { systemClock } from "../common/async/clock.js";
 import { initService } from "../common/daemon/service.js";

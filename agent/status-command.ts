@@ -1,6 +1,6 @@
 import Table from "cli-table3";
 import prettyMilliseconds from "pretty-ms";
-import { readStartFile } from "../common/config/last-good-file.js";
+import { readStartFile } from "../common/config/files/last-good-file.js";
 import type { CommonFlags, DaemonCommands } from "../common/daemon/command-line.js";
 import { FENCE_CAUSE_TEXTS } from "../common/display/fence-text.js";
 import { EXIT } from "../common/exit-code.js";

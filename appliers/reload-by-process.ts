@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 
 import type { ProxyType, ReloadConfig } from "../common/config/model.js";
-import { PROXY_RULES } from "../common/config/proxy-rules.js";
+import { PROXY_RULES } from "../common/config/proxies/proxy-rules.js";
 import { withDeadline } from "../common/async/deadline.js";
 import { formatDuration } from "../common/text/duration.js";
 import { hasCode, messageOf } from "../common/errors.js";

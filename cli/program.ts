@@ -35,7 +35,7 @@ async function prompt(question: string): Promise<string> {
 }
 
 async function readInput(): Promise<Buffer> {
-  const { assertConfigSize } = await import("../common/config/read-file.js");
+  const { assertConfigSize } = await import("../common/config/files/read-file.js");
   const chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of process.stdin as AsyncIterable<Buffer>) {

@@ -1,5 +1,5 @@
 import type { ActionConfig, AgentCommand } from "../common/config/model.js";
-import { hasSecrets } from "../common/config/secrets.js";
+import { hasSecrets } from "../common/config/secrets/masks.js";
 import { originOf } from "./actions/without-secrets.js";
 
 /** Describes an action in one line, without secrets, for any user who may view the cluster. */

@@ -1,4 +1,4 @@
-import { readStartFile } from "../../common/config/last-good-file.js";
+import { readStartFile } from "../../common/config/files/last-good-file.js";
 import { readDaemonSections } from "../../common/config/load.js";
 import type { CommonFlags, DaemonCommands } from "../../common/daemon/command-line.js";
 import { ClusterduckError, hasCode } from "../../common/errors.js";

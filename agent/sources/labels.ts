@@ -2,7 +2,7 @@
 import type * as z from "zod";
 import { coerceAttributes, validateNodeAttributes } from "../../common/config/node-attributes.js";
 import { validateTags } from "../../common/config/schema/tags.js";
-import { FORBIDDEN_KEY } from "../../common/config/yaml-nodes.js";
+import { FORBIDDEN_KEY } from "../../common/config/yaml/nodes.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { NodeAttributes } from "../../common/model/node.js";
 import { truncate } from "../../common/text/truncate.js";

@@ -5,7 +5,7 @@ import type { DiscoveryUsage } from "../../common/model/discovery-usage.js";
 import type { RefusedWrites } from "../../common/model/refused-writes.js";
 import { encodeRefusedWrites } from "../../common/wire/refused-writes.js";
 import { encodeFileTrouble } from "../../common/wire/file-trouble.js";
-import type { FileTrouble } from "../../common/config/file-trouble.js";
+import type { FileTrouble } from "../../common/config/files/file-trouble.js";
 import type {
   ConnectRequestSchema,
   HelloSchema,

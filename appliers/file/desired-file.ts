@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 
 import type { Bundle } from "../applier.js";
-import { PROXY_RULES } from "../../common/config/proxy-rules.js";
+import { PROXY_RULES } from "../../common/config/proxies/proxy-rules.js";
 import { combinedText } from "../../common/model/file-texts.js";
 import { generationOf } from "../../common/model/generation.js";
 import type { ParsedProxyConfig, ProxyDriver } from "./driver.js";

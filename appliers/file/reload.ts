@@ -1,4 +1,4 @@
-import { PROXY_RULES } from "../../common/config/proxy-rules.js";
+import { PROXY_RULES } from "../../common/config/proxies/proxy-rules.js";
 import { markerOf } from "../../common/model/generation.js";
 import { withAnySignal } from "../../common/async/any-signal.js";
 import {

@@ -1,6 +1,6 @@
 import { dirname, resolve } from "node:path";
 
-import { directivesOf } from "../../common/config/nginx-directives.js";
+import { directivesOf } from "../../common/config/proxies/nginx-directives.js";
 import type { ProxyTargetConfig } from "../../common/config/model.js";
 import type { Applier, ApplierOptions } from "../applier.js";
 import { createFileApplier } from "../file/applier.js";

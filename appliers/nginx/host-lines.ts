@@ -1,6 +1,6 @@
 import { basename, dirname, join } from "node:path";
 
-import { directivesOf } from "../../common/config/nginx-directives.js";
+import { directivesOf } from "../../common/config/proxies/nginx-directives.js";
 import type { ProxyTargetConfig } from "../../common/config/model.js";
 import { nginxQuote } from "../../common/text/nginx-quote.js";
 import type { ProxyDriver } from "../file/driver.js";

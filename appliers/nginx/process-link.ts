@@ -1,7 +1,7 @@
 import { readFile, readlink, realpath, stat } from "node:fs/promises";
 import { resolve } from "node:path";
 
-import { directivesOf } from "../../common/config/nginx-directives.js";
+import { directivesOf } from "../../common/config/proxies/nginx-directives.js";
 import { identifyProcess } from "../../common/process/processes.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { runCommand } from "../../common/process/run-command.js";

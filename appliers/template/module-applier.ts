@@ -1,4 +1,4 @@
-import { isObject } from "../../common/config/preprocess.js";
+import { isObject } from "../../common/config/yaml/preprocess.js";
 import type { JsonValue, ModuleConfig } from "../../common/config/model.js";
 import { callModule } from "../../common/extension/run-module.js";
 import { inheritedEnvironment } from "../../common/system/inherited-environment.js";

@@ -6,12 +6,15 @@ import type { Command } from "commander";
 
 import { configJsonSchema } from "../../common/config/json-schema.js";
 import { parseConfigText } from "../../common/config/load.js";
-import { formatWarnings } from "../../common/config/problem.js";
-import { attributeWarnings } from "../../common/config/attribute-warnings.js";
-import { assertNoNewConflicts, sharedAddressWarnings } from "../../common/config/balancer-conflicts.js";
-import { socketWarnings } from "../../common/config/socket-warnings.js";
-import { trafficNotes } from "../../common/config/traffic-notes.js";
-import { trafficWarnings } from "../../common/config/traffic-warnings.js";
+import { formatWarnings } from "../../common/config/problems/problem.js";
+import { attributeWarnings } from "../../common/config/problems/attribute-warnings.js";
+import {
+  assertNoNewConflicts,
+  sharedAddressWarnings,
+} from "../../common/config/proxies/balancer-conflicts.js";
+import { socketWarnings } from "../../common/config/problems/socket-warnings.js";
+import { trafficNotes } from "../../common/config/proxies/traffic-notes.js";
+import { trafficWarnings } from "../../common/config/proxies/traffic-warnings.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { PlainObject } from "../../common/wire/plain.js";
 import {

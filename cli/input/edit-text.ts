@@ -3,7 +3,7 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { readConfigText } from "../../common/config/read-file.js";
+import { readConfigText } from "../../common/config/files/read-file.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { CliIo } from "../io.js";
 

@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 
-import { decodeConfig, readConfigText } from "../../common/config/read-file.js";
+import { decodeConfig, readConfigText } from "../../common/config/files/read-file.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { CliIo } from "../io.js";
 

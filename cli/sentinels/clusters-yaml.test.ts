@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { parseConfigText } from "../../common/config/load.js";
-import { maskSecrets, unmaskSecrets } from "../../common/config/secrets.js";
+import { maskSecrets, unmaskSecrets } from "../../common/config/secrets/masks.js";
 import { withClusters, withFailover } from "./clusters-yaml.js";
 
 const CACHE = {

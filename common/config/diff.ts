@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from "node:util";
 
-import { isObject } from "./preprocess.js";
+import { isObject } from "./yaml/preprocess.js";
 import { toFileFormWithEmptyValues, toFileForm } from "./file-form.js";
 import type { JsonValue, ReplicatedConfig } from "./model.js";
-import { formatPath } from "./problem.js";
-import type { KeyPath } from "./problem.js";
-import { describeWithoutSecrets } from "./secrets.js";
+import { formatPath } from "./problems/problem.js";
+import type { KeyPath } from "./problems/problem.js";
+import { describeWithoutSecrets } from "./secrets/masks.js";
 
 /**
  * One difference, with secrets masked. The path and the values use the keys and units of the YAML file:

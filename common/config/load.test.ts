@@ -8,7 +8,7 @@ import { ClusterduckError } from "../errors.js";
 import { longTest } from "../../test/support/effort.js";
 import { CONFIG_LIMITS } from "./defaults.js";
 import { emptyReplicatedConfig, loadConfig, parseConfigText, readFileConfig } from "./load.js";
-import { ConfigError } from "./problem.js";
+import { ConfigError } from "./problems/problem.js";
 import { shellOf } from "../../test/support/cluster-config.js";
 
 const parse = (text: string, env: Readonly<Record<string, string>> = {}) =>

@@ -1,12 +1,12 @@
 import { ClusterduckError } from "../errors.js";
 import type { NodeAttributes } from "../model/node.js";
-import { coerceTypes } from "./coerce.js";
+import { coerceTypes } from "./yaml/coerce.js";
 import type { JsonValue } from "./model.js";
 import { nodeAttributes } from "./schema/node.js";
-import { SchemaShape } from "./shape.js";
-import { readUnquoted, yamlValue } from "./raw-scalar.js";
-import { FORBIDDEN_KEY } from "./yaml-nodes.js";
-import { PARSE_OPTIONS, reportIssues } from "./zod-problems.js";
+import { SchemaShape } from "./yaml/shape.js";
+import { readUnquoted, yamlValue } from "./yaml/raw-scalar.js";
+import { FORBIDDEN_KEY } from "./yaml/nodes.js";
+import { PARSE_OPTIONS, reportIssues } from "./problems/zod-problems.js";
 
 /** Characters in all attributes of a node. They are stored on every coordinator and rendered for every proxy. */
 const SIZE_MAX = 8_192;

@@ -1,6 +1,6 @@
 import { isAbsolute, join, resolve } from "node:path";
 import { CONFIG_DEFAULTS } from "./defaults.js";
-import { expandHome } from "./home-path.js";
+import { expandHome } from "./files/home-path.js";
 import { sourceName } from "./source-name.js";
 import type {
   ActionConfig,
@@ -22,9 +22,9 @@ import type {
   TriggerConfig,
 } from "./model.js";
 import { isLoopbackHost } from "../net/loopback.js";
-import { protocolOf } from "./protocol.js";
-import { routedClustersOf } from "./route-table.js";
-import type { KeyPath } from "./problem.js";
+import { protocolOf } from "./proxies/protocol.js";
+import { routedClustersOf } from "./proxies/route-table.js";
+import type { KeyPath } from "./problems/problem.js";
 import type { FileEntries } from "./schema.js";
 import { isOwnListener } from "./schema/dns.js";
 import type { BalancerEntry } from "./schema/balancer.js";
@@ -35,7 +35,7 @@ import type { SentinelEntry } from "./schema/sentinel.js";
 import type { StoreEntry } from "./schema/store.js";
 import { filesOfPattern, isPem } from "./schema/tls.js";
 import type { TlsEntry } from "./schema/tls.js";
-import type { ReportProblem } from "./yaml-problems.js";
+import type { ReportProblem } from "./problems/yaml-problems.js";
 import { mapValues } from "../map-values.js";
 
 export type LoadContext = {

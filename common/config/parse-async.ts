@@ -6,8 +6,8 @@ import { forkHelper } from "../process/child.js";
 import { parseConfigText } from "./load.js";
 import type { FileConfig } from "./model.js";
 import type { ParseResponse, ParseRequest } from "./parse-messages.js";
-import { ConfigError } from "./problem.js";
-import type { Environment } from "./expand.js";
+import { ConfigError } from "./problems/problem.js";
+import type { Environment } from "./yaml/expand.js";
 
 const PROGRAM = import.meta.url.endsWith(".ts") ? "./parse-program.ts" : "./duck-config-parser.js";
 /** Shorter texts (in characters) are parsed in this process, which takes tens of milliseconds at worst. */

@@ -1,6 +1,6 @@
 import type { ErrorCode } from "../errors.js";
 import type { FileConfig } from "./model.js";
-import type { ConfigProblem } from "./problem.js";
+import type { ConfigProblem } from "./problems/problem.js";
 
 /** The IPC request to the parser process. */
 export type ParseRequest = {

@@ -2,7 +2,7 @@
 import { ClusterduckError } from "../errors.js";
 import { parseConfigText } from "./load.js";
 import type { ParseResponse, ParseRequest } from "./parse-messages.js";
-import { ConfigError } from "./problem.js";
+import { ConfigError } from "./problems/problem.js";
 
 process.on("message", (request: ParseRequest) => process.send?.(handleRequest(request)));
 

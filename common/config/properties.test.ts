@@ -5,7 +5,7 @@ import { longTest } from "../../test/support/effort.js";
 import { diffConfig } from "./diff.js";
 import { parseConfigText } from "./load.js";
 import type { ReplicatedConfig } from "./model.js";
-import { ConfigError } from "./problem.js";
+import { ConfigError } from "./problems/problem.js";
 import { fc, runs } from "../../test/support/properties.js";
 import { shellOf } from "../../test/support/cluster-config.js";
 

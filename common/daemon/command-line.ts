@@ -6,11 +6,11 @@ import { Command, CommanderError, InvalidArgumentError, Option } from "commander
 import { sanitize } from "../text/sanitize.js";
 import { systemClock } from "../async/clock.js";
 import { DEFAULT_CONFIG_PATH } from "../config/defaults.js";
-import { readStartFile } from "../config/last-good-file.js";
-import type { StartFile } from "../config/last-good-file.js";
+import { readStartFile } from "../config/files/last-good-file.js";
+import type { StartFile } from "../config/files/last-good-file.js";
 import { readFileConfig, readDaemonSections } from "../config/load.js";
 import type { FileConfig } from "../config/model.js";
-import { formatWarnings } from "../config/problem.js";
+import { formatWarnings } from "../config/problems/problem.js";
 import { bareNumberAdvice, formatDuration, parseDuration } from "../text/duration.js";
 import { ClusterduckError } from "../errors.js";
 import { EXIT, exitCodeOf } from "../exit-code.js";

@@ -1,12 +1,12 @@
 import { stat } from "node:fs/promises";
 
 import type { Clock } from "../async/clock.js";
-import { describeRejection } from "../config/file-trouble.js";
-import type { FileTrouble } from "../config/file-trouble.js";
-import { saveLastGoodFile } from "../config/last-good-file.js";
-import type { StartFile } from "../config/last-good-file.js";
-import { projectionTimeOf } from "../config/projected-file.js";
-import { readConfigText } from "../config/read-file.js";
+import { describeRejection } from "../config/files/file-trouble.js";
+import type { FileTrouble } from "../config/files/file-trouble.js";
+import { saveLastGoodFile } from "../config/files/last-good-file.js";
+import type { StartFile } from "../config/files/last-good-file.js";
+import { projectionTimeOf } from "../config/files/projected-file.js";
+import { readConfigText } from "../config/files/read-file.js";
 import { ClusterduckError, messageOf, tryOr } from "../errors.js";
 import type { ErrorCode } from "../errors.js";
 import type { Logger } from "../logging/logger.js";

@@ -1,7 +1,7 @@
 import { Liquid } from "liquidjs";
 
 import type { ClusterConfig, ReplicatedConfig } from "../config/model.js";
-import { routedFrontendsOf } from "../config/route-table.js";
+import { routedFrontendsOf } from "../config/proxies/route-table.js";
 import { tryOr } from "../errors.js";
 import type { Clusters, ProxiedNode } from "../extension/api.js";
 import { effectiveTags, ownTags } from "../model/tags.js";

@@ -1,7 +1,7 @@
 /** Converts a bundle (a proxy's rendered configuration) and the result of applying it to and from protobuf. */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Applied, AppliedSchema, Apply, ApplySchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import { PROXY_RULES, isProxyType } from "../config/proxy-rules.js";
+import { PROXY_RULES, isProxyType } from "../config/proxies/proxy-rules.js";
 import type { ApplyOutcome, Bundle, RenderedFile } from "../model/delivery.js";
 import {
   fromText,

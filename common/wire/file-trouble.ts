@@ -3,7 +3,7 @@ import type {
   FileTrouble as WireTrouble,
   FileTroubleSchema,
 } from "../../proto/gen/clusterduck/v1/model_pb.js";
-import type { FileTrouble } from "../config/file-trouble.js";
+import type { FileTrouble } from "../config/files/file-trouble.js";
 import { fromText, fromDuration } from "./values.js";
 
 /** A pending change has its own field, because an older coordinator would report it as an error. */

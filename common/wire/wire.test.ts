@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { AppliedSchema, ApplySchema, AssignedNodeSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { ObservationSchema, ProxyHealthSchema } from "../../proto/gen/clusterduck/v1/model_pb.js";
-import { FORBIDDEN_KEY } from "../config/yaml-nodes.js";
+import { FORBIDDEN_KEY } from "../config/yaml/nodes.js";
 import type { CheckConfig, JsonObject } from "../config/model.js";
 import type { ScheduledNode } from "../model/assignment.js";
 import type { ApplyOutcome, Bundle } from "../model/delivery.js";

@@ -1,6 +1,6 @@
 import type { Requester } from "../state/requests.js";
 import type { LogTail } from "../../common/logging/log-tail.js";
-import type { FileTrouble } from "../../common/config/file-trouble.js";
+import type { FileTrouble } from "../../common/config/files/file-trouble.js";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { ControlService, ProblemSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Schedule } from "../../checks/schedule.js";

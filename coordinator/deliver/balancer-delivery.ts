@@ -8,7 +8,7 @@ import type {
 } from "../../appliers/applier.js";
 import type { Clock } from "../../common/async/clock.js";
 import type { BalancerConfig } from "../../common/config/model.js";
-import { updateTimeoutOf } from "../../common/config/update-timeout.js";
+import { updateTimeoutOf } from "../../common/config/proxies/update-timeout.js";
 import { assertNever } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { displayText } from "../../common/model/file-texts.js";

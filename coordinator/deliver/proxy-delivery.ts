@@ -1,7 +1,7 @@
 import { jitteredBackoffMs } from "../../common/async/backoff.js";
 import type { Clock } from "../../common/async/clock.js";
 import type { Random } from "../../common/async/random.js";
-import { secretWordsOf } from "../../common/config/secrets.js";
+import { secretWordsOf } from "../../common/config/secrets/masks.js";
 import type { ApplyOutcome, Bundle, ProxyHealth } from "../../appliers/applier.js";
 import { waitingState } from "./sync-status.js";
 import type { ProxySyncStatus } from "./sync-status.js";

@@ -1,6 +1,6 @@
 import type { ClusterConfig } from "../../common/config/model.js";
 import { withoutSecretValues } from "./private-attributes.js";
-import { publicAttributes } from "../../common/config/public-attributes.js";
+import { publicAttributes } from "../../common/config/secrets/public-attributes.js";
 import type { CatalogCluster, CatalogNode } from "../../common/model/catalog.js";
 import type { ServiceNodes } from "../../common/model/services.js";
 import { ownTags } from "../../common/model/tags.js";

@@ -1,5 +1,9 @@
-import type { Environment } from "../../common/config/expand.js";
-import { attributeEntry, isDistinctive, secretVariableValues } from "../../common/config/secret-variables.js";
+import type { Environment } from "../../common/config/yaml/expand.js";
+import {
+  attributeEntry,
+  isDistinctive,
+  secretVariableValues,
+} from "../../common/config/secrets/variables.js";
 import type { FormerConfig, NodeRecord } from "../state/model.js";
 
 const cache = new WeakMap<FormerConfig, readonly string[]>();

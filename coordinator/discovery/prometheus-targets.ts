@@ -1,7 +1,7 @@
 /** Nodes in the format of Prometheus's HTTP service discovery. Pure. */
 import type { ClusterConfig } from "../../common/config/model.js";
 import { withoutSecretValues } from "./private-attributes.js";
-import { publicAttributes } from "../../common/config/public-attributes.js";
+import { publicAttributes } from "../../common/config/secrets/public-attributes.js";
 import { parseAddress } from "../../common/model/address.js";
 import { effectiveTags, ownTags } from "../../common/model/tags.js";
 import { currentPrimary, publishedRoleOf } from "../state/failover/primary.js";

@@ -1,5 +1,5 @@
 import type { Clock } from "../../common/async/clock.js";
-import type { Environment } from "../../common/config/expand.js";
+import type { Environment } from "../../common/config/yaml/expand.js";
 import { secretValuesOf } from "./private-attributes.js";
 import { reuseUnchanged } from "../../common/model/catalog.js";
 import type { Catalog, CatalogCluster } from "../../common/model/catalog.js";

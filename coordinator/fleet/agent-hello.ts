@@ -1,5 +1,5 @@
 import { validateNodeAttributes } from "../../common/config/node-attributes.js";
-import { isMaskable, secretValuesField } from "../../common/config/secret-variables.js";
+import { isMaskable, secretValuesField } from "../../common/config/secrets/variables.js";
 import { validateTags } from "../../common/config/schema/tags.js";
 import { messageOf } from "../../common/errors.js";
 import { canonicalAddress } from "../../common/model/address.js";

@@ -5,7 +5,7 @@
 import { hostname } from "node:os";
 import { isDeepStrictEqual } from "node:util";
 import type { ScheduledNode } from "../../checks/schedule.js";
-import { hasSecrets } from "../../common/config/secrets.js";
+import { hasSecrets } from "../../common/config/secrets/masks.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { bindService } from "../../common/grpc/service.js";
 import type { Bundle } from "../../common/model/delivery.js";

@@ -2,7 +2,7 @@ import type { DiscoveryUsage } from "../../common/model/discovery-usage.js";
 import type { RefusedWrites } from "../../common/model/refused-writes.js";
 import { decodeRefusedWrites } from "../../common/wire/refused-writes.js";
 import { decodeFileTrouble } from "../../common/wire/file-trouble.js";
-import type { FileTrouble } from "../../common/config/file-trouble.js";
+import type { FileTrouble } from "../../common/config/files/file-trouble.js";
 import type { ScheduledNode, ObserverOverload } from "../../checks/schedule.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey } from "../../common/model/node.js";

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 
 import type { Clock } from "../../common/async/clock.js";
-import { secretValuesField } from "../../common/config/secret-variables.js";
+import { secretValuesField } from "../../common/config/secrets/variables.js";
 import { messageOf } from "../../common/errors.js";
 import { groupBy } from "../../common/group-by.js";
 import type { Logger } from "../../common/logging/logger.js";

@@ -1,6 +1,6 @@
 import type { DiscoveryUsage } from "../../common/model/discovery-usage.js";
 import type { RefusedWrites } from "../../common/model/refused-writes.js";
-import type { FileTrouble } from "../../common/config/file-trouble.js";
+import type { FileTrouble } from "../../common/config/files/file-trouble.js";
 import type { ApplyOutcome, Bundle } from "../../appliers/applier.js";
 import type { ScheduledNode, ObserverOverload } from "../../checks/schedule.js";
 import type { GuardedNode, LeaseResponse } from "../../common/model/lease.js";

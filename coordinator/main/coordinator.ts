@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
-import { assertNoNewConflicts } from "../../common/config/balancer-conflicts.js";
-import type { FileTrouble } from "../../common/config/file-trouble.js";
+import { assertNoNewConflicts } from "../../common/config/proxies/balancer-conflicts.js";
+import type { FileTrouble } from "../../common/config/files/file-trouble.js";
 import type { Clock } from "../../common/async/clock.js";
 import type { ReloadConsent } from "../../common/daemon/reload.js";
 import { messageOf } from "../../common/errors.js";

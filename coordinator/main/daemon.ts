@@ -1,6 +1,9 @@
 import { Option } from "commander";
 
-import { assertNoNewConflicts, sharedAddressWarnings } from "../../common/config/balancer-conflicts.js";
+import {
+  assertNoNewConflicts,
+  sharedAddressWarnings,
+} from "../../common/config/proxies/balancer-conflicts.js";
 import type { DaemonProgram, RunRequest } from "../../common/daemon/command-line.js";
 import { addGenTlsCommand } from "../../common/daemon/gen-tls.js";
 import { parseAddress } from "../../common/model/address.js";

@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
 
 import { systemClock } from "../../common/async/clock.js";
-import type { StartFile } from "../../common/config/last-good-file.js";
+import type { StartFile } from "../../common/config/files/last-good-file.js";
 import type { FileConfig } from "../../common/config/model.js";
-import { assertHasSettings } from "../../common/config/projected-file.js";
+import { assertHasSettings } from "../../common/config/files/projected-file.js";
 import { ConfigWatch } from "../../common/daemon/config-watch.js";
 import type { ConfigWatchOptions } from "../../common/daemon/config-watch.js";
 import type { ReloadConsent } from "../../common/daemon/reload.js";

@@ -1,5 +1,5 @@
 import type { Clock } from "../../common/async/clock.js";
-import type { FileTrouble } from "../../common/config/file-trouble.js";
+import type { FileTrouble } from "../../common/config/files/file-trouble.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { Random } from "../../common/async/random.js";
 import type { ConfigFile, ConfigFileSource } from "./file-config.js";

@@ -2,7 +2,7 @@
  * Orders the versions of a ConfigMap. Each coordinator receives them at its own time and may skip some, and a version
  * carries no number. See docs/decisions/configuration-precedence.md.
  */
-import { withoutPassphrase } from "../../common/config/without-passphrase.js";
+import { withoutPassphrase } from "../../common/config/secrets/without-passphrase.js";
 import { allows } from "../state/features.js";
 import type { ConfigRecord, ProjectedFileRecord, StateView } from "../state/model.js";
 import { configHashOf } from "./file-config.js";

@@ -1,6 +1,6 @@
 import { dirname, join } from "node:path";
 
-import type { FileTrouble } from "../../common/config/file-trouble.js";
+import type { FileTrouble } from "../../common/config/files/file-trouble.js";
 import { KnownSecrets } from "../api/access/known-secrets.js";
 import { CONFIG_LIMITS } from "../../common/config/defaults.js";
 import { parseConfigAsync } from "../../common/config/parse-async.js";

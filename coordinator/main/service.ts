@@ -2,9 +2,9 @@ import { resolve } from "node:path";
 
 import { systemClock } from "../../common/async/clock.js";
 import { parseConfigAsync } from "../../common/config/parse-async.js";
-import { readConfigText } from "../../common/config/read-file.js";
-import type { StartFile } from "../../common/config/last-good-file.js";
-import { projectionTimeOf } from "../../common/config/projected-file.js";
+import { readConfigText } from "../../common/config/files/read-file.js";
+import type { StartFile } from "../../common/config/files/last-good-file.js";
+import { projectionTimeOf } from "../../common/config/files/projected-file.js";
 import { initService } from "../../common/daemon/service.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";

@@ -1,4 +1,4 @@
-import { readStartFile } from "../../common/config/last-good-file.js";
+import { readStartFile } from "../../common/config/files/last-good-file.js";
 import type { CommonFlags, DaemonCommands } from "../../common/daemon/command-line.js";
 import { EXIT } from "../../common/exit-code.js";
 import { createGrpcClient } from "../../common/grpc/client.js";

@@ -1,6 +1,6 @@
 import { CLUSTER_TYPES, isRoleCheck } from "../../common/config/cluster-types.js";
 import type { BalancerConfig, CheckConfig, ClusterConfig, ClusterType } from "../../common/config/model.js";
-import { routedClustersOf } from "../../common/config/route-table.js";
+import { routedClustersOf } from "../../common/config/proxies/route-table.js";
 import type { Address } from "../../common/model/address.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import type { NodeAttributes, NodeRole, Rotation } from "../../common/model/node.js";

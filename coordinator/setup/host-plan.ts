@@ -4,7 +4,7 @@ import { dirname, join, resolve } from "node:path";
 import { Document } from "yaml";
 import { CONFIG_DEFAULTS, DEFAULT_CONFIG_PATH } from "../../common/config/defaults.js";
 import type { ListenConfig, TlsConfig } from "../../common/config/model.js";
-import { editableYaml } from "../../common/config/yaml-document.js";
+import { editableYaml } from "../../common/config/yaml/document.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { formatAddress } from "../../common/model/address.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";

@@ -4,7 +4,7 @@ import { readdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { parse } from "yaml";
 import { parseConfigText } from "../../common/config/load.js";
-import { isWritable } from "../../common/config/state-dir.js";
+import { isWritable } from "../../common/config/files/state-dir.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { assertCanListen } from "../../common/grpc/server.js";
 import { packageRoot } from "../../common/package-root.js";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { systemClock } from "../../common/async/clock.js";
 import { parseConfigText } from "../../common/config/load.js";
-import { describeWithoutSecrets, maskSecrets } from "../../common/config/secrets.js";
+import { describeWithoutSecrets, maskSecrets } from "../../common/config/secrets/masks.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { createAuthority } from "../../test/support/certificates.js";
 import { respondWith, startReceiver } from "../../test/support/receiver.js";

@@ -1,10 +1,10 @@
 import * as z from "zod";
-import { parseAlgorithm } from "../algorithm.js";
-import { parseBind } from "../bind.js";
+import { parseAlgorithm } from "../proxies/algorithm.js";
+import { parseBind } from "../proxies/bind.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
 import type { EnvoyConfig, ProxyType, ProxyTargetConfig, ReloadConfig } from "../model.js";
-import { PROXY_RULES } from "../proxy-rules.js";
-import { certificateFilesOf, effectiveBindsOf } from "../route-table.js";
+import { PROXY_RULES } from "../proxies/proxy-rules.js";
+import { certificateFilesOf, effectiveBindsOf } from "../proxies/route-table.js";
 import { frontendBind, frontendSchema, toFrontend } from "./frontend.js";
 import {
   TIMER,

@@ -1,9 +1,9 @@
 import ipaddr from "ipaddr.js";
 import * as z from "zod";
 
-import { CERTIFICATE_PATH } from "../bind.js";
+import { CERTIFICATE_PATH } from "../proxies/bind.js";
 import type { FrontendConfig, RouteConfig } from "../model.js";
-import { normalHost, normalRoute } from "../route-table.js";
+import { normalHost, normalRoute } from "../proxies/route-table.js";
 import { line, lines, oneOrMore } from "./values.js";
 
 /** Text that is refused if `problemOf` returns a message. */

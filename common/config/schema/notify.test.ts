@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseConfigText } from "../load.js";
-import { ConfigError } from "../problem.js";
+import { ConfigError } from "../problems/problem.js";
 
 const parse = (trigger: string) =>
   parseConfigText(`clusters: {web: {type: http, triggers: [${trigger}]}}`, "/etc/duck.yaml", {}).replicated

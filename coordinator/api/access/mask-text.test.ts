@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import type { Environment } from "../../../common/config/expand.js";
+import type { Environment } from "../../../common/config/yaml/expand.js";
 import { parseConfigText } from "../../../common/config/load.js";
-import { secretValuesField } from "../../../common/config/secret-variables.js";
+import { secretValuesField } from "../../../common/config/secrets/variables.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { BalancerSchema, NodeSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { ScriptedState } from "../../../test/support/scripted-state.js";

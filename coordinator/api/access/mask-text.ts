@@ -2,8 +2,8 @@
 import type { DescField } from "@bufbuild/protobuf";
 
 import type { Grant } from "../../../common/auth/roles.js";
-import { maskArguments, maskEmbedded } from "../../../common/config/credentials.js";
-import { maskLine } from "../../../common/config/secrets.js";
+import { maskArguments, maskEmbedded } from "../../../common/config/secrets/credentials.js";
+import { maskLine } from "../../../common/config/secrets/masks.js";
 import { ClusterduckError, tryOr } from "../../../common/errors.js";
 import type { NodeAttributes } from "../../../common/model/node.js";
 import type { ControlContext } from "../context.js";

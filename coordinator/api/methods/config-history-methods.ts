@@ -2,7 +2,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { diffConfig } from "../../../common/config/diff.js";
 import type { ConfigChange } from "../../../common/config/diff.js";
 import type { JsonValue, ReplicatedConfig } from "../../../common/config/model.js";
-import { ConfigError } from "../../../common/config/problem.js";
+import { ConfigError } from "../../../common/config/problems/problem.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { FormerConfig, StateView } from "../../state/model.js";
 import type { ControlContext, ControlHandlers } from "../context.js";

@@ -1,13 +1,13 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { maskSecrets, unmaskSecrets } from "../../../common/config/secrets.js";
+import { maskSecrets, unmaskSecrets } from "../../../common/config/secrets/masks.js";
 import { allows } from "../../state/features.js";
-import { secretValuesField } from "../../../common/config/secret-variables.js";
+import { secretValuesField } from "../../../common/config/secrets/variables.js";
 import { configLossesOf } from "../../state/config/apply-config.js";
-import { assertNoNewConflicts } from "../../../common/config/balancer-conflicts.js";
+import { assertNoNewConflicts } from "../../../common/config/proxies/balancer-conflicts.js";
 import { diffConfig } from "../../../common/config/diff.js";
-import { ConfigError, formatWarnings } from "../../../common/config/problem.js";
+import { ConfigError, formatWarnings } from "../../../common/config/problems/problem.js";
 import type { FileConfig } from "../../../common/config/model.js";
-import { withoutPassphrase } from "../../../common/config/without-passphrase.js";
+import { withoutPassphrase } from "../../../common/config/secrets/without-passphrase.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type {
   ApplyConfigRequest,

@@ -1,7 +1,7 @@
 import type { StructuredPatch } from "diff";
 
 import type { Grant } from "../../../common/auth/roles.js";
-import { maskLine } from "../../../common/config/secrets.js";
+import { maskLine } from "../../../common/config/secrets/masks.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { displayText } from "../../../common/model/file-texts.js";
 import type { RenderedGeneration } from "../../deliver/rendered-history.js";

@@ -1,7 +1,7 @@
 import { groupBy } from "../../../common/group-by.js";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
-import { balancerConflicts } from "../../../common/config/balancer-conflicts.js";
+import { balancerConflicts } from "../../../common/config/proxies/balancer-conflicts.js";
 import { floorToSecond } from "../../../common/text/time-format.js";
 import { majorityOf } from "../../../common/model/majority.js";
 import { ABSTAIN_LEVEL } from "../../../common/model/assignment.js";

@@ -1,5 +1,5 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import type { FileTrouble } from "../../../common/config/file-trouble.js";
+import type { FileTrouble } from "../../../common/config/files/file-trouble.js";
 import { decodeFileTrouble } from "../../../common/wire/file-trouble.js";
 import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";

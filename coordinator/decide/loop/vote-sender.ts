@@ -1,6 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { Outbox } from "../../../common/async/outbox.js";
-import type { FileTrouble } from "../../../common/config/file-trouble.js";
+import type { FileTrouble } from "../../../common/config/files/file-trouble.js";
 import { encodeFileTrouble } from "../../../common/wire/file-trouble.js";
 import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";

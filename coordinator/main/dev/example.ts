@@ -6,7 +6,7 @@ import { isSea } from "node:sea";
 import { parseDocument } from "yaml";
 
 import { parseConfigText } from "../../../common/config/load.js";
-import { isWritable, userStateDir } from "../../../common/config/state-dir.js";
+import { isWritable, userStateDir } from "../../../common/config/files/state-dir.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import { exitOf } from "../../../common/process/child.js";
 import type { ConfigFile } from "../file-config.js";

@@ -1,4 +1,4 @@
-import type { Algorithm } from "../../../common/config/algorithm.js";
+import type { Algorithm } from "../../../common/config/proxies/algorithm.js";
 import { assertNever } from "../../../common/errors.js";
 import type { JsonObject } from "../../../common/config/model.js";
 

@@ -1,7 +1,7 @@
-import { parseAlgorithm } from "../../../common/config/algorithm.js";
+import { parseAlgorithm } from "../../../common/config/proxies/algorithm.js";
 import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
 import type { BalancerConfig, EnvoyConfig, JsonObject } from "../../../common/config/model.js";
-import type { Protocol } from "../../../common/config/protocol.js";
+import type { Protocol } from "../../../common/config/proxies/protocol.js";
 import type { BalancerView, ClusterSlice } from "../balancer-view.js";
 import { lbSettingsOf, toProtoDuration } from "./balance.js";
 import type { LbSettings } from "./balance.js";

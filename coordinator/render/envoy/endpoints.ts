@@ -2,8 +2,8 @@ import ipaddr from "ipaddr.js";
 
 import type { BalancerConfig, CheckConfig, JsonObject } from "../../../common/config/model.js";
 import type { Address } from "../../../common/model/address.js";
-import { attributeOf } from "../../../common/config/attribute-warnings.js";
-import { PROXY_RULES } from "../../../common/config/proxy-rules.js";
+import { attributeOf } from "../../../common/config/problems/attribute-warnings.js";
+import { PROXY_RULES } from "../../../common/config/proxies/proxy-rules.js";
 import { booleanOf, integerOf, warnInvalid, type Warn } from "../attribute-values.js";
 import { resolvedAddressOf } from "../balancer-view.js";
 import type { ClusterSlice, NodeSlice } from "../balancer-view.js";

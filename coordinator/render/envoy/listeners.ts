@@ -1,6 +1,6 @@
-import { alpnOf } from "../../../common/config/alpn.js";
-import { parseBind } from "../../../common/config/bind.js";
-import type { Bind, BindAddress } from "../../../common/config/bind.js";
+import { alpnOf } from "../../../common/config/proxies/alpn.js";
+import { parseBind } from "../../../common/config/proxies/bind.js";
+import type { Bind, BindAddress } from "../../../common/config/proxies/bind.js";
 import type { EnvoyConfig, JsonObject } from "../../../common/config/model.js";
 import { toProtoDuration } from "./balance.js";
 import type { ClusterPlan } from "./clusters.js";

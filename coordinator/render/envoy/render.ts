@@ -1,5 +1,5 @@
-import { protocolOf } from "../../../common/config/protocol.js";
-import { routedClustersOf, routedFrontendsOf } from "../../../common/config/route-table.js";
+import { protocolOf } from "../../../common/config/proxies/protocol.js";
+import { routedClustersOf, routedFrontendsOf } from "../../../common/config/proxies/route-table.js";
 import { generationOf } from "../../../common/model/generation.js";
 import { frontendOf } from "../balancer-view.js";
 import type { BalancerView } from "../balancer-view.js";

@@ -1,7 +1,7 @@
-import { parseBind } from "../../../common/config/bind.js";
+import { parseBind } from "../../../common/config/proxies/bind.js";
 import type { JsonObject } from "../../../common/config/model.js";
-import { coversHost } from "../../../common/config/route-table.js";
-import type { RouteRow } from "../../../common/config/route-table.js";
+import { coversHost } from "../../../common/config/proxies/route-table.js";
+import type { RouteRow } from "../../../common/config/proxies/route-table.js";
 import type { ClusterPlan } from "./clusters.js";
 
 /** The failures after which the node cannot have processed the request. */

@@ -1,4 +1,4 @@
-import { CERTIFICATE_PATH } from "../../../common/config/bind.js";
+import { CERTIFICATE_PATH } from "../../../common/config/proxies/bind.js";
 import { haproxyQuote } from "../../../common/text/haproxy-quote.js";
 import { booleanOf, integerOf } from "../attribute-values.js";
 import { isPlainToken } from "../text.js";

@@ -1,5 +1,5 @@
 /** Lets gRPC streams and server-sent events be idle as long as WebSockets, unless the user's lines set the timeout. */
-import type { Protocol } from "../../../common/config/protocol.js";
+import type { Protocol } from "../../../common/config/proxies/protocol.js";
 import type { BalancerView } from "../balancer-view.js";
 
 const IDLE_TIMEOUT = "1h";

@@ -1,9 +1,9 @@
 import { assertNever } from "../../../common/errors.js";
 import type { RenderedFile } from "../../../appliers/applier.js";
-import { withAlpn } from "../../../common/config/alpn.js";
-import { protocolOf } from "../../../common/config/protocol.js";
-import type { Protocol } from "../../../common/config/protocol.js";
-import { routedFrontendsOf } from "../../../common/config/route-table.js";
+import { withAlpn } from "../../../common/config/proxies/alpn.js";
+import { protocolOf } from "../../../common/config/proxies/protocol.js";
+import type { Protocol } from "../../../common/config/proxies/protocol.js";
+import { routedFrontendsOf } from "../../../common/config/proxies/route-table.js";
 import { generationOf, withMarker } from "../../../common/model/generation.js";
 import { frontendOf } from "../balancer-view.js";
 import type { BalancerView, ClusterSlice } from "../balancer-view.js";

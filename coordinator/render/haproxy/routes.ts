@@ -1,7 +1,7 @@
-import { withAlpn } from "../../../common/config/alpn.js";
+import { withAlpn } from "../../../common/config/proxies/alpn.js";
 import { haproxyQuote } from "../../../common/text/haproxy-quote.js";
-import { isTlsBind } from "../../../common/config/route-table.js";
-import type { RouteRow, RoutedFrontend } from "../../../common/config/route-table.js";
+import { isTlsBind } from "../../../common/config/proxies/route-table.js";
+import type { RouteRow, RoutedFrontend } from "../../../common/config/proxies/route-table.js";
 import type { BalancerView } from "../balancer-view.js";
 import { regexLiteral } from "../text.js";
 import { frontendSection, withHeaderRules, withRulesFirst } from "./sections.js";

@@ -1,6 +1,6 @@
 import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
 import type { BalancerConfig } from "../../../common/config/model.js";
-import { isTlsBind } from "../../../common/config/route-table.js";
+import { isTlsBind } from "../../../common/config/proxies/route-table.js";
 import { haproxyQuote } from "../../../common/text/haproxy-quote.js";
 import { GENERATION_VARIABLE } from "../../../common/model/generation.js";
 import type { ClusterSlice } from "../balancer-view.js";

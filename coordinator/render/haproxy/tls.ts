@@ -1,5 +1,5 @@
 import type { BalancerConfig } from "../../../common/config/model.js";
-import type { Protocol } from "../../../common/config/protocol.js";
+import type { Protocol } from "../../../common/config/proxies/protocol.js";
 import type { Address } from "../../../common/model/address.js";
 import { booleanOf } from "../attribute-values.js";
 import { nodeTlsOf } from "../node-tls.js";

@@ -1,6 +1,6 @@
 /** Prevents generated names in an nginx main file from colliding with each other or with the user's. */
 import type { BalancerConfig } from "../../../common/config/model.js";
-import { directivesOf, isCatchAll, serverNamesOf } from "../../../common/config/nginx-directives.js";
+import { directivesOf, isCatchAll, serverNamesOf } from "../../../common/config/proxies/nginx-directives.js";
 import { uniqueNames } from "../unique-names.js";
 import { userLinesOf } from "../user-lines.js";
 import { mayContain } from "./lines.js";

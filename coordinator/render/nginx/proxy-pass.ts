@@ -1,5 +1,5 @@
 /** The directives of a `server` block that pass its traffic to the upstream. */
-import { directivesOf } from "../../../common/config/nginx-directives.js";
+import { directivesOf } from "../../../common/config/proxies/nginx-directives.js";
 import { NO_RETRY_COMMENT, TUNNEL_COMMENT } from "./comments.js";
 import { unlessSet, indented, isHeaderDirective, optionalLines, requiredLines } from "./lines.js";
 import { routeLocations } from "./routes.js";

@@ -2,7 +2,7 @@
  * Host and path routing. `server_name` and `location` cannot express the route table: they do not fall through to
  * another host, and they match the decoded path. So a `map` selects a named location for each request.
  */
-import type { RouteRow, RoutedFrontend } from "../../../common/config/route-table.js";
+import type { RouteRow, RoutedFrontend } from "../../../common/config/proxies/route-table.js";
 import { regexLiteral } from "../text.js";
 import type { UpstreamTls } from "./tls.js";
 import type { Upstream } from "./upstream.js";

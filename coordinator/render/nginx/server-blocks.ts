@@ -1,8 +1,8 @@
-import { sharedAlpnOf } from "../../../common/config/alpn.js";
+import { sharedAlpnOf } from "../../../common/config/proxies/alpn.js";
 import { nginxQuote } from "../../../common/text/nginx-quote.js";
-import { parseBind } from "../../../common/config/bind.js";
-import type { Bind, BindAddress } from "../../../common/config/bind.js";
-import { routedFrontendsOf } from "../../../common/config/route-table.js";
+import { parseBind } from "../../../common/config/proxies/bind.js";
+import type { Bind, BindAddress } from "../../../common/config/proxies/bind.js";
+import { routedFrontendsOf } from "../../../common/config/proxies/route-table.js";
 import { unlessSet, indented, optionalLines } from "./lines.js";
 import { FORWARDING_MAPS, proxyPassLines } from "./proxy-pass.js";
 import type { ProxyPass } from "./proxy-pass.js";

@@ -1,7 +1,7 @@
 import type { Address } from "../../../common/model/address.js";
 import { formatAddress } from "../../../common/model/address.js";
 import type { NodeAttributes } from "../../../common/model/node.js";
-import { PROXY_RULES } from "../../../common/config/proxy-rules.js";
+import { PROXY_RULES } from "../../../common/config/proxies/proxy-rules.js";
 import { booleanOf, commentOf, integerOf, warnInvalid, type Warn } from "../attribute-values.js";
 import type { NodeSlice } from "../balancer-view.js";
 

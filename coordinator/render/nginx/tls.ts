@@ -1,8 +1,8 @@
 /** TLS from nginx to the nodes. nginx configures it per `proxy_pass`, so one set of settings applies to a whole cluster. */
-import { PROXY_RULES } from "../../../common/config/proxy-rules.js";
-import { CERTIFICATE_PATH } from "../../../common/config/bind.js";
+import { PROXY_RULES } from "../../../common/config/proxies/proxy-rules.js";
+import { CERTIFICATE_PATH } from "../../../common/config/proxies/bind.js";
 import { nginxQuote } from "../../../common/text/nginx-quote.js";
-import { routedFrontendsOf } from "../../../common/config/route-table.js";
+import { routedFrontendsOf } from "../../../common/config/proxies/route-table.js";
 import { formatAddress, parseAddress } from "../../../common/model/address.js";
 import type { Address } from "../../../common/model/address.js";
 import { counted } from "../../../common/text/plural.js";

@@ -1,8 +1,8 @@
-import { parseAlgorithm } from "../../../common/config/algorithm.js";
-import type { HashKey } from "../../../common/config/algorithm.js";
+import { parseAlgorithm } from "../../../common/config/proxies/algorithm.js";
+import type { HashKey } from "../../../common/config/proxies/algorithm.js";
 import type { BalancerConfig } from "../../../common/config/model.js";
-import { protocolOf } from "../../../common/config/protocol.js";
-import type { Protocol } from "../../../common/config/protocol.js";
+import { protocolOf } from "../../../common/config/proxies/protocol.js";
+import type { Protocol } from "../../../common/config/proxies/protocol.js";
 import { booleanOf, integerOf } from "../attribute-values.js";
 import { resolvedAddressOf } from "../balancer-view.js";
 import type { BalancerView, ClusterSlice, NodeSlice } from "../balancer-view.js";

@@ -1,4 +1,4 @@
-import { directivesOf } from "../../../common/config/nginx-directives.js";
+import { directivesOf } from "../../../common/config/proxies/nginx-directives.js";
 import type { BalancerView } from "../balancer-view.js";
 import { userLinesOf } from "../user-lines.js";
 import type { Upstream } from "./upstream.js";

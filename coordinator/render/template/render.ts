@@ -1,7 +1,7 @@
 import { filters, Liquid, LiquidError } from "liquidjs";
 import type { Context, Template } from "liquidjs";
 
-import { routedFrontendsOf } from "../../../common/config/route-table.js";
+import { routedFrontendsOf } from "../../../common/config/proxies/route-table.js";
 import { messageOf } from "../../../common/errors.js";
 import { parseAddress } from "../../../common/model/address.js";
 import { combinedText } from "../../../common/model/file-texts.js";

@@ -1,5 +1,5 @@
 import { hasRoleCheck } from "../../../common/config/cluster-types.js";
-import { secretValuesField } from "../../../common/config/secret-variables.js";
+import { secretValuesField } from "../../../common/config/secrets/variables.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { isSameTags } from "../../../common/model/tags.js";
 import type { ClusterConfig, NodeConfig, ReplicatedConfig } from "../../../common/config/model.js";

@@ -1,6 +1,6 @@
 /** Commands that add, remove and declare nodes, and set their overrides (`overlay` in the state). */
 import { canonicalAddress } from "../../../common/model/address.js";
-import { secretValuesField } from "../../../common/config/secret-variables.js";
+import { secretValuesField } from "../../../common/config/secrets/variables.js";
 import type { ClusterConfig, NodeConfig } from "../../../common/config/model.js";
 import { messageOf } from "../../../common/errors.js";
 import { nodeKey } from "../../../common/model/node.js";

@@ -1,0 +1,28 @@
+import { accessSync, constants } from "node:fs";
+import { isAbsolute, join } from "node:path";
+import { homeDirectory } from "../../system/home-directory.js";
+import type { Environment } from "../yaml/expand.js";
+
+/**
+ * A daemon's default state directory: `systemDir` for root and for users who can write to it (for example through
+ * systemd's StateDirectory), otherwise a directory in the user's home.
+ */
+export function defaultStateDir(systemDir: string, name: string, env: Environment): string {
+  return process.getuid?.() === 0 || isWritable(systemDir) ? systemDir : userStateDir(name, env);
+}
+
+/** Follows the XDG Base Directory specification, which ignores a relative `XDG_STATE_HOME`. */
+export function userStateDir(name: string, env: Environment): string {
+  const stateHome = env["XDG_STATE_HOME"] ?? "";
+  const base = isAbsolute(stateHome) ? stateHome : join(homeDirectory(env), ".local", "state");
+  return join(base, "clusterduck", name);
+}
+
+export function isWritable(folder: string): boolean {
+  try {
+    accessSync(folder, constants.W_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}

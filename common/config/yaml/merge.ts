@@ -1,0 +1,137 @@
+import { isDeepStrictEqual } from "node:util";
+
+import type { Document } from "yaml";
+
+import { preprocess, isObject } from "./preprocess.js";
+import type { JsonObject, JsonValue } from "../model.js";
+import { formatPath } from "../problems/problem.js";
+import type { KeyPath } from "../problems/problem.js";
+import { editableYaml, toData } from "./document.js";
+import { anchorKeysOf } from "./nodes.js";
+
+/** The YAML texts of a three-way merge: the common ancestor and the two versions derived from it. */
+export type MergeInput = {
+  readonly base: string;
+  /** The current contents of the file. */
+  readonly ours: string;
+  /** The running configuration, which may have been changed through the API. */
+  readonly theirs: string;
+};
+
+export type MergeResult =
+  | { readonly kind: "merged"; readonly text: string }
+  /** Both sides changed these paths in different ways. */
+  | { readonly kind: "conflict"; readonly paths: readonly string[] };
+
+/**
+ * Three-way merge of the replicated sections. Nodes are matched by address; any other list is merged as a single value.
+ * The rest of the text comes from `ours`.
+ */
+export function mergeConfigs({ base, ours, theirs }: MergeInput): MergeResult {
+  const file = parseSections(ours);
+  const sources = [parseSections(base), file, parseSections(theirs)];
+  const conflicts: KeyPath[] = [];
+  const merged = Object.fromEntries(
+    SECTIONS.map((section) => {
+      const value = merge(
+        sources.map((each) => each.data[section] ?? {}) as unknown as Versions,
+        [section],
+        conflicts,
+      );
+      return [section, value ?? {}];
+    }),
+  ) as Sections;
+  if (conflicts.length > 0) return { kind: "conflict", paths: conflicts.map(formatPath) };
+  return { kind: "merged", text: writeSections(ours, file, merged) };
+}
+
+const SECTIONS = ["clusters", "balancers", "notifications"] as const;
+type Sections = Readonly<Record<(typeof SECTIONS)[number], JsonObject>>;
+type Versions = readonly [base: Value, ours: Value, theirs: Value];
+/** Undefined if the key is absent. */
+type Value = JsonValue | undefined;
+
+function merge(versions: Versions, path: KeyPath, conflicts: KeyPath[]): Value {
+  const [base, ours, theirs] = versions;
+  if (isDeepStrictEqual(ours, theirs) || isDeepStrictEqual(base, theirs)) return ours;
+  if (isDeepStrictEqual(base, ours)) return theirs;
+  const isNodes = path.length === 3 && path[0] === "clusters" && path[2] === "nodes";
+  const all: readonly Value[] = isNodes ? versions.map(byAddress) : versions;
+  const parts = all.filter((part): part is JsonObject => isObject(part));
+  if (parts.length < all.length) {
+    conflicts.push(path);
+    return ours;
+  }
+  const names = new Set(parts.slice(1).flatMap((part) => Object.keys(part)));
+  const entries = [...names].flatMap((name) => {
+    const children = parts.map((part) =>
+      Object.hasOwn(part, name) ? part[name] : undefined,
+    ) as unknown as Versions;
+    const value = merge(children, [...path, name], conflicts);
+    return value === undefined ? [] : [[name, value] as const];
+  });
+  return isNodes ? entries.map(([, value]) => value) : Object.fromEntries(entries);
+}
+
+/** Keys a node list by address. Undefined if the value is not a list. */
+function byAddress(nodes: Value): Value {
+  if (nodes === undefined) return {};
+  if (!Array.isArray(nodes)) return undefined;
+  const pairs = (nodes as readonly JsonValue[]).map(
+    (node) => [isObject(node) ? node["addr"] : node, node] as const,
+  );
+  return Object.fromEntries(pairs.map(([addr, node]) => [JSON.stringify(addr), node]));
+}
+
+type ParsedText = ReturnType<typeof preprocess>;
+
+function parseSections(text: string): ParsedText {
+  const document = editableYaml(text);
+  const data = toData(document);
+  return preprocess(isObject(data) ? data : {}, anchorKeysOf(document));
+}
+
+/** Applies the merged sections to the file's own text, preserving its comments where possible. */
+function writeSections(text: string, { data, pathInFile }: ParsedText, merged: Sections): string {
+  if (isDeepStrictEqual(merged, sectionsOf(data))) return text;
+  const document = editableYaml(text);
+  try {
+    for (const section of SECTIONS) {
+      const before = sectionsOf(data)[section];
+      for (const name of new Set([...Object.keys(before), ...Object.keys(merged[section])])) {
+        const [oldValue, newValue] = [before[name], merged[section][name]];
+        const path = pathInFile([section, name]);
+        if (isDeepStrictEqual(oldValue, newValue)) continue;
+        if (newValue === undefined) document.deleteIn(path);
+        else if (!isObject(oldValue) || !isObject(newValue)) setIn(document, path, newValue);
+        else {
+          for (const key of new Set([...Object.keys(oldValue), ...Object.keys(newValue)])) {
+            if (isDeepStrictEqual(oldValue[key], newValue[key])) continue;
+            if (newValue[key] === undefined) document.deleteIn([...path, key]);
+            else setIn(document, [...path, key], newValue[key]);
+          }
+        }
+      }
+    }
+    const written = document.toString();
+    if (isDeepStrictEqual(sectionsOf(parseSections(written).data), merged)) return written;
+  } catch {
+    // An alias prevents editing in place, so the document is generated from scratch.
+  }
+  const { notifications, ...sections } = merged;
+  // Older versions reject this key even when it is empty.
+  const shared = Object.keys(notifications).length === 0 ? undefined : notifications;
+  const fresh: Document = editableYaml("");
+  fresh.contents = fresh.createNode({ ...data, ...sections, notifications: shared });
+  return fresh.toString();
+}
+
+function setIn(document: Document, path: KeyPath, value: JsonValue): void {
+  // An empty section is null, and `setIn` cannot add keys to null.
+  if (document.getIn(path.slice(0, 1)) === null) document.deleteIn(path.slice(0, 1));
+  document.setIn(path, document.createNode(value));
+}
+
+function sectionsOf(data: JsonObject): Sections {
+  return Object.fromEntries(SECTIONS.map((section) => [section, data[section] ?? {}])) as Sections;
+}
