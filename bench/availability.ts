@@ -17,7 +17,7 @@ import {
   OWN_AVAILABILITY_SIZE,
   SHARED_AVAILABILITY_SIZE,
 } from "../coordinator/state/bounds.js";
-import type { AvailabilityRecord } from "../coordinator/state/model.js";
+import type { AvailabilityRecord } from "../coordinator/state/availability/model.js";
 import { readOptions, rounded, textTable } from "./support/figures.js";
 
 const { numbers, isJson } = readOptions(process.argv.slice(2), { nodes: 10_000, clusters: 3_333 });

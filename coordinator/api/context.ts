@@ -24,7 +24,7 @@ import type { TierWatch } from "../members/tier-watch.js";
 import type { Replica } from "../replica/replica.js";
 import type { Readiness } from "../readiness/readiness.js";
 import type { RestartLoop } from "../restart/restart-loop.js";
-import type { JoinTokenRecord } from "../state/model.js";
+import type { JoinTokenRecord } from "../state/access/model.js";
 import type { AlertResender } from "../triggers/alert-resender.js";
 import type { KnownSecrets } from "./access/known-secrets.js";
 import type { Sessions } from "./access/sessions.js";

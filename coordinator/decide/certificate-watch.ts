@@ -7,7 +7,8 @@ import { usesTls } from "./certificates.js";
 import type { NodeCertificates } from "./certificates.js";
 import type { Command } from "../state/commands.js";
 import { conditionKey, nodeCertificateKey } from "../state/tier/conditions.js";
-import type { NodeCertificateCondition, StateView } from "../state/model.js";
+import type { StateView } from "../state/model.js";
+import type { NodeCertificateCondition } from "../state/tier/model.js";
 import { clusterConfig, clusterNodes } from "../state/state.js";
 
 /** Bounds the size of a log entry and of a message. */

@@ -2,7 +2,8 @@ import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import { lostAgentReceivers } from "../state/agents/lost-agents.js";
 import type { Command } from "../state/commands.js";
 import { allows } from "../state/features.js";
-import type { AgentRecord, LostAgentsCondition, StateView } from "../state/model.js";
+import type { AgentRecord, StateView } from "../state/model.js";
+import type { LostAgentsCondition } from "../state/tier/model.js";
 import { clusterConfig } from "../state/state.js";
 
 /** A restart or an upgrade of an agent takes less time than this. */

@@ -18,7 +18,7 @@ import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Fleet } from "../fleet/fleet.js";
 import { renderBalancer } from "../render/render.js";
-import type { RolloutRecord } from "../state/model.js";
+import type { RolloutRecord } from "../state/proxies/model.js";
 import { rolloutHoldOf, isHolding } from "../state/proxies/rollouts.js";
 import { selectAgents } from "./select-agents.js";
 import type { AgentSelection } from "./select-agents.js";

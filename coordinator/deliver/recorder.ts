@@ -2,7 +2,7 @@ import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { Replica } from "../replica/replica.js";
 import { allows } from "../state/features.js";
-import type { DeliveryRecord } from "../state/model.js";
+import type { DeliveryRecord } from "../state/proxies/model.js";
 import type { ProxySyncStatus } from "./sync-status.js";
 
 type DeliveryResult = Omit<DeliveryRecord, "atMs">;

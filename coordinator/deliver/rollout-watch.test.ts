@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { haproxyConfig } from "../../test/support/haproxy-views.js";
-import type { RolloutRecord } from "../state/model.js";
+import type { RolloutRecord } from "../state/proxies/model.js";
 import { RolloutWatch, ROLLOUT_WATCH_MS } from "./rollout-watch.js";
 import type { ProxyRolloutState } from "./rollout-watch.js";
 

@@ -1,5 +1,5 @@
 import type { RolloutStep } from "../state/proxies/rollouts.js";
-import type { RolloutRecord } from "../state/model.js";
+import type { RolloutRecord } from "../state/proxies/model.js";
 import { rolloutHoldOf } from "../state/proxies/rollouts.js";
 import type { DeliveryState } from "./sync-status.js";
 

@@ -3,7 +3,7 @@ import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
-import type { RolloutRecord } from "../state/model.js";
+import type { RolloutRecord } from "../state/proxies/model.js";
 import { RolloutWatch } from "./rollout-watch.js";
 import type { ProxyRolloutState } from "./rollout-watch.js";
 

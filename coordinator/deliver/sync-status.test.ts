@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import type { DeliveryRecord } from "../state/model.js";
+import type { DeliveryRecord } from "../state/proxies/model.js";
 import { NOT_CONNECTED } from "../state/proxies/deliveries.js";
 import { withCommittedRecords, committedStatus } from "./sync-status.js";
 import type { ProxySyncStatus } from "./sync-status.js";

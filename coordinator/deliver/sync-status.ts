@@ -1,6 +1,7 @@
 import type { ProxyHealth } from "../../common/model/delivery.js";
 import { NOT_CONNECTED } from "../state/proxies/deliveries.js";
-import type { RolloutRecord, StateView } from "../state/model.js";
+import type { StateView } from "../state/model.js";
+import type { RolloutRecord } from "../state/proxies/model.js";
 import { rolloutHoldOf } from "../state/proxies/rollouts.js";
 import type { RolloutHold } from "../state/proxies/rollouts.js";
 

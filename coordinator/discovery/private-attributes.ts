@@ -4,7 +4,8 @@ import {
   isDistinctive,
   secretVariableValues,
 } from "../../common/config/secrets/variables.js";
-import type { FormerConfig, NodeRecord } from "../state/model.js";
+import type { FormerConfig } from "../state/config/model.js";
+import type { NodeRecord } from "../state/model.js";
 
 const cache = new WeakMap<FormerConfig, readonly string[]>();
 

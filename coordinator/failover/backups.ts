@@ -11,7 +11,7 @@ import type { FleetServer } from "../fleet/agent-streams.js";
 import type { Replica } from "../replica/replica.js";
 import { knownAgentOf } from "../state/agents/agents.js";
 import { allows } from "../state/features.js";
-import type { DatasetBackup } from "../state/model.js";
+import type { DatasetBackup } from "../state/failover/model.js";
 import { clusterConfig } from "../state/state.js";
 
 type BackupHost = Pick<DatasetBackup, "coordinator" | "agent">;

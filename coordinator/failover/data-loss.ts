@@ -2,7 +2,7 @@
 import { counted } from "../../common/text/plural.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { Replica } from "../replica/replica.js";
-import type { ReplicationEpoch } from "../state/model.js";
+import type { ReplicationEpoch } from "../state/failover/model.js";
 import type { Journal } from "./journal.js";
 import { recordsOf } from "./records.js";
 import { divergedBytes, mayOverwrite, positionIn } from "./replication-history.js";

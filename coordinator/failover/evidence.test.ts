@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import type { ServerStatus } from "../../redis/status.js";
 import { aStatus } from "../../test/support/failover-views.js";
-import type { ReplicationEvidence } from "../state/model.js";
+import type { ReplicationEvidence } from "../state/failover/model.js";
 import { EvidenceTracker } from "./evidence.js";
 
 type Replica = (primaryOffset: number) => Partial<ServerStatus> | null;

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { FailoverPolicy } from "../../common/config/model.js";
 import type { ServerStatus } from "../../redis/status.js";
-import type { ReplicaEvidence, ReplicationEpoch, ReplicationEvidence } from "../state/model.js";
+import type { ReplicaEvidence, ReplicationEpoch, ReplicationEvidence } from "../state/failover/model.js";
 import { divergedBytes, epochsOf, positionIn } from "./replication-history.js";
 import type { ServerView } from "./view.js";
 

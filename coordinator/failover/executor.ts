@@ -9,7 +9,7 @@ import type { ServerStatus } from "../../redis/status.js";
 import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { allows } from "../state/features.js";
-import type { FailoverEnd, FailoverRecord, ReplicationEvidence } from "../state/model.js";
+import type { FailoverEnd, FailoverRecord, ReplicationEvidence } from "../state/failover/model.js";
 import type { Requester } from "../state/requests.js";
 import type { ClusterBackups } from "./cluster-backups.js";
 import { provesWrites } from "./data-loss.js";

@@ -6,7 +6,7 @@ import { RedisDriver } from "../../redis/driver.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Fleet } from "../fleet/fleet.js";
 import type { Command } from "../state/commands.js";
-import type { FailoverRecord } from "../state/model.js";
+import type { FailoverRecord } from "../state/failover/model.js";
 import { ipRoutesOf } from "../state/failover/routes.js";
 import { currentPrimary, failoverPolicyOf, primaryRecord } from "../state/failover/primary.js";
 import type { Requester } from "../state/requests.js";

@@ -6,7 +6,12 @@ import type { Replica } from "../replica/replica.js";
 import type { Command } from "../state/commands.js";
 import { assertAccepted } from "../state/context.js";
 import { allows } from "../state/features.js";
-import type { FailoverEnd, FailoverRecord, FailoverStep, ReplicationEvidence } from "../state/model.js";
+import type {
+  FailoverEnd,
+  FailoverRecord,
+  FailoverStep,
+  ReplicationEvidence,
+} from "../state/failover/model.js";
 import type { Requester } from "../state/requests.js";
 
 export type JournalOptions = {

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import { datasetId } from "../../redis/backup/dataset-id.js";
 import { aServer, aView } from "../../test/support/failover-views.js";
-import type { FailoverRecord } from "../state/model.js";
+import type { FailoverRecord } from "../state/failover/model.js";
 import { planBackup } from "./plan-backup.js";
 import { planRepairs } from "./plan-repairs.js";
 import { overwriteId } from "./replication-history.js";

@@ -13,7 +13,7 @@ import {
 import { nodeRecord } from "../../test/support/fake-replica.js";
 import type { Activity } from "../../common/model/lease.js";
 import type { ServerStatus } from "../../redis/status.js";
-import type { ReplicaEvidence } from "../state/model.js";
+import type { ReplicaEvidence } from "../state/failover/model.js";
 import { overwriteId } from "./replication-history.js";
 import { roleChangeProblems } from "./role-changes.js";
 import { plan } from "./plan.js";

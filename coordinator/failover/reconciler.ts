@@ -3,7 +3,7 @@ import { plansFailover } from "../../common/config/cluster-types.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { Wakeup } from "../../common/async/wakeup.js";
 import { failoverInProgress } from "../state/failover/failovers.js";
-import type { FailoverRecord } from "../state/model.js";
+import type { FailoverRecord } from "../state/failover/model.js";
 import { isObserved, primaryRecord } from "../state/failover/primary.js";
 import type { Requester } from "../state/requests.js";
 import { clusterConfig } from "../state/state.js";

@@ -1,6 +1,7 @@
 /** Derives the cooldown, the former primary and restores from a cluster's failover records. Pure. */
 import { TERM_JUMP } from "../log/storage/restore-snapshot.js";
-import type { FailoverRecord, StateView } from "../state/model.js";
+import type { FailoverRecord } from "../state/failover/model.js";
+import type { StateView } from "../state/model.js";
 import type { PrimaryRecord } from "../state/failover/primary.js";
 
 /** The pause between two failovers for stalls. The workload that stalled one primary would stall the next one too. */

@@ -4,7 +4,7 @@
  */
 import { datasetId } from "../../redis/backup/dataset-id.js";
 import type { ServerStatus } from "../../redis/status.js";
-import type { ReplicationEpoch } from "../state/model.js";
+import type { ReplicationEpoch } from "../state/failover/model.js";
 import type { ClusterView, LiveServer } from "./view.js";
 
 type History = readonly ReplicationEpoch[];

@@ -2,7 +2,8 @@
 import type { FailoverPolicy } from "../../common/config/model.js";
 import type { FencingReport } from "../../common/model/lease.js";
 import type { ServerStatus } from "../../redis/status.js";
-import type { FailoverRecord, NodeRecord, ReplicationEvidence } from "../state/model.js";
+import type { FailoverRecord, ReplicationEvidence } from "../state/failover/model.js";
+import type { NodeRecord } from "../state/model.js";
 import type { PrimaryRecord } from "../state/failover/primary.js";
 
 /** Everything that is known about one Redis cluster at one moment. */

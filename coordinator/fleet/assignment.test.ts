@@ -5,7 +5,8 @@ import type { NodeRef } from "../../common/model/node.js";
 import { seededRandom } from "../../common/async/random.js";
 import { aRecord } from "../../test/support/decision-fixtures.js";
 import { ManualState, TCP_CHECK } from "../../test/support/fleet-harness.js";
-import type { AgentRecord, MemberRecord } from "../state/model.js";
+import type { AgentRecord } from "../state/model.js";
+import type { MemberRecord } from "../state/tier/model.js";
 import { AssignmentPlan, diffAssignments } from "./assignment.js";
 import type { PlannedAgent } from "./assignment.js";
 

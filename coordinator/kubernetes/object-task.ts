@@ -2,7 +2,7 @@ import type { Clock } from "../../common/async/clock.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { ClusterView } from "../failover/view.js";
 import type { Replica } from "../replica/replica.js";
-import type { KubernetesCondition } from "../state/model.js";
+import type { KubernetesCondition } from "../state/tier/model.js";
 import type { KubernetesApi } from "./api-client.js";
 
 /** What the tasks of one term of leadership share. */

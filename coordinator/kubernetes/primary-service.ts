@@ -2,7 +2,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { mapValues } from "../../common/map-values.js";
 import { currentPrimary } from "../state/failover/primary.js";
-import type { KubernetesCondition, NodeRecord } from "../state/model.js";
+import type { NodeRecord } from "../state/model.js";
+import type { KubernetesCondition } from "../state/tier/model.js";
 import { clusterNodes } from "../state/state.js";
 import { KubernetesError, hasHttpStatus } from "./api-error.js";
 import type { ObjectTask, ServiceTarget, TaskContext, TaskImpact } from "./object-task.js";

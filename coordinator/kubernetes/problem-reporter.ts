@@ -1,6 +1,6 @@
 /** Commits the problems of the leader's tasks as conditions, so that every coordinator shows them. */
 import { allows } from "../state/features.js";
-import type { KubernetesCondition } from "../state/model.js";
+import type { KubernetesCondition } from "../state/tier/model.js";
 import { conditionKey, isReported, kubernetesConditions } from "../state/tier/conditions.js";
 import type { TaskContext } from "./object-task.js";
 import type { TaskLoop } from "./task-loop.js";

@@ -4,7 +4,8 @@
  */
 import { withoutPassphrase } from "../../common/config/secrets/without-passphrase.js";
 import { allows } from "../state/features.js";
-import type { ConfigRecord, ProjectedFileRecord, StateView } from "../state/model.js";
+import type { ConfigRecord, ProjectedFileRecord } from "../state/config/model.js";
+import type { StateView } from "../state/model.js";
 import { configHashOf } from "./file-config.js";
 import type { ConfigFile } from "./file-config.js";
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import type { Certificate } from "../../common/tls/certificate.js";
 import { conditionKey } from "../state/tier/conditions.js";
-import type { ConditionRecord, MemberRecord } from "../state/model.js";
+import type { ConditionRecord, MemberRecord } from "../state/tier/model.js";
 import { nextConditionCommand } from "./condition-watch.js";
 import type { AgentCertificateInfo, ConditionInputs } from "./condition-watch.js";
 import type { MemberHealth } from "./tier-health.js";

@@ -13,7 +13,8 @@ import type { Replica } from "../replica/replica.js";
 import type { Command } from "../state/commands.js";
 import { conditionKey, isReported } from "../state/tier/conditions.js";
 import { allows } from "../state/features.js";
-import type { ConditionRecord, StateView } from "../state/model.js";
+import type { StateView } from "../state/model.js";
+import type { ConditionRecord } from "../state/tier/model.js";
 import type { MemberHealth } from "./tier-health.js";
 import type { TierWatch } from "./tier-watch.js";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { LogStatus } from "../log/replicated-log.js";
 import { refuseOutsider, verifySender } from "../log/transport/peer-auth.js";
-import type { MemberRecord } from "../state/model.js";
+import type { MemberRecord } from "../state/tier/model.js";
 import { memberRosterOf } from "./member-roster.js";
 
 function rosterWith(record: Partial<MemberRecord>, passphrase: string | null = "secret") {

@@ -8,7 +8,7 @@ import { raiseFeatureLevel } from "../replica/log-replica.js";
 import type { Replica } from "../replica/replica.js";
 import type { MemberStatus, ReplicatedLog } from "../log/replicated-log.js";
 import { assertAccepted } from "../state/context.js";
-import type { MemberRecord } from "../state/model.js";
+import type { MemberRecord } from "../state/tier/model.js";
 import type { RunningMember, TierMember } from "./identity.js";
 import { removeMember } from "./remove-member.js";
 import type { MemberHealth } from "./tier-health.js";

@@ -3,7 +3,8 @@ import { test } from "node:test";
 
 import { fakeReplica, nodeRecord } from "../../test/support/fake-replica.js";
 import { haproxyConfig } from "../../test/support/haproxy-views.js";
-import type { FailoverRecord, NodeRecord, StateView } from "../state/model.js";
+import type { FailoverRecord } from "../state/failover/model.js";
+import type { NodeRecord, StateView } from "../state/model.js";
 import { balancerView } from "./balancer-view.js";
 
 const FRONTENDS = {

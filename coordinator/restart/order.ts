@@ -3,7 +3,7 @@ import { parseAddress } from "../../common/model/address.js";
 import { mapValues } from "../../common/map-values.js";
 import { ATTRIBUTE_PREFIX } from "../../triggers/order.js";
 import type { RunOrder, RunStart } from "../../triggers/order.js";
-import type { RestartNode, RestartRecord } from "../state/model.js";
+import type { RestartNode, RestartRecord } from "../state/restarts/model.js";
 import { sanitizeVariable } from "../triggers/environment.js";
 
 /** Every leader derives the same value from the state, so the agent recognizes a repeated order. */

@@ -5,7 +5,8 @@ import { formatDuration } from "../../common/text/duration.js";
 import { andList } from "../../common/text/name-list.js";
 import { counted } from "../../common/text/plural.js";
 import { allows } from "../state/features.js";
-import type { NodeRecord, RestartNode, RestartRecord, StateView } from "../state/model.js";
+import type { NodeRecord, StateView } from "../state/model.js";
+import type { RestartNode, RestartRecord } from "../state/restarts/model.js";
 import { acceptsTraffic } from "../state/nodes/accepts-traffic.js";
 import {
   isBeingRestarted,

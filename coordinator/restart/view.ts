@@ -1,6 +1,7 @@
 /** The input and output of `planRestart()`. Durations count only the time that this leader has observed. */
 import type { ReplicationSummary } from "../failover/replication-summary.js";
-import type { RestartNode, RestartRecord, StateView } from "../state/model.js";
+import type { StateView } from "../state/model.js";
+import type { RestartNode, RestartRecord } from "../state/restarts/model.js";
 import type { RestartStep } from "../state/restarts/steps.js";
 
 export type RestartView = {

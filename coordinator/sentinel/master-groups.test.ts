@@ -4,7 +4,8 @@ import { test } from "node:test";
 import { announcementsOf } from "../../sentinel/announcements.js";
 import { KnownClusters, clientEndpoint } from "../../sentinel/known-clusters.js";
 import { nodeRecord } from "../../test/support/fake-replica.js";
-import type { FailoverRecord, NodeRecord, StateView } from "../state/model.js";
+import type { FailoverRecord } from "../state/failover/model.js";
+import type { NodeRecord, StateView } from "../state/model.js";
 import { serverReport } from "./server-reports.js";
 import { masterGroups } from "./master-groups.js";
 

@@ -2,7 +2,8 @@ import { ClusterduckError } from "../../common/errors.js";
 import { VERSION } from "../../common/version.js";
 import { refused } from "./context.js";
 import type { ApplyContext } from "./context.js";
-import type { CommandResult, FeatureLevel, MemberRecord, StateView } from "./model.js";
+import type { CommandResult, FeatureLevel, StateView } from "./model.js";
+import type { MemberRecord } from "./tier/model.js";
 
 /**
  * The highest feature level that this build supports. Increment it when the log or state gains something that older

@@ -4,7 +4,8 @@
  * backup, etcd or the leader. The rules are in docs/decisions/mixed-versions.md.
  */
 import type { BalancerConfig, ProxyTargetConfig, ReplicatedConfig } from "../../common/config/model.js";
-import type { NodeRecord, RequestRecord, RolloutRecord } from "./model.js";
+import type { NodeRecord, RequestRecord } from "./model.js";
+import type { RolloutRecord } from "./proxies/model.js";
 import { firstRotation, placeOfOverlay } from "./nodes/rotation.js";
 import { stableJson } from "./state.js";
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { parseConfigText } from "../../common/config/load.js";
 import { DAY_MS } from "../../common/text/duration.js";
 import { IncidentTier } from "../../test/support/incident-tier.js";
-import type { NodeCertificateCondition } from "../state/model.js";
+import type { NodeCertificateCondition } from "../state/tier/model.js";
 import { dueAlerts } from "./due-alerts.js";
 
 test("an expiring certificate is resent to Alertmanager until it is renewed, and its resolution for 5 minutes", () => {

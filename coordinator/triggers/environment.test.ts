@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { systemClock } from "../../common/async/clock.js";
 import type { ActionConfig, ShellAction, TriggerConfig } from "../../common/config/model.js";
 import type { IncidentReport } from "../../common/model/incident.js";
-import type { RunRecord } from "../state/model.js";
+import type { RunRecord } from "../state/triggers/model.js";
 import { environmentOf, eventJson, eventVariables } from "./environment.js";
 import { runShell } from "../../triggers/actions/shell.js";
 import { allowedVariablesOf } from "../../triggers/order.js";

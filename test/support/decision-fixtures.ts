@@ -9,7 +9,8 @@ import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
 import { FEATURE_LEVEL } from "../../coordinator/state/features.js";
-import type { FailoverRecord, NodeRecord, PanicRecord, StateView } from "../../coordinator/state/model.js";
+import type { FailoverRecord } from "../../coordinator/state/failover/model.js";
+import type { NodeRecord, PanicRecord, StateView } from "../../coordinator/state/model.js";
 
 export const POLICY: PolicyConfig = {
   quorum: "majority",

@@ -2,7 +2,7 @@
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import { BY_AUTO_FAILOVER } from "../../common/model/failover.js";
 import type { AgentView, ClusterView, ServerView } from "../../coordinator/failover/view.js";
-import type { ReplicationEvidence } from "../../coordinator/state/model.js";
+import type { ReplicationEvidence } from "../../coordinator/state/failover/model.js";
 import type { ServerStatus } from "../../redis/status.js";
 import { nodeRecord } from "./fake-replica.js";
 

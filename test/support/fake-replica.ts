@@ -2,7 +2,8 @@ import { firstRotation } from "../../coordinator/state/nodes/rotation.js";
 import type { BalancerConfig, ClusterConfig } from "../../common/config/model.js";
 import type { AppliedEntry, Replica } from "../../coordinator/replica/replica.js";
 import type { Command } from "../../coordinator/state/commands.js";
-import type { DeliveryRecord, NodeRecord, PanicRecord, StateView } from "../../coordinator/state/model.js";
+import type { NodeRecord, PanicRecord, StateView } from "../../coordinator/state/model.js";
+import type { DeliveryRecord } from "../../coordinator/state/proxies/model.js";
 
 /** A fake of the replicated state, which a test modifies directly. */
 export type FakeReplica = Replica & {

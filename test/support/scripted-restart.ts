@@ -5,7 +5,8 @@ import { planRestart } from "../../coordinator/restart/plan.js";
 import { prepareRestart } from "../../coordinator/restart/preflight.js";
 import type { PreflightView, PreparedRestart } from "../../coordinator/restart/preflight.js";
 import type { NodeObservation, RestartAction } from "../../coordinator/restart/view.js";
-import type { NodeRecord, RestartRecord, RestartSettings } from "../../coordinator/state/model.js";
+import type { NodeRecord } from "../../coordinator/state/model.js";
+import type { RestartRecord, RestartSettings } from "../../coordinator/state/restarts/model.js";
 import { ScriptedState } from "./scripted-state.js";
 
 export const RESTART_TIMEOUT_MS = 60_000;

@@ -4,7 +4,7 @@ import type { Logger } from "../../../common/logging/logger.js";
 import { truncate } from "../../../common/text/truncate.js";
 import type { Replica } from "../../replica/replica.js";
 import { REFUSAL_MERGE_MS, auditActorOf } from "../../state/access/audit.js";
-import type { AuditRecord } from "../../state/model.js";
+import type { AuditRecord } from "../../state/access/model.js";
 import { allows } from "../../state/features.js";
 
 /** An audit record to write: the caller (`by`), the action (`what`) and the reason (`why`). */

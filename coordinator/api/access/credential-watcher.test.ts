@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { Caller } from "../../../common/auth/roles.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import type { AppliedEntry, Replica } from "../../replica/replica.js";
-import type { AccessTokenRecord } from "../../state/model.js";
+import type { AccessTokenRecord } from "../../state/access/model.js";
 import { emptyState } from "../../state/state.js";
 import { CredentialWatcher } from "./credential-watcher.js";
 

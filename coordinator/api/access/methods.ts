@@ -8,7 +8,7 @@ import type {
   AccessTokenSchema,
   CreateAccessTokenRequest,
 } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import type { AccessTokenRecord, AuditRecord } from "../../state/model.js";
+import type { AccessTokenRecord, AuditRecord } from "../../state/access/model.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireFeature } from "../rpc/feature-gate.js";
 import { requireCluster } from "../rpc/lookup.js";

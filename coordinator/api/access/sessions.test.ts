@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
-import type { AccessTokenRecord } from "../../state/model.js";
+import type { AccessTokenRecord } from "../../state/access/model.js";
 import { Sessions } from "./sessions.js";
 import { callerOfToken, idOfHash } from "./tokens.js";
 

@@ -3,7 +3,8 @@ import { createHash, timingSafeEqual } from "node:crypto";
 import { ADMIN_GRANT } from "../../../common/auth/roles.js";
 import type { Caller } from "../../../common/auth/roles.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import type { AccessTokenRecord, StateView } from "../../state/model.js";
+import type { AccessTokenRecord } from "../../state/access/model.js";
+import type { StateView } from "../../state/model.js";
 import type { TokenFiles } from "./token-files.js";
 
 /** Distinguishes access tokens from sign-in codes, and lets secret scanners find leaked tokens. */

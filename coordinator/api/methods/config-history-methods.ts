@@ -4,7 +4,8 @@ import type { ConfigChange } from "../../../common/config/diff.js";
 import type { JsonValue, ReplicatedConfig } from "../../../common/config/model.js";
 import { ConfigError } from "../../../common/config/problems/problem.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import type { FormerConfig, StateView } from "../../state/model.js";
+import type { FormerConfig } from "../../state/config/model.js";
+import type { StateView } from "../../state/model.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { syncUnlessStale } from "../rpc/read-barrier.js";
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { fakeReplica } from "../../../test/support/fake-replica.js";
 import type { CallContext } from "../../../common/grpc/service.js";
-import type { JoinTokenRecord } from "../../state/model.js";
+import type { JoinTokenRecord } from "../../state/access/model.js";
 import type { ControlContext } from "../context.js";
 import { coordinatorMethods } from "./coordinator-methods.js";
 

@@ -1,7 +1,7 @@
 import { ClusterduckError } from "../../../common/errors.js";
 import { Wakeup } from "../../../common/async/wakeup.js";
 import type { Replica } from "../../replica/replica.js";
-import type { FailoverRecord } from "../../state/model.js";
+import type { FailoverRecord } from "../../state/failover/model.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireFeature } from "../rpc/feature-gate.js";
 import { clusterFilter, readNodeRef, requireNode } from "../rpc/lookup.js";

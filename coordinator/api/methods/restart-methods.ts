@@ -2,7 +2,7 @@ import { ClusterduckError } from "../../../common/errors.js";
 import { DEFAULT_DRAIN_TIMEOUT_MS, RESTART_PARALLEL_MAX } from "../../../common/model/restart.js";
 import { DAY_MS, formatDuration } from "../../../common/text/duration.js";
 import type { StartRestartRequest } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import type { RestartRecord, RestartSettings } from "../../state/model.js";
+import type { RestartRecord, RestartSettings } from "../../state/restarts/model.js";
 import { newRestart, RESTART_ACTIONS } from "../../state/restarts/restarts.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireFeature } from "../rpc/feature-gate.js";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { parseCertificates } from "../../../common/tls/certificate.js";
 import { createAuthority } from "../../../common/tls/issue.js";
-import type { ConditionRecord } from "../../state/model.js";
+import type { ConditionRecord } from "../../state/tier/model.js";
 import { certificateProblems } from "./certificate-problems.js";
 
 const DAY_MS = 86_400_000;

@@ -6,7 +6,7 @@ import { formatAddress } from "../../../common/model/address.js";
 import type { BalancerSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { proxyHealthToWire } from "../../../common/wire/proxy-health.js";
 import type { ProxySyncStatus } from "../../deliver/sync-status.js";
-import type { RolloutRecord } from "../../state/model.js";
+import type { RolloutRecord } from "../../state/proxies/model.js";
 import type { ControlContext } from "../context.js";
 
 const ROLLOUT_PHASES = {

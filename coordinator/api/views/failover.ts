@@ -4,7 +4,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { failoverSummary, failoverText } from "../../../common/display/failover-text.js";
 import type { FailoverSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { failoverReport } from "../../state/failover/failover-report.js";
-import type { FailoverRecord, Prediction } from "../../state/model.js";
+import type { FailoverRecord, Prediction } from "../../state/failover/model.js";
 import { clusterConfig } from "../../state/state.js";
 import type { ControlContext } from "../context.js";
 import { predictionView } from "./prediction.js";

@@ -4,7 +4,8 @@ import type { Grant } from "../../../common/auth/roles.js";
 import { callerName, incidentText } from "../../../common/display/incident-text.js";
 import type { IncidentSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { affectedClusters } from "../../state/triggers/incidents.js";
-import type { IncidentRecord, StateView } from "../../state/model.js";
+import type { StateView } from "../../state/model.js";
+import type { IncidentRecord } from "../../state/triggers/model.js";
 import { isInSwitchoverGap } from "../status/switchover-gap.js";
 
 /** An incident, limited to the caller's clusters; null if none is affected. The wire state "over" means closed. */

@@ -2,7 +2,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import type { JoinTokenSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import type { JoinTokenRecord } from "../../state/model.js";
+import type { JoinTokenRecord } from "../../state/access/model.js";
 
 /** Converts a join token's record to its API message. The state "open" means that it can still be used. */
 export function joinTokenView(

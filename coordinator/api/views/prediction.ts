@@ -5,7 +5,7 @@ import { BY_OBSERVATION } from "../../../common/model/failover.js";
 import { formatOutage } from "../../../common/text/duration.js";
 import { formatUtcTime } from "../../../common/text/time-format.js";
 import type { FailoverSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import type { Prediction } from "../../state/model.js";
+import type { Prediction } from "../../state/failover/model.js";
 
 const KINDS = { failover: "would fail over", fence: "would fence", wait: "would wait" };
 

@@ -2,7 +2,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import type { RestartSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import type { RestartRecord } from "../../state/model.js";
+import type { RestartRecord } from "../../state/restarts/model.js";
 
 /** Converts the record of a rolling restart to its API message. `details` replace the notes, by the node's position. */
 export function restartView(

@@ -3,7 +3,8 @@ import { MAX_AUDIT, MAX_REFUSALS, keepLast, trimFairly } from "../bounds.js";
 import { ACCEPTED } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
-import type { AuditRecord, CommandResult } from "../model.js";
+import type { AuditRecord } from "./model.js";
+import type { CommandResult } from "../model.js";
 import type { State } from "../state.js";
 
 /** Identical rejections within this time are merged into one record. */

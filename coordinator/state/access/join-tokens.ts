@@ -4,7 +4,9 @@ import { evictIfFull } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
-import type { CommandResult, JoinTokenRecord, MemberRecord } from "../model.js";
+import type { JoinTokenRecord } from "./model.js";
+import type { CommandResult } from "../model.js";
+import type { MemberRecord } from "../tier/model.js";
 
 /** How long an expired token stays listed, so that an operator can see who used it. */
 const RETENTION_MS = 7 * 86_400_000;

@@ -3,7 +3,8 @@ import { evictIfFull } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
-import type { AccessTokenRecord, CommandResult } from "../model.js";
+import type { AccessTokenRecord } from "./model.js";
+import type { CommandResult } from "../model.js";
 
 /** How long an expired token stays listed. */
 const RETENTION_MS = 30 * 86_400_000;

@@ -2,7 +2,8 @@ import { matchesName } from "../name-pattern.js";
 import { counted } from "../../../common/text/plural.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
-import type { AgentCertificate, CommandResult, JoinTokenRecord, StateView } from "../model.js";
+import type { AgentCertificate, JoinTokenRecord } from "../access/model.js";
+import type { CommandResult, StateView } from "../model.js";
 
 /*
  * Agents that joined with a token use self-signed certificates. The state maps each such agent to its fingerprints,

@@ -1,7 +1,8 @@
 /** The content and the receivers of notifications about lost agents. */
 import type { NotifyAction } from "../../../common/config/model.js";
 import type { AgentList, LostAgentsReport } from "../../../common/model/lost-agents.js";
-import type { LostAgentsCondition, StateView } from "../model.js";
+import type { StateView } from "../model.js";
+import type { LostAgentsCondition } from "../tier/model.js";
 import { clusterConfig, stableJson } from "../state.js";
 
 const NAMED_AGENTS_MAX = 10;

@@ -2,7 +2,8 @@
 import { MAX_DATA_GAPS } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
-import type { CommandResult, DataGap } from "../model.js";
+import type { DataGap } from "./model.js";
+import type { CommandResult } from "../model.js";
 import { stopRestartsAfterGap } from "../restarts/reconcile.js";
 import { retainedSinceMs } from "./history.js";
 

@@ -4,7 +4,7 @@
  */
 import { DAY_MS } from "../../../common/text/duration.js";
 import { AVAILABILITY_RETENTION_MS } from "../bounds.js";
-import type { AvailabilityRecord, DataGap } from "../model.js";
+import type { AvailabilityRecord, DataGap } from "./model.js";
 import type { AvailabilityStatus } from "./status.js";
 
 /** How a period was spent. The rest of its length is time without data. */

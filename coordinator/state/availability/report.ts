@@ -1,5 +1,5 @@
 /** Calculates the availability of one node or cluster during a period. */
-import type { AvailabilityRecord, DataGap } from "../model.js";
+import type { AvailabilityRecord, DataGap } from "./model.js";
 import { NO_HISTORY, observedMs, periodsOf, retainedSinceMs, statusSpansOf } from "./history.js";
 import type { PeriodTotals, StatusSpan } from "./history.js";
 import type { AvailabilityStatus } from "./status.js";

@@ -7,7 +7,8 @@ import type { ApplyContext } from "../context.js";
 import { failoverInProgress } from "../failover/failovers.js";
 import { fencedPeriodOf } from "../failover/fences.js";
 import { allows } from "../features.js";
-import type { AvailabilityRecord, StateView } from "../model.js";
+import type { AvailabilityRecord } from "./model.js";
+import type { StateView } from "../model.js";
 import { allAddrs, clusterConfig } from "../state.js";
 import {
   compactHistory,

@@ -9,7 +9,8 @@ import type { ApplyContext } from "../context.js";
 import { expirePrimaryRecord } from "../failover/failovers.js";
 import { differenceOf, archiveConfig, describeDifference } from "./config-history.js";
 import { asStored, configAtLevel } from "../migrate.js";
-import type { CommandResult, ConfigRecord, NodeRecord, ProjectedFileRecord, StateView } from "../model.js";
+import type { ConfigRecord, ProjectedFileRecord } from "./model.js";
+import type { CommandResult, NodeRecord, StateView } from "../model.js";
 import {
   changeAttributes,
   configuredOverlay,

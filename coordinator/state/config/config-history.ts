@@ -4,7 +4,7 @@ import { keepLast, MAX_FORMER_CONFIGS, MAX_FORMER_CONFIGS_SIZE } from "../bounds
 import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
 import { configAtLevel } from "../migrate.js";
-import type { ConfigRecord } from "../model.js";
+import type { ConfigRecord } from "./model.js";
 import { quoteList, stableJson } from "../state.js";
 
 /** Moves the current configuration into the history, and returns the `origin` for its successor. */

@@ -7,7 +7,7 @@ import { formatBytes } from "../../../common/text/format-bytes.js";
 import type { ApplyContext } from "../context.js";
 import { failoverReport } from "./failover-report.js";
 import { allows } from "../features.js";
-import type { DatasetBackup, FailoverEnd, FailoverRecord } from "../model.js";
+import type { DatasetBackup, FailoverEnd, FailoverRecord } from "./model.js";
 import { createFailoverRuns, createRuns } from "../triggers/create-runs.js";
 
 export function reportBegin(context: ApplyContext, record: FailoverRecord): void {

@@ -1,7 +1,8 @@
 /** Turns failover records into reports. The outcomes are stored: "under way" is in progress, "undone" is aborted. */
 import { BY_ADOPTION, BY_INITIAL_PRIMARY, BY_OBSERVATION } from "../../../common/model/failover.js";
 import type { FailoverKind, FailoverReport } from "../../../common/model/failover.js";
-import type { FailoverRecord, StateView } from "../model.js";
+import type { FailoverRecord } from "./model.js";
+import type { StateView } from "../model.js";
 
 type History = Pick<StateView, "failovers">;
 

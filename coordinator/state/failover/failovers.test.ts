@@ -11,7 +11,7 @@ import type { Command } from "../commands.js";
 import { FEATURE_LEVEL } from "../features.js";
 import { primaryRecord } from "./primary.js";
 import { StateMachine } from "../machine.js";
-import type { FailoverStep } from "../model.js";
+import type { FailoverStep } from "./model.js";
 
 test("steps and data loss can be added to a failover after it has ended, up to a limit", () => {
   const { machine, apply } = cacheOf("a:1", "b:1");

@@ -9,15 +9,13 @@ import { reportBegin, reportEnd, reportLoss } from "./failover-events.js";
 import { endFencesBy } from "./fences.js";
 import { allows } from "../features.js";
 import type {
-  CommandResult,
   DatasetBackup,
   FailoverEnd,
   FailoverRecord,
   FailoverStep,
-  NodeRecord,
   ReplicationEvidence,
-  StateView,
-} from "../model.js";
+} from "./model.js";
+import type { CommandResult, NodeRecord, StateView } from "../model.js";
 import { endPredictions } from "./predictions.js";
 import { currentPrimary, primaryClaimants, primaryRecord } from "./primary.js";
 import { clusterConfig } from "../state.js";

@@ -1,4 +1,5 @@
-import type { FenceRecord, StateView } from "../model.js";
+import type { FenceRecord } from "./model.js";
+import type { StateView } from "../model.js";
 import { primaryRecord } from "./primary.js";
 
 /** The reported fence that keeps a cluster's committed primary from accepting writes, if there is one. */

@@ -3,7 +3,8 @@ import { hasRoleCheck } from "../../../common/config/cluster-types.js";
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import type { FailoverPolicy } from "../../../common/config/model.js";
 import { nodeKey } from "../../../common/model/node.js";
-import type { FailoverEnd, FailoverRecord, NodeRecord, StateView } from "../model.js";
+import type { FailoverEnd, FailoverRecord } from "./model.js";
+import type { NodeRecord, StateView } from "../model.js";
 import { clusterConfig, clusterNodes, heldStateOf } from "../state.js";
 
 /** The newest completed change of a cluster's primary. Its `to` is the committed primary. */

@@ -1,4 +1,5 @@
-import type { CommandResult, DeliveryRecord } from "../model.js";
+import type { CommandResult } from "../model.js";
+import type { DeliveryRecord } from "./model.js";
 import { ACCEPTED } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";

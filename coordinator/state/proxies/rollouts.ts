@@ -3,7 +3,8 @@ import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
 import { balancerAtLevel } from "../migrate.js";
-import type { CommandResult, RolloutRecord, StateView } from "../model.js";
+import type { CommandResult, StateView } from "../model.js";
+import type { RolloutRecord } from "./model.js";
 import { stableJson } from "../state.js";
 
 /*

@@ -3,7 +3,7 @@ import { groupBy } from "../../../common/group-by.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { formatDuration } from "../../../common/text/duration.js";
 import type { ApplyContext } from "../context.js";
-import type { RestartNode, RestartRecord } from "../model.js";
+import type { RestartNode, RestartRecord } from "./model.js";
 import { setNodeOverlay } from "../nodes/nodes.js";
 import { clusterConfig, clusterNodes } from "../state.js";
 import { endRestartIfIdle, holdOutOfRotation, setRestartPhase, setRestartStatus } from "./records.js";

@@ -1,7 +1,8 @@
 /** The commands with which an operator starts, pauses, resumes and cancels a rolling restart. */
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
-import type { CommandResult, RestartNode, RestartRecord, RestartSettings, StateView } from "../model.js";
+import type { CommandResult, StateView } from "../model.js";
+import type { RestartNode, RestartRecord, RestartSettings } from "./model.js";
 import { clusterConfig } from "../state.js";
 import { endRestartIfIdle, setRestartPhase, setRestartStatus } from "./records.js";
 import { unfinishedRestart } from "./rules.js";

@@ -4,7 +4,8 @@ import { nodeKey } from "../../../common/model/node.js";
 import { counted } from "../../../common/text/plural.js";
 import { failoverInProgress } from "../failover/failovers.js";
 import { currentPrimary } from "../failover/primary.js";
-import type { NodeRecord, RestartNode, RestartRecord, StateView } from "../model.js";
+import type { NodeRecord, StateView } from "../model.js";
+import type { RestartNode, RestartRecord } from "./model.js";
 import { clusterConfig, clusterNodes, heldStateOf, isActive } from "../state.js";
 
 export function unfinishedRestart(

@@ -2,7 +2,8 @@
 import { MAX_RESTART_OUTPUT_TAIL } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
-import type { CommandResult, RestartNode, RestartRecord } from "../model.js";
+import type { CommandResult } from "../model.js";
+import type { RestartNode, RestartRecord } from "./model.js";
 import { endRestartIfIdle, setRestartPhase, setRestartStatus } from "./records.js";
 import { isBeingRestarted, restartedNode, skipReason, unavailabilityRisk } from "./rules.js";
 

@@ -5,7 +5,7 @@ import { restoreMachine, snapshotOf } from "../../../test/support/snapshots.js";
 import { encodeCommand } from "../codec.js";
 import type { Command } from "../commands.js";
 import { StateMachine } from "../machine.js";
-import type { ConditionRecord } from "../model.js";
+import type { ConditionRecord } from "./model.js";
 
 const NOON_MS = Date.UTC(2026, 0, 1, 12, 0, 0);
 const DAY_MS = 86_400_000;

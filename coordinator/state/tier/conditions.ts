@@ -7,13 +7,8 @@ import { formatUtcTime } from "../../../common/text/time-format.js";
 import { lostAgentsReport } from "../agents/lost-agents.js";
 import { ACCEPTED } from "../context.js";
 import type { ApplyContext } from "../context.js";
-import type {
-  CommandResult,
-  ConditionRecord,
-  KubernetesCondition,
-  NodeCertificateCondition,
-  StateView,
-} from "../model.js";
+import type { CommandResult, StateView } from "../model.js";
+import type { ConditionRecord, KubernetesCondition, NodeCertificateCondition } from "./model.js";
 import type { State } from "../state.js";
 import { createCertificateRuns, createLostAgentRuns } from "../triggers/create-runs.js";
 

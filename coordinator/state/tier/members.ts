@@ -4,7 +4,9 @@ import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import { currentMembers, levelRefusal } from "../features.js";
 import { redeemJoinToken, coordinatorTokenRefusal } from "../access/join-tokens.js";
-import type { CommandResult, JoinTokenRecord, MemberRecord } from "../model.js";
+import type { JoinTokenRecord } from "../access/model.js";
+import type { CommandResult } from "../model.js";
+import type { MemberRecord } from "./model.js";
 import { quoteList } from "../state.js";
 
 type SetMemberCommand = {

@@ -1,7 +1,8 @@
 import type { AgentCommand, TriggerConfig } from "../../../common/config/model.js";
 import type { ApplyContext } from "../context.js";
 import { allows, currentMembers } from "../features.js";
-import type { AgentRecord, RunHost, RunRecord, StateView, TriggerEventData } from "../model.js";
+import type { AgentRecord, StateView } from "../model.js";
+import type { RunHost, RunRecord, TriggerEventData } from "./model.js";
 import { earliestStartMs, newEvent, newRun, runIds } from "./new-run.js";
 import { runHostName, newestRuns, slotOf } from "./run-records.js";
 import { failRun } from "./runs.js";

@@ -1,5 +1,5 @@
 import type { FailoverPolicy } from "../../../common/config/model.js";
-import type { FailoverRecord } from "../../../coordinator/state/model.js";
+import type { FailoverRecord } from "../../../coordinator/state/failover/model.js";
 import { must } from "../raft/violation.js";
 import type { Exemptions } from "./exemptions.js";
 import type { RedisWrite } from "./redis-disk.js";
