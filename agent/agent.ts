@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import type { Schedule, ScheduledNode } from "../checks/schedule.js";
-import type { AgentConfig } from "../common/config/model.js";
+import type { AgentConfig } from "../common/config/schema/agent.js";
 import { ClusterduckError } from "../common/errors.js";
 import { formatAddress } from "../common/model/address.js";
 import { nodeKey } from "../common/model/node.js";

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import type { AgentConfig } from "../common/config/model.js";
+import type { AgentConfig } from "../common/config/schema/agent.js";
 import { ClusterduckError } from "../common/errors.js";
 import { snakeCase } from "../common/text/snake-case.js";
 

@@ -2,7 +2,7 @@ import type { ApplierFactory } from "../appliers/applier.js";
 import type { Schedule } from "../checks/schedule.js";
 import type { Clock } from "../common/async/clock.js";
 import type { FileTrouble } from "../common/config/files/file-trouble.js";
-import type { AgentConfig } from "../common/config/model.js";
+import type { AgentConfig } from "../common/config/schema/agent.js";
 import type { Logger } from "../common/logging/logger.js";
 import type { ObservationReport } from "../common/model/observation.js";
 import type { Random } from "../common/async/random.js";

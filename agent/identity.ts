@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import type { AgentConfig } from "../common/config/model.js";
+import type { AgentConfig } from "../common/config/schema/agent.js";
 import { nodeKey } from "../common/model/node.js";
 import { updateTimeoutOf } from "../common/config/proxies/update-timeout.js";
 import { networkIdentity } from "../common/net/host-identity.js";

@@ -2,7 +2,7 @@ import { resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { FileTroubleTracker } from "../common/config/files/file-trouble.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
-import type { AgentConfig } from "../common/config/model.js";
+import type { AgentConfig } from "../common/config/schema/agent.js";
 import type { StartFile } from "../common/config/files/last-good-file.js";
 import { parseConfigAsync } from "../common/config/parse-async.js";
 import { assertHasSettings } from "../common/config/files/projected-file.js";

@@ -1,4 +1,4 @@
-import type { ProxyType } from "../common/config/model.js";
+import type { ProxyType } from "../common/config/proxies/proxy-rules.js";
 import type { Applier, ApplierFactory, ApplierOptions } from "./applier.js";
 import { createEnvoyApplier } from "./envoy/applier.js";
 import { createHaproxyApplier } from "./haproxy/applier.js";

@@ -1,6 +1,7 @@
 import { readFile } from "node:fs/promises";
 
-import type { ProxyType, ReloadConfig } from "../common/config/model.js";
+import type { ProxyType } from "../common/config/proxies/proxy-rules.js";
+import type { ReloadConfig } from "../common/config/schema/proxy-target.js";
 import { PROXY_RULES } from "../common/config/proxies/proxy-rules.js";
 import { withDeadline } from "../common/async/deadline.js";
 import { formatDuration } from "../common/text/duration.js";

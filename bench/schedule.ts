@@ -7,7 +7,7 @@ import { createSchedule } from "../checks/schedule/scheduler.js";
 import { OVERLOAD_DEFAULTS } from "../checks/schedule/overload.js";
 import type { HealthCheck } from "../checks/check.js";
 import { systemClock } from "../common/async/clock.js";
-import type { CheckConfig } from "../common/config/model.js";
+import type { CheckConfig } from "../common/config/checks/index.js";
 import type { Observation } from "../common/model/observation.js";
 import { systemRandom } from "../common/async/random.js";
 

@@ -1,4 +1,6 @@
-import type { CheckConfig, ClusterType, ExecCommandConfig } from "../common/config/model.js";
+import type { CheckConfig } from "../common/config/checks/index.js";
+import type { ExecCommandConfig } from "../common/config/schema/agent-commands.js";
+import type { ClusterType } from "../common/config/schema/cluster.js";
 import type { Address } from "../common/model/address.js";
 import type { NodeRef } from "../common/model/node.js";
 import type { Observation } from "../common/model/observation.js";

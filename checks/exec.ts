@@ -1,6 +1,6 @@
 import { systemClock, type Clock } from "../common/async/clock.js";
 import { execOptions } from "../common/config/checks/exec.js";
-import type { ExecCommandConfig } from "../common/config/model.js";
+import type { ExecCommandConfig } from "../common/config/schema/agent-commands.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
 import { formatAddress } from "../common/model/address.js";
 import type { Observation } from "../common/model/observation.js";

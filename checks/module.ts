@@ -2,7 +2,7 @@ import { constants } from "node:os";
 import { systemClock } from "../common/async/clock.js";
 import type { Clock } from "../common/async/clock.js";
 import { moduleOptions } from "../common/config/checks/module.js";
-import type { JsonObject } from "../common/config/model.js";
+import type { JsonObject } from "../common/config/json.js";
 import { ModuleHost } from "../common/extension/module-host.js";
 import type { HostResult } from "../common/extension/module-host.js";
 import { inheritedEnvironment } from "../common/system/inherited-environment.js";

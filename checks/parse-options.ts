@@ -1,5 +1,5 @@
 import type { z } from "zod";
-import type { CheckConfig } from "../common/config/model.js";
+import type { CheckConfig } from "../common/config/checks/index.js";
 import { ClusterduckError } from "../common/errors.js";
 
 /**

@@ -1,6 +1,6 @@
 import { isIP } from "node:net";
 
-import type { CheckType } from "../common/config/model.js";
+import type { CheckType } from "../common/config/checks/index.js";
 import { ClusterduckError } from "../common/errors.js";
 import type { HealthCheck, CheckContext, CheckFactory } from "./check.js";
 import { createExecCheck } from "./exec.js";

@@ -1,4 +1,4 @@
-import type { CheckConfig } from "../common/config/model.js";
+import type { CheckConfig } from "../common/config/checks/index.js";
 import type { ScheduledNode, ObserverOverload } from "../common/model/assignment.js";
 import type { Observation, ObservationReport } from "../common/model/observation.js";
 

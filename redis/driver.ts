@@ -1,6 +1,6 @@
 /** The commands that read and change the replication role of one Redis server. */
 import type { Clock } from "../common/async/clock.js";
-import type { CheckConfig } from "../common/config/model.js";
+import type { CheckConfig } from "../common/config/checks/index.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
 import { parseAddress } from "../common/model/address.js";
 import { endpointLoader, isSameRedisUser } from "./endpoint.js";

@@ -1,7 +1,7 @@
 /** How to connect to a Redis node: address, credentials and TLS. */
 import { infoOptions } from "../common/config/checks/info.js";
 import type { InfoOptions } from "../common/config/checks/info.js";
-import type { CheckConfig } from "../common/config/model.js";
+import type { CheckConfig } from "../common/config/checks/index.js";
 import { parseAddress } from "../common/model/address.js";
 import type { Address } from "../common/model/address.js";
 import { loadClientTls, readOptionFile } from "../common/tls/client-options.js";

@@ -1,5 +1,5 @@
 /** Every two seconds, and after a promotion, each Sentinel publishes a hello on all servers that it monitors. */
-import type { CheckConfig } from "../common/config/model.js";
+import type { CheckConfig } from "../common/config/checks/index.js";
 import { endpointLoader } from "./endpoint.js";
 import { RedisConnection } from "./resp/connection.js";
 import { encodeRequest } from "./resp/encode-command.js";

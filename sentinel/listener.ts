@@ -4,7 +4,7 @@ import type { Server, Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
 
 import type { Clock } from "../common/async/clock.js";
-import type { SentinelConfig } from "../common/config/model.js";
+import type { SentinelConfig } from "../common/config/schema/sentinel.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
 
 /** How often the certificate files are reloaded, so that a renewal needs no restart. */

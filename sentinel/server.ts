@@ -2,7 +2,7 @@ import { setMaxListeners } from "node:events";
 import type { Socket } from "node:net";
 
 import type { Clock } from "../common/async/clock.js";
-import type { SentinelConfig } from "../common/config/model.js";
+import type { SentinelConfig } from "../common/config/schema/sentinel.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
 import { limitConnections } from "../common/net/connection-limit.js";
 import { isLoopbackHost } from "../common/net/loopback.js";

@@ -19,7 +19,7 @@ import { createServer as createTlsServer } from "node:tls";
 import { fileURLToPath } from "node:url";
 import { Client, credentials, Server, ServerCredentials, ServerInterceptingCall } from "@grpc/grpc-js";
 import { createGrpcCheck } from "../checks/grpc.js";
-import type { JsonObject } from "../common/config/model.js";
+import type { JsonObject } from "../common/config/json.js";
 import { assertCanListen } from "../common/grpc/server.js";
 import { parseAddress } from "../common/model/address.js";
 import { keepHttp2Handles } from "../common/net/http2-handles.js";

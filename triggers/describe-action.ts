@@ -1,4 +1,4 @@
-import type { ActionConfig, AgentCommand } from "../common/config/model.js";
+import type { ActionConfig, AgentCommand } from "../common/config/schema/action.js";
 import { hasSecrets } from "../common/config/secrets/masks.js";
 import { originOf } from "./actions/without-secrets.js";
 

@@ -1,4 +1,4 @@
-import type { ActionConfig } from "../common/config/model.js";
+import type { ActionConfig } from "../common/config/schema/action.js";
 import type { RunNote } from "./run-notes.js";
 import type { ActionContext, ActionOutcome } from "./actions/action.js";
 

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import type { ShellAction } from "../common/config/model.js";
+import type { ShellAction } from "../common/config/schema/action.js";
 import { silentLogger } from "../common/logging/logger.js";
 import { VirtualClock } from "../test/support/virtual-clock.js";
 import { RunKeeper, KEEPER_SLACK_MS } from "./keeper.js";

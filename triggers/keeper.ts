@@ -1,6 +1,6 @@
 import type { ChildProcess } from "node:child_process";
 import type { Clock } from "../common/async/clock.js";
-import type { ActionConfig } from "../common/config/model.js";
+import type { ActionConfig } from "../common/config/schema/action.js";
 import { signalProcesses } from "../common/process/process-group.js";
 import { identifyProcess, isRunning } from "../common/process/processes.js";
 import { messageOf } from "../common/errors.js";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { TRUNCATED_RESPONSE, decode } from "dns-packet";
 import type { DecodedPacket, Packet } from "dns-packet";
-import type { ListenConfig } from "../../common/config/model.js";
+import type { ListenConfig } from "../../common/config/schema/values.js";
 import { forwardingLogger } from "../../common/logging/logger.js";
 import { seededRandom } from "../../common/async/random.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";

@@ -5,7 +5,7 @@ import { setMaxListeners } from "node:events";
 import { connect, isIPv6 } from "node:net";
 import { AUTHENTIC_DATA, CHECKING_DISABLED, RECURSION_DESIRED } from "dns-packet";
 import type { Clock } from "../../common/async/clock.js";
-import type { ListenConfig } from "../../common/config/model.js";
+import type { ListenConfig } from "../../common/config/schema/values.js";
 import { withDeadline } from "../../common/async/deadline.js";
 import { messageOf } from "../../common/errors.js";
 import type { RefusalLog } from "../../common/grpc/refusal-log.js";

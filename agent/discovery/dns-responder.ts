@@ -1,6 +1,6 @@
 /** Turns one DNS query into its response: from our zone, from a recursor, or an error. */
 import type { Clock } from "../../common/async/clock.js";
-import type { AgentConfig } from "../../common/config/model.js";
+import type { AgentConfig } from "../../common/config/schema/agent.js";
 import { RefusalLog } from "../../common/grpc/refusal-log.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { replyTo } from "./dns-answers.js";

@@ -3,7 +3,7 @@ import { createServer } from "node:http";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { Clock } from "../../common/async/clock.js";
-import type { ListenConfig } from "../../common/config/model.js";
+import type { ListenConfig } from "../../common/config/schema/values.js";
 import { parseDuration } from "../../common/text/duration.js";
 import { ClusterduckError, messageOf, tryOr } from "../../common/errors.js";
 import { limitConnections } from "../../common/net/connection-limit.js";

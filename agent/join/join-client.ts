@@ -2,7 +2,7 @@
 import { rename } from "node:fs/promises";
 import { jitteredBackoffMs } from "../../common/async/backoff.js";
 import type { Clock } from "../../common/async/clock.js";
-import type { TlsConfig } from "../../common/config/model.js";
+import type { TlsConfig } from "../../common/config/schema/tls.js";
 import { ClusterduckError, hasCode } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import { decodeJoinToken } from "../../common/auth/join-token.js";

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { parseConfigText } from "../../common/config/load.js";
 import { editableYaml } from "../../common/config/yaml/document.js";
-import type { TlsConfig } from "../../common/config/model.js";
+import type { TlsConfig } from "../../common/config/schema/tls.js";
 import type { NodeRef } from "../../common/model/node.js";
 
 export type JoinedAgent = {

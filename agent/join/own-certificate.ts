@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import type { TlsConfig } from "../../common/config/model.js";
+import type { TlsConfig } from "../../common/config/schema/tls.js";
 import { parseCertificates } from "../../common/tls/certificate.js";
 import type { Certificate } from "../../common/tls/certificate.js";
 import { readPem, replaceFile } from "../../common/tls/files.js";

@@ -1,7 +1,7 @@
 /** Serves `agent.probes`: the liveness and readiness probes of a pod or container. */
 import { once } from "node:events";
 import { createServer } from "node:http";
-import type { ListenConfig } from "../../common/config/model.js";
+import type { ListenConfig } from "../../common/config/schema/values.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { limitConnections } from "../../common/net/connection-limit.js";
 import type { PodReadiness } from "./redis-readiness.js";

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import type { Socket } from "node:net";
 import { systemClock } from "../../common/async/clock.js";
-import type { ListenConfig } from "../../common/config/model.js";
+import type { ListenConfig } from "../../common/config/schema/values.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { LocalVerdict } from "./local-verdict.js";
 

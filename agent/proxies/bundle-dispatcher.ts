@@ -1,5 +1,5 @@
 import type { Applier, ApplyOutcome, Bundle, FencingToken } from "../../appliers/applier.js";
-import type { ProxyType } from "../../common/config/model.js";
+import type { ProxyType } from "../../common/config/proxies/proxy-rules.js";
 import { PROXY_RULES } from "../../common/config/proxies/proxy-rules.js";
 import { isOlderToken } from "../../appliers/file/apply-queue.js";
 import type { Clock } from "../../common/async/clock.js";

@@ -1,5 +1,5 @@
 /** The agent's own verdict on a node, for HAProxy's agent check. */
-import type { CheckConfig } from "../../common/config/model.js";
+import type { CheckConfig } from "../../common/config/checks/index.js";
 import { ABSTAIN_LEVEL, freshnessMs } from "../../common/model/assignment.js";
 import type { ScheduledNode, ObserverOverload } from "../../common/model/assignment.js";
 import { isSilence } from "../../common/model/observation.js";

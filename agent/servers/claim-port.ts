@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { createServer } from "node:net";
-import type { PortRange } from "../../common/config/model.js";
+import type { PortRange } from "../../common/config/schema/values.js";
 import type { PidFile } from "../../common/daemon/pid-file.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { ServerNotes } from "./server-notes.js";

@@ -1,7 +1,7 @@
 import { watch } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../common/async/clock.js";
-import type { AgentConfig } from "../../common/config/model.js";
+import type { AgentConfig } from "../../common/config/schema/agent.js";
 import { isRunning } from "../../common/process/processes.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";

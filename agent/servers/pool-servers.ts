@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import type { Clock } from "../../common/async/clock.js";
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
-import type { AgentConfig } from "../../common/config/model.js";
+import type { AgentConfig } from "../../common/config/schema/agent.js";
 import { isRunning, sessionLeaderIn } from "../../common/process/processes.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";

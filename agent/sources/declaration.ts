@@ -1,6 +1,6 @@
 /** Combines the nodes of the agent's file, its supervised servers and its sources into one declaration. Pure. */
 import { isDeepStrictEqual } from "node:util";
-import type { AgentConfig } from "../../common/config/model.js";
+import type { AgentConfig } from "../../common/config/schema/agent.js";
 import { nodeKey } from "../../common/model/node.js";
 import { DECLARATION_LIMITS } from "../../common/model/source-problem.js";
 import type { SourceProblem } from "../../common/model/source-problem.js";

@@ -1,6 +1,6 @@
 /** The `docker` source: the labelled containers of the local Docker or Podman. */
 import { Wakeup } from "../../common/async/wakeup.js";
-import type { DockerSourceConfig } from "../../common/config/model.js";
+import type { DockerSourceConfig } from "../../common/config/schema/sources.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { sourceAddressFor } from "../../common/net/source-address.js";

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { readdir, readFile, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import type { FileSourceConfig } from "../../common/config/model.js";
+import type { FileSourceConfig } from "../../common/config/schema/sources.js";
 import { sourceName } from "../../common/config/source-name.js";
 import { hasCode, messageOf, tryOr } from "../../common/errors.js";
 import { nodeKey } from "../../common/model/node.js";

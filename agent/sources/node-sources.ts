@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { backoffMs } from "../../common/async/backoff.js";
 import { withAnySignal } from "../../common/async/any-signal.js";
 import type { Clock } from "../../common/async/clock.js";
-import type { SourceConfig } from "../../common/config/model.js";
+import type { SourceConfig } from "../../common/config/schema/sources.js";
 import { sourceName } from "../../common/config/source-name.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { formatDuration } from "../../common/text/duration.js";

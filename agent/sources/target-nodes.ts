@@ -1,6 +1,6 @@
 /** Decides which targets of a `file_sd` file are nodes. Pure. */
 import { isIPv6 } from "node:net";
-import type { FileSourceConfig } from "../../common/config/model.js";
+import type { FileSourceConfig } from "../../common/config/schema/sources.js";
 import { name } from "../../common/config/schema/values.js";
 import { messageOf } from "../../common/errors.js";
 import { groupBy } from "../../common/group-by.js";

@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { readFile, unlink, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
-import type { JsonObject } from "../../common/config/model.js";
+import type { JsonObject } from "../../common/config/json.js";
 import type { EnvoyResources } from "../../common/model/envoy-resources.js";
 import { runCommand } from "../../common/process/run-command.js";
 import { invalid, type Validation } from "../file/driver.js";

@@ -1,7 +1,7 @@
 import { createHash, randomUUID } from "node:crypto";
 import { basename } from "node:path";
 
-import type { JsonObject, JsonValue } from "../../common/config/model.js";
+import type { JsonObject, JsonValue } from "../../common/config/json.js";
 import { XDS_TYPES, packAny, formatEnvoyJson, withSecretNonce } from "../../common/model/envoy-resources.js";
 import type { EnvoyResources, XdsKind } from "../../common/model/envoy-resources.js";
 

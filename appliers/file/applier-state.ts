@@ -2,7 +2,8 @@ import { mkdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import * as z from "zod";
 
-import type { ProxyType, ProxyTargetConfig } from "../../common/config/model.js";
+import type { ProxyType } from "../../common/config/proxies/proxy-rules.js";
+import type { ProxyTargetConfig } from "../../common/config/schema/proxy-target.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { readOrNull, stageFile } from "./replace-file.js";
 

@@ -1,5 +1,5 @@
 import type { Clock } from "../../common/async/clock.js";
-import type { ProxyTargetConfig } from "../../common/config/model.js";
+import type { ProxyTargetConfig } from "../../common/config/schema/proxy-target.js";
 import type { ApplyOutcome, Bundle } from "../applier.js";
 import type { DesiredFile } from "./desired-file.js";
 import type { ProxyDriver, RuntimeStatus, SocketOutage } from "./driver.js";

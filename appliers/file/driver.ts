@@ -1,5 +1,5 @@
 import type { Clock } from "../../common/async/clock.js";
-import type { ProxyType } from "../../common/config/model.js";
+import type { ProxyType } from "../../common/config/proxies/proxy-rules.js";
 import type { ProcessId } from "../../common/process/processes.js";
 import type { LeavingServers, ProxyTraffic } from "../../common/model/delivery.js";
 

@@ -1,4 +1,4 @@
-import type { ProxyTargetConfig } from "../../common/config/model.js";
+import type { ProxyTargetConfig } from "../../common/config/schema/proxy-target.js";
 import type { RenderedFile } from "../../common/model/delivery.js";
 import { readOrNull, stageFile } from "./replace-file.js";
 import type { StagedFile } from "./replace-file.js";

@@ -1,7 +1,7 @@
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
-import type { ProxyType } from "../../common/config/model.js";
+import type { ProxyType } from "../../common/config/proxies/proxy-rules.js";
 import { hasCode } from "../../common/errors.js";
 import { replaceFile } from "../../common/tls/files.js";
 import { parseStateFile } from "./applier-state.js";

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { stat } from "node:fs/promises";
 
-import type { ProxyTargetConfig } from "../../common/config/model.js";
+import type { ProxyTargetConfig } from "../../common/config/schema/proxy-target.js";
 import { counted } from "../../common/text/plural.js";
 import { withAnySignal } from "../../common/async/any-signal.js";
 import { probeNewBinds } from "./bind-probe.js";

@@ -1,4 +1,4 @@
-import type { ProxyTargetConfig } from "../../common/config/model.js";
+import type { ProxyTargetConfig } from "../../common/config/schema/proxy-target.js";
 import type { Clock } from "../../common/async/clock.js";
 import type { LeavingServers } from "../../common/model/delivery.js";
 import { throttleByCost } from "../file/health.js";

@@ -2,7 +2,7 @@
  * Finds HAProxy's master and workers in this host's process table. A worker ID is `pid@start` as the runtime API reports
  * it, with the start in Unix seconds.
  */
-import type { ReloadConfig } from "../../common/config/model.js";
+import type { ReloadConfig } from "../../common/config/schema/proxy-target.js";
 import { identifyProcess, isRunning, readProcess } from "../../common/process/processes.js";
 import type { ProcessId, ProcessInfo } from "../../common/process/processes.js";
 import type { ProxyProcesses } from "../file/driver.js";

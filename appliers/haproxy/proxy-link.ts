@@ -1,5 +1,5 @@
 /* Updates the servers of the running HAProxy through its runtime API, and verifies the result. */
-import type { ProxyTargetConfig, ReloadConfig } from "../../common/config/model.js";
+import type { ProxyTargetConfig, ReloadConfig } from "../../common/config/schema/proxy-target.js";
 import { identifyProcess } from "../../common/process/processes.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { OwnedServer, ProxyLink, RuntimeStatus } from "../file/driver.js";

@@ -1,7 +1,7 @@
 import { dirname, resolve } from "node:path";
 
 import { directivesOf } from "../../common/config/proxies/nginx-directives.js";
-import type { ProxyTargetConfig } from "../../common/config/model.js";
+import type { ProxyTargetConfig } from "../../common/config/schema/proxy-target.js";
 import type { Applier, ApplierOptions } from "../applier.js";
 import { createFileApplier } from "../file/applier.js";
 import type {

@@ -1,7 +1,7 @@
 import { basename, dirname, join } from "node:path";
 
 import { directivesOf } from "../../common/config/proxies/nginx-directives.js";
-import type { ProxyTargetConfig } from "../../common/config/model.js";
+import type { ProxyTargetConfig } from "../../common/config/schema/proxy-target.js";
 import { nginxQuote } from "../../common/text/nginx-quote.js";
 import type { ProxyDriver } from "../file/driver.js";
 import { markKept, withoutKept } from "../file/takeover.js";

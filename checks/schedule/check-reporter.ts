@@ -1,5 +1,5 @@
 import type { Clock } from "../../common/async/clock.js";
-import type { CheckConfig } from "../../common/config/model.js";
+import type { CheckConfig } from "../../common/config/checks/index.js";
 import { nodeKey, type NodeKey, type NodeRef } from "../../common/model/node.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
 import type { ProcessEvidence } from "./process-watcher.js";

@@ -1,5 +1,5 @@
 import type { Clock } from "../../common/async/clock.js";
-import type { CheckConfig } from "../../common/config/model.js";
+import type { CheckConfig } from "../../common/config/checks/index.js";
 import { Deadline, stalledMs, type DeadlineTimers } from "../../common/async/deadline.js";
 import type { Observation } from "../../common/model/observation.js";
 import type { HealthCheck } from "../check.js";

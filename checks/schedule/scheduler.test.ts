@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, test } from "node:test";
-import type { CheckConfig } from "../../common/config/model.js";
+import type { CheckConfig } from "../../common/config/checks/index.js";
 import type { ScheduledNode } from "../../common/model/assignment.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import { seededRandom } from "../../common/async/random.js";

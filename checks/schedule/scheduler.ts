@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { systemClock, type Clock } from "../../common/async/clock.js";
-import type { CheckConfig, ExecCommandConfig } from "../../common/config/model.js";
+import type { CheckConfig } from "../../common/config/checks/index.js";
+import type { ExecCommandConfig } from "../../common/config/schema/agent-commands.js";
 import { afterPendingInput } from "../../common/async/deadline.js";
 import { parseAddress } from "../../common/model/address.js";
 import type { Address } from "../../common/model/address.js";

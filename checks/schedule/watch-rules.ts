@@ -1,7 +1,7 @@
 /** Pure rules for one check's timing and limits. It is down after `fall` failures, and up after `rise` passes. */
 import type { RateLimit } from "../../common/async/rate-limit.js";
 import { isRoleCheck } from "../../common/config/cluster-types.js";
-import type { CheckConfig } from "../../common/config/model.js";
+import type { CheckConfig } from "../../common/config/checks/index.js";
 import type { Observation, CheckReason } from "../../common/model/observation.js";
 import { outcomeClass, type Streak } from "./streak.js";
 

@@ -1,5 +1,6 @@
 import { TokenBucket } from "../../common/async/rate-limit.js";
-import type { CheckConfig, ClusterType } from "../../common/config/model.js";
+import type { CheckConfig } from "../../common/config/checks/index.js";
+import type { ClusterType } from "../../common/config/schema/cluster.js";
 import type { NodeRef } from "../../common/model/node.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
 import type { Random } from "../../common/async/random.js";

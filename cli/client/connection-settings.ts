@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 
 import { systemClock } from "../../common/async/clock.js";
-import type { TlsConfig } from "../../common/config/model.js";
+import type { TlsConfig } from "../../common/config/schema/tls.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { canonicalAddress } from "../../common/model/address.js";
 import type { TlsSource } from "../../common/tls/source.js";

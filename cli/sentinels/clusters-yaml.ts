@@ -4,7 +4,7 @@ import type { Document, Node } from "yaml";
 
 import type { TlsOption } from "../../common/config/checks/common-options.js";
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
-import type { JsonValue } from "../../common/config/model.js";
+import type { JsonValue } from "../../common/config/json.js";
 import { isObject, preprocess } from "../../common/config/yaml/preprocess.js";
 import { editableYaml, toData } from "../../common/config/yaml/document.js";
 import { formatDuration } from "../../common/text/duration.js";

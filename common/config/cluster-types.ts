@@ -1,5 +1,6 @@
 /** What each cluster type can do. Code tests a capability in this table, never the name of a type. */
-import type { CheckConfig, ClusterConfig, ClusterType } from "./model.js";
+import type { CheckConfig } from "./checks/index.js";
+import type { ClusterConfig, ClusterType } from "./schema/cluster.js";
 
 export type ClusterCapabilities = {
   /** The protocol that a load balancer uses for the nodes, unless its `protocol` key overrides it. */

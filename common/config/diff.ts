@@ -2,7 +2,8 @@ import { isDeepStrictEqual } from "node:util";
 
 import { isObject } from "./yaml/preprocess.js";
 import { toFileFormWithEmptyValues, toFileForm } from "./file-form.js";
-import type { JsonValue, ReplicatedConfig } from "./model.js";
+import type { JsonValue } from "./json.js";
+import type { ReplicatedConfig } from "./model.js";
 import { formatPath } from "./problems/problem.js";
 import type { KeyPath } from "./problems/problem.js";
 import { describeWithoutSecrets } from "./secrets/masks.js";

@@ -6,7 +6,8 @@ import { CONFIG_DEFAULTS } from "./defaults.js";
 import { toFileForm } from "./file-form.js";
 import { configJsonSchema } from "./json-schema.js";
 import { parseConfigText } from "./load.js";
-import type { JsonObject, JsonValue, ReplicatedConfig } from "./model.js";
+import type { JsonObject, JsonValue } from "./json.js";
+import type { ReplicatedConfig } from "./model.js";
 
 /** Uses every replicated key, with a value other than its default. */
 const EVERY_KEY = `

@@ -7,21 +7,17 @@ import { formatAddress } from "../model/address.js";
 import { CLUSTER_TYPES } from "./cluster-types.js";
 import { tagsField } from "../model/tags.js";
 import { CONFIG_DEFAULTS } from "./defaults.js";
-import type {
-  ActionConfig,
-  BalancerConfig,
-  CheckConfig,
-  ClusterConfig,
-  FailoverPolicy,
-  EnvoyConfig,
-  JsonObject,
-  NodeConfig,
-  ProxyTargetConfig,
-  ReloadConfig,
-  ReplicatedConfig,
-  SharedReceiver,
-  TriggerConfig,
-} from "./model.js";
+import type { CheckConfig } from "./checks/index.js";
+import type { JsonObject } from "./json.js";
+import type { ReplicatedConfig } from "./model.js";
+import type { ActionConfig } from "./schema/action.js";
+import type { BalancerConfig, EnvoyConfig } from "./schema/balancer.js";
+import type { ClusterConfig } from "./schema/cluster.js";
+import type { FailoverPolicy } from "./schema/failover-policy.js";
+import type { NodeConfig } from "./schema/node.js";
+import type { SharedReceiver } from "./schema/notify.js";
+import type { ProxyTargetConfig, ReloadConfig } from "./schema/proxy-target.js";
+import type { TriggerConfig } from "./schema/trigger.js";
 import { formatByteSize } from "./schema/byte-size.js";
 import { mapValues } from "../map-values.js";
 

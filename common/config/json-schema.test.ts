@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CHECK_SCHEMAS } from "./checks/index.js";
 import { configJsonSchema } from "./json-schema.js";
-import type { JsonObject, JsonValue } from "./model.js";
+import type { JsonObject, JsonValue } from "./json.js";
 
 const schema = configJsonSchema();
 

@@ -1,5 +1,5 @@
 import * as z from "zod";
-import type { JsonObject } from "./model.js";
+import type { JsonObject } from "./json.js";
 import { fileSchema } from "./schema.js";
 import { cluster } from "./schema/cluster.js";
 import { ATTRIBUTE_NAME, nodeAttributes } from "./schema/node.js";

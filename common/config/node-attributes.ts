@@ -1,7 +1,7 @@
 import { ClusterduckError } from "../errors.js";
 import type { NodeAttributes } from "../model/node.js";
 import { coerceTypes } from "./yaml/coerce.js";
-import type { JsonValue } from "./model.js";
+import type { JsonValue } from "./json.js";
 import { nodeAttributes } from "./schema/node.js";
 import { SchemaShape } from "./yaml/shape.js";
 import { readUnquoted, yamlValue } from "./yaml/raw-scalar.js";

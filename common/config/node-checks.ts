@@ -1,5 +1,5 @@
 import type { NodeAttributes } from "../model/node.js";
-import type { CheckConfig } from "./model.js";
+import type { CheckConfig } from "./checks/index.js";
 
 /**
  * A cluster's checks for one node, with `port` taken from the attribute that `port_attribute` names. An invalid port is

@@ -2,25 +2,20 @@ import { isAbsolute, join, resolve } from "node:path";
 import { CONFIG_DEFAULTS } from "./defaults.js";
 import { expandHome } from "./files/home-path.js";
 import { sourceName } from "./source-name.js";
-import type {
-  ActionConfig,
-  AgentConfig,
-  BalancerConfig,
-  ClusterConfig,
-  ConsulApiConfig,
-  CoordinatorConfig,
-  DaemonTlsConfig,
-  EtcdConfig,
-  FileConfig,
-  ListenConfig,
-  KubernetesConfig,
-  ProxyTargetConfig,
-  ReloadConfig,
-  SecretConfig,
-  SentinelConfig,
-  TlsConfig,
-  TriggerConfig,
-} from "./model.js";
+import type { FileConfig } from "./model.js";
+import type { ActionConfig } from "./schema/action.js";
+import type { AgentConfig } from "./schema/agent.js";
+import type { BalancerConfig } from "./schema/balancer.js";
+import type { ClusterConfig } from "./schema/cluster.js";
+import type { ConsulApiConfig } from "./schema/consul-api.js";
+import type { CoordinatorConfig } from "./schema/coordinator.js";
+import type { KubernetesConfig } from "./schema/kubernetes.js";
+import type { ProxyTargetConfig, ReloadConfig } from "./schema/proxy-target.js";
+import type { SentinelConfig } from "./schema/sentinel.js";
+import type { EtcdConfig } from "./schema/store.js";
+import type { DaemonTlsConfig, TlsConfig } from "./schema/tls.js";
+import type { TriggerConfig } from "./schema/trigger.js";
+import type { ListenConfig, SecretConfig } from "./schema/values.js";
 import { isLoopbackHost } from "../net/loopback.js";
 import { protocolOf } from "./proxies/protocol.js";
 import { routedClustersOf } from "./proxies/route-table.js";

@@ -1,5 +1,5 @@
 /** The IPC messages between a daemon and an extension module's process. */
-import type { JsonObject, JsonValue } from "../config/model.js";
+import type { JsonObject, JsonValue } from "../config/json.js";
 
 /** The exports that a module can provide. */
 export type ModuleExport = "action" | "check" | "proxyKind";

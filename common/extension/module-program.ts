@@ -3,7 +3,7 @@
  * calls until the parent disconnects.
  */
 import { messageOf } from "../errors.js";
-import type { JsonObject, JsonValue } from "../config/model.js";
+import type { JsonObject, JsonValue } from "../config/json.js";
 import { loadModule } from "./load-module.js";
 import type { ModuleResult, ModuleCall, FromModule, ToModule } from "./messages.js";
 

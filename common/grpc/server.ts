@@ -2,7 +2,7 @@ import { setMaxListeners } from "node:events";
 import { Server, ServerCredentials, logVerbosity, setLogVerbosity } from "@grpc/grpc-js";
 import type { UntypedHandleCall } from "@grpc/grpc-js";
 import { formatAddress } from "../model/address.js";
-import type { ListenConfig } from "../config/model.js";
+import type { ListenConfig } from "../config/schema/values.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import type { Logger } from "../logging/logger.js";
 import { assertMayListen } from "../tls/require-tls.js";

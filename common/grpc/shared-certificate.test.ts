@@ -7,7 +7,7 @@ import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { atEnd, temporaryFolder } from "../../test/support/at-end.js";
 import { foreignCa, mountCertificate } from "../../test/support/secret-volume.js";
 import { systemClock } from "../async/clock.js";
-import type { TlsConfig } from "../config/model.js";
+import type { TlsConfig } from "../config/schema/tls.js";
 import { silentLogger as logger } from "../logging/logger.js";
 import { describeCertificate } from "../tls/certificate.js";
 import { createAuthority, issueCertificate } from "../tls/issue.js";

@@ -5,7 +5,7 @@ import { createServer } from "node:tls";
 import type { TLSSocket } from "node:tls";
 import { ServerCredentials } from "@grpc/grpc-js";
 import type { Server } from "@grpc/grpc-js";
-import type { ListenConfig } from "../config/model.js";
+import type { ListenConfig } from "../config/schema/values.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import type { Logger } from "../logging/logger.js";
 import { limitConnections } from "../net/connection-limit.js";

@@ -16,7 +16,7 @@ import { longTest } from "../../test/support/effort.js";
 import { needProgram } from "../../test/support/needs.js";
 import { DAY_MS, createTlsTier } from "../../test/support/tls.js";
 import type { TestTlsTier } from "../../test/support/tls.js";
-import type { TlsConfig } from "../config/model.js";
+import type { TlsConfig } from "../config/schema/tls.js";
 import { ClusterduckError } from "../errors.js";
 import { createLogger, silentLogger } from "../logging/logger.js";
 import type { TlsRole } from "../tls/identity.js";

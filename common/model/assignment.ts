@@ -1,4 +1,5 @@
-import type { CheckConfig, ClusterType } from "../config/model.js";
+import type { CheckConfig } from "../config/checks/index.js";
+import type { ClusterType } from "../config/schema/cluster.js";
 import type { NodeRef } from "./node.js";
 
 /** A node and the checks that an observer must run against it. */

@@ -1,4 +1,4 @@
-import type { ProxyType } from "../config/model.js";
+import type { ProxyType } from "../config/proxies/proxy-rules.js";
 
 /** A rendered configuration to be applied to one proxy. */
 export type Bundle = {

@@ -1,4 +1,4 @@
-import type { JsonObject, JsonValue } from "../config/model.js";
+import type { JsonObject, JsonValue } from "../config/json.js";
 
 /** The kinds of xDS resource, in the order in which Envoy must receive them. */
 export const XDS_KINDS = ["clusters", "endpoints", "listeners", "routes", "secrets"] as const;

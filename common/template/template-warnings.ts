@@ -1,6 +1,7 @@
 import { Liquid } from "liquidjs";
 
-import type { ClusterConfig, ReplicatedConfig } from "../config/model.js";
+import type { ReplicatedConfig } from "../config/model.js";
+import type { ClusterConfig } from "../config/schema/cluster.js";
 import { routedFrontendsOf } from "../config/proxies/route-table.js";
 import { tryOr } from "../errors.js";
 import type { Clusters, ProxiedNode } from "../extension/api.js";

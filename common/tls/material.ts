@@ -1,6 +1,6 @@
 import { constants, createPrivateKey } from "node:crypto";
 import { readFile } from "node:fs/promises";
-import type { TlsConfig } from "../config/model.js";
+import type { TlsConfig } from "../config/schema/tls.js";
 import { ClusterduckError, messageOf } from "../errors.js";
 import { isKeyOf } from "./authority.js";
 import { describeCertificate, isSelfSigned, isSignedBy, parseCertificates } from "./certificate.js";

@@ -1,6 +1,6 @@
 import { ClusterduckError } from "../errors.js";
 import { isLoopbackHost } from "../net/loopback.js";
-import type { ListenConfig } from "../config/model.js";
+import type { ListenConfig } from "../config/schema/values.js";
 
 /** Requires TLS on every address except loopback. @throws ClusterduckError LISTEN_FAILED */
 export function assertMayListen(listen: ListenConfig, hasTls: boolean): void {

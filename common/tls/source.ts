@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../async/clock.js";
-import type { TlsConfig } from "../config/model.js";
+import type { TlsConfig } from "../config/schema/tls.js";
 import { messageOf } from "../errors.js";
 import type { Logger } from "../logging/logger.js";
 import { isSelfSigned } from "./certificate.js";

@@ -5,7 +5,8 @@ import type {
   AssignedNode,
   AssignedNodeSchema,
 } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import type { CheckConfig, CheckType, ClusterType } from "../config/model.js";
+import type { CheckConfig, CheckType } from "../config/checks/index.js";
+import type { ClusterType } from "../config/schema/cluster.js";
 import { mapValues } from "../map-values.js";
 import type { FencingPolicy, ScheduledNode } from "../model/assignment.js";
 import { fromDuration, fromName, fromNodeRef, fromUint64, invalidMessage, toUint64 } from "./values.js";

@@ -4,7 +4,7 @@
  */
 import { isRoleCheck } from "../../common/config/cluster-types.js";
 import { formatCause } from "../../common/display/cause-text.js";
-import type { CheckConfig } from "../../common/config/model.js";
+import type { CheckConfig } from "../../common/config/checks/index.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { counted } from "../../common/text/plural.js";
 import { isResponding, isCounted, isUnanswered } from "./evidence.js";

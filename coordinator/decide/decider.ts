@@ -3,7 +3,7 @@
  * returns what to do. The caller commits the proposed decisions and reports back what was committed.
  */
 import { hasRoleCheck } from "../../common/config/cluster-types.js";
-import type { ClusterConfig } from "../../common/config/model.js";
+import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import { freshnessMs } from "../../common/model/assignment.js";
 import type { ScheduledNode, ObserverOverload } from "../../common/model/assignment.js";
 import type { Transition } from "../../common/model/decision.js";

@@ -1,6 +1,6 @@
 /** Classifies one observer's latest report on one check: whether it still counts, and what it shows. */
 import { ABSTAIN_LEVEL, freshnessMs, timeoutFactor } from "../../common/model/assignment.js";
-import type { CheckConfig } from "../../common/config/model.js";
+import type { CheckConfig } from "../../common/config/checks/index.js";
 import type { BallotEvidence } from "../../common/model/decision.js";
 import type { NodeRole } from "../../common/model/node.js";
 import { isSilence } from "../../common/model/observation.js";

@@ -1,5 +1,6 @@
 /** Collects the stored reports on one node as evidence, and derives this coordinator's verdict and vote. */
-import type { CheckConfig, ClusterConfig } from "../../common/config/model.js";
+import type { CheckConfig } from "../../common/config/checks/index.js";
+import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import { PROCESS_CHECK, freshnessMs } from "../../common/model/assignment.js";
 import { nodeKey } from "../../common/model/node.js";
 import { knownAgentOf } from "../state/agents/agents.js";

@@ -1,6 +1,6 @@
 /** Decides which nodes this coordinator probes itself: those that an observer suspects, and those without reports. */
 import { checksForNode } from "../../common/config/node-checks.js";
-import type { ClusterConfig } from "../../common/config/model.js";
+import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import type { ScheduledNode } from "../../common/model/assignment.js";
 import type { NodeKey } from "../../common/model/node.js";
 import type { NodeRecord } from "../state/model.js";

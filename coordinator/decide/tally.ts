@@ -1,6 +1,6 @@
 /** Counts the coordinators' votes on one node against its cluster's quorum policy. */
 import { majorityOf } from "../../common/model/majority.js";
-import type { PolicyConfig } from "../../common/config/model.js";
+import type { PolicyConfig } from "../../common/config/schema/cluster.js";
 import type { NodeState } from "../../common/model/node.js";
 import { counted } from "../../common/text/plural.js";
 

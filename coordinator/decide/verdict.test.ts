@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { NodeEvaluation } from "./decider.js";
 import { describeHold } from "./explain.js";
 import { ABSTAIN_LEVEL } from "../../common/model/assignment.js";
-import type { CheckConfig } from "../../common/config/model.js";
+import type { CheckConfig } from "../../common/config/checks/index.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
 import {
   BAD_STATUS,

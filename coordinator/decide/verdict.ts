@@ -1,6 +1,7 @@
 /** One coordinator's verdict on one node: conclusive evidence first, then the worst of its checks. */
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
-import type { CheckConfig, ClusterConfig } from "../../common/config/model.js";
+import type { CheckConfig } from "../../common/config/checks/index.js";
+import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import type { NodeState } from "../../common/model/node.js";
 import { describeProblem, evaluateCheck } from "./check-verdict.js";
 import type { CheckState, CheckVerdict } from "./check-verdict.js";

@@ -7,7 +7,7 @@ import type {
   ProxyHealth,
 } from "../../appliers/applier.js";
 import type { Clock } from "../../common/async/clock.js";
-import type { BalancerConfig } from "../../common/config/model.js";
+import type { BalancerConfig } from "../../common/config/schema/balancer.js";
 import { updateTimeoutOf } from "../../common/config/proxies/update-timeout.js";
 import { assertNever } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";

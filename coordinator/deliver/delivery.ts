@@ -1,5 +1,5 @@
 import type { ApplyOutcome } from "../../appliers/applier.js";
-import type { BalancerConfig } from "../../common/config/model.js";
+import type { BalancerConfig } from "../../common/config/schema/balancer.js";
 import { messageOf } from "../../common/errors.js";
 import { systemRandom } from "../../common/async/random.js";
 import type { Random } from "../../common/async/random.js";

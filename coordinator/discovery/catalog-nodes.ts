@@ -1,4 +1,4 @@
-import type { ClusterConfig } from "../../common/config/model.js";
+import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import { withoutSecretValues } from "./private-attributes.js";
 import { publicAttributes } from "../../common/config/secrets/public-attributes.js";
 import type { CatalogCluster, CatalogNode } from "../../common/model/catalog.js";

@@ -1,5 +1,5 @@
 /** Nodes in the format of Prometheus's HTTP service discovery. Pure. */
-import type { ClusterConfig } from "../../common/config/model.js";
+import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import { withoutSecretValues } from "./private-attributes.js";
 import { publicAttributes } from "../../common/config/secrets/public-attributes.js";
 import { parseAddress } from "../../common/model/address.js";

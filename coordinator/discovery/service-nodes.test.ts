@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ClusterConfig } from "../../common/config/model.js";
+import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import { nodeRecord } from "../../test/support/fake-replica.js";
 import type { NodeRecord } from "../state/model.js";
 import { serviceNodesOf } from "./service-nodes.js";

@@ -1,5 +1,5 @@
 import { hasRoles } from "../../common/config/cluster-types.js";
-import type { ClusterConfig } from "../../common/config/model.js";
+import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import { dnsTagsOf } from "../../common/model/dns-tags.js";
 import type { ServiceNode, ServiceNodes } from "../../common/model/services.js";
 import { ownTags } from "../../common/model/tags.js";

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { withAnySignal } from "../../common/async/any-signal.js";
 import { backoffMs } from "../../common/async/backoff.js";
 import type { Clock } from "../../common/async/clock.js";
-import type { FailoverPolicy } from "../../common/config/model.js";
+import type { FailoverPolicy } from "../../common/config/schema/failover-policy.js";
 import { backupHostName } from "../../common/display/failover-text.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";

@@ -1,6 +1,6 @@
 /** Turns observations of a working primary into the evidence that decides, after its loss, which replicas are eligible. */
 import { isDeepStrictEqual } from "node:util";
-import type { FailoverPolicy } from "../../common/config/model.js";
+import type { FailoverPolicy } from "../../common/config/schema/failover-policy.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { ReplicaEvidence, ReplicationEpoch, ReplicationEvidence } from "../state/failover/model.js";
 import { divergedBytes, epochsOf, positionIn } from "./replication-history.js";

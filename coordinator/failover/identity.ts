@@ -1,5 +1,5 @@
 /** An address is not an identity: decides whether the process that responds at a node's address is that node. Pure. */
-import type { ClusterConfig } from "../../common/config/model.js";
+import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import { LEASE_MS } from "../../common/model/lease.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { NodeRecord } from "../state/model.js";

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../common/async/clock.js";
 import { plansFailover } from "../../common/config/cluster-types.js";
-import type { CheckConfig } from "../../common/config/model.js";
+import type { CheckConfig } from "../../common/config/checks/index.js";
 import { LEASE_MS } from "../../common/model/lease.js";
 import { nodeKey } from "../../common/model/node.js";
 import { RedisDriver } from "../../redis/driver.js";

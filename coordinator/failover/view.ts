@@ -1,5 +1,5 @@
 /** The input and output of `plan()`. Times are on the leader's monotonic clock unless a name says otherwise. */
-import type { FailoverPolicy } from "../../common/config/model.js";
+import type { FailoverPolicy } from "../../common/config/schema/failover-policy.js";
 import type { FencingReport } from "../../common/model/lease.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { FailoverRecord, ReplicationEvidence } from "../state/failover/model.js";

@@ -1,5 +1,7 @@
 /** Finds the changed settings that a reload cannot apply, because they need a restart. */
-import type { AgentConfig, CoordinatorConfig, FileConfig } from "../../common/config/model.js";
+import type { FileConfig } from "../../common/config/model.js";
+import type { AgentConfig } from "../../common/config/schema/agent.js";
+import type { CoordinatorConfig } from "../../common/config/schema/coordinator.js";
 import { snakeCase } from "../../common/text/snake-case.js";
 
 /** The YAML keys that are not simply the field's name in snake case. */

@@ -1,5 +1,5 @@
 import type { Clock } from "../../common/async/clock.js";
-import type { ListenConfig } from "../../common/config/model.js";
+import type { ListenConfig } from "../../common/config/schema/values.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { createGrpcServer } from "../../common/grpc/server.js";
 import { bindService } from "../../common/grpc/service.js";

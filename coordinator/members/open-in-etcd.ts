@@ -1,5 +1,6 @@
 import type { Clock } from "../../common/async/clock.js";
-import type { CoordinatorConfig, EtcdConfig } from "../../common/config/model.js";
+import type { CoordinatorConfig } from "../../common/config/schema/coordinator.js";
+import type { EtcdConfig } from "../../common/config/schema/store.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { networkIdentity } from "../../common/net/host-identity.js";

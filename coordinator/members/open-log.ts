@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import type { Clock } from "../../common/async/clock.js";
-import type { CoordinatorConfig } from "../../common/config/model.js";
+import type { CoordinatorConfig } from "../../common/config/schema/coordinator.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { localAddresses } from "../../common/net/host-identity.js";

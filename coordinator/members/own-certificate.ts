@@ -2,7 +2,8 @@
  * Where a coordinator's certificate comes from. With only `tls.ca` and `ca_key`, it issues one at each start and keeps
  * it in memory, so that all coordinators can share one read-only directory.
  */
-import type { CoordinatorConfig, TlsConfig } from "../../common/config/model.js";
+import type { CoordinatorConfig } from "../../common/config/schema/coordinator.js";
+import type { TlsConfig } from "../../common/config/schema/tls.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { parseAddress } from "../../common/model/address.js";
 import { localAddresses } from "../../common/net/host-identity.js";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { withAnySignal } from "../../common/async/any-signal.js";
 import type { Clock } from "../../common/async/clock.js";
 import { withDeadline } from "../../common/async/deadline.js";
-import type { CoordinatorConfig } from "../../common/config/model.js";
+import type { CoordinatorConfig } from "../../common/config/schema/coordinator.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { realDisk } from "../log/storage/disk.js";

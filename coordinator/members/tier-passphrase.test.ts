@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 
 import { systemClock } from "../../common/async/clock.js";
-import type { SecretConfig } from "../../common/config/model.js";
+import type { SecretConfig } from "../../common/config/schema/values.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { PassphraseProofSchema } from "../../proto/gen/clusterduck/v1/passphrase_pb.js";
 import { temporaryFolder } from "../../test/support/at-end.js";

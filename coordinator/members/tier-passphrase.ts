@@ -1,7 +1,7 @@
 import { createHmac, randomBytes } from "node:crypto";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Clock } from "../../common/async/clock.js";
-import type { SecretConfig } from "../../common/config/model.js";
+import type { SecretConfig } from "../../common/config/schema/values.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { RefusalLog } from "../../common/grpc/refusal-log.js";

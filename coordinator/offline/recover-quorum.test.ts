@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { systemClock } from "../../common/async/clock.js";
-import type { CoordinatorConfig } from "../../common/config/model.js";
+import type { CoordinatorConfig } from "../../common/config/schema/coordinator.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { encodeMembership, foundingEntry } from "../log/raft/membership.js";

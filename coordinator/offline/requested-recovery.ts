@@ -1,7 +1,7 @@
 /** Quorum recovery in a container, where no command can run while the coordinator is stopped. */
 import { join } from "node:path";
 import type { Clock } from "../../common/async/clock.js";
-import type { CoordinatorConfig } from "../../common/config/model.js";
+import type { CoordinatorConfig } from "../../common/config/schema/coordinator.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { createAtomically, realDisk } from "../log/storage/disk.js";
 import { raftAddressOf } from "../members/open-log.js";

@@ -1,4 +1,4 @@
-import type { EtcdConfig } from "../../common/config/model.js";
+import type { EtcdConfig } from "../../common/config/schema/store.js";
 import type { LogPosition } from "../log/replicated-log.js";
 import { realDisk } from "../log/storage/disk.js";
 import { readSnapshotFile } from "../log/storage/snapshot-file.js";

@@ -3,7 +3,7 @@ import { InvalidArgumentError, Option } from "commander";
 
 import { systemClock } from "../../common/async/clock.js";
 import { readFileConfig } from "../../common/config/load.js";
-import type { CoordinatorConfig } from "../../common/config/model.js";
+import type { CoordinatorConfig } from "../../common/config/schema/coordinator.js";
 import { configPathOf } from "../../common/daemon/command-line.js";
 import type { CommonFlags, DaemonCommands } from "../../common/daemon/command-line.js";
 import { readTokenOption } from "../../common/daemon/join-token-options.js";

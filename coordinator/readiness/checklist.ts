@@ -1,5 +1,5 @@
 /** Builds the failover checklist of one cluster, as if it had `failover: auto`. Changes nothing. */
-import type { ClusterConfig } from "../../common/config/model.js";
+import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { FailoverManager } from "../failover/failover-manager.js";
 import type { Replica } from "../replica/replica.js";

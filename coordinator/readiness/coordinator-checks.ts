@@ -1,5 +1,5 @@
 /** The readiness check of the coordinators: any of them can become the leader, with its own files and network. */
-import type { FailoverPolicy } from "../../common/config/model.js";
+import type { FailoverPolicy } from "../../common/config/schema/failover-policy.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { isUnimplemented } from "../../common/grpc/status.js";
 import type { MemberHealth } from "../members/tier-health.js";

@@ -2,7 +2,7 @@
 import { setMaxListeners } from "node:events";
 
 import type { Clock } from "../../common/async/clock.js";
-import type { CheckConfig } from "../../common/config/model.js";
+import type { CheckConfig } from "../../common/config/checks/index.js";
 import { numberOf } from "../../redis/info-text.js";
 import type { InfoFields } from "../../redis/info-text.js";
 import type { RedisSocket } from "../../redis/resp/connection.js";

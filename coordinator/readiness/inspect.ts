@@ -2,7 +2,7 @@
 import { lookup } from "node:dns/promises";
 
 import type { Clock } from "../../common/async/clock.js";
-import type { CheckConfig } from "../../common/config/model.js";
+import type { CheckConfig } from "../../common/config/checks/index.js";
 import { raceDeadline } from "../../common/async/deadline.js";
 import { messageOf } from "../../common/errors.js";
 import { endpointLoader, isSameRedisUser } from "../../redis/endpoint.js";

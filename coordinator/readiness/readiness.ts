@@ -1,7 +1,7 @@
 import { setMaxListeners } from "node:events";
 
 import { CLUSTER_TYPES, plansFailover } from "../../common/config/cluster-types.js";
-import type { ClusterConfig } from "../../common/config/model.js";
+import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Command } from "../state/commands.js";

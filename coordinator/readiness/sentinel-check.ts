@@ -1,5 +1,5 @@
 /** The readiness check that exactly one system handles failover. Pure. */
-import type { ClusterConfig } from "../../common/config/model.js";
+import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import type { Inspection } from "./inspect.js";
 import { advice, blocker, passed, warning } from "./item.js";
 import type { CheckFinding, ReadinessItem } from "./item.js";

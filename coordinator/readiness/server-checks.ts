@@ -1,5 +1,6 @@
 /** The readiness checks that follow from the Redis servers' versions, settings and ACL rules. Pure. */
-import type { ClusterConfig, FailoverPolicy } from "../../common/config/model.js";
+import type { ClusterConfig } from "../../common/config/schema/cluster.js";
+import type { FailoverPolicy } from "../../common/config/schema/failover-policy.js";
 import { parseAddress } from "../../common/model/address.js";
 import { numberOf } from "../../redis/info-text.js";
 import { aclRule, isDenied } from "../../redis/acl-probe.js";

@@ -1,5 +1,6 @@
 /** The readiness checks that follow from replication and from the agents. Pure. */
-import type { ClusterConfig, FailoverPolicy } from "../../common/config/model.js";
+import type { ClusterConfig } from "../../common/config/schema/cluster.js";
+import type { FailoverPolicy } from "../../common/config/schema/failover-policy.js";
 import { formatDuration } from "../../common/text/duration.js";
 import type { Assessment } from "../failover/assessment.js";
 import type { AgentRecord } from "../state/model.js";

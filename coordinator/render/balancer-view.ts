@@ -1,5 +1,7 @@
 import { CLUSTER_TYPES, isRoleCheck } from "../../common/config/cluster-types.js";
-import type { BalancerConfig, CheckConfig, ClusterConfig, ClusterType } from "../../common/config/model.js";
+import type { CheckConfig } from "../../common/config/checks/index.js";
+import type { BalancerConfig } from "../../common/config/schema/balancer.js";
+import type { ClusterConfig, ClusterType } from "../../common/config/schema/cluster.js";
 import { routedClustersOf } from "../../common/config/proxies/route-table.js";
 import type { Address } from "../../common/model/address.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";

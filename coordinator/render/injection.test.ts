@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import type { JsonValue } from "../../common/config/model.js";
+import type { JsonValue } from "../../common/config/json.js";
 import { envoyConfig } from "../../test/support/envoy-golden.js";
 import { clusterSlice, haproxyConfig, nodeSlice, viewOf } from "../../test/support/haproxy-views.js";
 import { nginxConfig } from "../../test/support/nginx-golden.js";

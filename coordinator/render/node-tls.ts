@@ -1,7 +1,7 @@
 /** TLS from a load balancer to a node. The node attributes are HAProxy's server parameters, and apply to every type. */
 import { attributeOf } from "../../common/config/problems/attribute-warnings.js";
 import type { TlsOption } from "../../common/config/checks/common-options.js";
-import type { CheckConfig } from "../../common/config/model.js";
+import type { CheckConfig } from "../../common/config/checks/index.js";
 import { publicHost } from "../../common/model/address.js";
 import type { Address } from "../../common/model/address.js";
 import type { NodeAttributes } from "../../common/model/node.js";

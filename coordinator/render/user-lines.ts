@@ -1,4 +1,4 @@
-import type { BalancerConfig } from "../../common/config/model.js";
+import type { BalancerConfig } from "../../common/config/schema/balancer.js";
 
 /** All directives that the user added to a load balancer. */
 export function userLinesOf(balancer: BalancerConfig): readonly string[] {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ClusterConfig } from "../../common/config/model.js";
+import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import { restoreMachine, snapshotOf } from "../../test/support/snapshots.js";
 import type { LogEntry } from "../log/replicated-log.js";
 import type { NodeState, OverlayKind } from "../../common/model/node.js";

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { BalancerConfig, ClusterConfig, ReplicatedConfig } from "../../common/config/model.js";
+import type { ReplicatedConfig } from "../../common/config/model.js";
+import type { BalancerConfig } from "../../common/config/schema/balancer.js";
+import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import type { Transition } from "../../common/model/decision.js";
 import type { NodeState, Overlay } from "../../common/model/node.js";
 import { clusterOf, nodeOf, triggerOf } from "../../test/support/cluster-config.js";

@@ -1,4 +1,4 @@
-import type { ClusterConfig } from "../../common/config/model.js";
+import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import type { NodeState } from "../../common/model/node.js";
 import { countNodes } from "../../common/display/node-counts.js";
 import type { NodeCounts } from "../../common/display/node-counts.js";

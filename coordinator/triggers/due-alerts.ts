@@ -1,5 +1,6 @@
 /** Derives the Alertmanager alerts to resend from the replicated state, so that a new leader can continue. Pure. */
-import type { AlertmanagerAction, ActionConfig } from "../../common/config/model.js";
+import type { ActionConfig } from "../../common/config/schema/action.js";
+import type { AlertmanagerAction } from "../../common/config/schema/notify.js";
 import {
   ALERT_VALID_MS,
   alertOf,

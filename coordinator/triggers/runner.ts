@@ -1,5 +1,5 @@
 import { setMaxListeners } from "node:events";
-import type { TriggerConfig } from "../../common/config/model.js";
+import type { TriggerConfig } from "../../common/config/schema/trigger.js";
 import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { ErrorCode } from "../../common/errors.js";

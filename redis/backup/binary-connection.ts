@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import { systemClock } from "../../common/async/clock.js";
-import type { CheckConfig } from "../../common/config/model.js";
+import type { CheckConfig } from "../../common/config/checks/index.js";
 import { endpointLoader } from "../endpoint.js";
 import { parseInfo } from "../info-text.js";
 import type { InfoFields } from "../info-text.js";

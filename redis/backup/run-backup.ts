@@ -1,7 +1,7 @@
 /** Carries out one order: saves a fenced server's dataset, or shows that no file is needed. */
 import { mkdir, rm, stat } from "node:fs/promises";
 import { dirname } from "node:path";
-import type { CheckConfig } from "../../common/config/model.js";
+import type { CheckConfig } from "../../common/config/checks/index.js";
 import { messageOf } from "../../common/errors.js";
 import type {
   BackupOutcome,

@@ -15,7 +15,7 @@ import { fileURLToPath } from "node:url";
 import type { DescMethod } from "@bufbuild/protobuf";
 import { Client, credentials } from "@grpc/grpc-js";
 import type { ServiceError } from "@grpc/grpc-js";
-import type { TlsConfig } from "../../common/config/model.js";
+import type { TlsConfig } from "../../common/config/schema/tls.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import { methodPath } from "../../common/grpc/service.js";
 import { AgentService } from "../../proto/gen/clusterduck/v1/agent_pb.js";

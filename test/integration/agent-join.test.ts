@@ -8,7 +8,7 @@ import type { TLSSocket } from "node:tls";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { parse } from "yaml";
-import type { TlsConfig } from "../../common/config/model.js";
+import type { TlsConfig } from "../../common/config/schema/tls.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { ServiceClient } from "../../common/grpc/service.js";
 import { signJoinToken } from "../../common/auth/join-token.js";

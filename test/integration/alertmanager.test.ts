@@ -5,7 +5,9 @@ import type { TestContext } from "node:test";
 
 import { systemClock } from "../../common/async/clock.js";
 import type { Clock } from "../../common/async/clock.js";
-import type { AlertmanagerAction, ClusterConfig, TriggerConfig } from "../../common/config/model.js";
+import type { ClusterConfig } from "../../common/config/schema/cluster.js";
+import type { AlertmanagerAction } from "../../common/config/schema/notify.js";
+import type { TriggerConfig } from "../../common/config/schema/trigger.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { FEATURE_LEVEL, SINCE } from "../../coordinator/state/features.js";
 import { AlertResender } from "../../coordinator/triggers/alert-resender.js";

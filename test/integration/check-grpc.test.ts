@@ -5,7 +5,7 @@ import { Server, ServerCredentials, type ServerUnaryCall, type sendUnaryData } f
 import { HealthImplementation } from "grpc-health-check";
 import type { HealthCheck } from "../../checks/check.js";
 import { createGrpcCheck } from "../../checks/grpc.js";
-import type { JsonObject } from "../../common/config/model.js";
+import type { JsonObject } from "../../common/config/json.js";
 import { parseAddress } from "../../common/model/address.js";
 import type { Observation } from "../../common/model/observation.js";
 import { atEnd } from "../support/at-end.js";

@@ -11,7 +11,7 @@ import { createBasicCheck } from "../../checks/redis/basic.js";
 import { FRESH_EVERY_RUNS } from "../../checks/redis/fresh-probe.js";
 import { createInfoCheck } from "../../checks/redis/info.js";
 import { systemClock } from "../../common/async/clock.js";
-import type { JsonObject } from "../../common/config/model.js";
+import type { JsonObject } from "../../common/config/json.js";
 import { withDeadline } from "../../common/async/deadline.js";
 import { parseAddress } from "../../common/model/address.js";
 import type { Observation } from "../../common/model/observation.js";

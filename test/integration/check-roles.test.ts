@@ -8,7 +8,7 @@ import type { HealthCheck } from "../../checks/check.js";
 import { createExecCheck } from "../../checks/exec.js";
 import { createHttpCheck } from "../../checks/http/http.js";
 import { createModuleCheck } from "../../checks/module.js";
-import type { JsonObject } from "../../common/config/model.js";
+import type { JsonObject } from "../../common/config/json.js";
 import { ROLE_FACT } from "../../common/model/observation.js";
 import { temporaryFolder } from "../support/at-end.js";
 import { makeCheck, runOnce, summary } from "../support/check-context.js";

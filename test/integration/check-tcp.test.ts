@@ -3,7 +3,7 @@ import { createServer as createTlsServer } from "node:tls";
 import { test, type TestContext } from "node:test";
 import type { HealthCheck } from "../../checks/check.js";
 import { createTcpCheck } from "../../checks/tcp.js";
-import type { JsonObject } from "../../common/config/model.js";
+import type { JsonObject } from "../../common/config/json.js";
 import { parseAddress } from "../../common/model/address.js";
 import { atEnd } from "../support/at-end.js";
 import { createAuthority } from "../support/certificates.js";

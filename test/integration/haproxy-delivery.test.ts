@@ -10,7 +10,7 @@ import { childrenOf } from "../../appliers/file/process-table.js";
 import { reloadByMaster } from "../../appliers/haproxy/master-reload.js";
 import { createAppliers } from "../../appliers/registry.js";
 import { systemClock } from "../../common/async/clock.js";
-import type { BalancerConfig } from "../../common/config/model.js";
+import type { BalancerConfig } from "../../common/config/schema/balancer.js";
 import { createLogger } from "../../common/logging/logger.js";
 import { startDelivery, type Delivery } from "../../coordinator/deliver/delivery.js";
 import type { NodeState } from "../../common/model/node.js";

@@ -12,7 +12,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { createHttpCheck } from "../../checks/http/http.js";
 import type { HealthCheck } from "../../checks/check.js";
-import type { JsonObject } from "../../common/config/model.js";
+import type { JsonObject } from "../../common/config/json.js";
 import type { Address } from "../../common/model/address.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { createAuthority } from "../support/certificates.js";

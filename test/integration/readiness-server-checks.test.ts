@@ -5,7 +5,8 @@ import type { TestContext } from "node:test";
 
 import { systemClock } from "../../common/async/clock.js";
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
-import type { CheckConfig, FailoverPolicy } from "../../common/config/model.js";
+import type { CheckConfig } from "../../common/config/checks/index.js";
+import type { FailoverPolicy } from "../../common/config/schema/failover-policy.js";
 import { inspectCluster } from "../../coordinator/readiness/inspect.js";
 import type { Inspection } from "../../coordinator/readiness/inspect.js";
 import type { CheckName, ReadinessItem } from "../../coordinator/readiness/item.js";

@@ -12,7 +12,7 @@ import { connect } from "node:tls";
 import type { TLSSocket } from "node:tls";
 import { after, before, test } from "node:test";
 import type { TestContext } from "node:test";
-import type { TlsConfig } from "../../common/config/model.js";
+import type { TlsConfig } from "../../common/config/schema/tls.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import { localAddresses } from "../../common/net/host-identity.js";
 import { VERSION } from "../../common/version.js";

@@ -11,7 +11,7 @@ import { WebSocketServer } from "ws";
 import type { ServerOptions, WebSocket } from "ws";
 import type { HealthCheck } from "../../checks/check.js";
 import { createWebsocketCheck } from "../../checks/websocket/websocket.js";
-import type { JsonObject } from "../../common/config/model.js";
+import type { JsonObject } from "../../common/config/json.js";
 import type { Address } from "../../common/model/address.js";
 import { atEnd } from "../support/at-end.js";
 import { createAuthority } from "../support/certificates.js";

@@ -4,7 +4,8 @@ import { nextTurn } from "../../common/async/next-turn.js";
 import type { TestContext } from "node:test";
 
 import { systemClock } from "../../common/async/clock.js";
-import type { CheckType, JsonObject } from "../../common/config/model.js";
+import type { CheckType } from "../../common/config/checks/index.js";
+import type { JsonObject } from "../../common/config/json.js";
 import { withDeadline } from "../../common/async/deadline.js";
 import { formatAddress } from "../../common/model/address.js";
 import type { Address } from "../../common/model/address.js";

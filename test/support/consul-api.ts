@@ -7,7 +7,7 @@ import { text } from "node:stream/consumers";
 import { RefusedWriteLog } from "../../agent/consul/refused-writes.js";
 import { serveConsulApi } from "../../agent/consul/server.js";
 import { KnownCatalog } from "../../agent/discovery/known-catalog.js";
-import type { ConsulApiConfig } from "../../common/config/model.js";
+import type { ConsulApiConfig } from "../../common/config/schema/consul-api.js";
 import { createLogger } from "../../common/logging/logger.js";
 import type { CatalogCluster, CatalogNode } from "../../common/model/catalog.js";
 import { atEnd } from "./at-end.js";

@@ -1,10 +1,7 @@
 /** Small configurations, records and reports for tests of the decision model. */
-import type {
-  CheckConfig,
-  ClusterConfig,
-  PolicyConfig,
-  ReplicatedConfig,
-} from "../../common/config/model.js";
+import type { CheckConfig } from "../../common/config/checks/index.js";
+import type { ReplicatedConfig } from "../../common/config/model.js";
+import type { ClusterConfig, PolicyConfig } from "../../common/config/schema/cluster.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";

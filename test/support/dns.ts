@@ -8,7 +8,7 @@ import type { Answer, OptAnswer, Packet, RecordType } from "dns-packet";
 import { KnownServices } from "../../agent/discovery/known-services.js";
 import { serveDiscovery } from "../../agent/discovery/serve.js";
 import { systemClock } from "../../common/async/clock.js";
-import type { ListenConfig } from "../../common/config/model.js";
+import type { ListenConfig } from "../../common/config/schema/values.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import type { ServiceNode, Services } from "../../common/model/services.js";
 import { seededRandom } from "../../common/async/random.js";

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { systemClock } from "../../common/async/clock.js";
-import type { EtcdConfig } from "../../common/config/model.js";
+import type { EtcdConfig } from "../../common/config/schema/store.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { EtcdClient } from "../../coordinator/log/etcd/client.js";
 import { openEtcdLog } from "../../coordinator/log/etcd/open-etcd-log.js";

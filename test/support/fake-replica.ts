@@ -1,5 +1,6 @@
 import { firstRotation } from "../../coordinator/state/nodes/rotation.js";
-import type { BalancerConfig, ClusterConfig } from "../../common/config/model.js";
+import type { BalancerConfig } from "../../common/config/schema/balancer.js";
+import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import type { AppliedEntry, Replica } from "../../coordinator/replica/replica.js";
 import type { Command } from "../../coordinator/state/commands.js";
 import type { NodeRecord, PanicRecord, StateView } from "../../coordinator/state/model.js";

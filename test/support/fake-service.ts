@@ -1,6 +1,6 @@
 import type { HealthCheck, CheckContext } from "../../checks/check.js";
 import type { Clock } from "../../common/async/clock.js";
-import type { CheckConfig } from "../../common/config/model.js";
+import type { CheckConfig } from "../../common/config/checks/index.js";
 import type { ScheduledNode } from "../../common/model/assignment.js";
 import type { Observation, CheckReason } from "../../common/model/observation.js";
 

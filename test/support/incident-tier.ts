@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { ClusterConfig } from "../../common/config/model.js";
+import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import { incidentText } from "../../common/display/incident-text.js";
 import type { NodeState, Overlay } from "../../common/model/node.js";
 import { nodeChores } from "../../coordinator/decide/housekeeping.js";

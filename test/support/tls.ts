@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { systemClock } from "../../common/async/clock.js";
-import type { TlsConfig } from "../../common/config/model.js";
+import type { TlsConfig } from "../../common/config/schema/tls.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { TlsIdentity, TlsRole } from "../../common/tls/identity.js";

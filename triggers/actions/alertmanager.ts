@@ -1,4 +1,4 @@
-import type { AlertmanagerAction } from "../../common/config/model.js";
+import type { AlertmanagerAction } from "../../common/config/schema/notify.js";
 import { truncate } from "../../common/text/truncate.js";
 import { postableAlert } from "../notices/alerts.js";
 import type { Alert } from "../notices/alerts.js";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { systemClock } from "../../common/async/clock.js";
-import type { ModuleAction } from "../../common/config/model.js";
+import type { ModuleAction } from "../../common/config/schema/action.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { longTest } from "../../test/support/effort.js";
 import { runModuleAction } from "./module.js";

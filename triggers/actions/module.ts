@@ -1,4 +1,5 @@
-import type { JsonValue, ModuleAction } from "../../common/config/model.js";
+import type { JsonValue } from "../../common/config/json.js";
+import type { ModuleAction } from "../../common/config/schema/action.js";
 import { messageOf } from "../../common/errors.js";
 import { callModule } from "../../common/extension/run-module.js";
 import { lookUpUser } from "../../common/system/users.js";

@@ -7,7 +7,7 @@ import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { systemClock } from "../../common/async/clock.js";
-import type { NotifyAction } from "../../common/config/model.js";
+import type { NotifyAction } from "../../common/config/schema/notify.js";
 import type { FailoverReport } from "../../common/model/failover.js";
 import type { IncidentReport, IncidentPhase } from "../../common/model/incident.js";
 import { formatAddress } from "../../common/model/address.js";

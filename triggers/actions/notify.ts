@@ -1,4 +1,4 @@
-import type { NotifyAction } from "../../common/config/model.js";
+import type { NotifyAction } from "../../common/config/schema/notify.js";
 import { messageOf } from "../../common/errors.js";
 import { alertOf } from "../notices/alerts.js";
 import { bodiesFor } from "../notices/bodies.js";

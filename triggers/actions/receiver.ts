@@ -1,5 +1,5 @@
 import { requestHeaders } from "../../common/config/checks/http-options.js";
-import type { NotifyAction } from "../../common/config/model.js";
+import type { NotifyAction } from "../../common/config/schema/notify.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { readSecretFile } from "../../common/system/secret-file.js";
 import { VERSION } from "../../common/version.js";

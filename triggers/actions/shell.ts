@@ -1,6 +1,6 @@
 import { stat } from "node:fs/promises";
 
-import type { ShellAction } from "../../common/config/model.js";
+import type { ShellAction } from "../../common/config/schema/action.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { runCommand } from "../../common/process/run-command.js";
 import type { CommandOutcome } from "../../common/process/run-command.js";

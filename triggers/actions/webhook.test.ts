@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 import { systemClock } from "../../common/async/clock.js";
-import type { WebhookAction } from "../../common/config/model.js";
+import type { WebhookAction } from "../../common/config/schema/action.js";
 import { respondWith, startReceiver } from "../../test/support/receiver.js";
 import type { ReceivedRequest } from "../../test/support/receiver.js";
 import { runWebhook } from "./webhook.js";

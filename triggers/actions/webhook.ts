@@ -1,6 +1,6 @@
 import { createHmac } from "node:crypto";
 
-import type { WebhookAction } from "../../common/config/model.js";
+import type { WebhookAction } from "../../common/config/schema/action.js";
 import { messageOf } from "../../common/errors.js";
 import { readSecretFile } from "../../common/system/secret-file.js";
 import { VERSION } from "../../common/version.js";

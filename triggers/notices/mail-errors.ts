@@ -1,5 +1,5 @@
 /** Classifies SMTP failures and names the setting that would fix them. */
-import type { MailSettings } from "../../common/config/model.js";
+import type { MailSettings } from "../../common/config/schema/mail.js";
 import { mailServerOf, mustProtectPassword } from "../../common/config/schema/mail.js";
 import { messageOf } from "../../common/errors.js";
 import type { SmtpError } from "./smtp.js";

@@ -1,6 +1,6 @@
 /** Builds the envelope and the text of a notification mail. */
 import MailComposer from "nodemailer/lib/mail-composer";
-import type { MailSettings } from "../../common/config/model.js";
+import type { MailSettings } from "../../common/config/schema/mail.js";
 import { hintOf } from "./notice.js";
 import type { Notice } from "./notice.js";
 

@@ -1,4 +1,5 @@
-import type { MailSettings, NotifyAction } from "../../common/config/model.js";
+import type { MailSettings } from "../../common/config/schema/mail.js";
+import type { NotifyAction } from "../../common/config/schema/notify.js";
 import { mailServerOf } from "../../common/config/schema/mail.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { formatAddress } from "../../common/model/address.js";

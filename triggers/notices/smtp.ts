@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { connect, isIP } from "node:net";
 import { hostname } from "node:os";
 import SMTPConnection from "nodemailer/lib/smtp-connection";
-import type { MailSettings } from "../../common/config/model.js";
+import type { MailSettings } from "../../common/config/schema/mail.js";
 import { mailServerOf, mustProtectPassword } from "../../common/config/schema/mail.js";
 import { loadClientTls } from "../../common/tls/client-options.js";
 import { heloName, isQualifiedName } from "./helo-name.js";

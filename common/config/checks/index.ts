@@ -1,6 +1,6 @@
 import * as z from "zod";
 import { CONFIG_DEFAULTS } from "../defaults.js";
-import type { CheckConfig, CheckType, JsonObject, JsonValue } from "../model.js";
+import type { JsonObject, JsonValue } from "../json.js";
 import { TIMER, duration, durationOr, name } from "../schema/values.js";
 import { basicOptions } from "./basic.js";
 import { execOptions } from "./exec.js";
@@ -10,6 +10,24 @@ import { infoOptions } from "./info.js";
 import { moduleOptions } from "./module.js";
 import { tcpOptions } from "./tcp.js";
 import { websocketOptions } from "./websocket.js";
+
+export type CheckType = "basic" | "info" | "http" | "websocket" | "tcp" | "grpc" | "exec" | "module";
+
+export type CheckConfig = {
+  /** Unique in the cluster: the configured `name`, or else the type, numbered if it repeats. */
+  readonly id: string;
+  readonly type: CheckType;
+  /** Type-specific options, already validated by that type's schema (`checks/index.ts`). */
+  readonly options: JsonObject;
+  readonly everyMs: number;
+  /** Interval while the check is failing. Present only if shorter than `everyMs`. */
+  readonly failingEveryMs?: number;
+  readonly timeoutMs: number;
+  /** Consecutive failures before the check counts as failed. */
+  readonly fall: number;
+  /** Consecutive passes before the check counts as passed. */
+  readonly rise: number;
+};
 
 const DEFAULTS = CONFIG_DEFAULTS.check;
 

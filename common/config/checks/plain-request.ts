@@ -1,4 +1,4 @@
-import type { CheckConfig } from "../model.js";
+import type { CheckConfig } from "./index.js";
 import { httpOptions } from "./http.js";
 
 /** Whether a check is a GET without TLS, credentials or special settings, which a proxy can repeat. */

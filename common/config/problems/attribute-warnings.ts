@@ -1,5 +1,7 @@
 import type { NodeAttributes } from "../../model/node.js";
-import type { BalancerConfig, ClusterConfig, ReplicatedConfig } from "../model.js";
+import type { ReplicatedConfig } from "../model.js";
+import type { BalancerConfig } from "../schema/balancer.js";
+import type { ClusterConfig } from "../schema/cluster.js";
 import { protocolOf } from "../proxies/protocol.js";
 import { PROXY_RULES } from "../proxies/proxy-rules.js";
 

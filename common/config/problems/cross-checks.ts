@@ -4,7 +4,7 @@ import { isObject } from "../yaml/preprocess.js";
 import { CLUSTER_TYPES, isRoleCheck, plansFailover } from "../cluster-types.js";
 import type { ClusterCapabilities } from "../cluster-types.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
-import type { JsonObject, JsonValue } from "../model.js";
+import type { JsonObject, JsonValue } from "../json.js";
 import { formatPath } from "./problem.js";
 import type { KeyPath } from "./problem.js";
 import { isLoopbackHost } from "../../net/loopback.js";

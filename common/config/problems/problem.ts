@@ -1,7 +1,8 @@
 import { ClusterduckError } from "../../errors.js";
 import { counted } from "../../text/plural.js";
 import { CONFIG_LIMITS } from "../defaults.js";
-import type { FileConfig, JsonValue } from "../model.js";
+import type { JsonValue } from "../json.js";
+import type { FileConfig } from "../model.js";
 
 export type PathSegment = string | number;
 /** The keys and list indexes that lead to a value in the configuration. */

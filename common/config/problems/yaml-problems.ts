@@ -2,7 +2,8 @@ import { LineCounter, isAlias, isMap, isSeq } from "yaml";
 import type { Document, Pair, YAMLError } from "yaml";
 import { isExtensionKey } from "../yaml/preprocess.js";
 import { CONFIG_LIMITS } from "../defaults.js";
-import type { ConfigWarning, JsonValue } from "../model.js";
+import type { JsonValue } from "../json.js";
+import type { ConfigWarning } from "../model.js";
 import { formatPath, isSecretPath, showValue } from "./problem.js";
 import type { ConfigProblem, KeyPath } from "./problem.js";
 import {

@@ -1,6 +1,6 @@
 import type { z } from "zod";
 import { counted } from "../../text/plural.js";
-import type { JsonValue } from "../model.js";
+import type { JsonValue } from "../json.js";
 import type { KeyPath, PathSegment } from "./problem.js";
 import { isHiddenValue } from "../secrets/redact.js";
 import { closestMatch } from "./suggest.js";

@@ -1,6 +1,6 @@
 /** Application protocol negotiation (ALPN) on a frontend. A bind is in HAProxy's syntax for every type of proxy. */
 import { CLUSTER_TYPES } from "../cluster-types.js";
-import type { ClusterType } from "../model.js";
+import type { ClusterType } from "../schema/cluster.js";
 import { isTlsBind } from "./route-table.js";
 
 /** Adds `alpn` to a TLS bind that needs HTTP/2. Strict gRPC clients disconnect unless the handshake selects h2. */

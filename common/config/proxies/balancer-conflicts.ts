@@ -3,7 +3,8 @@ import { isDeepStrictEqual } from "node:util";
 import { ClusterduckError } from "../../errors.js";
 import { bindListenersOf } from "./listeners.js";
 import type { BindListener } from "./listeners.js";
-import type { BalancerConfig, ReplicatedConfig } from "../model.js";
+import type { ReplicatedConfig } from "../model.js";
+import type { BalancerConfig } from "../schema/balancer.js";
 
 /*
  * Settings of a load balancer that contradict each other, such as two frontends on one address. They are not checked

@@ -2,7 +2,9 @@ import ipaddr from "ipaddr.js";
 
 import { formatAddress } from "../../model/address.js";
 import { haproxyWords } from "../../text/haproxy-quote.js";
-import type { BalancerConfig, FrontendConfig, ReplicatedConfig } from "../model.js";
+import type { ReplicatedConfig } from "../model.js";
+import type { BalancerConfig } from "../schema/balancer.js";
+import type { FrontendConfig } from "../schema/frontend.js";
 import { serverNamesOf } from "./nginx-directives.js";
 import { protocolOf } from "./protocol.js";
 import { effectiveBindsOf } from "./route-table.js";

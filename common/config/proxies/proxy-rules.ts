@@ -1,4 +1,5 @@
-import type { ProxyType } from "../model.js";
+/** `template` covers any other program that reads a file. `proxy-rules.ts` lists what each type supports. */
+export type ProxyType = "haproxy" | "nginx" | "envoy" | "template";
 
 /** The values of `mode` in YAML. With `ads`, Envoy subscribes to a coordinator and there is no file. */
 export type DeliveryMode = "file" | "include" | "marker" | "ads";

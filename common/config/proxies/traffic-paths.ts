@@ -1,4 +1,7 @@
-import type { BalancerConfig, ClusterConfig, FrontendConfig, ReplicatedConfig } from "../model.js";
+import type { ReplicatedConfig } from "../model.js";
+import type { BalancerConfig } from "../schema/balancer.js";
+import type { ClusterConfig } from "../schema/cluster.js";
+import type { FrontendConfig } from "../schema/frontend.js";
 import { protocolOf } from "./protocol.js";
 import type { Protocol } from "./protocol.js";
 import { routedClustersOf } from "./route-table.js";

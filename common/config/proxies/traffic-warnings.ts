@@ -2,7 +2,8 @@
 import { alpnOf, sharedAlpnOf } from "./alpn.js";
 import { isPlainHttpCheck } from "../checks/plain-request.js";
 import { CLUSTER_TYPES, isRoleCheck } from "../cluster-types.js";
-import type { ClusterConfig, ReplicatedConfig } from "../model.js";
+import type { ReplicatedConfig } from "../model.js";
+import type { ClusterConfig } from "../schema/cluster.js";
 import { directivesOf } from "./nginx-directives.js";
 import { hasInclude } from "./nginx-overrides.js";
 import { PROXY_RULES } from "./proxy-rules.js";

@@ -2,7 +2,8 @@ import * as z from "zod";
 import { parseAlgorithm } from "../proxies/algorithm.js";
 import { parseBind } from "../proxies/bind.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
-import type { EnvoyConfig, ProxyType, ProxyTargetConfig, ReloadConfig } from "../model.js";
+import type { ProxyType } from "../proxies/proxy-rules.js";
+import type { ProxyTargetConfig, ReloadConfig } from "./proxy-target.js";
 import { PROXY_RULES } from "../proxies/proxy-rules.js";
 import { certificateFilesOf, effectiveBindsOf } from "../proxies/route-table.js";
 import { frontendBind, frontendSchema, toFrontend } from "./frontend.js";
@@ -21,6 +22,69 @@ import {
   path,
 } from "./values.js";
 import { mapValues } from "../../map-values.js";
+import type { FrontendConfig } from "./frontend.js";
+import type { ListenConfig } from "./values.js";
+
+export type BalancerConfig = {
+  readonly type: ProxyType;
+  readonly name: string;
+  /** The clusters that it routes to, in order. */
+  readonly clusters: readonly string[];
+  /**
+   * What clusterduck manages. `file`: the whole file. `include`: a file with only the backends, which the proxy loads
+   * next to the user's file. `marker`: only the lines between `#<servers>` and `#</servers>`.
+   */
+  readonly mode: "file" | "include" | "marker";
+  /**
+   * `local`: a coordinator on the proxy's host writes the file. `agents`: every agent that declares the proxy does.
+   * `ads`: there is no file; Envoy subscribes to a coordinator's aggregated discovery service (xDS).
+   */
+  readonly deliver: "local" | "agents" | "ads";
+  /** With `deliver: agents`, only agents that have these labels write the file. */
+  readonly agents?: Readonly<Record<string, string>>;
+  /** The local proxy for `deliver: local`, otherwise null. Agents use their own `proxies` section. */
+  readonly target: ProxyTargetConfig | null;
+  /** Only with `mode: file`. The key is the cluster's name, unless the frontend sets `cluster` or `routes`. */
+  readonly frontends: Readonly<Record<string, FrontendConfig>>;
+  /** In HAProxy's `balance` syntax, for every proxy type. */
+  readonly algorithm: string;
+  /** How the proxy treats connections. Null to derive it from the cluster type. */
+  readonly protocol: "http" | "tcp" | null;
+  /**
+   * Extra directives in the proxy's own syntax: process-wide, for HAProxy's `defaults` section or nginx's `http` block,
+   * and for every backend. Used in file and include mode.
+   */
+  readonly globalOptions: readonly string[];
+  readonly defaultsOptions: readonly string[];
+  readonly backendOptions: readonly string[];
+  /** The proxy also runs its own health checks. */
+  readonly isCheckedByProxy: boolean;
+  /** With type `template`, the Liquid template, or several templates by file name. Otherwise empty. */
+  readonly template: string | Readonly<Record<string, string>>;
+  /** Render the file even if none of its clusters has a node. */
+  readonly mayBeEmpty: boolean;
+  /** Time over which a recovered node's weight ramps up. 0 gives it full weight immediately. */
+  readonly slowStartMs: number;
+  /** If set, HAProxy runs agent checks against this port on each node's host. */
+  readonly agentCheckPort?: number;
+  /** If set, one proxy gets changed settings first, and the others once it has been healthy for this long. */
+  readonly canaryMs?: number;
+  /** Present if and only if `type` is `envoy`. */
+  readonly envoy?: EnvoyConfig;
+};
+
+/** Envoy-only settings. The uppercase values are Envoy's own enum names. */
+export type EnvoyConfig = {
+  /** Address of the admin interface. Null if it is disabled. */
+  readonly admin: ListenConfig | null;
+  readonly connectTimeoutMs: number;
+  /** Timeout of one Redis command in Envoy's Redis proxy. */
+  readonly opTimeoutMs: number;
+  /** How Envoy resolves the host names of nodes. */
+  readonly dnsType: "STRICT_DNS" | "LOGICAL_DNS";
+  /** Hash policy for sharding a Redis cluster's keys across its nodes. Null if keys are not sharded. */
+  readonly lbPolicy: "MAGLEV" | "RING_HASH" | null;
+};
 
 const DEFAULTS = CONFIG_DEFAULTS.balancer;
 const RELOAD_METHODS = "master: SOCKET, pid_file: FILE, command: COMMAND, or none";

@@ -2,13 +2,71 @@ import * as z from "zod";
 import { tagsField } from "../../model/tags.js";
 import { check } from "../checks/index.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
-import type { ClusterType, PolicyConfig } from "../model.js";
 import { listedBalancer, namedBalancer } from "./balancer.js";
 import { failoverPolicy } from "./failover-policy.js";
 import { node } from "./node.js";
 import { tagList } from "./tags.js";
 import { trigger } from "./trigger.js";
 import { TIMER, duration, durationOr, name, fraction } from "./values.js";
+import type { CheckConfig } from "../checks/index.js";
+import type { FailoverPolicy } from "./failover-policy.js";
+import type { NodeConfig } from "./node.js";
+import type { TriggerConfig } from "./trigger.js";
+
+export type ClusterType = "redis" | "http" | "tcp" | "grpc";
+
+export type ClusterConfig = {
+  readonly name: string;
+  readonly type: ClusterType;
+  readonly nodes: readonly NodeConfig[];
+  /** Ids of the agents that may register nodes; `*` is a wildcard. If absent, see `declaration-rules.ts`. */
+  readonly agents?: readonly string[];
+  readonly checks: readonly CheckConfig[];
+  readonly triggers: readonly TriggerConfig[];
+  /** Sorted names of the shared receivers that the cluster notifies. If absent, it notifies all. */
+  readonly notifications?: readonly string[];
+  /** If the cluster has no checks, its nodes count as healthy. */
+  readonly passWithoutChecks: boolean;
+  /** Service discovery reports them for each of its nodes. Absent if there are none. */
+  readonly tags?: readonly string[];
+  readonly minActiveNodes: number;
+  readonly minSpareNodes: number;
+  /** Lets agents start servers when the cluster has too few nodes. */
+  readonly pool?: {
+    /** The name of an entry in `agent.commands`. */
+    readonly start: string;
+    readonly maxPerAgent: number;
+    /** Time for a new server to accept connections. If absent, the default applies. */
+    readonly startTimeoutMs?: number;
+  };
+  /** Nodes that stay down this long are removed. Null to keep them. */
+  readonly purgeUnavailableMs: number | null;
+  /** Redis: `auto` replaces a failed primary; `off` and `observe` leave roles to another tool. Absent means manual. */
+  readonly failover?: "auto" | "observe" | "off";
+  readonly failoverPolicy?: FailoverPolicy;
+  /** False turns off the failsafe: a primary without coordinators stays writable while its replicas follow it. */
+  readonly failsafe?: false;
+  readonly policy: PolicyConfig;
+  readonly incidents?: IncidentTimes;
+};
+
+export type IncidentTimes = {
+  /** The first notification is sent after a problem has lasted this long. It covers all failures so far. */
+  readonly waitMs: number;
+  /** The incident is resolved after all nodes have been healthy for this long. */
+  readonly settleMs: number;
+};
+
+/** How votes become decisions, and the safeguards against wrong decisions. */
+export type PolicyConfig = {
+  /** How many of the configured coordinators must vote down to mark a node down. */
+  readonly quorum: "majority" | "any" | "all" | number;
+  readonly isDampingEnabled: boolean;
+  /** Share of a cluster (0 to 1) that timeouts alone may remove from rotation. One node is always allowed. */
+  readonly removalBudget: number;
+  /** Panic mode starts when more than this share of nodes (0 to 1) is down. */
+  readonly panicThreshold: number;
+};
 
 const DEFAULTS = CONFIG_DEFAULTS.policy;
 

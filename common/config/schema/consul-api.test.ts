@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseConfigText } from "../load.js";
-import type { ConsulApiConfig } from "../model.js";
+import type { ConsulApiConfig } from "./consul-api.js";
 import { maskSecrets } from "../secrets/masks.js";
 
 function consulApiOf(value: string): ConsulApiConfig | null {

@@ -1,5 +1,13 @@
 import * as z from "zod";
 import { line, listen, path } from "./values.js";
+import type { ListenConfig } from "./values.js";
+
+/** At most one of `token` and `tokenFile` is set. With neither, the listener is on loopback. */
+export type ConsulApiConfig = {
+  readonly listen: ListenConfig;
+  readonly token: string | null;
+  readonly tokenFile: string | null;
+};
 
 /** The agent's Consul-compatible HTTP API. */
 export const consulApi = z.union([

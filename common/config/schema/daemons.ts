@@ -2,7 +2,7 @@ import * as z from "zod";
 import { tagsField } from "../../model/tags.js";
 import { PASSPHRASE_LENGTH_MIN } from "../../tls/passphrase.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
-import type { ExecCommandConfig } from "../model.js";
+import type { ExecCommandConfig } from "./agent-commands.js";
 import { proxyTarget } from "./balancer.js";
 import { consulApi } from "./consul-api.js";
 import { clientNetworks, recursors } from "./dns.js";

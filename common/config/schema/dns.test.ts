@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseConfigText } from "../load.js";
-import type { AgentConfig } from "../model.js";
+import type { AgentConfig } from "./agent.js";
 
 function agentOf(keys: string): AgentConfig {
   return parseConfigText(`agent: {${keys}}`, "a.yaml", {}).agent;

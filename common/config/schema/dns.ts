@@ -2,7 +2,7 @@ import { isIP } from "node:net";
 import ipaddr from "ipaddr.js";
 import * as z from "zod";
 import { isLoopbackHost } from "../../net/loopback.js";
-import type { ListenConfig } from "../model.js";
+import type { ListenConfig } from "./values.js";
 import { refuseValue } from "./issues.js";
 
 const DNS_PORT = 53;

@@ -2,10 +2,28 @@ import * as z from "zod";
 import { messageOf } from "../../errors.js";
 import { formatDuration, parseDuration } from "../../text/duration.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
-import type { FailoverPolicy } from "../model.js";
 import { byteSize } from "./byte-size.js";
 import { refuseValue } from "./issues.js";
 import { TIMER, durationOr } from "./values.js";
+
+/** `CONFIG_DEFAULTS.failover` explains each setting. */
+export type FailoverPolicy = {
+  readonly downAfterMs: number;
+  readonly busyTimeoutMs: number;
+  /** Absent for the default. */
+  readonly presumeDeadAfterMs?: number | "off";
+  readonly maxLagMs: number;
+  readonly maxDisconnectMs: number;
+  readonly maxDiscardBytes: number;
+  readonly backups: number;
+  readonly maxBackupBytes: number;
+  /** Reach servers at the IP addresses that their agents report. Absent for their configured names. */
+  readonly connectBy?: "ip";
+  /** How many servers must respond before the first primary is chosen. */
+  readonly bootstrapExpect?: number;
+  /** How long a replica that has restarted waits for the last primary. */
+  readonly waitForPrimaryMs?: number;
+};
 
 const DEFAULTS = CONFIG_DEFAULTS.failover;
 

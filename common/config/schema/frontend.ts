@@ -2,9 +2,29 @@ import ipaddr from "ipaddr.js";
 import * as z from "zod";
 
 import { CERTIFICATE_PATH } from "../proxies/bind.js";
-import type { FrontendConfig, RouteConfig } from "../model.js";
 import { normalHost, normalRoute } from "../proxies/route-table.js";
 import { line, lines, oneOrMore } from "./values.js";
+
+export type FrontendConfig = {
+  readonly bind: readonly string[];
+  readonly options: readonly string[];
+  /** The cluster to route to. If absent, the one with the frontend's name. With `routes`: the default cluster. */
+  readonly cluster?: string;
+  /** Routes only to nodes with this role. If absent, to all nodes. */
+  readonly role?: "primary" | "replica";
+  /** As the user wrote them. `route-table.ts` defines their meaning. */
+  readonly routes?: readonly RouteConfig[];
+  /** Only with `routes`. PEM files on the proxy's host, chosen by SNI. The first is the default. */
+  readonly certificates?: readonly { readonly file: string; readonly hosts?: readonly string[] }[];
+};
+
+export type RouteConfig = {
+  readonly host?: string;
+  readonly path?: string;
+  readonly cluster: string;
+  /** The node gets the request without `path`. */
+  readonly stripPrefix?: true;
+};
 
 /** Text that is refused if `problemOf` returns a message. */
 function checkedText(problemOf: (text: string) => string | null) {

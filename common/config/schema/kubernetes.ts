@@ -1,6 +1,22 @@
 import * as z from "zod";
 import { name, path } from "./values.js";
 
+/** Null connection settings come from the pod's service account. */
+export type KubernetesConfig = {
+  readonly namespace: string | null;
+  readonly server: string | null;
+  readonly caFile: string | null;
+  readonly tokenFile: string | null;
+  /** The coordinators' StatefulSet. */
+  readonly statefulSet: string | null;
+  readonly clusters: readonly {
+    readonly cluster: string;
+    readonly statefulSet: string;
+    readonly primaryService: string | null;
+    readonly replicaService: string | null;
+  }[];
+};
+
 const objectName = z.string().regex(/^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/, {
   error:
     "is not a valid Kubernetes name: use up to 63 lower-case letters, digits and -, starting and ending with a letter or digit",

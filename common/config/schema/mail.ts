@@ -2,8 +2,22 @@ import * as z from "zod";
 import { isLoopbackHost } from "../../net/loopback.js";
 import { absolutePath, tlsOption } from "../checks/common-options.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
-import type { MailSettings } from "../model.js";
 import { line, oneOrMore } from "./values.js";
+import type { TlsOption } from "../checks/common-options.js";
+
+export type MailSettings = {
+  /** `smtp://` or `smtps://`, host and port. */
+  readonly server: string;
+  /** TLS for SMTP. If absent, STARTTLS is used when the server offers it. */
+  readonly tls?: TlsOption | undefined;
+  readonly helo?: string | undefined;
+  readonly username?: string | undefined;
+  readonly password?: string | undefined;
+  readonly password_file?: string | undefined;
+  readonly allow_insecure_auth?: boolean | undefined;
+  readonly from: string;
+  readonly to: readonly string[];
+};
 
 const ADDRESS = String.raw`(?:[^\s@<>]+@[^\s@<>]+|[\w+-]+)`;
 const mailAddress = line.regex(

@@ -1,9 +1,17 @@
 import * as z from "zod";
 import type { NodeAttributes } from "../../model/node.js";
 import { tagsField } from "../../model/tags.js";
-import type { NodeConfig } from "../model.js";
 import { tagList } from "./tags.js";
 import { line, nodeAddr } from "./values.js";
+
+export type NodeConfig = {
+  readonly addr: string;
+  readonly attributes: NodeAttributes;
+  /** Absent if there are none. */
+  readonly tags?: readonly string[];
+  readonly isDisabled: boolean;
+  readonly isSpare: boolean;
+};
 
 const flag = z.boolean();
 const count = z.int().min(0);

@@ -2,9 +2,48 @@ import * as z from "zod";
 import { requestHeaders } from "../checks/http-options.js";
 import { absolutePath, tlsOption } from "../checks/common-options.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
-import type { NotifyAction, SharedReceiver } from "../model.js";
 import { checkMailTls, mailKeys } from "./mail.js";
 import { TIMER, duration, durationOr, line, name, scalarText } from "./values.js";
+import type { TlsOption } from "../checks/common-options.js";
+import type { MailSettings } from "./mail.js";
+
+export type SharedReceiver = NotifyAction & { readonly escalateAfterMs?: number };
+
+/** Sends a notification. Secret files are read for each message, so rotating them needs no restart. */
+export type NotifyAction = {
+  readonly type: "notify";
+  /** Timeout of one attempt. */
+  readonly timeoutMs: number;
+  readonly retries: number;
+  /** Whether lost agents are reported. Default: true. */
+  readonly lost_agents?: boolean | undefined;
+} & Receiver;
+
+/** Receiver settings keep their YAML key names, as check options do. */
+type Receiver =
+  | ({ readonly via: "slack" | "teams" } & SecretUrl)
+  | ({ readonly via: "url" } & SecretUrl & RequestOptions)
+  | ({
+      readonly via: "alertmanager";
+      readonly labels: Readonly<Record<string, string>>;
+    } & SecretUrl &
+      RequestOptions)
+  | {
+      readonly via: "pagerduty";
+      readonly url: string;
+      readonly routing_key?: string | undefined;
+      readonly routing_key_file?: string | undefined;
+    }
+  | ({ readonly via: "mail" } & MailSettings);
+
+type SecretUrl = { readonly url?: string | undefined; readonly url_file?: string | undefined };
+type RequestOptions = {
+  readonly headers?: Readonly<Record<string, string>> | undefined;
+  readonly headers_file?: string | undefined;
+  readonly tls?: TlsOption | undefined;
+};
+
+export type AlertmanagerAction = Extract<NotifyAction, { readonly via: "alertmanager" }>;
 
 /* Notification receivers. Their URLs, keys and passwords are secrets, and can be kept in separate files. */
 

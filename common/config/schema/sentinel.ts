@@ -1,6 +1,19 @@
 import * as z from "zod";
 import { httpTls } from "./tls.js";
 import { line, listen, path } from "./values.js";
+import type { TlsConfig } from "./tls.js";
+import type { ListenConfig } from "./values.js";
+
+/** The Redis Sentinel endpoint of a coordinator or agent. */
+export type SentinelConfig = {
+  readonly listen: ListenConfig;
+  /** The user name that clients authenticate with. Null for Redis's `default` user. */
+  readonly username: string | null;
+  /** Absolute path; one password per line. If null, clients get read-only access without authentication. */
+  readonly passwordFile: string | null;
+  /** Absolute paths. Null for plaintext. */
+  readonly tls: Pick<TlsConfig, "cert" | "key"> | null;
+};
 
 /** The Redis Sentinel endpoint of a coordinator or agent. */
 export const sentinel = z.union([

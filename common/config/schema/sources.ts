@@ -3,6 +3,22 @@ import { formatAddress, nodeAddress } from "../../model/address.js";
 import { tryOr } from "../../errors.js";
 import { line, name, path } from "./values.js";
 
+export type SourceConfig = DockerSourceConfig | FileSourceConfig;
+
+export type DockerSourceConfig = {
+  readonly type: "docker";
+  readonly socket: string;
+  /** This host's address for published ports. Null: the address used to reach the coordinators. */
+  readonly host: string | null;
+};
+
+export type FileSourceConfig = {
+  readonly type: "file";
+  readonly path: string;
+  /** The cluster of targets that name none. */
+  readonly cluster: string | null;
+};
+
 /** An IP address or a host name that clients can connect to, without a port. */
 export const reachableHost = line.refine(
   (host) => tryOr(() => nodeAddress(formatAddress({ kind: "tcp", host, port: 1 })), null) !== null,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseConfigText } from "../load.js";
-import type { EtcdConfig } from "../model.js";
+import type { EtcdConfig } from "./store.js";
 
 function storeOf(etcd: string): EtcdConfig | null {
   return parseConfigText(`coordinator: {store: {etcd: ${etcd}}}`, "/etc/duck/a.yaml", {}).coordinator.store;

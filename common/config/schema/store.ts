@@ -2,6 +2,20 @@ import * as z from "zod";
 import { CONFIG_DEFAULTS } from "../defaults.js";
 import { certificate, privateKeyPath } from "./tls.js";
 import { line, oneOrMore, path } from "./values.js";
+import type { TlsConfig } from "./tls.js";
+
+/** An etcd cluster that stores the coordinators' state. */
+export type EtcdConfig = {
+  /** Client endpoints as `host:port`. */
+  readonly endpoints: readonly string[];
+  /** Paths or PEM text; null for plaintext. `ca` overrides the system CAs; `own` is the client certificate. */
+  readonly tls: { readonly ca: string | null; readonly own: Pick<TlsConfig, "cert" | "key"> | null } | null;
+  /** Null if etcd requires no authentication. */
+  readonly user: { readonly name: string; readonly passwordFile: string } | null;
+  readonly prefix: string;
+  /** Whether clusterduck compacts etcd's history. Defaults to true. */
+  readonly compacts?: boolean;
+};
 
 const ENDPOINT = /^(?:(https?):\/\/)?([A-Za-z0-9_.-]+|\[[0-9A-Fa-f:.]+\]):(\d{1,5})\/?$/;
 

@@ -1,8 +1,16 @@
 import * as z from "zod";
 import { isHostName } from "../../net/host-name.js";
-import type { TlsConfig } from "../model.js";
 import { path } from "./values.js";
 import { refuseValue } from "./issues.js";
+
+/** mTLS files as absolute paths. `ca` and `cert` may also be inline PEM text. */
+export type TlsConfig = { readonly ca: string; readonly cert: string; readonly key: string };
+
+/**
+ * `isAutomatic`: only `ca` is configured. An agent's `cert` and `key` are then a file in its state directory. A
+ * coordinator's are empty, because it keeps its certificate in memory.
+ */
+export type DaemonTlsConfig = TlsConfig & { readonly isAutomatic?: true };
 
 /* Certificate settings of the daemons. The `_file` aliases match the key names that health checks use. */
 

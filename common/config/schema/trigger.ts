@@ -2,7 +2,7 @@ import * as z from "zod";
 import { requestHeaders } from "../checks/http-options.js";
 import { absolutePath, tlsOption } from "../checks/common-options.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
-import type { ActionConfig, RunOn, TriggerEventType } from "../model.js";
+import type { ActionConfig } from "./action.js";
 import { ESCALATION_LIMITS, notifyAction } from "./notify.js";
 import {
   TIMER,
@@ -18,6 +18,33 @@ import {
   userOrUid,
   webUrl,
 } from "./values.js";
+import type { AgentCommand } from "./action.js";
+
+export type TriggerConfig = {
+  /** Unique in the cluster: the configured `name`, or else the events joined by `+`, numbered if it repeats. */
+  readonly id: string;
+  readonly on: readonly TriggerEventType[];
+  /** Minimum interval between runs, or 0 for none. Events in between are combined into the next run. */
+  readonly throttleMs: number;
+  readonly env: Readonly<Record<string, string>>;
+  readonly actions: readonly ActionConfig[];
+  /** With `on: incident`, run only if the incident is still unacknowledged after this time. */
+  readonly escalateAfterMs?: number;
+  /** Where the trigger runs. If absent, once, on the leader. */
+  readonly runOn?: RunOn;
+};
+
+export type RunOn =
+  | { readonly kind: "coordinators" }
+  /** Runs `commands` on every agent that has these labels. The trigger's `actions` are then empty. */
+  | {
+      readonly kind: "agents";
+      readonly labels: Readonly<Record<string, string>>;
+      readonly commands: readonly AgentCommand[];
+    };
+
+/** In YAML, `changed` is an alias of `nodes`. */
+export type TriggerEventType = "nodes" | "active" | "state" | "primary" | "incident";
 
 const DEFAULTS = CONFIG_DEFAULTS.action;
 

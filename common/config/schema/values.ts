@@ -2,9 +2,21 @@ import * as z from "zod";
 import { DAY_MS, formatDuration, LONGEST_DURATION_MS, parseDuration } from "../../text/duration.js";
 import type { DurationLimits } from "../../text/duration.js";
 import { canonicalAddress, nodeAddress } from "../../model/address.js";
-import type { ListenConfig, PortRange } from "../model.js";
 import { hints } from "./hints.js";
 import { refuseValue, tryParse } from "./issues.js";
+
+export type ListenConfig = {
+  readonly host: string;
+  readonly port: number;
+  /** Unix group that, besides the owner, may open the local control socket for this port. */
+  readonly controlGroup?: string;
+};
+
+/** A secret, inline or as the absolute path of a file that contains it. */
+export type SecretConfig = { readonly text: string } | { readonly file: string };
+
+/** Both ends are inclusive. */
+export type PortRange = { readonly first: number; readonly last: number };
 
 /* Schemas of single values that several sections share. */
 

@@ -6,7 +6,7 @@ import type { Document, Scalar } from "yaml";
 import { ClusterduckError } from "../../errors.js";
 import { isExtensionKey } from "../yaml/preprocess.js";
 import { CONFIG_LIMITS } from "../defaults.js";
-import type { JsonObject, JsonValue } from "../model.js";
+import type { JsonObject, JsonValue } from "../json.js";
 import { isSecretPath } from "../problems/problem.js";
 import type { KeyPath } from "../problems/problem.js";
 import { forEachNode, parseYaml } from "../yaml/document.js";

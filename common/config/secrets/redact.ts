@@ -1,5 +1,5 @@
 import { EMBEDDED_SECRET } from "../../text/embedded-secret.js";
-import type { JsonValue } from "../model.js";
+import type { JsonValue } from "../json.js";
 import { isSecretPath } from "../problems/problem.js";
 import type { KeyPath, PathSegment } from "../problems/problem.js";
 import { describeWithoutSecrets, SECRET_CONTAINERS } from "./masks.js";

@@ -1,6 +1,6 @@
 import { isAlias, isCollection, isPair, isScalar, isSeq, parseDocument } from "yaml";
 import type { Document, LineCounter, Scalar, ScalarTag, YAMLMap, YAMLSeq } from "yaml";
-import type { JsonValue } from "../model.js";
+import type { JsonValue } from "../json.js";
 import { toScalar, RawScalar } from "./raw-scalar.js";
 
 /* All configuration text is parsed here. Check untrusted text with `checkYamlLimits` first. */

@@ -1,4 +1,4 @@
-import type { JsonObject, JsonValue } from "../model.js";
+import type { JsonObject, JsonValue } from "../json.js";
 import type { KeyPath } from "../problems/problem.js";
 import { TOP_LEVEL_KEYS } from "../schema.js";
 import { parseClusterType } from "../schema/cluster.js";

@@ -1,4 +1,4 @@
-import type { JsonValue } from "../model.js";
+import type { JsonValue } from "../json.js";
 
 /**
  * An unquoted scalar whose text cannot be recovered from its YAML value, such as `0123`, `1.10`, `True` or `~`. It

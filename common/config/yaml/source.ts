@@ -6,7 +6,7 @@ import { isExtensionKey, isObject } from "./preprocess.js";
 import { CONFIG_LIMITS } from "../defaults.js";
 import { isCommandPath, expandVariables, publishedKindOf } from "./expand.js";
 import type { Environment } from "./expand.js";
-import type { JsonValue } from "../model.js";
+import type { JsonValue } from "../json.js";
 import { isSecretPath } from "../problems/problem.js";
 import type { KeyPath } from "../problems/problem.js";
 import { isSecretAttribute } from "../secrets/public-attributes.js";

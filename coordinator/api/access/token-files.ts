@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../../common/async/clock.js";
 import { repeatEvery } from "../../../common/async/repeat.js";
 import { readTokenFile } from "../../../common/auth/token-file.js";
-import type { CoordinatorConfig } from "../../../common/config/model.js";
+import type { CoordinatorConfig } from "../../../common/config/schema/coordinator.js";
 import { messageOf } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logging/logger.js";
 

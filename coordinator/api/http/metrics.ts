@@ -1,6 +1,6 @@
 import { Counter, Gauge, Histogram, Registry, collectDefaultMetrics } from "prom-client";
 
-import type { ClusterConfig } from "../../../common/config/model.js";
+import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { isHeld } from "../../state/nodes/rotation.js";
 import { isActive } from "../../state/state.js";
 import type { AppliedEntry } from "../../replica/replica.js";

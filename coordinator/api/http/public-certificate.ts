@@ -4,7 +4,7 @@ import { createSecureContext } from "node:tls";
 import type { SecureContext } from "node:tls";
 
 import type { Clock } from "../../../common/async/clock.js";
-import type { TlsConfig } from "../../../common/config/model.js";
+import type { TlsConfig } from "../../../common/config/schema/tls.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import { readCertificate } from "../../../common/tls/certificate.js";
 import { tlsServerOptions } from "../../../common/tls/material.js";

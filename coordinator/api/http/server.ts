@@ -7,7 +7,8 @@ import { fastify } from "fastify";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 
 import { ADMIN_GRANT, describeGrant } from "../../../common/auth/roles.js";
-import type { ListenConfig, TlsConfig } from "../../../common/config/model.js";
+import type { TlsConfig } from "../../../common/config/schema/tls.js";
+import type { ListenConfig } from "../../../common/config/schema/values.js";
 import { ClusterduckError, hasCode, messageOf } from "../../../common/errors.js";
 import { authorise } from "../../../common/grpc/authorise.js";
 import { bearerToken } from "../../../common/grpc/caller.js";

@@ -1,7 +1,8 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { diffConfig } from "../../../common/config/diff.js";
 import type { ConfigChange } from "../../../common/config/diff.js";
-import type { JsonValue, ReplicatedConfig } from "../../../common/config/model.js";
+import type { JsonValue } from "../../../common/config/json.js";
+import type { ReplicatedConfig } from "../../../common/config/model.js";
 import { ConfigError } from "../../../common/config/problems/problem.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { FormerConfig } from "../../state/config/model.js";

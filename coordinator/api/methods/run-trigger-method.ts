@@ -1,7 +1,9 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { ulid } from "ulid";
 
-import type { ActionConfig, JsonObject, TriggerConfig } from "../../../common/config/model.js";
+import type { JsonObject } from "../../../common/config/json.js";
+import type { ActionConfig } from "../../../common/config/schema/action.js";
+import type { TriggerConfig } from "../../../common/config/schema/trigger.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { TriggerActionSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { describeAction, describeAgentCommand, isMessageAction } from "../../../triggers/describe-action.js";

@@ -1,4 +1,5 @@
-import type { JsonObject, JsonValue, ReplicatedConfig } from "../../../common/config/model.js";
+import type { JsonObject, JsonValue } from "../../../common/config/json.js";
+import type { ReplicatedConfig } from "../../../common/config/model.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { ModuleExport } from "../../../common/extension/messages.js";
 import { callModule } from "../../../common/extension/run-module.js";

@@ -1,6 +1,6 @@
 /** Looks up the objects that requests name. A NOT_FOUND error lists or suggests the existing names. */
 import { closestMatch } from "../../../common/config/problems/suggest.js";
-import type { ClusterConfig } from "../../../common/config/model.js";
+import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { compareText } from "../../../common/text/compare-text.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { canonicalAddress, nodeAddress } from "../../../common/model/address.js";

@@ -1,4 +1,4 @@
-import type { ClusterConfig } from "../../../common/config/model.js";
+import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import type { EventType } from "../../../common/events/catalogue.js";
 import type { ProxySyncStatus } from "../../deliver/sync-status.js";
 import { openFenceOf } from "../../state/failover/open-fence.js";

@@ -3,7 +3,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { groupBy } from "../../../common/group-by.js";
 import { formatCause } from "../../../common/display/cause-text.js";
 import { CLUSTER_TYPES, hasRoleCheck, plansFailover } from "../../../common/config/cluster-types.js";
-import type { ClusterConfig } from "../../../common/config/model.js";
+import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { counted } from "../../../common/text/plural.js";
 import { commaList } from "../../../common/text/name-list.js";
 import type { NodeRecord } from "../../state/model.js";

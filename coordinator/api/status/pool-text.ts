@@ -1,5 +1,5 @@
 /** Status texts and problems for pools: the servers that agents start to keep a cluster at its minimum size. */
-import type { ClusterConfig } from "../../../common/config/model.js";
+import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { counted } from "../../../common/text/plural.js";
 import { formatUtcTime } from "../../../common/text/time-format.js";
 import { allows } from "../../state/features.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import type { ClusterConfig } from "../../../common/config/model.js";
+import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { clusterOf, triggerOf } from "../../../test/support/cluster-config.js";
 import { StateMachine } from "../../state/machine.js";
 import type { RunRecord } from "../../state/triggers/model.js";

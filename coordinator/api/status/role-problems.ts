@@ -1,4 +1,4 @@
-import type { ClusterConfig } from "../../../common/config/model.js";
+import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { FENCE_CAUSE_TEXTS } from "../../../common/display/fence-text.js";
 import { FENCE_ADDR } from "../../../redis/status.js";
 import { openFenceOf } from "../../state/failover/open-fence.js";

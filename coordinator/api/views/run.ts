@@ -1,7 +1,8 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
-import type { ClusterConfig, TriggerConfig } from "../../../common/config/model.js";
+import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
+import type { TriggerConfig } from "../../../common/config/schema/trigger.js";
 import type { RunSchema, TriggerSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { describeAction, describeAgentCommand, isMessageAction } from "../../../triggers/describe-action.js";
 import type { StateView } from "../../state/model.js";

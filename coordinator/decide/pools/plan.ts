@@ -4,7 +4,7 @@
  */
 import { backoffMs } from "../../../common/async/backoff.js";
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
-import type { ClusterConfig } from "../../../common/config/model.js";
+import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { formatDuration } from "../../../common/text/duration.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { PoolServerReport } from "../../../common/model/pool.js";

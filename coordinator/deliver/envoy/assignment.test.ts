@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fromBinary, toJson } from "@bufbuild/protobuf";
 
-import type { JsonObject } from "../../../common/config/model.js";
+import type { JsonObject } from "../../../common/config/json.js";
 import { XDS_TYPES } from "../../../common/model/envoy-resources.js";
 import { loadEncoder, loadXdsTypes } from "./encode.js";
 import { toXdsSnapshot } from "./snapshot.js";

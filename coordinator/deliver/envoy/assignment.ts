@@ -1,6 +1,6 @@
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 
-import type { JsonObject } from "../../../common/config/model.js";
+import type { JsonObject } from "../../../common/config/json.js";
 
 /** The encoded endpoints of the previous assignment, keyed by their JSON. */
 export type EndpointCache = Map<string, Uint8Array>;

@@ -3,7 +3,7 @@ import { createFileRegistry, fromBinary, fromJson, toBinary } from "@bufbuild/pr
 import type { JsonValue, Registry } from "@bufbuild/protobuf";
 import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 
-import type { JsonObject } from "../../../common/config/model.js";
+import type { JsonObject } from "../../../common/config/json.js";
 import { XDS_TYPES } from "../../../common/model/envoy-resources.js";
 import type { XdsKind } from "../../../common/model/envoy-resources.js";
 import { encodeAssignment } from "./assignment.js";

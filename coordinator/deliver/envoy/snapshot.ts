@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 
-import type { JsonObject } from "../../../common/config/model.js";
+import type { JsonObject } from "../../../common/config/json.js";
 import type { EndpointCache } from "./assignment.js";
 import type { EnvoyResources, XdsKind } from "../../../common/model/envoy-resources.js";
 

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../../common/async/clock.js";
-import type { CheckConfig } from "../../../common/config/model.js";
+import type { CheckConfig } from "../../../common/config/checks/index.js";
 import type { SentinelHello, listenToSentinels } from "../../../redis/sentinel-hellos.js";
 
 export type AnnouncementsOptions = {

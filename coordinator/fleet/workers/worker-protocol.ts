@@ -2,7 +2,7 @@
  * IPC between a coordinator and its stream workers. Tuples, because tens of thousands pass per second.
  * "inquiry" requests a certificate's validation and "vouch" is the response. "gone" means that a call was aborted.
  */
-import type { TlsConfig } from "../../../common/config/model.js";
+import type { TlsConfig } from "../../../common/config/schema/tls.js";
 import type { ErrorCode } from "../../../common/errors.js";
 import type { CallContext } from "../../../common/grpc/service.js";
 import type { CertificateSummary } from "../../../common/grpc/tls-listener.js";

@@ -1,5 +1,5 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import type { EtcdConfig } from "../../../common/config/model.js";
+import type { EtcdConfig } from "../../../common/config/schema/store.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { WatchCreateRequest_FilterType } from "../../../proto/gen/etcd/etcd_pb.js";
 import type {

@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { connect } from "node:tls";
 import type { TLSSocket } from "node:tls";
 import { systemClock } from "../../../common/async/clock.js";
-import type { EtcdConfig } from "../../../common/config/model.js";
+import type { EtcdConfig } from "../../../common/config/schema/store.js";
 import { withDeadline } from "../../../common/async/deadline.js";
 import { createGrpcClient } from "../../../common/grpc/client.js";
 import type { GrpcClient } from "../../../common/grpc/client.js";

@@ -1,5 +1,5 @@
 import { systemClock } from "../../../common/async/clock.js";
-import type { EtcdConfig } from "../../../common/config/model.js";
+import type { EtcdConfig } from "../../../common/config/schema/store.js";
 import { readSecretFile } from "../../../common/system/secret-file.js";
 import { ETCD_TIMEOUT_MS } from "./connection.js";
 import type { EtcdApi } from "./connection.js";

@@ -2,7 +2,7 @@
  * Classifies etcd's errors. Their gRPC codes are ambiguous and a canceled watch has none, so etcd's own client compares
  * the text too. The texts on the wire are listed in etcd's api/v3rpc/rpctypes/error.go.
  */
-import type { EtcdConfig } from "../../../common/config/model.js";
+import type { EtcdConfig } from "../../../common/config/schema/store.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import type { ErrorCode } from "../../../common/errors.js";
 import { TransportError, isUnsent } from "../../../common/grpc/transport-error.js";

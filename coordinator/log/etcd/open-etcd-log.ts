@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import type { Clock } from "../../../common/async/clock.js";
-import type { EtcdConfig } from "../../../common/config/model.js";
+import type { EtcdConfig } from "../../../common/config/schema/store.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import type { ErrorCode } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logging/logger.js";

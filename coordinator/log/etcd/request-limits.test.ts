@@ -1,7 +1,7 @@
 /** Transactions against a real etcd's --max-txn-ops and --max-request-bytes. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import type { EtcdConfig } from "../../../common/config/model.js";
+import type { EtcdConfig } from "../../../common/config/schema/store.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { longTest } from "../../../test/support/effort.js";
 import { openClient, openLog, readEntries, startEtcd } from "../../../test/support/etcd-fixture.js";

@@ -1,4 +1,4 @@
-import type { EtcdConfig } from "../../../common/config/model.js";
+import type { EtcdConfig } from "../../../common/config/schema/store.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { LogSnapshot } from "../replicated-log.js";
 import { termBeyond } from "../storage/restore-snapshot.js";

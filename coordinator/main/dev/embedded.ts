@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
 import { runAgent } from "../../../agent/main.js";
 import type { RunningAgentProgram } from "../../../agent/main.js";
-import type { AgentConfig } from "../../../common/config/model.js";
+import type { AgentConfig } from "../../../common/config/schema/agent.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { issueCommand } from "../../../common/tls/problems.js";
 import { sameHostAddress } from "../../members/addresses.js";

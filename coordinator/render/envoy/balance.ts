@@ -1,6 +1,6 @@
 import type { Algorithm } from "../../../common/config/proxies/algorithm.js";
 import { assertNever } from "../../../common/errors.js";
-import type { JsonObject } from "../../../common/config/model.js";
+import type { JsonObject } from "../../../common/config/json.js";
 
 /** Envoy's settings for a load balancing algorithm. */
 export type LbSettings = {

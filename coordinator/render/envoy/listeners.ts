@@ -1,7 +1,8 @@
 import { alpnOf } from "../../../common/config/proxies/alpn.js";
 import { parseBind } from "../../../common/config/proxies/bind.js";
 import type { Bind, BindAddress } from "../../../common/config/proxies/bind.js";
-import type { EnvoyConfig, JsonObject } from "../../../common/config/model.js";
+import type { JsonObject } from "../../../common/config/json.js";
+import type { EnvoyConfig } from "../../../common/config/schema/balancer.js";
 import { toProtoDuration } from "./balance.js";
 import type { ClusterPlan } from "./clusters.js";
 import { packAny } from "../../../common/model/envoy-resources.js";

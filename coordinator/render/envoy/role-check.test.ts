@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import type { JsonObject } from "../../../common/config/model.js";
+import type { JsonObject } from "../../../common/config/json.js";
 import type { NodeAttributes } from "../../../common/model/node.js";
 import { aCheck } from "../../../test/support/decision-fixtures.js";
 import { endpointCheckOf, repeatableRoleCheck } from "./role-check.js";

@@ -1,7 +1,8 @@
 /** Envoy's own copy of an HTTP check with `roles`. Without it, clients would stay connected to a demoted primary. */
 import { httpOptions } from "../../../common/config/checks/http.js";
 import { isPlainHttpCheck } from "../../../common/config/checks/plain-request.js";
-import type { CheckConfig, JsonObject } from "../../../common/config/model.js";
+import type { CheckConfig } from "../../../common/config/checks/index.js";
+import type { JsonObject } from "../../../common/config/json.js";
 import { checksForNode } from "../../../common/config/node-checks.js";
 import { formatAddress, publicHost } from "../../../common/model/address.js";
 import type { Address } from "../../../common/model/address.js";

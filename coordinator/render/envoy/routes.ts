@@ -1,5 +1,5 @@
 import { parseBind } from "../../../common/config/proxies/bind.js";
-import type { JsonObject } from "../../../common/config/model.js";
+import type { JsonObject } from "../../../common/config/json.js";
 import { coversHost } from "../../../common/config/proxies/route-table.js";
 import type { RouteRow } from "../../../common/config/proxies/route-table.js";
 import type { ClusterPlan } from "./clusters.js";

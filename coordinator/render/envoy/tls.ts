@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 
-import type { JsonObject } from "../../../common/config/model.js";
+import type { JsonObject } from "../../../common/config/json.js";
 import type { Address } from "../../../common/model/address.js";
 import type { NodeAttributes } from "../../../common/model/node.js";
 import { nodeTlsOf, stringAttribute } from "../node-tls.js";

@@ -1,4 +1,4 @@
-import type { BalancerConfig } from "../../../common/config/model.js";
+import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
 import { frontendOf } from "../balancer-view.js";
 import type { BalancerView } from "../balancer-view.js";
 import { uniqueNames } from "../unique-names.js";

@@ -1,5 +1,5 @@
 import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
-import type { BalancerConfig } from "../../../common/config/model.js";
+import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
 import { isTlsBind } from "../../../common/config/proxies/route-table.js";
 import { haproxyQuote } from "../../../common/text/haproxy-quote.js";
 import { GENERATION_VARIABLE } from "../../../common/model/generation.js";

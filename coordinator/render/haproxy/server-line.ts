@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 
 import { formatAddress, publicHost } from "../../../common/model/address.js";
 import type { Address } from "../../../common/model/address.js";
-import type { BalancerConfig } from "../../../common/config/model.js";
+import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
 import type { Protocol } from "../../../common/config/proxies/protocol.js";
 import { resolvedAddressOf } from "../balancer-view.js";
 import type { NodeSlice } from "../balancer-view.js";

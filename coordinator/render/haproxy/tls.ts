@@ -1,4 +1,4 @@
-import type { BalancerConfig } from "../../../common/config/model.js";
+import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
 import type { Protocol } from "../../../common/config/proxies/protocol.js";
 import type { Address } from "../../../common/model/address.js";
 import { booleanOf } from "../attribute-values.js";

@@ -1,5 +1,5 @@
 /** Prevents generated names in an nginx main file from colliding with each other or with the user's. */
-import type { BalancerConfig } from "../../../common/config/model.js";
+import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
 import { directivesOf, isCatchAll, serverNamesOf } from "../../../common/config/proxies/nginx-directives.js";
 import { uniqueNames } from "../unique-names.js";
 import { userLinesOf } from "../user-lines.js";

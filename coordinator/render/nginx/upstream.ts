@@ -1,6 +1,6 @@
 import { parseAlgorithm } from "../../../common/config/proxies/algorithm.js";
 import type { HashKey } from "../../../common/config/proxies/algorithm.js";
-import type { BalancerConfig } from "../../../common/config/model.js";
+import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
 import { protocolOf } from "../../../common/config/proxies/protocol.js";
 import type { Protocol } from "../../../common/config/proxies/protocol.js";
 import { booleanOf, integerOf } from "../attribute-values.js";

@@ -1,6 +1,6 @@
 /** Commands that record the start, the progress and the end of a change of the primary. */
 import { leavesRolesAlone, plansFailover } from "../../../common/config/cluster-types.js";
-import type { ClusterConfig } from "../../../common/config/model.js";
+import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { MAX_FINISHED_FAILOVERS, MAX_FAILOVER_STEPS } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";

@@ -1,7 +1,8 @@
 /** Commands that add, remove and declare nodes, and set their overrides (`overlay` in the state). */
 import { canonicalAddress } from "../../../common/model/address.js";
 import { secretValuesField } from "../../../common/config/secrets/variables.js";
-import type { ClusterConfig, NodeConfig } from "../../../common/config/model.js";
+import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
+import type { NodeConfig } from "../../../common/config/schema/node.js";
 import { messageOf } from "../../../common/errors.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeAttributes, NodeRef, NodeSource, Overlay } from "../../../common/model/node.js";

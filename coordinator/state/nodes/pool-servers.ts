@@ -1,5 +1,5 @@
 /** Queries and commands for the servers that agents run to keep a cluster at its minimum size. */
-import type { ClusterConfig } from "../../../common/config/model.js";
+import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { matchesName } from "../name-pattern.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";

@@ -3,7 +3,7 @@
  * Pure and deterministic: the time is the timestamp of the entry being applied.
  */
 import { hasRoleCheck, plansFailover } from "../../../common/config/cluster-types.js";
-import type { ClusterConfig } from "../../../common/config/model.js";
+import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { Overlay, Rotation } from "../../../common/model/node.js";
 import { isDamped } from "./damping.js";

@@ -1,4 +1,5 @@
-import type { BalancerConfig, ReplicatedConfig } from "../../../common/config/model.js";
+import type { ReplicatedConfig } from "../../../common/config/model.js";
+import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";

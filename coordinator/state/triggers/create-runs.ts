@@ -1,5 +1,5 @@
 /** Creates runs (executions of triggers) for events. Deterministic, so every coordinator has the same runs. */
-import type { TriggerConfig } from "../../../common/config/model.js";
+import type { TriggerConfig } from "../../../common/config/schema/trigger.js";
 import type { FailoverReport } from "../../../common/model/failover.js";
 import type { FenceReport } from "../../../common/model/fence.js";
 import type { LostAgentsReport } from "../../../common/model/lost-agents.js";

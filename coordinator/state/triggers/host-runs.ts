@@ -1,4 +1,5 @@
-import type { AgentCommand, TriggerConfig } from "../../../common/config/model.js";
+import type { AgentCommand } from "../../../common/config/schema/action.js";
+import type { TriggerConfig } from "../../../common/config/schema/trigger.js";
 import type { ApplyContext } from "../context.js";
 import { allows, currentMembers } from "../features.js";
 import type { AgentRecord, StateView } from "../model.js";

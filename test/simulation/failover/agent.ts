@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import type { Logger } from "../../../common/logging/logger.js";
-import type { CheckConfig } from "../../../common/config/model.js";
+import type { CheckConfig } from "../../../common/config/checks/index.js";
 import { decodeLeaseRequest, encodeLease } from "../../../common/wire/lease.js";
 import type { FenceChange } from "../../../agent/fencing/fencer-runner.js";
 import { Fencers } from "../../../agent/fencing/fencers.js";

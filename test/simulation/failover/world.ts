@@ -1,6 +1,7 @@
 import { leavesRolesAlone } from "../../../common/config/cluster-types.js";
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
-import type { CheckConfig, FailoverPolicy } from "../../../common/config/model.js";
+import type { CheckConfig } from "../../../common/config/checks/index.js";
+import type { FailoverPolicy } from "../../../common/config/schema/failover-policy.js";
 import { silentLogger } from "../../../common/logging/logger.js";
 import type { LogFields, Logger } from "../../../common/logging/logger.js";
 import { nextTurn } from "../../../common/async/next-turn.js";

@@ -2,7 +2,7 @@
  * Simulates one coordinator, its agents and their services in virtual time, with the real decider and state machine.
  * Commits take a few milliseconds.
  */
-import type { ClusterConfig } from "../../../common/config/model.js";
+import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import type { Transition } from "../../../common/model/decision.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeKey } from "../../../common/model/node.js";

@@ -1,4 +1,5 @@
-import type { ActionConfig, RunOn, TriggerConfig } from "../../../common/config/model.js";
+import type { ActionConfig } from "../../../common/config/schema/action.js";
+import type { RunOn, TriggerConfig } from "../../../common/config/schema/trigger.js";
 import { silentLogger } from "../../../common/logging/logger.js";
 import { seededRandom } from "../../../common/async/random.js";
 import { VERSION } from "../../../common/version.js";

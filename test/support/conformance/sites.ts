@@ -12,7 +12,7 @@ import { createSecureContext, createServer as createTlsServer } from "node:tls";
 import type { TLSSocket, TlsOptions } from "node:tls";
 import { WebSocketServer } from "ws";
 
-import type { JsonObject } from "../../../common/config/model.js";
+import type { JsonObject } from "../../../common/config/json.js";
 import type { NodeAttributes } from "../../../common/model/node.js";
 import type { NodeSlice } from "../../../coordinator/render/balancer-view.js";
 import { checkedTlsOf } from "../../../coordinator/render/node-tls.js";

@@ -1,4 +1,4 @@
-import type { JsonObject, JsonValue } from "../../../common/config/model.js";
+import type { JsonObject, JsonValue } from "../../../common/config/json.js";
 
 /** All property names in a JSON Schema, at any depth. */
 export function keysOf(schema: JsonObject): ReadonlySet<string> {
