@@ -175,12 +175,14 @@ test("the terms that operators search for are in a heading of the right page", (
   assert.deepEqual(missing, []);
 });
 
-test("the README links to every page of the documentation", () => {
-  const linked = new Set(linksOf(read("README.md")).map(({ target }) => target));
+test("the index links to every page of the documentation, and the README to the index", () => {
+  const index = "docs/README.md";
+  const linked = new Set(linksOf(read(index)).map(({ target }) => join("docs", target)));
   const isLinked = (page: string): boolean => linked.has(page) || linked.has(`${dirname(page)}/`);
 
+  assert.ok(linksOf(read("README.md")).some(({ target }) => target === index));
   assert.deepEqual(
-    PAGES.filter((page) => page !== "README.md" && !isLinked(page)),
+    PAGES.filter((page) => page !== "README.md" && page !== index && !isLinked(page)),
     [],
   );
 });
