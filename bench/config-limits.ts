@@ -1,14 +1,15 @@
 /**
  * Time and memory that `duckctl config validate` needs for large valid files, and to refuse files of every shape that
- * exceeds a limit. `npm run build`, then `node --import tsx bench/config-limits.ts [NAME...]`.
+ * exceeds a limit. `npm run build`, then `node --import tsx bench/config-limits.ts [NAME...] [--rounds 5]
+ * [--baseline CHECKOUT]`.
  */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 
-const DUCKCTL = fileURLToPath(new URL("../bin/duckctl.js", import.meta.url));
+import { median, readComparison, textTable } from "./support/figures.js";
+
 const MB = 1_000_000;
 
 const repeat = (count: number, line: (index: number) => string): string =>
@@ -22,6 +23,8 @@ const FILES: Readonly<Record<string, () => string>> = {
   "valid-empty": () => "clusters:\n",
   "valid-10k-nodes": () => cluster(repeat(10_000, node)),
   "valid-90k-nodes": () => cluster(repeat(90_000, node)),
+  "valid-90k-in-clusters": () =>
+    `clusters:\n${repeat(90_000, (index) => `${index % 100 === 0 ? `  c${index}:\n    type: http\n    nodes:\n` : ""}      - addr: ${address(index)}\n        rack: r${index % 40}\n`)}`,
   "valid-1k-clusters": () =>
     `clusters:\n${repeat(1_000, (index) => `  c${index}: { type: http, health_checks: ${CHECKS} }\n`)}`,
   "valid-1k-aliases": () =>
@@ -41,6 +44,7 @@ const FILES: Readonly<Record<string, () => string>> = {
     `x-0: &a0 { a: 1 }\n${repeat(12, (level) => `x-${level + 1}: &a${level + 1} { <<: [${`*a${level},`.repeat(10)}] }\n`)}`,
   "long-aliases": () => `x-a: &a ${"a".repeat(MB)}\nclusters: [${"*a,".repeat(10_000)}]`,
   "wrong-nodes": () => cluster("      - bad\n".repeat(99_000)),
+  "wrong-last-node": () => cluster(`${repeat(90_000, node)}      - bad\n`),
   "wrong-checks": () => `clusters: { a: { type: tcp, health_checks: [${"{},".repeat(99_000)}] } }`,
   "unknown-keys": () => repeat(99_000, (index) => `k${index}: 1\n`),
   "syntax-errors": () => "]".repeat(990_000),
@@ -53,30 +57,52 @@ writeFileSync(
   probe,
   'process.on("exit", () => require("fs").writeSync(3, JSON.stringify(process.resourceUsage())));',
 );
-const names = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(FILES);
+const file = join(folder, "clusterduck.yaml");
+
+/** The exit code, wall seconds, CPU seconds and peak megabytes of one validation. */
+function validate(checkout: string): number[] {
+  const startMs = performance.now();
+  // A process inherits its parent's peak memory figure, so a small shell starts the measured process.
+  const command = [
+    process.execPath,
+    "-r",
+    probe,
+    join(checkout, "bin/duckctl.js"),
+    "config",
+    "validate",
+    file,
+  ];
+  const { status, output } = spawnSync("sh", ["-c", '"$@"; exit $?', "sh", ...command], {
+    stdio: ["ignore", "ignore", "ignore", "pipe"],
+  });
+  const usage = JSON.parse(String(output[3])) as NodeJS.ResourceUsage;
+  const cpuSeconds = (usage.userCPUTime + usage.systemCPUTime) / 1e6;
+  return [status ?? Number.NaN, (performance.now() - startMs) / 1_000, cpuSeconds, usage.maxRSS / 1_024];
+}
+
 try {
-  console.log("file                  MB  exit  wall s   CPU s  peak MB");
-  for (const name of names) {
+  const args = process.argv.slice(2);
+  const optionsAt = args.findIndex((arg) => arg.startsWith("--"));
+  const names = optionsAt === -1 ? args : args.slice(0, optionsAt);
+  const { builds, numbers, isJson } = readComparison(args.slice(names.length), { rounds: 5 });
+  const rows = (names.length > 0 ? names : Object.keys(FILES)).flatMap((name) => {
     const text = FILES[name]?.();
     if (text === undefined) throw new Error(`Unknown file ${name}: use ${Object.keys(FILES).join(", ")}`);
-    const file = join(folder, "clusterduck.yaml");
     writeFileSync(file, text);
-    const startMs = performance.now();
-    // A process inherits its parent's peak memory figure, so a small shell starts the measured process.
-    const command = [process.execPath, "-r", probe, DUCKCTL, "config", "validate", file];
-    const { status, output } = spawnSync("sh", ["-c", '"$@"; exit $?', "sh", ...command], {
-      stdio: ["ignore", "ignore", "ignore", "pipe"],
-    });
-    const usage = JSON.parse(String(output[3])) as NodeJS.ResourceUsage;
-    const figures = [
-      (text.length / MB).toFixed(1).padStart(6),
-      String(status).padStart(6),
-      ((performance.now() - startMs) / 1_000).toFixed(2).padStart(8),
-      ((usage.userCPUTime + usage.systemCPUTime) / 1e6).toFixed(2).padStart(8),
-      (usage.maxRSS / 1_024).toFixed(0).padStart(9),
-    ];
-    console.log(name.padEnd(18) + figures.join(""));
-  }
+    const rounds = Array.from({ length: numbers.rounds }, () =>
+      builds.map(({ checkout }) => validate(checkout)),
+    );
+    return builds.map((build, at) => [
+      name,
+      build.name,
+      (text.length / MB).toFixed(1),
+      ...[0, 2, 2, 0].map((digits, figure) =>
+        median(rounds.map((round) => round[at]?.[figure] ?? Number.NaN)).toFixed(digits),
+      ),
+    ]);
+  });
+  const header = ["file", "build", "MB", "exit", "wall s", "CPU s", "peak MB"];
+  console.log(isJson ? JSON.stringify([header, ...rows]) : textTable(header, rows));
 } finally {
   rmSync(folder, { recursive: true });
 }
