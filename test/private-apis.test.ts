@@ -198,8 +198,10 @@ describe("options that are ignored when unknown", () => {
     assert.deepEqual(unread, []);
   });
 
-  test("V8 knows every flag that tuneV8 sets", () => {
-    const source = productSource().find((text) => text.includes("export function tuneV8")) ?? "";
+  test("V8 knows every flag that the programs set", () => {
+    const source = productSource()
+      .filter((text) => text.includes("setFlagsFromString"))
+      .join("");
     const permanent = [...source.matchAll(/setFlagsFromString\(["`]--(?:no-)?([a-z-]+)/g)];
     const atStart = [...source.matchAll(/name: "([a-z-]+)".*lastV8: (\d+)/g)];
     const applied = atStart.filter(([, , lastV8]) => Number.parseInt(process.versions.v8) <= Number(lastV8));

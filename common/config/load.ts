@@ -1,5 +1,7 @@
 import { hostname } from "node:os";
 import { dirname, isAbsolute, resolve } from "node:path";
+import { setFlagsFromString } from "node:v8";
+import type { Document } from "yaml";
 import { homeDirectory } from "../system/home-directory.js";
 import { preprocess, isExtensionKey, isObject } from "./yaml/preprocess.js";
 import { secretVariableValues, withSecretValues } from "./secrets/variables.js";
@@ -7,23 +9,24 @@ import { crossCheck } from "./problems/cross-checks.js";
 import { CONFIG_DEFAULTS } from "./defaults.js";
 import type { Environment } from "./yaml/expand.js";
 import { coerceTypes } from "./yaml/coerce.js";
-import { validateInChunks } from "./problems/chunked-validation.js";
+import { parseOptionsFor, validateInChunks } from "./problems/chunked-validation.js";
 import type { JsonObject } from "./json.js";
 import type { FileConfig, ReplicatedConfig } from "./model.js";
 import { normalise } from "./normalise.js";
 import { ConfigError, formatPath } from "./problems/problem.js";
-import type { KeyPath } from "./problems/problem.js";
+import type { ConfigProblem, KeyPath } from "./problems/problem.js";
 import { assertConfigSize, readConfigText } from "./files/read-file.js";
 import { fileSchema, TOP_LEVEL_KEYS } from "./schema.js";
 import { CLUSTER_KEYS } from "./schema/cluster.js";
 import { SchemaShape } from "./yaml/shape.js";
 import { yamlValue } from "./yaml/raw-scalar.js";
 import { defaultStateDir } from "./files/state-dir.js";
-import { checkYamlLimits } from "./yaml/limits.js";
+import { parseYamlFast } from "./yaml/fast-document.js";
+import { checkYamlLimits, hasFewTokens } from "./yaml/limits.js";
 import { TooManyProblems, YamlProblems } from "./problems/yaml-problems.js";
 import type { ReportProblem } from "./problems/yaml-problems.js";
 import { YamlSource } from "./yaml/source.js";
-import { PARSE_OPTIONS, reportIssues } from "./problems/zod-problems.js";
+import { reportIssues } from "./problems/zod-problems.js";
 
 export const emptyReplicatedConfig: ReplicatedConfig = { clusters: {}, balancers: {} };
 
@@ -95,15 +98,50 @@ function daemonPathsOf(data: YamlSource["data"], { problems }: YamlProblems): Js
 export function parseConfigText(text: string, fileName: string, env: Environment = process.env): FileConfig {
   assertConfigSize(fileName, Buffer.byteLength(text));
   const yaml = text.startsWith("\ufeff") ? text.slice(1) : text;
+  const isLong = yaml.length > 8 * SAMPLE_LENGTH;
+  const early = isLong ? problemsOfSample(yaml.slice(0, SAMPLE_LENGTH), fileName, env) : null;
+  const isCheckDeferred = isLong && early === null && hasFewTokens(yaml);
+  if (!isCheckDeferred) assertYamlLimits(yaml, fileName);
+  if (early !== null) throw new ConfigError(fileName, early.sort(byPosition));
+  const fast = isLong ? readFast(yaml, fileName, env) : undefined;
+  if (fast !== undefined) return fast;
+  if (isCheckDeferred) assertYamlLimits(yaml, fileName);
   const collector = new YamlProblems(yaml, fileName);
+  const config = read(yaml, yaml, collector, fileName, env);
+  if (config === undefined) throw new ConfigError(fileName, collector.problems.sort(byPosition));
+  return config;
+}
+
+/** @throws ConfigError */
+function assertYamlLimits(yaml: string, fileName: string): void {
   const violation = checkYamlLimits(yaml);
-  if (violation !== null) {
-    collector.addUnparsed(violation.offset, `the file ${violation.message}`);
-    throw new ConfigError(fileName, collector.problems);
-  }
-  if (yaml.length > 8 * SAMPLE_LENGTH) validateSample(yaml, fileName, env);
+  if (violation === null) return;
+  const { offset, message } = violation;
+  const collector = new YamlProblems(yaml, fileName);
+  collector.add([offset, offset + 1], [], `the file ${message}`, { isLineHidden: true });
+  throw new ConfigError(fileName, collector.problems);
+}
+
+/** @returns Undefined if the slower parser has to read the text. Only that one can describe problems. */
+function readFast(yaml: string, fileName: string, env: Environment): FileConfig | undefined {
+  // In a long list, V8 mistakes the schema's temporary objects for long-lived ones, which costs 1 kB per node.
+  setFlagsFromString("--no-allocation-site-pretenuring");
+  const document = parseYamlFast(yaml);
+  return document === null
+    ? undefined
+    : read(document, yaml, new YamlProblems(yaml, fileName), fileName, env);
+}
+
+/** @returns Undefined if there are problems, which `collector` then has. */
+function read(
+  input: string | Document,
+  yaml: string,
+  collector: YamlProblems,
+  fileName: string,
+  env: Environment,
+): FileConfig | undefined {
   try {
-    const source = new YamlSource(yaml, env, collector);
+    const source = new YamlSource(input, env, collector);
     const data = source.data === undefined ? undefined : (yamlValue(source.data) ?? {});
     if (data !== undefined && !isObject(data)) collector.report([], NOT_A_MAPPING);
     const config = isObject(data) ? validate(source, data, collector, fileName, env) : undefined;
@@ -118,15 +156,12 @@ export function parseConfigText(text: string, fileName: string, env: Environment
   } catch (thrown) {
     if (!(thrown instanceof TooManyProblems)) throw thrown;
   }
-  throw new ConfigError(fileName, collector.problems.sort(byPosition));
+  return undefined;
 }
 
-/**
- * Fails fast if the start of a long text is already full of problems: parsing a megabyte takes seconds.
- * @throws ConfigError with those problems.
- */
-function validateSample(yaml: string, fileName: string, env: Environment): void {
-  const sample = yaml.slice(0, SAMPLE_LENGTH);
+/** The problems at the start of a long text, if they are too many to justify parsing the rest. Otherwise null. */
+function problemsOfSample(sample: string, fileName: string, env: Environment): ConfigProblem[] | null {
+  assertYamlLimits(sample, fileName);
   const collector = new YamlProblems(sample, fileName);
   try {
     // Truncating the text causes syntax errors near its end.
@@ -134,8 +169,9 @@ function validateSample(yaml: string, fileName: string, env: Environment): void 
     if (isObject(source.data)) prepare(source, source.data, collector);
   } catch (thrown) {
     if (!(thrown instanceof TooManyProblems)) throw thrown;
-    throw new ConfigError(fileName, collector.problems.sort(byPosition));
+    return collector.problems;
   }
+  return null;
 }
 
 /** Converts the data to the layout and types that the schema expects. @throws TooManyProblems */
@@ -172,7 +208,7 @@ function validate(
   env: Environment,
 ): FileConfig | undefined {
   const { typed, report } = prepare(source, data, collector);
-  const parsed = fileSchema.safeParse(typed, PARSE_OPTIONS);
+  const parsed = fileSchema.safeParse(typed, parseOptionsFor(typed));
   if (!parsed.success) reportIssues(parsed.error.issues, typed, report);
   crossCheck(typed, report);
   if (!parsed.success || collector.problems.length > 0) return undefined;

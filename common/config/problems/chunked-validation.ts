@@ -10,7 +10,14 @@ import { PARSE_OPTIONS } from "./zod-problems.js";
 const LARGE_VALUES = 1_000;
 const CHUNK_VALUES = 500;
 
+/** Compiling a parser for each object schema pays off on large data. */
+const COMPILED = { ...PARSE_OPTIONS, jitless: false };
+
 type Issue = z.core.$ZodIssue;
+
+export function parseOptionsFor(data: JsonValue): z.core.ParseContext<Issue> {
+  return countValues(data, LARGE_VALUES) <= LARGE_VALUES ? PARSE_OPTIONS : COMPILED;
+}
 
 /**
  * Validates large data in chunks and stops early, because Zod collects every issue, at several kilobytes each, before
@@ -55,7 +62,7 @@ function* chunksOf(shape: SchemaShape, value: JsonValue, path: KeyPath): Iterabl
 }
 
 function issuesOf({ kind, shape, value, path }: Chunk): readonly Issue[] {
-  const errors = shape.schemas.map((schema) => z.safeParse(schema, value, PARSE_OPTIONS).error);
+  const errors = shape.schemas.map((schema) => z.safeParse(schema, value, COMPILED).error);
   if (errors.includes(undefined)) return [];
   return (errors[0]?.issues ?? [])
     .filter(({ code }) => kind !== "unknownKey" || code === "unrecognized_keys")

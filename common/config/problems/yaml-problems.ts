@@ -42,20 +42,20 @@ const MESSAGE_LENGTH_MAX = 1_000;
 export class YamlProblems {
   readonly problems: ConfigProblem[] = [];
   readonly warnings: ConfigWarning[] = [];
-  /** Filled by the parser. */
-  readonly lines = new LineCounter();
   /** Values of the environment variables that hold secrets, judging by their names. */
   readonly secretValues = new Set<string>();
   /** Set once the text has parsed without errors. */
   document: Document | undefined;
   readonly #text: string;
   readonly #fileName: string;
+  readonly #lines = new LineCounter();
   #secretRanges: readonly TextRange[] | undefined;
   #warningCount = 0;
 
   constructor(text: string, fileName: string) {
     this.#text = text.trimEnd();
     this.#fileName = fileName;
+    this.#lines.addNewLine(0);
   }
 
   /** Adds a problem about the value at `path`, or about its nearest parent that exists. @throws TooManyProblems */
@@ -81,14 +81,6 @@ export class YamlProblems {
     const { line, column } = this.#lineAt(this.#find(path, isAboutKey).range[0]);
     if (this.warnings.some((other) => other.line === line && other.column === column)) return;
     this.warnings.push({ line, column, path: formatPath(path), message });
-  }
-
-  /** Adds a problem for a text that was not parsed, so its line starts must be computed here. */
-  addUnparsed(offset: number, message: string): void {
-    this.lines.addNewLine(0);
-    for (let at = this.#text.indexOf("\n"); at >= 0 && at < offset; at = this.#text.indexOf("\n", at + 1))
-      this.lines.addNewLine(at + 1);
-    this.add([offset, offset + 1], [], message, { isLineHidden: true });
   }
 
   /** One mistake causes follow-up errors, so only the first few are reported, at most one per line. */
@@ -175,10 +167,14 @@ export class YamlProblems {
 
   /** An offset in trailing whitespace is moved back to the last word, not reported on an empty line. */
   #lineAt(offset: number): { line: number; column: number; start: number; text: string } {
-    const { line, col } = this.lines.linePos(Math.min(offset, this.#text.length));
-    const start = this.lines.lineStarts[line - 1] ?? 0;
+    const { lineStarts } = this.#lines;
+    // Lines are counted only as far as needed: a refused text can have millions.
+    let at = this.#text.indexOf("\n", lineStarts.at(-1));
+    for (; at >= 0 && at < offset; at = this.#text.indexOf("\n", at + 1)) this.#lines.addNewLine(at + 1);
+    const { line, col } = this.#lines.linePos(Math.min(offset, this.#text.length));
+    const start = lineStarts[line - 1] ?? 0;
     const [text = ""] = this.#text.slice(start, start + LINE_LENGTH_MAX).split(/[\r\n]/, 1);
-    return { line: Math.max(line, 1), column: Math.max(col, 1), start, text };
+    return { line, column: col, start, text };
   }
 
   /** The position of the key or the value at `path`, and its pair if it is in a mapping. */

@@ -63,7 +63,7 @@ export function coerceTypes(shape: SchemaShape, data: JsonValue, reporter: Coerc
       const raw = known.length > 0 && keepsYamlType(key, item) ? yamlValue(item) : item;
       return [key, coerce(mapping.child(key), raw, [...path, key], itemContext)] as const;
     });
-    return Object.fromEntries(entries);
+    return entries.every(([key, item]) => item === value[key]) ? value : Object.fromEntries(entries);
   };
   return coerce(shape, data, [], "setting");
 }

@@ -1,9 +1,9 @@
 import { isAlias, isCollection, isPair, isScalar, isSeq, parseDocument } from "yaml";
-import type { Document, LineCounter, Scalar, ScalarTag, YAMLMap, YAMLSeq } from "yaml";
+import type { Document, Scalar, ScalarTag, YAMLMap, YAMLSeq } from "yaml";
 import type { JsonValue } from "../json.js";
 import { toScalar, RawScalar } from "./raw-scalar.js";
 
-/* All configuration text is parsed here. Check untrusted text with `checkYamlLimits` first. */
+/* Check untrusted text with `checkYamlLimits` first. */
 
 const RAW_SCALAR_TAG: ScalarTag = {
   tag: "!spelled",
@@ -14,7 +14,7 @@ const RAW_SCALAR_TAG: ScalarTag = {
 };
 
 /** Parses with the YAML 1.2 core schema and merge keys. Aliases resolve in constant time. */
-export function parseYaml(text: string, lineCounter?: LineCounter): Document.Parsed {
+export function parseYaml(text: string): Document.Parsed {
   const { stackTraceLimit } = Error;
   // Every syntax error is an Error object, and a stack trace is most of its cost.
   Error.stackTraceLimit = 0;
@@ -31,7 +31,6 @@ export function parseYaml(text: string, lineCounter?: LineCounter): Document.Par
       uniqueKeys: false,
       prettyErrors: false,
       logLevel: "error",
-      ...(lineCounter === undefined ? {} : { lineCounter }),
     });
     linkAliases(document);
     return document;

@@ -39,8 +39,9 @@ export function isMerge(pair: Pair): boolean {
 export type TextRange = readonly [number, number];
 
 export function rangeOf(node: unknown): TextRange {
-  const range = typeof node === "object" && node !== null && "range" in node ? (node as Node).range : null;
-  return range ? [range[0], range[1]] : [0, 1];
+  // `parseYamlFast` records only the start.
+  const { range, start = 0 } = (node ?? {}) as Pick<Node, "range"> & { readonly start?: number };
+  return range ? [range[0], range[1]] : [start, start + 1];
 }
 
 /** The top-level `x-` keys whose value has or contains an anchor. */

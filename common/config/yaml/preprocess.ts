@@ -101,7 +101,13 @@ const NAME_KEYED: ReadonlySet<string> = new Set([
   "env",
 ]);
 
+function hasEmptyValue(value: JsonValue): boolean {
+  return typeof value === "object" && (value === null || Object.values(value).some(hasEmptyValue));
+}
+
 function dropEmptyKeys(value: JsonValue, path: KeyPath): JsonValue {
+  // Copying a long list of nodes is expensive, and rarely needed.
+  if (!hasEmptyValue(value)) return value;
   if (Array.isArray(value))
     return (value as readonly JsonValue[]).map((item, index) => dropEmptyKeys(item, [...path, index]));
   // A health check may legitimately expect a null value.

@@ -47,14 +47,14 @@ export class YamlSource {
 
   /** @throws TooManyProblems */
   constructor(
-    text: string,
+    input: string | Document,
     env: Environment,
     problems: YamlProblems,
     { sections, errorsBefore = Infinity }: PartialRead = {},
   ) {
     this.#env = env;
     this.#problems = problems;
-    const document = this.#parse(text, errorsBefore);
+    const document = typeof input === "string" ? this.#parse(input, errorsBefore) : input;
     if (document === undefined) return;
     const { contents } = document;
     if (sections !== undefined && isMap(contents))
@@ -74,7 +74,7 @@ export class YamlSource {
 
   #parse(text: string, errorsBefore: number): Document | undefined {
     try {
-      const document = parseYaml(text, this.#problems.lines);
+      const document = parseYaml(text);
       const errors = [...document.errors, ...document.warnings].filter(({ pos }) => pos[1] < errorsBefore);
       if (errors.length === 0) return document;
       this.#problems.addSyntaxErrors(errors);
