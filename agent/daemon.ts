@@ -2,6 +2,7 @@ import { Option } from "commander";
 import { addGenTlsCommand } from "../common/daemon/gen-tls.js";
 import { ClusterduckError } from "../common/errors.js";
 import type { DaemonProgram } from "../common/daemon/command-line.js";
+import { tagOption } from "../common/daemon/repeated-options.js";
 import { counted } from "../common/text/plural.js";
 import { addJoinCommand } from "./join/join-command.js";
 import { addPreStopCommand } from "./pre-stop/command.js";
@@ -44,9 +45,7 @@ export const agentDaemon: DaemonProgram = {
         "--host <address>",
         "address that clients connect to; default: the local address used to reach the coordinators",
       ),
-      new Option("--tag <tag>", "a tag for service discovery; may be repeated").argParser(
-        (tag, tags?: string[]) => [...(tags ?? []), tag],
-      ),
+      tagOption(),
       new Option("--user <name>", "run the server as this user"),
       new Option("--drain <time>", "time for clients to finish before the server is stopped; default: 10s"),
       new Option("--stop-timeout <time>", "time from SIGTERM until the server is killed; default: 30s"),

@@ -1,13 +1,12 @@
-import Table from "cli-table3";
-import prettyMilliseconds from "pretty-ms";
 import { readStartFile } from "../common/config/files/last-good-file.js";
 import type { CommonFlags, DaemonCommands } from "../common/daemon/command-line.js";
 import { FENCE_CAUSE_TEXTS } from "../common/display/fence-text.js";
 import { EXIT } from "../common/exit-code.js";
 import { ABSTAIN_LEVEL } from "../common/model/assignment.js";
-import { formatOutage } from "../common/text/duration.js";
+import { formatOutage, formatLargestUnit } from "../common/text/duration.js";
 import { counted } from "../common/text/plural.js";
 import { sanitize } from "../common/text/sanitize.js";
+import { formatTable } from "../common/text/table.js";
 import { readStatus } from "./status.js";
 import type { AgentStatus } from "./status.js";
 
@@ -47,7 +46,7 @@ function describeStatus(status: AgentStatus): string {
       ? "none"
       : `level ${selfDoubt.level} of ${ABSTAIN_LEVEL}, ${effect} (${selfDoubt.cause})`;
   return [
-    `agent         ${status.id}, version ${status.version}, up ${prettyMilliseconds(status.uptimeMs, { compact: true })}`,
+    `agent         ${status.id}, version ${status.version}, up ${formatLargestUnit(status.uptimeMs)}`,
     `installation  ${status.clusterId === "" ? "not connected yet" : status.clusterId}`,
     `checks        ${counted(checks.checks, "check")} on ${counted(status.nodes, "node")}, p99 start delay ${checks.latenessP99Ms.toFixed(1)} ms`,
     `overload      ${overload}`,
@@ -141,33 +140,6 @@ function sourceLines({ sources = [], sourceProblems = [] }: AgentStatus): readon
   return ["", renderTable(["SOURCE", "NODES"], rows), ...problems];
 }
 
-/** Renders columns without borders, so that scripts can parse them. */
-function renderTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const noBorders = {
-    top: "",
-    "top-mid": "",
-    "top-left": "",
-    "top-right": "",
-    bottom: "",
-    "bottom-mid": "",
-    "bottom-left": "",
-    "bottom-right": "",
-    left: "",
-    "left-mid": "",
-    mid: "",
-    "mid-mid": "",
-    right: "",
-    "right-mid": "",
-    middle: "  ",
-  };
-  const output = new Table({
-    chars: noBorders,
-    style: { "padding-left": 0, "padding-right": 0, head: [], border: [] },
-  });
-  output.push([...head], ...rows.map((row) => [...row]));
-  return output
-    .toString()
-    .split("\n")
-    .map((line) => line.trimEnd())
-    .join("\n");
+function renderTable(headers: readonly string[], rows: readonly (readonly string[])[]): string {
+  return formatTable(headers, rows).trimEnd();
 }

@@ -5,11 +5,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { oneLine } from "../cli/output/sanitize.js";
-import { formatTable } from "../cli/output/table.js";
 import { parseConfigText } from "../common/config/load.js";
 import { parseConfigAsync } from "../common/config/parse-async.js";
 import { Pattern } from "../common/text/pattern.js";
+import { oneLine } from "../common/text/sanitize.js";
+import { formatTable } from "../common/text/table.js";
 import { matchesGlob } from "../redis/glob.js";
 import { runPoolChaos } from "../test/support/pool-chaos.js";
 

@@ -3,17 +3,17 @@ import { Command, CommanderError, Option } from "commander";
 import { ClusterduckError, messageOf } from "../common/errors.js";
 import { VERSION } from "../common/version.js";
 import type { CommandContext } from "./commands/command.js";
+import { DuckctlCommand } from "./commands/command.js";
 import { loadCommand, addCommandStubs, addHelpHint } from "./commands/commands.js";
 import { examplesText } from "./commands/examples.js";
 import { EXIT, exitCodeOf } from "../common/exit-code.js";
 import type { CliIo } from "./io.js";
-import { DEFAULT_SERVER, durationOption, optionWarnings } from "./input/options.js";
+import { DEFAULT_SERVER, optionWarnings } from "./input/options.js";
 import { sanitizedIo } from "./output/sanitize.js";
 import { CSV_FORMAT, FORMATS } from "./output/format.js";
 import type { Format } from "./output/format.js";
 import type { GlobalOptions } from "./client/session.js";
 
-const TIMEOUT_MS = 10_000;
 /** Hidden command that the shell completion scripts call. Its last argument, the word being typed, may be empty. */
 const COMPLETE_COMMAND = "__complete";
 
@@ -80,7 +80,7 @@ function defaultFormat({ env }: CliIo): Format {
  */
 export function buildProgram(context: CommandContext, writeErr: CliIo["err"] = context.io.err): Command {
   const { io } = context;
-  const program = new Command("duckctl")
+  const program = new DuckctlCommand("duckctl", context)
     .description("Inspect and control clusterduck: health checks, Redis failover and load balancers")
     .version(VERSION, "-V, --version", "print the version")
     .option(
@@ -98,9 +98,7 @@ export function buildProgram(context: CommandContext, writeErr: CliIo["err"] = c
         .choices([...FORMATS, CSV_FORMAT])
         .default(defaultFormat(io), "DUCK_OUTPUT, then table"),
     )
-    .addOption(
-      durationOption("--timeout <duration>", "how long to wait for a response").default(TIMEOUT_MS, "10s"),
-    )
+    .durationOption("--timeout <duration>", "how long to wait for a response", "10s")
     .enablePositionalOptions(false)
     .configureOutput({ writeOut: io.out, writeErr })
     .addHelpText("afterAll", ({ command }) => examplesText(command))

@@ -1,5 +1,3 @@
-import type { Command } from "commander";
-
 import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { counted } from "../../common/text/plural.js";
@@ -8,15 +6,13 @@ import {
   UndrainAgentResponseSchema,
 } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { DrainedNode, HostDrain } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { durationOption } from "../input/options.js";
 import { printOne } from "../output/print.js";
 import { isTransientError } from "../client/reconnect.js";
 import type { CliSession } from "../client/session.js";
-import { inSession } from "./command.js";
-import type { CommandContext } from "./command.js";
 import { systemClock } from "../../common/async/clock.js";
+import { nodeKey } from "../../common/model/node.js";
+import type { DuckctlCommand } from "./command.js";
 
-const DEFAULT_WAIT_MS = 600_000;
 const POLL_INTERVAL_MS = 500;
 
 type DrainOptions = {
@@ -29,7 +25,7 @@ type DrainOptions = {
 };
 
 /** `duckctl agents drain` and `undrain`: take a host out of service for maintenance, and put it back. */
-export function addDrainCommands(agents: Command, context: CommandContext): void {
+export function addDrainCommands(agents: DuckctlCommand): void {
   agents
     .command("drain")
     .argument("<agent-or-host>")
@@ -38,40 +34,25 @@ export function addDrainCommands(agents: Command, context: CommandContext): void
     )
     .option("--dry-run", "only show what would happen")
     .option("--reason <text>", "a reason, shown with the nodes and in the audit log")
-    .addOption(durationOption("--for <duration>", "undrain automatically after this time, for example 2h"))
-    .addOption(
-      durationOption("--within <duration>", "how long to wait for the drain to finish").default(
-        DEFAULT_WAIT_MS,
-        "10m",
-      ),
-    )
-    .addOption(
-      durationOption(
-        "--drain-timeout <duration>",
-        "how long to wait for requests that no proxy counts (default: 30s)",
-      ),
+    .durationOption("--for <duration>", "undrain automatically after this time, for example 2h")
+    .durationOption("--within <duration>", "how long to wait for the drain to finish", "10m")
+    .durationOption(
+      "--drain-timeout <duration>",
+      "how long to wait for requests that no proxy counts (default: 30s)",
     )
     .option("--force", "drain even if a cluster loses its last node or its primary")
-    .action((host: string, options: DrainOptions, command: Command) =>
-      inSession(context, command, (session) => drain(session, host, options)),
-    );
+    .sessionAction((session, host: string, options: DrainOptions) => drain(session, host, options));
 
   agents
     .command("undrain")
     .argument("<agent-or-host>")
     .description("undo a host drain; other overrides on its nodes stay")
-    .action((host: string, _options, command: Command) =>
-      inSession(context, command, async (session) => {
-        const result = await session.control.undrainAgent({ id: host }, session.call);
-        printOne(session.io, session.format, {
-          schema: UndrainAgentResponseSchema,
-          message: result,
-          name: result.id,
-          toText: () =>
-            `${result.nodes.map((node) => `${nameOf(node)} undrained\n`).join("")}the host of agent ${result.id} is undrained\n`,
-        });
-      }),
-    );
+    .sessionAction(async (session, host: string) => {
+      const result = await session.control.undrainAgent({ id: host }, session.call);
+      const nodes = result.nodes.map((node) => `${nodeKey(node)} undrained\n`).join("");
+      const text = `${nodes}the host of agent ${result.id} is undrained\n`;
+      printOne(session, UndrainAgentResponseSchema, result, result.id, () => text);
+    });
 }
 
 async function drain(session: CliSession, host: string, options: DrainOptions): Promise<void> {
@@ -83,22 +64,19 @@ async function drain(session: CliSession, host: string, options: DrainOptions): 
     durationMs: options.for ?? 0,
     isForced: options.force === true,
     isDryRun,
-    ...(options.drainTimeout === undefined ? {} : { drainTimeoutMs: options.drainTimeout }),
+    drainTimeoutMs: options.drainTimeout,
   };
   const result = await control.drainAgent(request, call);
   const print = (text: string): void => (isDryRun ? io.out(text) : io.err(text));
   if (format === "table" || format === "wide") {
-    for (const node of result.nodes) print(`${nameOf(node)}: ${describePlannedStep(node)}\n`);
+    for (const node of result.nodes) print(`${nodeKey(node)}: ${describePlannedStep(node)}\n`);
     for (const warning of [...result.losses, ...result.warnings]) io.err(`warning: ${warning}\n`);
     if (isDryRun) io.err("Nothing was done (--dry-run)\n");
   }
   const drained = isDryRun ? result.nodes : await waitForDrain(session, result.id, options.within);
-  printOne(io, format, {
-    schema: DrainAgentResponseSchema,
-    message: { ...result, nodes: drained },
-    name: result.id,
-    toText: () => (isDryRun ? "" : `the host of agent ${result.id} is drained\n`),
-  });
+  printOne({ io, format }, DrainAgentResponseSchema, { ...result, nodes: drained }, result.id, () =>
+    isDryRun ? "" : `the host of agent ${result.id} is drained\n`,
+  );
 }
 
 /** The states are wire values: "kept" means left unchanged, "leads" is a Redis primary, "empty" is drained. */
@@ -134,15 +112,15 @@ async function waitForDrain(
       );
     for (const node of drain?.nodes ?? []) {
       const progress = describeProgress(node);
-      if (printed.get(nameOf(node)) !== progress) io.err(`${nameOf(node)}: ${progress}\n`);
-      printed.set(nameOf(node), progress);
+      if (printed.get(nodeKey(node)) !== progress) io.err(`${nodeKey(node)}: ${progress}\n`);
+      printed.set(nodeKey(node), progress);
     }
     if (drain?.isEmpty === true) return drain.nodes;
     if (drain !== null && isPastDeadline) {
       const remaining = drain.nodes.filter(({ state }) => state !== "empty");
       throw new ClusterduckError(
         "COMMAND_FAILED",
-        `The host of agent "${id}" is still draining after ${formatDuration(timeoutMs)}: ${remaining.map((node) => `${nameOf(node)} ${describeProgress(node)}`).join("; ")}`,
+        `The host of agent "${id}" is still draining after ${formatDuration(timeoutMs)}: ${remaining.map((node) => `${nodeKey(node)} ${describeProgress(node)}`).join("; ")}`,
         {
           hint: `the drain continues; repeat the command to wait longer, or cancel it with duckctl agents undrain ${id}`,
         },
@@ -158,8 +136,4 @@ function describeProgress({ state, connections, problem }: DrainedNode): string 
   if (problem !== "") return `draining: ${problem}`;
   const count = connections ?? 0n;
   return count === 0n ? "draining" : `draining, ${counted(Number(count), "connection")} open`;
-}
-
-function nameOf({ cluster, addr }: { readonly cluster: string; readonly addr: string }): string {
-  return `${cluster}/${addr}`;
 }

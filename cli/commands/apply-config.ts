@@ -5,7 +5,7 @@ import { ApplyConfigResponseSchema } from "../../proto/gen/clusterduck/v1/contro
 import { formatChange } from "../output/format-change.js";
 import type { CliIo } from "../io.js";
 import { paint } from "../output/paint.js";
-import { printOne } from "../output/print.js";
+import { printOne, isTableFormat } from "../output/print.js";
 import type { CliSession } from "../client/session.js";
 
 /** The configuration to apply: YAML text, or an earlier revision. */
@@ -16,7 +16,7 @@ type ConfigInput = { readonly reason: string } & (
 
 type ApplySettings = {
   readonly isDryRun: boolean;
-  readonly ifRevision: number | undefined;
+  readonly ifRevision: bigint | undefined;
   /** True with --yes: the user has confirmed in advance. */
   readonly isAgreed: boolean;
   /** Prompt in an interactive session even if nothing important is removed. */
@@ -31,14 +31,8 @@ export async function applyConfigInput(
 ): Promise<void> {
   const mustConfirm = !options.isDryRun && !options.isAgreed;
   const ifRevision = mustConfirm ? await confirm(session, input, options) : options.ifRevision;
-  const answer = await session.control.applyConfig(
-    {
-      ...input,
-      isDryRun: options.isDryRun,
-      ...(ifRevision === undefined ? {} : { ifRevision: BigInt(ifRevision) }),
-    },
-    session.call,
-  );
+  const request = { ...input, isDryRun: options.isDryRun, ifRevision };
+  const answer = await session.control.applyConfig(request, session.call);
   if (!mustConfirm) printWarnings(session, answer);
   if (answer.isRepeated && isTableFormat(session)) {
     // This is the response to a retry. The first response, which listed the changes, was lost.
@@ -61,14 +55,9 @@ async function confirm(
   session: CliSession,
   input: ConfigInput,
   { ifRevision, alwaysPrompts = false }: ApplySettings,
-): Promise<number | undefined> {
+): Promise<bigint | undefined> {
   const { control, call, io } = session;
-  const request = {
-    ...input,
-    isDryRun: true,
-    ...(ifRevision === undefined ? {} : { ifRevision: BigInt(ifRevision) }),
-  };
-  const plan = await control.applyConfig(request, call);
+  const plan = await control.applyConfig({ ...input, isDryRun: true, ifRevision }, call);
   printWarnings(session, plan);
   const isHarmless = plan.losses.length === 0;
   if (plan.changes.length === 0 || (isHarmless && (io.prompt === null || !alwaysPrompts))) return ifRevision;
@@ -84,11 +73,7 @@ async function confirm(
   const answer = await io.prompt(`${impact}Type yes to apply it: `);
   if (answer.trim() !== "yes")
     throw new ClusterduckError("COMMAND_FAILED", "Cancelled: the answer was not yes");
-  return Number(plan.revision);
-}
-
-export function isTableFormat({ format }: CliSession): boolean {
-  return format === "table" || format === "wide";
+  return plan.revision;
 }
 
 export function printWarnings({ io }: CliSession, plan: ApplyConfigResponse): void {
@@ -101,16 +86,12 @@ export function printPlan(session: CliSession, plan: ApplyConfigResponse): void 
     io.err("No changes\n");
     return;
   }
-  printOne(io, session.format, {
-    schema: ApplyConfigResponseSchema,
-    message: plan,
-    name: String(plan.revision),
-    toText: () =>
-      [
-        ...plan.changes.map((change) => formatChange(change, io)),
-        ...plan.balancers.map((balancer) => formatImpact(balancer, io)),
-      ].join(""),
-  });
+  printOne(session, ApplyConfigResponseSchema, plan, String(plan.revision), () =>
+    [
+      ...plan.changes.map((change) => formatChange(change, io)),
+      ...plan.balancers.map((balancer) => formatImpact(balancer, io)),
+    ].join(""),
+  );
 }
 
 function formatImpact(change: BalancerChange, io: CliIo): string {

@@ -1,7 +1,6 @@
-import { APPLY_METHOD_TEXT } from "../../common/text/apply-method.js";
 import type { Balancer } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "../io.js";
-import { shortGeneration } from "../../common/display/balancer-text.js";
+import { shortGeneration, APPLY_METHOD_TEXT } from "../../common/display/balancer-text.js";
 import { paintState } from "../output/paint.js";
 
 /** One status line for each proxy of a load balancer. */

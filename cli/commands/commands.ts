@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 
-import type { CommandContext } from "./command.js";
+import type { CommandContext, DuckctlCommand } from "./command.js";
 import { pathOf } from "./examples.js";
 
 /** A command's entry in the top-level help, and the loader for its options, subcommands and action. */
@@ -11,7 +11,7 @@ type CommandStub = {
   readonly description: string;
   readonly isHidden?: true;
   /** Called only when the command is invoked, to keep startup fast. */
-  readonly load: () => Promise<(command: Command, context: CommandContext) => void>;
+  readonly load: () => Promise<(command: DuckctlCommand, context: CommandContext) => void>;
 };
 
 /** The commands by heading, in the order of the top-level help. */
@@ -157,7 +157,7 @@ const GROUPS: Readonly<Record<string, readonly CommandStub[]>> = {
     {
       usage: "secrets",
       description: "create the secret files for Kubernetes or Compose",
-      load: async () => (await import("./secrets.js")).addSecretCommands,
+      load: async () => (await import("./tls.js")).addSecretCommands,
     },
     {
       usage: "access",
@@ -202,7 +202,7 @@ const GROUPS: Readonly<Record<string, readonly CommandStub[]>> = {
     {
       usage: "completion",
       description: "print a shell completion script",
-      load: async () => (await import("./completion.js")).defineCompletion,
+      load: async () => (await import("../completion/completion-script.js")).defineCompletion,
     },
     {
       usage: "version",
@@ -231,7 +231,7 @@ export async function loadCommand(command: Command, context: CommandContext): Pr
     .find(({ usage }) => usage.split(" ")[0] === command.name());
   if (stub === undefined || command.parent?.parent !== null) return;
   const define = await stub.load();
-  define(command, context);
+  define(command as DuckctlCommand, context);
   command.commands.forEach(addHelpHint);
 }
 

@@ -2,7 +2,6 @@ import { resolve } from "node:path";
 
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { Option } from "commander";
-import type { Command } from "commander";
 
 import { configJsonSchema } from "../../common/config/json-schema.js";
 import { parseConfigText } from "../../common/config/load.js";
@@ -22,30 +21,37 @@ import {
   ConfigRevisionSchema,
   GetConfigResponseSchema,
 } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { applyConfigInput, isTableFormat, printPlan, printWarnings } from "./apply-config.js";
+import { applyConfigInput, printPlan, printWarnings } from "./apply-config.js";
 import { editText } from "../input/edit-text.js";
 import { formatChange } from "../output/format-change.js";
 import { fileLabel, readConfigArgument } from "../input/read-text.js";
 import { EXIT } from "../../common/exit-code.js";
-import type { CliIo } from "../io.js";
 import { countOption } from "../input/options.js";
-import { formatTimestamp, printData, printList, printOne } from "../output/print.js";
+import {
+  formatTimestamp,
+  printData,
+  printList,
+  printOne,
+  isTableFormat,
+  printResult,
+} from "../output/print.js";
 import type { Listing } from "../output/print.js";
-import type { GlobalOptions, CliSession } from "../client/session.js";
-import { inSession } from "./command.js";
-import type { CommandContext } from "./command.js";
+import type { CliSession } from "../client/session.js";
+import type { CommandContext, DuckctlCommand } from "./command.js";
 import { parseSince } from "./events.js";
 import { DEFAULT_CONFIG_PATH } from "../../common/config/defaults.js";
+import { optionalBigInt } from "../../common/wire/values.js";
 
 /** `duckctl config`: validates, shows, compares and changes the configuration. */
-export function addConfigCommands(config: Command, context: CommandContext): void {
+export function addConfigCommands(config: DuckctlCommand, context: CommandContext): void {
   const { io } = context;
+  const parseWhen = (text: string): When => parseSince(text, io.nowMs());
 
   config
     .command("validate")
     .argument("[file]", "the configuration file, or - for standard input", DEFAULT_CONFIG_PATH)
     .description("validate a configuration file and report all problems; needs no coordinator")
-    .action(async (file: string, _options, command: Command) => {
+    .action(async (file: string) => {
       const parsed = parseConfigText(await readConfigArgument(file, io), resolve(file), io.env);
       const { replicated } = parsed;
       assertNoNewConflicts(replicated);
@@ -60,53 +66,38 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
       ];
       for (const warning of warnings) io.err(`warning: ${warning}\n`);
       for (const note of trafficNotes(replicated)) io.err(`note: ${note}\n`);
-      const { output } = command.optsWithGlobals<GlobalOptions>();
-      if (output === "json" || output === "yaml")
-        printData(io, output, { file, isValid: true, warnings: [...warnings] });
-      else io.out(output === "name" ? `${file}\n` : `${file}: ok\n`);
+      printResult(config.output, { file, isValid: true, warnings }, file, `${file}: ok`);
     });
 
   config
     .command("schema")
     .description("print the JSON Schema of the configuration file, for editors")
-    .action((_options, command: Command) => {
-      const { output } = command.optsWithGlobals<GlobalOptions>();
-      printData(io, output === "yaml" ? "yaml" : "json", configJsonSchema() as PlainObject);
+    .action(() => {
+      printData(io, config.output.format === "yaml" ? "yaml" : "json", configJsonSchema() as PlainObject);
     });
 
   config
     .command("show")
     .description("print the active configuration, with secrets masked")
-    .addOption(
-      whenOption(
-        "--at <revision-or-time>",
-        "print an earlier revision: 4711, 2h (ago) or 2026-01-31T19:24:05Z",
-        io,
-      ),
+    .option(
+      "--at <revision-or-time>",
+      "print an earlier revision: 4711, 2h (ago) or 2026-01-31T19:24:05Z",
+      parseWhen,
     )
-    .action(({ at }: { at?: When }, command: Command) =>
-      inSession(context, command, async (session) => {
-        const revision = at === undefined ? {} : { revision: await resolveRevision(session, at) };
-        const response = await session.control.getConfig(revision, session.call);
-        if (isTableFormat(session)) io.err(`# revision ${response.revision}, from ${response.source}\n`);
-        printOne(io, session.format, {
-          schema: GetConfigResponseSchema,
-          message: response,
-          name: String(response.revision),
-          toText: () => response.yaml,
-        });
-      }),
-    );
+    .sessionAction(async (session, { at }: { at?: When }) => {
+      const revision = at === undefined ? {} : { revision: await resolveRevision(session, at) };
+      const response = await session.control.getConfig(revision, session.call);
+      if (isTableFormat(session)) io.err(`# revision ${response.revision}, from ${response.source}\n`);
+      printOne(session, GetConfigResponseSchema, response, String(response.revision), () => response.yaml);
+    });
 
   config
     .command("history")
     .description("list configuration revisions with author and reason, newest first")
-    .action((_options, command: Command) =>
-      inSession(context, command, async (session) => {
-        const { revisions } = await session.control.listConfigs({}, session.call);
-        printList(io, session.format, REVISIONS, revisions);
-      }),
-    );
+    .sessionAction(async (session) => {
+      const { revisions } = await session.control.listConfigs({}, session.call);
+      printList(session, REVISIONS, revisions);
+    });
 
   config
     .command("diff")
@@ -114,19 +105,15 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
     .description(
       "show what a file would change, or compare two revisions; exits with 1 if there are differences",
     )
-    .addOption(
-      whenOption("--from <revision-or-time>", "the older revision (default: the one before --to)", io),
-    )
-    .addOption(whenOption("--to <revision-or-time>", "the newer revision (default: the active one)", io))
-    .action((file: string | undefined, { from, to }: { from?: When; to?: When }, command: Command) =>
-      inSession(context, command, async (session) => {
-        if (file !== undefined && (from !== undefined || to !== undefined))
-          throw new ClusterduckError("INVALID_ARGUMENT", "Cannot combine a file with --from or --to");
-        const hasChanges =
-          file === undefined ? await diffRevisions(session, from, to) : await diffFile(session, file);
-        if (hasChanges) context.exit(EXIT.failed);
-      }),
-    );
+    .option("--from <revision-or-time>", "the older revision (default: the one before --to)", parseWhen)
+    .option("--to <revision-or-time>", "the newer revision (default: the active one)", parseWhen)
+    .sessionAction(async (session, file: string | undefined, { from, to }: { from?: When; to?: When }) => {
+      if (file !== undefined && (from !== undefined || to !== undefined))
+        throw new ClusterduckError("INVALID_ARGUMENT", "Cannot combine a file with --from or --to");
+      const hasChanges =
+        file === undefined ? await diffRevisions(session, from, to) : await diffFile(session, file);
+      if (hasChanges) context.exit(EXIT.failed);
+    });
 
   config
     .command("apply")
@@ -136,41 +123,35 @@ export function addConfigCommands(config: Command, context: CommandContext): voi
     .option("--reason <text>", REASON_HELP)
     .option("-y, --yes", "do not ask before removing a cluster, most of its nodes, or its primary")
     .description("replace the whole configuration atomically")
-    .action((file: string, options: ApplyOptions, command: Command) =>
-      inSession(context, command, async (session) => {
-        const yaml = await readConfigArgument(file, io);
-        const { reason = "" } = options;
-        await applyConfigInput(session, { yaml, fileName: fileLabel(file), reason }, settingsOf(options));
-      }),
-    );
+    .sessionAction(async (session, file: string, options: ApplyOptions) => {
+      const yaml = await readConfigArgument(file, io);
+      const { reason = "" } = options;
+      await applyConfigInput(session, { yaml, fileName: fileLabel(file), reason }, settingsOf(options));
+    });
 
   config
     .command("revert")
     .argument(
       "<revision-or-time>",
       "a revision from `config history`, or a time when it was active, such as 2h (ago)",
-      (text: string) => parseSince(text, io.nowMs()),
+      parseWhen,
     )
     .option("--dry-run", "show the changes without applying them")
     .addOption(ifRevisionOption())
     .option("--reason <text>", REASON_HELP)
     .option("-y, --yes", "do not ask for confirmation")
     .description("apply an earlier configuration as a new revision")
-    .action((when: When, options: ApplyOptions, command: Command) =>
-      inSession(context, command, async (session) => {
-        const { reason = "" } = options;
-        const input = { revertTo: await resolveRevision(session, when), reason };
-        await applyConfigInput(session, input, { ...settingsOf(options), alwaysPrompts: true });
-      }),
-    );
+    .sessionAction(async (session, when: When, options: ApplyOptions) => {
+      const { reason = "" } = options;
+      const input = { revertTo: await resolveRevision(session, when), reason };
+      await applyConfigInput(session, input, { ...settingsOf(options), alwaysPrompts: true });
+    });
 
   config
     .command("edit")
     .option("--reason <text>", REASON_HELP)
     .description("edit the configuration in $EDITOR and apply the result")
-    .action(({ reason }: { reason?: string }, command: Command) =>
-      inSession(context, command, (session) => editConfig(session, reason)),
-    );
+    .sessionAction((session, { reason }: { reason?: string }) => editConfig(session, reason));
 }
 
 const REASON_HELP = "a reason, recorded in the history and the audit log";
@@ -187,14 +168,14 @@ function ifRevisionOption(): Option {
 }
 
 function settingsOf({ dryRun, ifRevision, yes }: ApplyOptions) {
-  return { isDryRun: dryRun === true, ifRevision, isAgreed: yes === true };
+  return { isDryRun: dryRun === true, ifRevision: optionalBigInt(ifRevision), isAgreed: yes === true };
 }
 
 /** Opens the configuration in an editor and applies the result. If that fails, the edited file is kept. */
 export async function editConfig(session: CliSession, reason = ""): Promise<void> {
   const before = await session.control.getConfig({}, session.call);
   await editText(session.io, before.yaml, async (yaml) => {
-    const settings = { isDryRun: false, ifRevision: Number(before.revision), isAgreed: false };
+    const settings = { isDryRun: false, ifRevision: before.revision, isAgreed: false };
     await applyConfigInput(session, { yaml, fileName: "", reason }, settings);
   });
 }
@@ -209,24 +190,17 @@ async function diffFile(session: CliSession, file: string): Promise<boolean> {
   return plan.changes.length > 0;
 }
 
-async function diffRevisions(
-  session: CliSession,
-  from: When | undefined,
-  to: When | undefined,
-): Promise<boolean> {
+async function diffRevisions(session: CliSession, from?: When, to?: When): Promise<boolean> {
   const { control, call, io, format } = session;
   const request = {
-    ...(from === undefined ? {} : { from: await resolveRevision(session, from) }),
-    ...(to === undefined ? {} : { to: await resolveRevision(session, to) }),
+    from: from && (await resolveRevision(session, from)),
+    to: to && (await resolveRevision(session, to)),
   };
   const response = await control.compareConfigs(request, call);
   if (isTableFormat(session)) io.err(`# from revision ${response.from} to ${response.to}\n`);
-  printOne(io, format, {
-    schema: CompareConfigsResponseSchema,
-    message: response,
-    name: `${response.from} ${response.to}`,
-    toText: () => response.changes.map((change) => formatChange(change, io)).join(""),
-  });
+  printOne({ io, format }, CompareConfigsResponseSchema, response, `${response.from} ${response.to}`, () =>
+    response.changes.map((change) => formatChange(change, io)).join(""),
+  );
   return response.changes.length > 0;
 }
 
@@ -234,21 +208,17 @@ const REVISIONS: Listing<typeof ConfigRevisionSchema> = {
   schema: ConfigRevisionSchema,
   none: "There is no configuration yet",
   name: (each) => String(each.revision),
-  columns: () => [
-    { header: "REVISION", value: (each) => String(each.revision) },
-    { header: "TIME", value: (each) => formatTimestamp(each.at) },
-    { header: "USER", value: (each) => each.by || "-" },
-    { header: "CHANGE", value: (each) => each.what || "-" },
-    { header: "REASON", value: (each) => each.why || "-" },
-  ],
+  columns: () => ({
+    REVISION: (each) => String(each.revision),
+    TIME: (each) => formatTimestamp(each.at),
+    USER: (each) => each.by || "-",
+    CHANGE: (each) => each.what || "-",
+    REASON: (each) => each.why || "-",
+  }),
 };
 
 /** Selects a configuration by its revision (`index`) or by a time at which it was active (`atMs`). */
 type When = ReturnType<typeof parseSince>;
-
-function whenOption(flags: string, description: string, io: CliIo): Option {
-  return new Option(flags, description).argParser((text: string) => parseSince(text, io.nowMs()));
-}
 
 /** The given revision (a log index), or the one active at the given time. @throws ClusterduckError NOT_FOUND */
 async function resolveRevision({ control, call }: CliSession, when: When): Promise<bigint> {

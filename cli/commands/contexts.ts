@@ -9,37 +9,32 @@ import {
 import { requireContext, contextsFile, readContexts, writeContexts } from "../client/contexts.js";
 import { printRows } from "../output/print.js";
 import type { GlobalOptions } from "../client/session.js";
-import type { CommandContext } from "./command.js";
+import type { CommandContext, DuckctlCommand } from "./command.js";
 
 /** `duckctl contexts`: named connection settings, stored in the user's configuration directory. */
-export function addContextCommands(contexts: Command, { io }: CommandContext): void {
-  contexts
-    .command("list")
-    .alias("ls")
-    .description("list contexts; * marks the current one")
-    .action(async (_options, command: Command) => {
-      const { output } = command.optsWithGlobals<GlobalOptions>();
-      const { current, contexts: saved } = await readContexts(io.env);
-      const rows = Object.entries(saved).map(([name, { server = "", cacert = "", cert = "", key = "" }]) => ({
-        name,
-        isCurrent: name === current,
-        server,
-        cacert,
-        cert,
-        key,
-      }));
-      printRows(io, output, rows, {
-        none: `No contexts in ${contextsFile(io.env)}`,
-        name: (row) => row.name,
-        columns: () => [
-          { header: "CURRENT", value: (row) => (row.isCurrent ? "*" : "") },
-          { header: "NAME", value: (row) => row.name },
-          { header: "SERVER", value: (row) => row.server },
-          { header: "CERTIFICATE", value: (row) => row.cert },
-        ],
-        toData: (row) => row,
-      });
+export function addContextCommands(contexts: DuckctlCommand, { io }: CommandContext): void {
+  contexts.listCommand("list contexts; * marks the current one").action(async () => {
+    const { current, contexts: saved } = await readContexts(io.env);
+    const rows = Object.entries(saved).map(([name, { server = "", cacert = "", cert = "", key = "" }]) => ({
+      name,
+      isCurrent: name === current,
+      server,
+      cacert,
+      cert,
+      key,
+    }));
+    printRows(contexts.output, rows, {
+      none: `No contexts in ${contextsFile(io.env)}`,
+      name: (row) => row.name,
+      columns: () => ({
+        CURRENT: (row) => (row.isCurrent ? "*" : ""),
+        NAME: (row) => row.name,
+        SERVER: (row) => row.server,
+        CERTIFICATE: (row) => row.cert,
+      }),
+      toData: (row) => row,
     });
+  });
 
   contexts
     .command("set")

@@ -1,30 +1,26 @@
 import { spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Command } from "commander";
 
 import { ensurePrivateFolder } from "../../common/net/local-socket.js";
 import type { CliIo } from "../io.js";
 import { printData } from "../output/print.js";
-import { inSession } from "./command.js";
-import type { CommandContext } from "./command.js";
+import type { DuckctlCommand } from "./command.js";
 
 /** `duckctl dashboard`: prints a single-use sign-in link for the web UI, and opens it if there is a browser. */
-export function defineDashboard(dashboard: Command, context: CommandContext): void {
-  dashboard.action((_options, command: Command) =>
-    inSession(context, command, async ({ control, call, io, format }) => {
-      const { code, httpAddress, isHttps } = await control.createSignInCode({}, call);
-      // Browsers never send the URL fragment to a server.
-      const address = `${isHttps ? "https" : "http"}://${httpAddress}/#code=${code}`;
-      if (format === "json" || format === "yaml") {
-        printData(io, format, { address });
-        return;
-      }
-      if (hasBrowser(io)) openBrowser(address);
-      io.out(`${address}\n`);
-      io.err("This sign-in link works once and expires in one minute\n");
-    }),
-  );
+export function defineDashboard(dashboard: DuckctlCommand): void {
+  dashboard.sessionAction(async ({ control, call, io, format }) => {
+    const { code, httpAddress, isHttps } = await control.createSignInCode({}, call);
+    // Browsers never send the URL fragment to a server.
+    const address = `${isHttps ? "https" : "http"}://${httpAddress}/#code=${code}`;
+    if (format === "json" || format === "yaml") {
+      printData(io, format, { address });
+      return;
+    }
+    if (hasBrowser(io)) openBrowser(address);
+    io.out(`${address}\n`);
+    io.err("This sign-in link works once and expires in one minute\n");
+  });
 }
 
 function hasBrowser({ isTerminal, env }: CliIo): boolean {

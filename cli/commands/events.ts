@@ -1,5 +1,4 @@
 import { InvalidArgumentError, Option } from "commander";
-import type { Command } from "commander";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import { formatAge, parseDuration } from "../../common/text/duration.js";
@@ -7,18 +6,17 @@ import { EVENT_TYPES } from "../../common/events/catalogue.js";
 import { eventSubjectOf } from "../../common/events/cloud-event.js";
 import { isAfter, formatEventPosition, parseEventPosition } from "../../common/events/position.js";
 import type { EventPosition } from "../../common/events/position.js";
+import { oneLine } from "../../common/text/sanitize.js";
 import { toPlain } from "../../common/wire/plain.js";
 import type { PlainObject } from "../../common/wire/plain.js";
 import { EventSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Event } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "../io.js";
-import { oneLine } from "../output/sanitize.js";
 import { paint } from "../output/paint.js";
 import { formatTimestamp, printData, printStreamed } from "../output/print.js";
 import { isTransientError, waitBeforeReconnect } from "../client/reconnect.js";
 import type { CliSession } from "../client/session.js";
-import { inSession } from "./command.js";
-import type { CommandContext } from "./command.js";
+import type { CommandContext, DuckctlCommand } from "./command.js";
 
 type EventOptions = {
   readonly follow?: true;
@@ -31,7 +29,7 @@ type EventOptions = {
 const TYPE_PREFIXES = [...new Set(EVENT_TYPES.map((type) => type.replace(/\..*/, "")))];
 
 /** `duckctl events`: lists or follows events. */
-export function defineEvents(events: Command, context: CommandContext): void {
+export function defineEvents(events: DuckctlCommand, context: CommandContext): void {
   events
     .option("-f, --follow", "stream new events until Ctrl-C")
     .addOption(
@@ -46,9 +44,7 @@ export function defineEvents(events: Command, context: CommandContext): void {
         .argParser((text: string) => text.split(",").map((type) => type.trim())),
     )
     .option("--cluster <cluster>", "only this cluster")
-    .action((options: EventOptions, command: Command) =>
-      inSession(context, command, (session) => showEvents(session, options)),
-    );
+    .sessionAction((session, options: EventOptions) => showEvents(session, options));
 }
 
 type Since = EventPosition | { readonly atMs: number };

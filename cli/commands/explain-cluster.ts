@@ -1,5 +1,5 @@
 import { formatCause } from "../../common/display/cause-text.js";
-import { countNodes, describeCounts } from "../../common/display/node-counts.js";
+import { describeCounts, countListedNodes } from "../../common/display/node-counts.js";
 import { roleRoutingText } from "../../common/display/role-text.js";
 import { ExplainClusterResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ExplainClusterResponse, Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
@@ -13,12 +13,9 @@ import { balancerLines } from "./balancer-lines.js";
 /** Prints which nodes are in rotation and why, the active safeguards, and recent changes. */
 export async function explainCluster({ io, format, control, call }: CliSession, name: string): Promise<void> {
   const response = await control.explainCluster({ name }, call);
-  printOne(io, format, {
-    schema: ExplainClusterResponseSchema,
-    message: response,
-    name,
-    toText: () => formatExplanation(response, io),
-  });
+  printOne({ io, format }, ExplainClusterResponseSchema, response, name, () =>
+    formatExplanation(response, io),
+  );
 }
 
 function formatExplanation(
@@ -26,16 +23,11 @@ function formatExplanation(
   io: CliIo,
 ): string {
   if (cluster === undefined) return "";
-  const inRotation = nodes.filter((node) => node.active);
-  const outOfRotation = nodes.filter((node) => !node.active);
-  const counts = countNodes(
-    nodes.map(({ state, overlay, rotationRule }) => ({
-      state: stateName(state),
-      isSetAside: overlay !== "",
-      isDamped: rotationRule === "damping",
-    })),
-  );
-  const section = (title: string, lines: readonly string[], emptyText: string): readonly string[] => [
+  const nodeLines = (isActive: boolean) =>
+    nodes.filter(({ active }) => active === isActive).map((node) => nodeLine(node, io));
+  const proxyLines = balancers.flatMap((balancer) => balancerLines(balancer, io));
+  const counts = countListedNodes(nodes.map((node) => ({ ...node, state: stateName(node.state) })));
+  const section = (title: string, lines: readonly string[], emptyText = "none"): readonly string[] => [
     "",
     paint(title, "bold", io),
     ...(lines.length === 0 ? [emptyText] : lines).map((line) => `  ${line}`),
@@ -46,23 +38,11 @@ function formatExplanation(
   );
   const lines = [
     `${paint(cluster.name, "bold", io)} (${cluster.type}): ${describeCounts(counts)}`,
-    ...section(
-      "In rotation",
-      inRotation.map((node) => nodeLine(node, io)),
-      "none",
-    ),
-    ...section(
-      "Out of rotation",
-      outOfRotation.map((node) => nodeLine(node, io)),
-      "none",
-    ),
+    ...section("In rotation", nodeLines(true)),
+    ...section("Out of rotation", nodeLines(false)),
     ...section("Safeguards", protections, "none active"),
-    ...section(
-      "Load balancers",
-      balancers.flatMap((balancer) => balancerLines(balancer, io)),
-      "none",
-    ),
-    ...section("Recent changes", changes, "none"),
+    ...section("Load balancers", proxyLines),
+    ...section("Recent changes", changes),
   ];
   return `${lines.join("\n")}\n`;
 }

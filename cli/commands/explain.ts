@@ -1,4 +1,3 @@
-import type { Command } from "commander";
 import { timestampDate } from "@bufbuild/protobuf/wkt";
 
 import { formatCause, formatReason } from "../../common/display/cause-text.js";
@@ -6,31 +5,31 @@ import { formatAge } from "../../common/text/duration.js";
 import { transitionPrefix, transitionSuffix } from "../../common/display/transition-text.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { NodeRef } from "../../common/model/node.js";
-import { STANDBY_REPLICA, formatRole, roleRoutingText } from "../../common/display/role-text.js";
+import { nodeKey } from "../../common/model/node.js";
+import { STANDBY_REPLICA, formatRole, remainingTrafficText } from "../../common/display/role-text.js";
 import { ExplainResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ExplainResponse, Failover, Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Ballot, BallotEvidence, Cut } from "../../proto/gen/clusterduck/v1/model_pb.js";
 import { failoverHeading } from "../output/describe-failover.js";
 import type { CliIo } from "../io.js";
-import { age, NODE_LIST, outcomeName, stateName } from "../output/listings.js";
+import { age, outcomeName, stateName } from "../output/listings.js";
 import { resolveScope } from "../input/node-argument.js";
 import { paint, paintState } from "../output/paint.js";
 import { printOne } from "../output/print.js";
 import type { CliSession } from "../client/session.js";
 import { balancerLines } from "./balancer-lines.js";
-import { inSession } from "./command.js";
+import type { DuckctlCommand } from "./command.js";
 import { explainCluster } from "./explain-cluster.js";
-import type { CommandContext } from "./command.js";
 
 /** `duckctl explain`: shows why a node or a cluster is in its state, with the evidence. */
-export function defineExplain(explain: Command, context: CommandContext): void {
+export function defineExplain(explain: DuckctlCommand): void {
   explain
     .option(
       "--balancer <balancer>",
       "look up the argument as a server name in this load balancer's configuration",
     )
-    .action((first: string, second: string | undefined, options: { balancer?: string }, command: Command) =>
-      inSession(context, command, async (session) => {
+    .sessionAction(
+      async (session, first: string, second: string | undefined, options: { balancer?: string }) => {
         const { balancer } = options;
         const serverName = second === undefined ? first : `${first}/${second}`;
         const server = balancer === undefined ? null : await findServer(session, balancer, serverName);
@@ -40,13 +39,10 @@ export function defineExplain(explain: Command, context: CommandContext): void {
           return;
         }
         const response = await session.control.explain({ node }, session.call);
-        printOne(session.io, session.format, {
-          schema: ExplainResponseSchema,
-          message: response,
-          name: response.node === undefined ? "" : NODE_LIST.name(response.node),
-          toText: () => `${server?.line ?? ""}${formatExplanation(response, session.io)}`,
-        });
-      }),
+        const name = response.node === undefined ? "" : nodeKey(response.node);
+        const toText = () => `${server?.line ?? ""}${formatExplanation(response, session.io)}`;
+        printOne(session, ExplainResponseSchema, response, name, toText);
+      },
     );
 }
 
@@ -74,7 +70,7 @@ async function findServer(
   const lines = balancer?.config.split("\n").map((line) => line.replace(/(^|\s)#.*/, "").trim()) ?? [];
   const backends = nodes.filter(({ cluster }) => balancer?.clusters.includes(cluster));
   // CLUSTER/ADDR, as duckctl prints it.
-  const nodeByName = backends.find((node) => NODE_LIST.name(node) === serverName);
+  const nodeByName = backends.find((node) => nodeKey(node) === serverName);
   const match = lines.find((line) => tokensOf(line).includes(nodeByName?.addr ?? serverName));
   // Envoy's configuration has no server names, and HAProxy writes Unix sockets as `unix@PATH`.
   const node =
@@ -98,34 +94,24 @@ export function formatExplanation(response: ExplainResponse, io: CliIo): string 
   const { node } = response;
   if (node === undefined) return "";
   const state = paintState(stateName(node.state), io);
-  const sections = [
-    [
-      `${paint(NODE_LIST.name(node), "bold", io)} is ${state} (for ${age(node.since, io)}): ${formatCause(node.cause)}`,
-      `  ${rotationSentence(node, response.lateProxies)}`,
-      formatRole(node) === "" ? "" : `  Role: ${formatRole(node)}`,
-      response.hold === "" ? "" : `  State not changed: ${response.hold}`,
-      ...node.tags.map((tag) => `  Tag: ${tag}`),
-    ],
-    [
-      "",
-      paint("Latest health checks", "bold", io),
-      ...evidenceLines(response.current?.evidence ?? [], io),
-      ...verdictLines(response.current, io),
-    ],
-    [
-      "",
-      paint("Decisions", "bold", io),
-      ...(response.cuts.length === 0
-        ? ["  none yet"]
-        : response.cuts.flatMap((decision, at) => decisionLines(decision, at === 0, io))),
-    ],
-    ["", paint("Actions after the last decision", "bold", io), ...consequenceLines(response, io)],
-    response.failovers.length === 0
-      ? []
-      : ["", paint("Failover history", "bold", io), ...response.failovers.map(failoverLine)],
-    ["", paint("Rules", "bold", io), ...response.rules.map((rule) => `  ${rule}`)],
-  ];
-  return `${sections.flatMap((lines, at) => lines.filter((line, row) => line !== "" || (at > 0 && row === 0))).join("\n")}\n`;
+  const section = (title: string, lines: readonly string[]) => ["", paint(title, "bold", io), ...lines];
+  const { current, cuts, hold, failovers } = response;
+  const decisions = cuts.flatMap((decision, at) => decisionLines(decision, at === 0, io));
+  const rules = response.rules.map((rule) => `  ${rule}`);
+  return [
+    `${paint(nodeKey(node), "bold", io)} is ${state} (for ${age(node.since, io)}): ${formatCause(node.cause)}`,
+    `  ${rotationSentence(node, response.lateProxies)}`,
+    ...(formatRole(node) === "" ? [] : [`  Role: ${formatRole(node)}`]),
+    ...(hold === "" ? [] : [`  State not changed: ${hold}`]),
+    ...node.tags.map((tag) => `  Tag: ${tag}`),
+    ...section("Latest health checks", evidenceLines(current?.evidence ?? [], io)),
+    ...(current === undefined ? [] : [`  verdict of ${ballotText(current, io)}`]),
+    ...section("Decisions", cuts.length === 0 ? ["  none yet"] : decisions),
+    ...section("Actions after the last decision", consequenceLines(response, io)),
+    ...(failovers.length === 0 ? [] : section("Failover history", failovers.map(failoverLine))),
+    ...section("Rules", rules),
+    "",
+  ].join("\n");
 }
 
 function failoverLine(failover: Failover): string {
@@ -133,26 +119,16 @@ function failoverLine(failover: Failover): string {
 }
 
 export function rotationSentence(
-  {
-    rotation,
-    overlay,
-    rotationReason,
-    routedRole,
-  }: Pick<Node, "rotation" | "overlay" | "rotationReason" | "routedRole">,
+  node: Pick<Node, "rotation" | "overlay" | "rotationReason" | "routedRole">,
   lateProxies: readonly string[],
 ): string {
+  const { rotation, overlay, rotationReason, routedRole } = node;
   if (routedRole === "replica") return STANDBY_REPLICA;
-  const outOfRotationText =
-    routedRole !== ""
-      ? `Out of rotation, but ${roleRoutingText(routedRole)}`
-      : lateProxies.length === 0
-        ? "Out of rotation: receives no traffic"
-        : `Out of rotation, but ${lateProxies.join(", ")} may still send requests to it`;
   const summary =
     rotation === "in"
       ? "In rotation: receives traffic"
       : rotation === "out"
-        ? outOfRotationText
+        ? (remainingTrafficText(routedRole, lateProxies) ?? "Out of rotation: receives no traffic")
         : "Draining: receives no new traffic";
   const reasons = [overlay, rotationReason].filter((reason) => reason !== "").join(", ");
   return reasons === "" ? summary : `${summary}; ${reasons}`;
@@ -180,12 +156,8 @@ function observerLabel(observer: string): string {
   return observer.startsWith("coordinator:") ? observer.replace(":", " ") : `agent ${observer}`;
 }
 
-function verdictLines(ballot: Ballot | undefined, io: CliIo): readonly string[] {
-  return ballot === undefined
-    ? []
-    : [
-        `  verdict of coordinator ${ballot.voter}: ${paintState(stateName(ballot.verdict), io)} (${ballot.rule})`,
-      ];
+function ballotText({ voter, verdict, rule }: Ballot, io: CliIo): string {
+  return `coordinator ${voter}: ${paintState(stateName(verdict), io)} (${rule})`;
 }
 
 function decisionLines(decision: Cut, withVotes: boolean, io: CliIo): readonly string[] {
@@ -201,7 +173,7 @@ function decisionLines(decision: Cut, withVotes: boolean, io: CliIo): readonly s
 
 function ballotLines(ballot: Ballot, io: CliIo): readonly string[] {
   return [
-    `    vote of coordinator ${ballot.voter}: ${paintState(stateName(ballot.verdict), io)} (${ballot.rule})`,
+    `    vote of ${ballotText(ballot, io)}`,
     ...evidenceLines(ballot.evidence, io).map((line) => `    ${line}`),
   ];
 }

@@ -1,5 +1,4 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
-import type { Command } from "commander";
 
 import { ClusterduckError } from "../../common/errors.js";
 import { formatUtcTime } from "../../common/text/time-format.js";
@@ -7,56 +6,39 @@ import { IncidentSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Incident } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { byId } from "../input/by-id.js";
 import { INCIDENT_LIST } from "../output/listings.js";
-import { durationOption } from "../input/options.js";
 import { stateLabel } from "../output/paint.js";
 import { printList, printOne } from "../output/print.js";
 import type { CliSession } from "../client/session.js";
-import { inSession } from "./command.js";
-import type { CommandContext } from "./command.js";
+import type { DuckctlCommand } from "./command.js";
 
-export function addIncidentCommands(incidents: Command, context: CommandContext): void {
+export function addIncidentCommands(incidents: DuckctlCommand): void {
   incidents
-    .command("list")
-    .alias("ls")
+    .listCommand("list incidents, newest first")
     .argument("[cluster]")
-    .description("list incidents, newest first")
-    .action((cluster: string | undefined, _options, command: Command) =>
-      inSession(context, command, async (session) => {
-        const response = await session.control.listIncidents({ cluster: cluster ?? "" }, session.call);
-        printList(session.io, session.format, INCIDENT_LIST, response.incidents);
-      }),
-    );
+    .sessionAction(async (session, cluster?: string) => {
+      const response = await session.control.listIncidents({ cluster: cluster ?? "" }, session.call);
+      printList(session, INCIDENT_LIST, response.incidents);
+    });
 
   incidents
     .command("show")
     .argument("[id]", "an ID from `incidents list` (default: the newest)")
     .description("show an incident and the notifications sent for it")
-    .action((id: string | undefined, _options, command: Command) =>
-      inSession(context, command, async (session) => printIncident(session, await findIncident(session, id))),
-    );
+    .sessionAction(async (session, id?: string) => {
+      const { incidents } = await session.control.listIncidents({}, session.call);
+      printIncident(session, byId(incidents, id, { kind: "incident", none: "No incidents" }));
+    });
 
   incidents
     .command("ack")
     .argument("[id]", "an ID from `incidents list` (default: the only open incident)")
-    .addOption(
-      durationOption("--for <duration>", "for this long, for example 2h (default: until it is resolved)"),
-    )
+    .durationOption("--for <duration>", "for this long, for example 2h (default: until it is resolved)")
     .description("acknowledge an incident, which stops its escalation")
-    .action((id: string | undefined, options: { for?: number }, command: Command) =>
-      inSession(context, command, async (session) => {
-        const request = {
-          id: id ?? (await findOpenId(session)),
-          ...(options.for === undefined ? {} : { forMs: options.for }),
-        };
-        const { incident } = await session.control.acknowledgeIncident(request, session.call);
-        if (incident !== undefined) printIncident(session, incident);
-      }),
-    );
-}
-
-async function findIncident({ control, call }: CliSession, id: string | undefined): Promise<Incident> {
-  const { incidents } = await control.listIncidents({ cluster: "" }, call);
-  return byId(incidents, id, { kind: "incident", none: "No incidents" });
+    .sessionAction(async (session, id: string | undefined, options: { for?: number }) => {
+      const request = { id: id ?? (await findOpenId(session)), forMs: options.for };
+      const { incident } = await session.control.acknowledgeIncident(request, session.call);
+      if (incident !== undefined) printIncident(session, incident);
+    });
 }
 
 async function findOpenId({ control, call }: CliSession): Promise<string> {
@@ -69,12 +51,7 @@ async function findOpenId({ control, call }: CliSession): Promise<string> {
 }
 
 function printIncident({ io, format }: CliSession, incident: Incident): void {
-  printOne(io, format, {
-    schema: IncidentSchema,
-    message: incident,
-    name: incident.id,
-    toText: () => formatIncident(incident, io.nowMs()),
-  });
+  printOne({ io, format }, IncidentSchema, incident, incident.id, () => formatIncident(incident, io.nowMs()));
 }
 
 /** `news` lists the incident's notifications. The state "over" means resolved. */

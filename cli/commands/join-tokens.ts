@@ -11,7 +11,6 @@ const VALIDITY_MS = 3_600_000;
 export type NewJoinToken = {
   /** The public id, shown by `tokens list`. */
   readonly id: string;
-  readonly coordinator: string;
   readonly token: string;
   readonly addresses: string[];
   readonly expiresAt: string;
@@ -21,16 +20,17 @@ export function validityOption(): Option {
   return durationOption("--valid <duration>", "how long the token is valid").default(VALIDITY_MS, "1h");
 }
 
-export async function createCoordinatorToken(
-  { control, call }: Pick<CliSession, "control" | "call">,
-  coordinator: string,
+/** @param subject The ID of a coordinator, or the agents that may join. */
+export async function createJoinToken(
+  { control, call }: CliSession,
+  subject: { readonly id: string } | { readonly agents: { names: string; uses: number } },
   validMs: number,
 ): Promise<NewJoinToken> {
   const { tokenId, token, addresses, expiresAt } = await control.createJoinToken(
-    { id: coordinator, validMs },
+    { ...subject, validMs },
     call,
   );
-  return { id: tokenId, coordinator, token, addresses, expiresAt: formatTimestamp(expiresAt) };
+  return { id: tokenId, token, addresses, expiresAt: formatTimestamp(expiresAt) };
 }
 
 /** The command for the new host. It passes the token in the environment: any user can read arguments. */

@@ -1,72 +1,46 @@
-import type { Command } from "commander";
-
 import { ClusterduckError } from "../../common/errors.js";
 import type { AttributeValue } from "../input/attributes.js";
 import { entityTree, formatTree, leafPaths, subtree } from "../output/entity-tree.js";
-import { splitNode } from "../input/node-argument.js";
 import { printData } from "../output/print.js";
-import { inSession } from "./command.js";
-import type { CommandContext } from "./command.js";
-import { printOutcome, runRemoveNode, showNode } from "./nodes.js";
+import type { DuckctlCommand } from "./command.js";
+import { showNode, runAddNode, withRemoveAction } from "./nodes.js";
 
 /* Commands of the original clusterduck, such as `insert-node`, kept for existing users and scripts. */
 
-export function defineInsertNode(insertNode: Command, context: CommandContext): void {
+export function defineInsertNode(insertNode: DuckctlCommand): void {
   insertNode
     .argument("<cluster>")
     .argument("<node>", 'an address, or {"addr": "host:port", "weight": 10}')
     .argument("[attributes...]", "NAME=VALUE")
-    .action((cluster: string, node: string, words: string[], _options, command: Command) =>
-      inSession(context, command, async (session) => {
-        const { addr, attributes } = parseNode(node);
-        const { parseAttributes } = await import("../input/attributes.js");
-        const response = await session.control.addNode(
-          {
-            node: { cluster, addr: splitNode(cluster, addr).addr },
-            attributes: { ...attributes, ...parseAttributes(words, session.io) },
-          },
-          session.call,
-        );
-        printOutcome(session, response, "added");
-      }),
-    );
+    .sessionAction(async (session, cluster: string, node: string, words: string[]) => {
+      const { addr, attributes } = parseNode(node);
+      await runAddNode(session, cluster, addr, words, { attributes });
+    });
 }
 
-export function defineDeleteNode(deleteNode: Command, context: CommandContext): void {
-  deleteNode
-    .option("-y, --yes", "do not ask for confirmation")
-    .option("--force", "remove a Redis primary even if no replica can take over")
-    .action((cluster: string, addr: string, options: { yes?: true; force?: true }, command: Command) =>
-      inSession(context, command, (session) => runRemoveNode(session, cluster, addr, options)),
-    );
+export function defineDeleteNode(deleteNode: DuckctlCommand): void {
+  withRemoveAction(deleteNode);
 }
 
-export function defineNodeInfo(nodeInfo: Command, context: CommandContext): void {
-  nodeInfo.action((cluster: string, addr: string, _options, command: Command) =>
-    inSession(context, command, (session) => showNode(session, cluster, addr)),
-  );
+export function defineNodeInfo(nodeInfo: DuckctlCommand): void {
+  nodeInfo.sessionAction(showNode);
 }
 
-export function defineLs(ls: Command, context: CommandContext): void {
+export function defineLs(ls: DuckctlCommand): void {
   ls.argument(
     "[path...]",
     "for example clusters web nodes, or clusters/web/nodes; -o name prints paths",
-  ).action((path: string[], _options, command: Command) =>
-    inSession(context, command, async (session) => {
-      const { io, format } = session;
-      const { tree, at } = subtree(await entityTree(session), path);
-      if (format === "json" || format === "yaml") printData(io, format, tree);
-      else if (format === "name") for (const each of leafPaths(tree, at)) io.out(`${each}\n`);
-      else io.out(formatTree(tree));
-    }),
-  );
+  ).sessionAction(async (session, path: string[]) => {
+    const { io, format } = session;
+    const { tree, at } = subtree(await entityTree(session), path);
+    if (format === "json" || format === "yaml") printData(io, format, tree);
+    else if (format === "name") for (const each of leafPaths(tree, at)) io.out(`${each}\n`);
+    else io.out(formatTree(tree));
+  });
 }
 
-export function defineEdit(edit: Command, context: CommandContext): void {
-  edit.action(async (_options, command: Command) => {
-    const { editConfig } = await import("./config.js");
-    await inSession(context, command, editConfig);
-  });
+export function defineEdit(edit: DuckctlCommand): void {
+  edit.sessionAction(async (session) => (await import("./config.js")).editConfig(session));
 }
 
 /** Parses an address or a JSON node. @throws ClusterduckError INVALID_ARGUMENT for invalid JSON or no `addr`. */

@@ -1,6 +1,4 @@
 /** `nodes promote` and `nodes resync`: the operator's decisions about Redis roles. */
-import type { Command } from "commander";
-
 import { ClusterduckError } from "../../common/errors.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { counted } from "../../common/text/plural.js";
@@ -8,13 +6,13 @@ import { FailoverSchema, ResyncNodeResponseSchema } from "../../proto/gen/cluste
 import { nodeCommand, resolveNode } from "../input/node-argument.js";
 import { printOne } from "../output/print.js";
 import type { CliSession } from "../client/session.js";
-import { inSession } from "./command.js";
-import type { CommandContext } from "./command.js";
+import { assertAnswer } from "../input/confirm.js";
+import type { DuckctlCommand } from "./command.js";
 
 type PromoteFlags = { readonly dryRun?: true; readonly force?: true };
 type ResyncFlags = { readonly dryRun?: true; readonly yes?: true };
 
-export function addPrimaryCommands(nodes: Command, context: CommandContext): void {
+export function addPrimaryCommands(nodes: DuckctlCommand): void {
   nodeCommand(nodes, "promote")
     .description(
       "make a Redis replica the primary of its cluster; no write is lost if the old primary is running",
@@ -24,28 +22,21 @@ export function addPrimaryCommands(nodes: Command, context: CommandContext): voi
       "--force",
       "promote even if the old primary may still accept writes, or another node has newer data",
     )
-    .action((first: string, second: string | undefined, flags: PromoteFlags, command: Command) =>
-      inSession(context, command, async (session) =>
-        promote(session, await resolveNode(session, first, second), flags),
-      ),
+    .sessionAction(async (session, first: string, second: string | undefined, flags: PromoteFlags) =>
+      promote(session, await resolveNode(session, first, second), flags),
     );
 
   nodeCommand(nodes, "resync")
     .description("discard a Redis node's data without a backup, and make it a replica of the primary")
     .option("--dry-run", "only show what would be discarded")
     .option("-y, --yes", "do not ask for confirmation")
-    .action((first: string, second: string | undefined, flags: ResyncFlags, command: Command) =>
-      inSession(context, command, async (session) =>
-        resync(session, await resolveNode(session, first, second), flags),
-      ),
+    .sessionAction(async (session, first: string, second: string | undefined, flags: ResyncFlags) =>
+      resync(session, await resolveNode(session, first, second), flags),
     );
 }
 
-async function promote(
-  { io, format, control, call }: CliSession,
-  node: NodeRef,
-  flags: PromoteFlags,
-): Promise<void> {
+async function promote(session: CliSession, node: NodeRef, flags: PromoteFlags): Promise<void> {
+  const { io, format, control, call } = session;
   const isDryRun = flags.dryRun === true;
   const { failover } = await control.promoteNode({ node, isDryRun, isForced: flags.force === true }, call);
   if (failover === undefined) return io.out(`${node.addr} is already the primary of ${node.cluster}\n`);
@@ -62,18 +53,14 @@ async function promote(
     );
     return io.err("Nothing was done (--dry-run)\n");
   }
-  printOne(io, format, {
-    schema: FailoverSchema,
-    message: failover,
-    name: failover.id,
-    toText: () =>
-      [
-        `${to} is now the primary of ${cluster}${from === "" || from === to ? "" : `, replacing ${from}`}`,
-        pauseMs === undefined || kind !== "switchover" ? "" : `; writes paused for ${pauseMs.toFixed(0)} ms`,
-        note === "" ? "" : `\nwarning: ${note}`,
-        "\n",
-      ].join(""),
-  });
+  printOne({ io, format }, FailoverSchema, failover, failover.id, () =>
+    [
+      `${to} is now the primary of ${cluster}${from === "" || from === to ? "" : `, replacing ${from}`}`,
+      pauseMs === undefined || kind !== "switchover" ? "" : `; writes paused for ${pauseMs.toFixed(0)} ms`,
+      note === "" ? "" : `\nwarning: ${note}`,
+      "\n",
+    ].join(""),
+  );
 }
 
 async function resync(session: CliSession, node: NodeRef, flags: ResyncFlags): Promise<void> {
@@ -86,15 +73,11 @@ async function resync(session: CliSession, node: NodeRef, flags: ResyncFlags): P
     response = await control.resyncNode({ node }, call);
   }
   const { primary, isUnchanged } = response;
-  printOne(io, format, {
-    schema: ResyncNodeResponseSchema,
-    message: response,
-    name: node.addr,
-    toText: () =>
-      isUnchanged
-        ? `${node.addr} already replicates from ${primary}\n`
-        : `${flags.dryRun === true ? "Would replace" : "Replacing"} the ${impact} with the data of ${primary}\n`,
-  });
+  printOne({ io, format }, ResyncNodeResponseSchema, response, node.addr, () =>
+    isUnchanged
+      ? `${node.addr} already replicates from ${primary}\n`
+      : `${flags.dryRun === true ? "Would replace" : "Replacing"} the ${impact} with the data of ${primary}\n`,
+  );
   if (flags.dryRun === true) io.err("Nothing was done (--dry-run)\n");
 }
 
@@ -103,6 +86,5 @@ async function confirm({ io }: CliSession, { cluster }: NodeRef, impact: string)
     throw new ClusterduckError("INVALID_ARGUMENT", `${impact}, and needs confirmation`, {
       hint: "repeat the command with --yes",
     });
-  if ((await io.prompt(`${impact}. Type the cluster's name to continue: `)).trim() !== cluster)
-    throw new ClusterduckError("COMMAND_FAILED", `Cancelled: the answer was not ${JSON.stringify(cluster)}`);
+  assertAnswer(await io.prompt(`${impact}. Type the cluster's name to continue: `), cluster);
 }

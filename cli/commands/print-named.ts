@@ -14,8 +14,8 @@ export function printNamed<Desc extends DescMessage>(
 ): void {
   const message = rows.find((row) => listing.name(row) === name);
   if (message === undefined) throw notFound(kind, name, rows.map(listing.name));
-  if (format === "table" || format === "wide") printList(io, "wide", listing, [message]);
-  else printOne(io, format, { schema: listing.schema, message, name, toText: () => "" });
+  if (format === "table" || format === "wide") printList({ io, format: "wide" }, listing, [message]);
+  else printOne({ io, format }, listing.schema, message, name, () => "");
 }
 
 /** A NOT_FOUND error that lists the existing names, if any are given. */

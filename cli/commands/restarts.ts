@@ -1,5 +1,3 @@
-import type { Command } from "commander";
-
 import { systemClock } from "../../common/async/clock.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { RESTART_PARALLEL_MAX } from "../../common/model/restart.js";
@@ -7,7 +5,7 @@ import { RestartSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Restart } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { isTransientError } from "../client/reconnect.js";
 import type { CliSession } from "../client/session.js";
-import { countOption, durationOption } from "../input/options.js";
+import { countOption } from "../input/options.js";
 import {
   describeRestart,
   describeRestartedNode,
@@ -16,8 +14,7 @@ import {
   summarizeRestart,
 } from "../output/describe-restart.js";
 import { printList, printOne } from "../output/print.js";
-import { inSession } from "./command.js";
-import type { CommandContext } from "./command.js";
+import type { DuckctlCommand } from "./command.js";
 
 const POLL_INTERVAL_MS = 500;
 /** How long the progress may be unavailable, as during a leader election, before duckctl gives up. */
@@ -35,7 +32,7 @@ type RestartOptions = {
 };
 
 /** `duckctl clusters restart` */
-export function addClusterRestartCommand(clusters: Command, context: CommandContext): void {
+export function addClusterRestartCommand(clusters: DuckctlCommand): void {
   clusters
     .command("restart")
     .argument("<cluster>")
@@ -49,53 +46,38 @@ export function addClusterRestartCommand(clusters: Command, context: CommandCont
         RESTART_PARALLEL_MAX,
       ),
     )
-    .addOption(
-      durationOption(
-        "--health-timeout <duration>",
-        "how long a node may take to become healthy (default: 5m)",
-      ),
-    )
-    .addOption(
-      durationOption(
-        "--drain-timeout <duration>",
-        "how long open connections may take to finish (default: 30s)",
-      ),
+    .durationOption("--health-timeout <duration>", "how long a node may take to become healthy (default: 5m)")
+    .durationOption(
+      "--drain-timeout <duration>",
+      "how long open connections may take to finish (default: 30s)",
     )
     .option("--reason <text>", "a reason, shown with the restart and in the audit log")
     .option("--dry-run", "only show the plan")
     .option(...NO_WAIT)
-    .action((cluster: string, options: RestartOptions, command: Command) =>
-      inSession(context, command, (session) => start(session, cluster, options)),
-    );
+    .sessionAction((session, cluster: string, options: RestartOptions) => start(session, cluster, options));
 }
 
 /** `duckctl restarts`: shows and controls the rolling restarts that `clusters restart` starts. */
-export function addRestartCommands(restarts: Command, context: CommandContext): void {
+export function addRestartCommands(restarts: DuckctlCommand): void {
   restarts
-    .command("list")
-    .alias("ls")
+    .listCommand("list rolling restarts, newest first")
     .argument("[cluster]")
-    .description("list rolling restarts, newest first")
-    .action((cluster: string | undefined, _options, command: Command) =>
-      inSession(context, command, async (session) => {
-        const response = await session.control.listRestarts({ cluster: cluster ?? "" }, session.call);
-        printList(session.io, session.format, RESTART_LIST, response.restarts);
-      }),
-    );
+    .sessionAction(async (session, cluster?: string) => {
+      const response = await session.control.listRestarts({ cluster: cluster ?? "" }, session.call);
+      printList(session, RESTART_LIST, response.restarts);
+    });
 
   restarts
     .command("show")
     .argument("<cluster>")
     .description("show the newest rolling restart of a cluster, node by node")
     .option("--wait", "show the progress until the restart ends")
-    .action((cluster: string, options: { readonly wait?: true }, command: Command) =>
-      inSession(context, command, async (session) => {
-        const response = await session.control.listRestarts({ cluster }, session.call);
-        const restart = present(response.restarts[0], cluster);
-        if (options.wait === true) await follow(session, restart, "completed");
-        else print(session, restart, describeRestart);
-      }),
-    );
+    .sessionAction(async (session, cluster: string, options: { readonly wait?: true }) => {
+      const response = await session.control.listRestarts({ cluster }, session.call);
+      const restart = present(response.restarts[0], cluster);
+      if (options.wait === true) await follow(session, restart, "completed");
+      else print(session, restart, describeRestart);
+    });
 
   const addControl = (action: string, description: string, goal: string): void => {
     restarts
@@ -103,14 +85,12 @@ export function addRestartCommands(restarts: Command, context: CommandContext): 
       .argument("<cluster>")
       .description(description)
       .option(...NO_WAIT)
-      .action((cluster: string, options: { readonly wait: boolean }, command: Command) =>
-        inSession(context, command, async (session) => {
-          const response = await session.control.controlRestart({ cluster, action }, session.call);
-          const restart = present(response.restart, cluster);
-          if (options.wait) await follow(session, restart, goal);
-          else print(session, restart, summarizeRestart);
-        }),
-      );
+      .sessionAction(async (session, cluster: string, options: { readonly wait: boolean }) => {
+        const response = await session.control.controlRestart({ cluster, action }, session.call);
+        const restart = present(response.restart, cluster);
+        if (options.wait) await follow(session, restart, goal);
+        else print(session, restart, summarizeRestart);
+      });
   };
   addControl("pause", "finish the nodes in progress, and begin no others", "paused");
   addControl("resume", "continue a paused or stopped restart; a failed node is restarted again", "completed");
@@ -130,8 +110,8 @@ async function start(session: CliSession, cluster: string, options: RestartOptio
     parallel,
     reason,
     isDryRun,
-    ...(healthTimeout === undefined ? {} : { healthTimeoutMs: healthTimeout }),
-    ...(drainTimeout === undefined ? {} : { drainTimeoutMs: drainTimeout }),
+    healthTimeoutMs: healthTimeout,
+    drainTimeoutMs: drainTimeout,
   };
   const restart = present((await session.control.startRestart(request, session.call)).restart, cluster);
   for (const warning of restart.warnings) session.io.err(`warning: ${warning}\n`);
@@ -190,10 +170,8 @@ async function poll({ control, call, io }: CliSession, { id, cluster }: Restart)
     io.signal.throwIfAborted();
     try {
       const { restarts } = await control.listRestarts({ cluster }, call);
-      return present(
-        restarts.find((each) => each.id === id),
-        cluster,
-      );
+      const restart = restarts.find((each) => each.id === id);
+      return present(restart, cluster);
     } catch (thrown) {
       if (io.nowMs() >= deadlineMs || !isTransientError(thrown)) throw thrown;
     }
@@ -201,12 +179,7 @@ async function poll({ control, call, io }: CliSession, { id, cluster }: Restart)
 }
 
 function print({ io, format }: CliSession, restart: Restart, toText: (restart: Restart) => string): void {
-  printOne(io, format, {
-    schema: RestartSchema,
-    message: restart,
-    name: restart.cluster,
-    toText: () => toText(restart),
-  });
+  printOne({ io, format }, RestartSchema, restart, restart.cluster, () => toText(restart));
 }
 
 /** @throws ClusterduckError NOT_FOUND */

@@ -1,4 +1,4 @@
-import type { Command } from "commander";
+import { appendValue } from "../../common/daemon/repeated-options.js";
 
 import { fileLabel, readText } from "../input/read-text.js";
 import { adopt } from "../sentinels/adopt.js";
@@ -7,8 +7,7 @@ import { loadSentinelConf } from "../sentinels/sentinel-conf.js";
 import type { SentinelConf } from "../sentinels/sentinel-conf.js";
 import { planTls } from "../sentinels/tls.js";
 import type { TlsFlags } from "../sentinels/tls.js";
-import { inSession } from "./command.js";
-import type { CommandContext } from "./command.js";
+import type { CommandContext, DuckctlCommand } from "./command.js";
 
 type SharedFlags = { readonly force?: true; readonly sentinelConf?: readonly string[] };
 
@@ -21,7 +20,7 @@ type AdoptFlags = SharedFlags &
   };
 
 /** `duckctl sentinels`: `adopt` takes over failover from Redis Sentinel, and `restore` gives it back. */
-export function addSentinelCommands(sentinels: Command, context: CommandContext): void {
+export function addSentinelCommands(sentinels: DuckctlCommand, context: CommandContext): void {
   const { io } = context;
   const readConfs = ({ sentinelConf = [] }: SharedFlags): Promise<readonly SentinelConf[]> =>
     Promise.all(
@@ -37,7 +36,7 @@ export function addSentinelCommands(sentinels: Command, context: CommandContext)
     .option(
       "--sentinel-conf <file>",
       "a sentinel.conf to read passwords and other settings from; repeatable",
-      appendFile,
+      appendValue,
     )
     .option("--tls", "use TLS for the Sentinels and the Redis servers")
     .option("--tls-ca <file>", "CA certificates of the Sentinels and the Redis servers")
@@ -47,38 +46,30 @@ export function addSentinelCommands(sentinels: Command, context: CommandContext)
     .option("--tls-skip-verify", "accept any certificate")
     .option("--save <file>", "where to save the Sentinels' settings for restore", "sentinels.json")
     .description("take over the Redis clusters that Sentinels monitor, and remove them from the Sentinels")
-    .action((addresses: string[], flags: AdoptFlags, command: Command) =>
-      inSession(context, command, async (session) => {
-        const confs = await readConfs(flags);
-        await adopt(session, {
-          addresses,
-          confs,
-          tls: planTls(confs[0] ?? [], flags),
-          file: flags.save,
-          isDryRun: flags.dryRun === true,
-          isObserving: flags.observe === true,
-          needsEndpoint: flags.withoutEndpoint !== true,
-          isForced: flags.force === true,
-        });
-      }),
-    );
+    .sessionAction(async (session, addresses: string[], flags: AdoptFlags) => {
+      const confs = await readConfs(flags);
+      await adopt(session, {
+        addresses,
+        confs,
+        tls: planTls(confs[0] ?? [], flags),
+        file: flags.save,
+        isDryRun: flags.dryRun === true,
+        isObserving: flags.observe === true,
+        needsEndpoint: flags.withoutEndpoint !== true,
+        isForced: flags.force === true,
+      });
+    });
   sentinels
     .command("restore")
     .argument("<file>", "the file saved by `sentinels adopt`")
     .option(
       "--sentinel-conf <file>",
       "a sentinel.conf with logins or renamed commands that have changed; repeatable",
-      appendFile,
+      appendValue,
     )
     .option("--force", "continue even if a Sentinel is missing or could not fail over")
     .description("make the Sentinels monitor the clusters again, with the current primaries")
-    .action((file: string, flags: SharedFlags, command: Command) =>
-      inSession(context, command, async (session) =>
-        restore(session, { file, confs: await readConfs(flags), isForced: flags.force === true }),
-      ),
+    .sessionAction(async (session, file: string, flags: SharedFlags) =>
+      restore(session, { file, confs: await readConfs(flags), isForced: flags.force === true }),
     );
-}
-
-function appendFile(file: string, earlier: readonly string[] = []): readonly string[] {
-  return [...earlier, file];
 }

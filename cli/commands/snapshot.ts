@@ -2,32 +2,28 @@ import { randomBytes } from "node:crypto";
 import { rmSync } from "node:fs";
 import { open, rename, rm, stat } from "node:fs/promises";
 import { dirname } from "node:path";
-import type { Command } from "commander";
 
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { describeIrregularFile } from "../../common/system/irregular-file.js";
 import { printData } from "../output/print.js";
-import { inSession } from "./command.js";
-import type { CommandContext } from "./command.js";
+import type { DuckctlCommand } from "./command.js";
 
-export function addSnapshotCommands(snapshot: Command, context: CommandContext): void {
+export function addSnapshotCommands(snapshot: DuckctlCommand): void {
   snapshot
     .command("save")
     .argument("<file>")
     .description("back up the coordinators' state to a file, which is written atomically")
-    .action((file: string, _options, command: Command) =>
-      inSession(context, command, async (session) => {
-        await assertValidTarget(file);
-        const bytes = await save(session.control.saveSnapshot({}, session.call), file);
-        const { io, format } = session;
-        if (format === "json" || format === "yaml") {
-          printData(io, format, { file, bytes });
-          return;
-        }
-        io.err(`Saved ${bytes} bytes\n`);
-        io.out(`${file}\n`);
-      }),
-    );
+    .sessionAction(async (session, file: string) => {
+      await assertValidTarget(file);
+      const bytes = await save(session.control.saveSnapshot({}, session.call), file);
+      const { io, format } = session;
+      if (format === "json" || format === "yaml") {
+        printData(io, format, { file, bytes });
+        return;
+      }
+      io.err(`Saved ${bytes} bytes\n`);
+      io.out(`${file}\n`);
+    });
 }
 
 /** Streams the chunks to a temporary file, then renames it atomically. @returns The size in bytes. */

@@ -1,5 +1,4 @@
 import { Option } from "commander";
-import type { Command } from "commander";
 
 import { formatAge } from "../../common/text/duration.js";
 import { counted } from "../../common/text/plural.js";
@@ -12,40 +11,34 @@ import { dataAgeOf } from "../output/data-age.js";
 import { AGENT_LIST, BALANCER_LIST, CLUSTER_LIST, age, perProxy } from "../output/listings.js";
 import type { Listing } from "../output/print.js";
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
-import { oneLine } from "../output/sanitize.js";
+import { oneLine } from "../../common/text/sanitize.js";
 import { paint, paintState } from "../output/paint.js";
 import { formatRows, printOne, printStreamed } from "../output/print.js";
 import type { CliSession } from "../client/session.js";
 import { watchAndShow } from "../output/watch.js";
-import { inSession } from "./command.js";
 import { COORDINATOR_LIST } from "./coordinators.js";
-import type { CommandContext } from "./command.js";
+import type { CommandContext, DuckctlCommand } from "./command.js";
 
 const FAILOVERS_SHOWN = 5;
 
-export function defineStatus(status: Command, context: CommandContext): void {
+export function defineStatus(status: DuckctlCommand, context: CommandContext): void {
   status
     .option("-w, --watch", "refresh on every event, until Ctrl-C")
     .addOption(
       new Option("--check", `exit with code ${EXIT.degraded} if any problem is an error`).conflicts("watch"),
     )
-    .action((options: { watch?: true; check?: true }, command: Command) =>
-      inSession(context, command, async (session) => {
-        if (options.watch === true) {
-          await watchStatus(session);
-          return;
-        }
-        const status = await session.control.getStatus({}, session.call);
-        printOne(session.io, session.format, {
-          schema: GetStatusResponseSchema,
-          message: status,
-          name: status.clusterId,
-          toText: () => describeStatus(status, session.io),
-        });
-        const hasError = status.problems.some((problem) => problem.severity === "error");
-        if (options.check === true && hasError) context.exit(EXIT.degraded);
-      }),
-    );
+    .sessionAction(async (session, options: { watch?: true; check?: true }) => {
+      if (options.watch === true) {
+        await watchStatus(session);
+        return;
+      }
+      const status = await session.control.getStatus({}, session.call);
+      printOne(session, GetStatusResponseSchema, status, status.clusterId, () =>
+        describeStatus(status, session.io),
+      );
+      const hasError = status.problems.some((problem) => problem.severity === "error");
+      if (options.check === true && hasError) context.exit(EXIT.degraded);
+    });
 }
 
 function watchStatus(session: CliSession): Promise<void> {
@@ -111,5 +104,7 @@ function formatSection<Desc extends DescMessage>(
   rows: readonly MessageShape<Desc>[],
   io: CliIo,
 ): string {
-  return rows.length === 0 ? "" : `${paint(title, "bold", io)}\n${formatRows(io, "table", listing, rows)}`;
+  return rows.length === 0
+    ? ""
+    : `${paint(title, "bold", io)}\n${formatRows({ io, format: "table" }, listing, rows)}`;
 }

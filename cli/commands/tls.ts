@@ -10,16 +10,17 @@ import { initCertificates, issueOne, renewCertificates } from "../tls/certificat
 import type { FolderOptions, InitOptions, IssueOptions, RenewOptions } from "../tls/certificates.js";
 import type { Grant } from "../../common/auth/roles.js";
 import { ClusterduckError } from "../../common/errors.js";
-import { clusterOption, roleOption } from "../input/grant-options.js";
-import type { GrantOptions } from "../input/grant-options.js";
 import { DEFAULT_INSTALLATION } from "../../common/tls/authority.js";
 import { isHostName } from "../../common/net/host-name.js";
-import { durationOption, parseTlsName } from "../input/options.js";
+import { durationOption, parseTlsName, clusterOption, roleOption } from "../input/options.js";
+import type { GrantOptions } from "../input/options.js";
 import type { GlobalOptions } from "../client/session.js";
-import type { CommandContext } from "./command.js";
+import { printData, isTableFormat } from "../output/print.js";
+import { initSecrets } from "../tls/init-secrets.js";
+import type { CommandContext, DuckctlCommand } from "./command.js";
 
 /** `duckctl tls`: manages the installation's CA and certificates. Works offline, without a coordinator. */
-export function addTlsCommands(tls: Command, context: CommandContext): void {
+export function addTlsCommands(tls: DuckctlCommand, context: CommandContext): void {
   const { io } = context;
   defineTlsInit(tls.command("init"), context);
 
@@ -54,19 +55,16 @@ export function addTlsCommands(tls: Command, context: CommandContext): void {
     .command("show")
     .argument("<file...>")
     .description("show a certificate's identity, host names and expiry")
-    .action(async (files: string[], _options, self: Command) => {
+    .action(async (files: string[]) => {
       const certificates = await Promise.all(files.map((file) => readCertificateFile(file)));
-      const { output } = self.optsWithGlobals<GlobalOptions>();
-      if (output === "table" || output === "wide") {
+      if (isTableFormat(tls.output))
         io.out(certificates.map((each) => certificateDetails(each, io.nowMs())).join("\n"));
-      } else printCertificates(io, output, certificates);
+      else printCertificates(io, tls.output.format, certificates);
     });
 
   tls
-    .command("list")
+    .listCommand("list the certificates in a directory, and which are due for renewal")
     .addOption(folderOption())
-    .alias("ls")
-    .description("list the certificates in a directory, and which are due for renewal")
     .action(async (_options, self: Command) => {
       const { output, dir } = self.optsWithGlobals<FolderOptions>();
       printCertificates(io, output, await listCertificates(dir));
@@ -86,7 +84,7 @@ function grantFor(role: TlsRole, options: Partial<GrantOptions>): { readonly gra
   );
 }
 
-export function defineTlsInit(init: Command, { io }: CommandContext): void {
+export function defineTlsInit(init: DuckctlCommand, { io }: CommandContext): void {
   withIssueOptions(init)
     .description(
       "create a certificate authority (CA) and certificates for this host's coordinator, agent and duckctl",
@@ -131,4 +129,19 @@ function hostOption(): Option {
 function parseInstallationName(text: string): string {
   if (isTierName(text)) return text;
   throw new InvalidArgumentError("expected up to 64 letters, digits or any of _ . -");
+}
+
+/** `duckctl secrets`. Works offline, without a coordinator. */
+export function addSecretCommands(secrets: DuckctlCommand, { io }: CommandContext): void {
+  secrets
+    .command("init")
+    .requiredOption("--dir <directory>", "directory of the files; created if it is missing")
+    .description("create a Redis password, a CA, a passphrase and tokens; existing files are kept")
+    .action(async (_options, self: Command) => {
+      const { dir, output } = self.optsWithGlobals<GlobalOptions & { readonly dir: string }>();
+      const files = await initSecrets(dir, io.nowMs());
+      if (output === "json" || output === "yaml") return printData(io, output, files);
+      for (const { file, isCreated } of files)
+        io.out(output === "name" ? `${file}\n` : `${file} ${isCreated ? "created" : "unchanged"}\n`);
+    });
 }

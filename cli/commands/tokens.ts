@@ -1,73 +1,57 @@
-import type { Command } from "commander";
-
 import { JoinTokenSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { joinCommand, createCoordinatorToken, validityOption } from "./join-tokens.js";
-import { formatTimestamp, printData, printList } from "../output/print.js";
+import { joinCommand, validityOption, createJoinToken } from "./join-tokens.js";
+import { formatTimestamp, printList, printResult, printRemark } from "../output/print.js";
 import type { Listing } from "../output/print.js";
-import { inSession } from "./command.js";
-import type { CommandContext } from "./command.js";
+import type { DuckctlCommand } from "./command.js";
 
 const TOKENS: Listing<typeof JoinTokenSchema> = {
   schema: JoinTokenSchema,
   none: "No join tokens",
   name: (token) => token.id,
-  columns: () => [
-    { header: "TOKEN", value: (each) => each.id },
-    {
-      header: "FOR",
-      value: ({ coordinatorId, agents }) =>
-        agents === undefined
-          ? `coordinator ${coordinatorId}`
-          : `agents ${agents.names}, ${agents.used} of ${agents.uses} used`,
-    },
-    { header: "STATE", value: (each) => each.state },
-    { header: "EXPIRES", value: (each) => formatTimestamp(each.expiresAt) },
-    { header: "ENDED", value: (each) => formatTimestamp(each.endedAt), isWide: true },
-    { header: "CREATED", value: (each) => formatTimestamp(each.madeAt), isWide: true },
-    { header: "BY", value: (each) => each.madeBy, isWide: true },
-  ],
+  columns: () => ({
+    TOKEN: (each) => each.id,
+    FOR: ({ coordinatorId, agents }) =>
+      agents === undefined
+        ? `coordinator ${coordinatorId}`
+        : `agents ${agents.names}, ${agents.used} of ${agents.uses} used`,
+    STATE: (each) => each.state,
+    EXPIRES: (each) => formatTimestamp(each.expiresAt),
+    ENDED: { wide: (each) => formatTimestamp(each.endedAt) },
+    CREATED: { wide: (each) => formatTimestamp(each.madeAt) },
+    BY: { wide: (each) => each.madeBy },
+  }),
 };
 
 /** `duckctl tokens`: join tokens. Each admits one coordinator, or a limited number of agents. */
-export function addTokenCommands(tokens: Command, context: CommandContext): void {
+export function addTokenCommands(tokens: DuckctlCommand): void {
   tokens
     .command("create")
     .argument("<id>", "the ID of the new coordinator")
     .addOption(validityOption())
     .description("create a join token for a coordinator; it is shown only once")
-    .action((id: string, options: { valid: number }, command: Command) =>
-      inSession(context, command, async ({ control, call, io, format }) => {
-        const created = await createCoordinatorToken({ control, call }, id, options.valid);
-        if (format === "json" || format === "yaml") {
-          printData(io, format, created);
-          return;
-        }
-        io.out(`${created.token}\n`);
-        if (format === "name") return;
-        io.err(`Run this on the host of ${id} (valid until ${created.expiresAt}): ${joinCommand(created)}\n`);
-      }),
-    );
+    .sessionAction(async (session, id: string, options: { valid: number }) => {
+      const created = await createJoinToken(session, { id }, options.valid);
+      const { id: tokenId, ...details } = created;
+      printResult(session, { id: tokenId, coordinator: id, ...details }, created.token);
+      printRemark(
+        session,
+        `Run this on the host of ${id} (valid until ${created.expiresAt}): ${joinCommand(created)}`,
+      );
+    });
 
   tokens
-    .command("list")
-    .alias("ls")
-    .description("list join tokens and their use")
-    .action((_options, command: Command) =>
-      inSession(context, command, async ({ control, call, io, format }) => {
-        const { tokens: found } = await control.listJoinTokens({}, call);
-        printList(io, format, TOKENS, found);
-      }),
-    );
+    .listCommand("list join tokens and their use")
+    .sessionAction(async ({ control, call, io, format }) => {
+      const { tokens: found } = await control.listJoinTokens({}, call);
+      printList({ io, format }, TOKENS, found);
+    });
 
   tokens
     .command("revoke")
     .argument("<token>", "a token ID from `tokens list`, or the token itself")
     .description("revoke a join token")
-    .action((token: string, _options, command: Command) =>
-      inSession(context, command, async ({ control, call, io, format }) => {
-        const { id } = await control.revokeJoinToken({ id: token }, call);
-        if (format === "json" || format === "yaml") printData(io, format, { revoked: id });
-        else io.out(format === "name" ? `${id}\n` : `token ${id} revoked\n`);
-      }),
-    );
+    .sessionAction(async (session, token: string) => {
+      const { id } = await session.control.revokeJoinToken({ id: token }, session.call);
+      printResult(session, { revoked: id }, id, `token ${id} revoked`);
+    });
 }

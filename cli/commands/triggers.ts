@@ -1,5 +1,3 @@
-import type { Command } from "commander";
-
 import { ClusterduckError } from "../../common/errors.js";
 import { EXIT } from "../../common/exit-code.js";
 import { RunTriggerResponseSchema, TriggerActionSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
@@ -10,8 +8,7 @@ import { paintState } from "../output/paint.js";
 import { printList, printOne } from "../output/print.js";
 import type { Listing } from "../output/print.js";
 import type { CliSession } from "../client/session.js";
-import { inSession } from "./command.js";
-import type { CommandContext } from "./command.js";
+import type { CommandContext, DuckctlCommand } from "./command.js";
 
 const RUNS_SHOWN = 50;
 
@@ -19,25 +16,21 @@ const TEST_RESULTS: Listing<typeof TriggerActionSchema> = {
   schema: TriggerActionSchema,
   none: "The trigger has no actions",
   name: (action) => action.does,
-  columns: (io) => [
-    { header: "ACTION", value: (action) => action.does },
-    { header: "OUTCOME", value: (action) => paintState(action.outcome, io) },
-    { header: "RESPONSE", value: (action) => action.error || (action.outputTail.split("\n", 1)[0] ?? "") },
-  ],
+  columns: (io) => ({
+    ACTION: (action) => action.does,
+    OUTCOME: (action) => paintState(action.outcome, io),
+    RESPONSE: (action) => action.error || (action.outputTail.split("\n", 1)[0] ?? ""),
+  }),
 };
 
-export function addTriggerCommands(triggers: Command, context: CommandContext): void {
+export function addTriggerCommands(triggers: DuckctlCommand, context: CommandContext): void {
   triggers
-    .command("list")
-    .alias("ls")
+    .listCommand("list triggers with the outcome of their last run")
     .argument("[cluster]")
-    .description("list triggers with the outcome of their last run")
-    .action((cluster: string | undefined, _options, command: Command) =>
-      inSession(context, command, async (session) => {
-        const response = await session.control.listTriggers({ cluster: cluster ?? "" }, session.call);
-        printList(session.io, session.format, TRIGGER_LIST, response.triggers);
-      }),
-    );
+    .sessionAction(async (session, cluster?: string) => {
+      const response = await session.control.listTriggers({ cluster: cluster ?? "" }, session.call);
+      printList(session, TRIGGER_LIST, response.triggers);
+    });
 
   triggers
     .command("runs")
@@ -45,18 +38,11 @@ export function addTriggerCommands(triggers: Command, context: CommandContext): 
     .argument("[trigger]")
     .addOption(countOption("--limit <count>", "maximum number of runs", 1).default(RUNS_SHOWN))
     .description("list trigger runs with exit code and last output line, newest first")
-    .action(
-      (
-        cluster: string | undefined,
-        trigger: string | undefined,
-        options: { limit: number },
-        command: Command,
-      ) =>
-        inSession(context, command, async (session) => {
-          const request = { cluster: cluster ?? "", trigger: trigger ?? "", limit: options.limit };
-          const response = await session.control.listRuns(request, session.call);
-          printList(session.io, session.format, RUN_LIST, response.runs);
-        }),
+    .sessionAction(
+      async (session, cluster: string = "", trigger: string = "", { limit }: { limit: number }) => {
+        const response = await session.control.listRuns({ cluster, trigger, limit }, session.call);
+        printList(session, RUN_LIST, response.runs);
+      },
     );
 
   triggers
@@ -65,34 +51,26 @@ export function addTriggerCommands(triggers: Command, context: CommandContext): 
     .argument("<trigger>")
     .option("--dry-run", "only print the actions, their environment and the event")
     .description("run a trigger manually")
-    .action((cluster: string, trigger: string, { dryRun }: { dryRun?: true }, command: Command) =>
-      inSession(context, command, async (session) => {
-        const isDryRun = dryRun === true;
-        const response = await session.control.runTrigger({ cluster, trigger, isDryRun }, session.call);
-        printOne(session.io, session.format, {
-          schema: RunTriggerResponseSchema,
-          message: response,
-          name: response.run || `${cluster}/${trigger}`,
-          toText: () =>
-            isDryRun
-              ? formatPlan(response)
-              : `trigger ${cluster}/${trigger} started ${response.run === "" ? "on each of its hosts" : `as run ${response.run}`}; see duckctl triggers runs ${cluster} ${trigger}\n`,
-        });
-      }),
-    );
+    .sessionAction(async (session, cluster: string, trigger: string, { dryRun }: { dryRun?: true }) => {
+      const isDryRun = dryRun === true;
+      const response = await session.control.runTrigger({ cluster, trigger, isDryRun }, session.call);
+      printOne(session, RunTriggerResponseSchema, response, response.run || `${cluster}/${trigger}`, () =>
+        isDryRun
+          ? formatPlan(response)
+          : `trigger ${cluster}/${trigger} started ${response.run === "" ? "on each of its hosts" : `as run ${response.run}`}; see duckctl triggers runs ${cluster} ${trigger}\n`,
+      );
+    });
 
   triggers
     .command("test")
     .argument("<trigger>", "its name, or CLUSTER/NAME")
     .description("send a trigger's notifications, marked as a test; runs no commands")
-    .action((name: string, _options, command: Command) =>
-      inSession(context, command, async (session) => {
-        const found = await findTrigger(session, name);
-        const { actions } = await session.control.runTrigger({ ...found, isTest: true }, session.call);
-        printList(session.io, session.format, TEST_RESULTS, actions);
-        if (actions.some(({ outcome }) => outcome === "failed")) context.exit(EXIT.degraded);
-      }),
-    );
+    .sessionAction(async (session, name: string) => {
+      const found = await findTrigger(session, name);
+      const { actions } = await session.control.runTrigger({ ...found, isTest: true }, session.call);
+      printList(session, TEST_RESULTS, actions);
+      if (actions.some(({ outcome }) => outcome === "failed")) context.exit(EXIT.degraded);
+    });
 }
 
 function formatPlan({ actions, event }: RunTriggerResponse): string {

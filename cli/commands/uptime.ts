@@ -1,6 +1,5 @@
 import { timestampDate, timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
-import type { Command } from "commander";
 
 import { formatPercent } from "../../common/display/percent.js";
 import { ClusterduckError } from "../../common/errors.js";
@@ -16,32 +15,29 @@ import { formatCsv } from "../output/csv.js";
 import type { CsvCell } from "../output/csv.js";
 import { CSV_FORMAT } from "../output/format.js";
 import { printData, printList } from "../output/print.js";
-import type { Column, Listing } from "../output/print.js";
-import { inSession } from "./command.js";
-import type { CommandContext } from "./command.js";
+import type { Listing, Columns } from "../output/print.js";
+import type { DuckctlCommand } from "./command.js";
 
 type UptimeOptions = { readonly since: string; readonly until?: string; readonly output: string };
 /** Finds the latency and lag of a row. Null if they are not available for the period. */
 type MeasurementsOf = ((row: Uptime) => Measurements | undefined) | null;
 
 /** `duckctl uptime`: shows the availability of all clusters, or of one cluster and its nodes. */
-export function defineUptime(uptime: Command, context: CommandContext): void {
+export function defineUptime(uptime: DuckctlCommand): void {
   uptime
     .option("--since <when>", "start of the period: a duration before its end, or a time", "30d")
     .option("--until <time>", "end of the period, for example 2026-03-01T14:30:00Z (default: now)")
-    .action((cluster: string | undefined, _options, command: Command) =>
-      inSession(context, command, async (session) => {
-        const { since, until = "", output } = command.optsWithGlobals<UptimeOptions>();
-        const withNodes = cluster !== undefined;
-        const response = await session.control
-          .getUptime({ cluster: cluster ?? "", withNodes, since, until }, session.call)
-          .catch(explainOldCoordinator);
-        // Latency and lag are available only for a period that ends now.
-        const measured = until === "" ? await readMeasurements(session, cluster ?? "", response) : null;
-        if (output === CSV_FORMAT) session.io.out(uptimeCsv(response, measured));
-        else printUptime(session, response, withNodes, measured);
-      }),
-    );
+    .sessionAction(async (session, cluster?: string) => {
+      const { since, until = "", output } = uptime.optsWithGlobals<UptimeOptions>();
+      const withNodes = cluster !== undefined;
+      const response = await session.control
+        .getUptime({ cluster: cluster ?? "", withNodes, since, until }, session.call)
+        .catch(explainOldCoordinator);
+      // Latency and lag are available only for a period that ends now.
+      const measured = until === "" ? await readMeasurements(session, cluster ?? "", response) : null;
+      if (output === CSV_FORMAT) session.io.out(uptimeCsv(response, measured));
+      else printUptime(session, response, withNodes, measured);
+    });
 }
 
 async function readMeasurements(
@@ -97,40 +93,39 @@ function printUptime(
   const rows = [...response.clusters, ...response.nodes];
   if (format !== "name" && rows.length > 0)
     io.err(`Availability from ${toSecond(response.from)} to ${toSecond(response.until)}\n`);
-  printList(io, format, uptimeListing(withNodes, measured), rows);
+  printList({ io, format }, uptimeListing(withNodes, measured), rows);
 }
 
 function uptimeListing(withNodes: boolean, measured: MeasurementsOf): Listing<typeof UptimeSchema> {
-  const node: Column<Uptime> = { header: "NODE", value: ({ addr }) => addr || "(cluster)" };
   return {
     schema: UptimeSchema,
-    columns: () => [
-      { header: "CLUSTER", value: ({ cluster }) => cluster },
-      ...(withNodes ? [node] : []),
-      { header: "UPTIME", value: ({ percent }) => (percent === undefined ? "-" : formatPercent(percent)) },
-      { header: "DOWN", value: ({ time }) => formatTime(time?.downMs) },
-      { header: "OUTAGES", value: ({ incidents }) => String(incidents) },
-      { header: "MTTR", value: ({ mttrMs }) => formatTime(mttrMs) },
-      { header: "HEALTHY", value: ({ time }) => formatTime(time?.healthyMs), isWide: true },
-      { header: "DEGRADED", value: ({ time }) => formatTime(time?.degradedMs) },
-      { header: "MAINTENANCE", value: ({ time }) => formatTime(time?.maintenanceMs) },
-      { header: "NO-DATA", value: ({ time }) => formatTime(time?.noDataMs) },
-      ...(measured === null ? [] : measurementColumns(measured)),
-    ],
+    columns: () => ({
+      CLUSTER: ({ cluster }) => cluster,
+      ...(withNodes && { NODE: ({ addr }: Uptime) => addr || "(cluster)" }),
+      UPTIME: ({ percent }) => (percent === undefined ? "-" : formatPercent(percent)),
+      DOWN: ({ time }) => formatTime(time?.downMs),
+      OUTAGES: ({ incidents }) => String(incidents),
+      MTTR: ({ mttrMs }) => formatTime(mttrMs),
+      HEALTHY: { wide: ({ time }) => formatTime(time?.healthyMs) },
+      DEGRADED: ({ time }) => formatTime(time?.degradedMs),
+      MAINTENANCE: ({ time }) => formatTime(time?.maintenanceMs),
+      "NO-DATA": ({ time }) => formatTime(time?.noDataMs),
+      ...(measured && measurementColumns(measured)),
+    }),
     name: ({ cluster, addr }) => (addr === "" ? cluster : `${cluster}/${addr}`),
     none: "No clusters",
   };
 }
 
-function measurementColumns(measured: NonNullable<MeasurementsOf>): readonly Column<Uptime>[] {
+function measurementColumns(measured: NonNullable<MeasurementsOf>): Columns<Uptime> {
   const latency = (ms: number | undefined): string =>
     ms === undefined ? "-" : `${Number(ms.toPrecision(2))}ms`;
   const lag = (bytes: number | undefined): string => (bytes === undefined ? "-" : formatBytes(bytes));
-  return [
-    { header: "P50", value: (row) => latency(measured(row)?.latencyP50Ms) },
-    { header: "P99", value: (row) => latency(measured(row)?.latencyP99Ms) },
-    { header: "LAG", value: (row) => lag(measured(row)?.lagBytes) },
-  ];
+  return {
+    P50: (row) => latency(measured(row)?.latencyP50Ms),
+    P99: (row) => latency(measured(row)?.latencyP99Ms),
+    LAG: (row) => lag(measured(row)?.lagBytes),
+  };
 }
 
 /** A switchover takes milliseconds, which must not look like no downtime. */

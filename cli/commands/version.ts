@@ -2,9 +2,9 @@ import type { Command } from "commander";
 
 import { COMMIT, VERSION, VERSION_LINE } from "../../common/version.js";
 import type { GlobalOptions } from "../client/session.js";
-import type { CommandContext } from "./command.js";
+import type { CommandContext, DuckctlCommand } from "./command.js";
 
-export function defineVersion(version: Command, { io }: CommandContext): void {
+export function defineVersion(version: DuckctlCommand, { io }: CommandContext): void {
   version.action(async (_options, command: Command) => {
     const { output } = command.optsWithGlobals<GlobalOptions>();
     if (output === "json" || output === "yaml") {

@@ -1,6 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { Option } from "commander";
-import type { Command } from "commander";
 
 import { ClusterduckError } from "../../common/errors.js";
 import { formatDuration } from "../../common/text/duration.js";
@@ -9,8 +8,7 @@ import type { Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { rotationLabel, stateName } from "../output/listings.js";
 import { resolveScope } from "../input/node-argument.js";
 import type { CliSession } from "../client/session.js";
-import { inSession } from "./command.js";
-import type { CommandContext } from "./command.js";
+import type { CommandContext, DuckctlCommand } from "./command.js";
 
 const NODE_CONDITIONS = ["healthy", "down", "in", "out"] as const;
 type NodeCondition = (typeof NODE_CONDITIONS)[number];
@@ -23,7 +21,7 @@ const SHOWN_MAX = 5;
 /** Such nodes are meant to get no traffic, so a cluster is ready without them once another node is in rotation. */
 const IDLE_RULES = new Set(["standby", "weight", "attribute"]);
 
-export function defineWait(wait: Command, context: CommandContext): void {
+export function defineWait(wait: DuckctlCommand, context: CommandContext): void {
   wait.addHelpText("after", "\nWaits for --timeout (default: 10s), then exits with code 5.");
   wait
     .command("nodes")
@@ -36,8 +34,8 @@ export function defineWait(wait: Command, context: CommandContext): void {
         .choices(NODE_CONDITIONS)
         .default("in" satisfies NodeCondition),
     )
-    .action((first: string, second: string | undefined, options: { for: NodeCondition }, command: Command) =>
-      inSession(context, command, async (session) => {
+    .sessionAction(
+      async (session, first: string, second: string | undefined, options: { for: NodeCondition }) => {
         await pollUntilMet(session, context, async (call) => {
           const scope = await resolveScope(session, first, second);
           const { nodes } = await session.control.listNodes(scope, call);
@@ -54,7 +52,7 @@ export function defineWait(wait: Command, context: CommandContext): void {
                 `${node.cluster}/${node.addr} is ${stateName(node.state)} and ${rotationLabel(node.rotation)}${IDLE_RULES.has(node.rotationRule) ? ` (${node.rotationRule})` : ""}`,
             );
         });
-      }),
+      },
     );
   wait
     .command("balancers")
@@ -62,28 +60,26 @@ export function defineWait(wait: Command, context: CommandContext): void {
     .argument("[balancer]")
     .description("wait until every proxy is in sync")
     .option("--verbose", "print the load balancers once they are in sync")
-    .action((name: string | undefined, options: { verbose?: true }, command: Command) =>
-      inSession(context, command, async (session) => {
-        let names: readonly string[] = [];
-        const isMet = await pollUntilMet(session, context, async (call) => {
-          const { balancers } = await session.control.listBalancers({ name: name ?? "" }, call);
-          names = balancers.map((each) => each.name);
-          return balancers.flatMap(({ name: balancer, proxies, warnings }) =>
-            proxies.length === 0
-              ? [`${balancer} has no proxy${warnings.length === 0 ? "" : ` (${warnings[0]})`}`]
-              : proxies
-                  .filter(({ state }) => state !== "converged")
-                  .map(
-                    ({ target, state, error }) =>
-                      `${balancer} at ${target} is ${state}${error && `: ${error}`}`,
-                  ),
-          );
-        });
-        if (!isMet || options.verbose !== true) return;
-        if (names.length === 0) session.io.err("No load balancers are configured\n");
-        for (const each of names) session.io.err(`load balancer ${each} is in sync\n`);
-      }),
-    );
+    .sessionAction(async (session, name: string | undefined, options: { verbose?: true }) => {
+      let names: readonly string[] = [];
+      const isMet = await pollUntilMet(session, context, async (call) => {
+        const { balancers } = await session.control.listBalancers({ name: name ?? "" }, call);
+        names = balancers.map((each) => each.name);
+        return balancers.flatMap(({ name: balancer, proxies, warnings }) =>
+          proxies.length === 0
+            ? [`${balancer} has no proxy${warnings.length === 0 ? "" : ` (${warnings[0]})`}`]
+            : proxies
+                .filter(({ state }) => state !== "converged")
+                .map(
+                  ({ target, state, error }) =>
+                    `${balancer} at ${target} is ${state}${error && `: ${error}`}`,
+                ),
+        );
+      });
+      if (!isMet || options.verbose !== true) return;
+      if (names.length === 0) session.io.err("No load balancers are configured\n");
+      for (const each of names) session.io.err(`load balancer ${each} is in sync\n`);
+    });
 }
 
 /** An unchecked node is not ready, even if the proxies use it. */

@@ -1,10 +1,11 @@
 import type { NodeRef } from "../../common/model/node.js";
+import { nodeKey } from "../../common/model/node.js";
+import { displayWidth, formatTable } from "../../common/text/table.js";
 import { toPlain } from "../../common/wire/plain.js";
 import { NodeSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { NODE_LIST } from "../output/listings.js";
-import { printStreamed, tableWidth } from "../output/print.js";
-import { displayWidth, formatTable } from "../output/table.js";
+import { printStreamed, tableWidth, shownColumns } from "../output/print.js";
 import type { CliSession } from "../client/session.js";
 import { watchAndShow } from "../output/watch.js";
 
@@ -25,7 +26,7 @@ export function watchNodes(
     const current = new Map(
       nodes
         .filter(({ addr }) => scope.addr === "" || addr === scope.addr)
-        .map((node) => [NODE_LIST.name(node), node]),
+        .map((node) => [nodeKey(node), node]),
     );
     const rows: Row[] = [];
     for (const [name, node] of new Map([...previous, ...current])) {
@@ -46,13 +47,13 @@ function signatureOf({ state, rotation, rotationRule, role, attributes }: Node):
 }
 
 function rowPrinter({ io, format }: CliSession): (rows: readonly Row[]) => void {
-  if (format === "name") return (rows) => rows.forEach(({ node }) => io.out(`${NODE_LIST.name(node)}\n`));
+  if (format === "name") return (rows) => rows.forEach(({ node }) => io.out(`${nodeKey(node)}\n`));
   if (format === "json" || format === "yaml")
     return (rows) =>
       rows.forEach(({ node, isRemoved }) =>
         printStreamed(io, format, { ...toPlain(NodeSchema, node), isRemoved }),
       );
-  const columns = NODE_LIST.columns(io).filter((column) => format === "wide" || column.isWide !== true);
+  const columns = shownColumns({ io, format }, NODE_LIST);
   const headers = columns.map(({ header }) => header);
   /** The widest cell of each column so far: columns stay aligned with earlier rows. */
   let widest: readonly string[] | null = null;

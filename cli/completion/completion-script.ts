@@ -1,3 +1,6 @@
+import { Argument } from "commander";
+import type { CommandContext, DuckctlCommand } from "../commands/command.js";
+
 export const SHELLS = ["bash", "zsh", "fish"] as const;
 export type Shell = (typeof SHELLS)[number];
 
@@ -45,4 +48,10 @@ complete -c duckctl -f -a '(__duckctl_complete)'
 
 export function completionScript(shell: Shell): string {
   return SCRIPTS[shell];
+}
+
+export function defineCompletion(completion: DuckctlCommand, { io }: CommandContext): void {
+  completion.addArgument(new Argument("<shell>").choices(SHELLS)).action((shell: Shell) => {
+    io.out(completionScript(shell));
+  });
 }

@@ -70,7 +70,7 @@ async function candidatesAt(
   if (position.pendingOption !== null) {
     const choices =
       optionsOf(command).find((option) => isNamed(option, position.pendingOption ?? ""))?.argChoices ?? [];
-    return choices.map((word) => ({ word, description: "" }));
+    return described(choices, "");
   }
   if (position.current.startsWith("-")) {
     return optionsOf(command)
@@ -90,28 +90,28 @@ async function argumentCandidates(
 ): Promise<readonly Candidate[]> {
   const argument = command.registeredArguments[positionals.length];
   if (argument === undefined) return [];
-  if (argument.argChoices !== undefined)
-    return argument.argChoices.map((word) => ({ word, description: "" }));
+  if (argument.argChoices !== undefined) return described(argument.argChoices, "");
   const cluster = positionals[0];
   switch (argument.name()) {
     case "cluster":
-      return (await names()).clusters.map((word) => ({ word, description: "cluster" }));
+      return described((await names()).clusters, "cluster");
     case "cluster-or-node": {
       const { clusters, nodes } = await names();
-      return [
-        ...clusters.map((word) => ({ word, description: "cluster" })),
-        ...nodes.map((word) => ({ word, description: "node" })),
-      ];
+      return [...described(clusters, "cluster"), ...described(nodes, "node")];
     }
     case "balancer":
-      return (await names()).balancers.map((word) => ({ word, description: "balancer" }));
+      return described((await names()).balancers, "balancer");
     case "addr":
-      return namesIn((await names()).nodes, cluster).map((word) => ({ word, description: "node" }));
+      return described(namesIn((await names()).nodes, cluster), "node");
     case "trigger":
-      return namesIn((await names()).triggers, cluster).map((word) => ({ word, description: "trigger" }));
+      return described(namesIn((await names()).triggers, cluster), "trigger");
     default:
       return [];
   }
+}
+
+function described(words: readonly string[], description: string): readonly Candidate[] {
+  return words.map((word) => ({ word, description }));
 }
 
 /** The `name` parts of those `cluster/name` entries that belong to `cluster`. */

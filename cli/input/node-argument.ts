@@ -1,18 +1,14 @@
-import type { Command } from "commander";
 import { ClusterduckError } from "../../common/errors.js";
 import { canonicalAddress } from "../../common/model/address.js";
 import type { NodeRef } from "../../common/model/node.js";
 import type { CliSession } from "../client/session.js";
+import type { DuckctlCommand } from "../commands/command.js";
 
 /**
  * Resolves `web 10.0.0.1:80`, `web/10.0.0.1:80`, or a bare address that only one cluster has.
  * @throws ClusterduckError INVALID_ARGUMENT, NOT_FOUND
  */
-export async function resolveNode(
-  session: CliSession,
-  first: string,
-  second: string | undefined,
-): Promise<NodeRef> {
+export async function resolveNode(session: CliSession, first: string, second?: string): Promise<NodeRef> {
   if (second === undefined && !isNodeText(first)) {
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
@@ -40,11 +36,7 @@ export async function resolveNode(
  * Resolves a list filter: everything, a cluster, or one node. An empty field matches all.
  * @throws ClusterduckError like `resolveNode`.
  */
-export async function resolveScope(
-  session: CliSession,
-  first: string | undefined,
-  second: string | undefined,
-): Promise<NodeRef> {
+export async function resolveScope(session: CliSession, first?: string, second?: string): Promise<NodeRef> {
   if (first === undefined) return { cluster: "", addr: "" };
   if (second === undefined && !isNodeText(first)) return { cluster: first, addr: "" };
   return resolveNode(session, first, second);
@@ -56,10 +48,7 @@ function isNodeText(text: string): boolean {
 }
 
 /** Parses a node argument. `cluster` is null for a bare address. @throws ClusterduckError INVALID_ARGUMENT */
-export function splitNode(
-  first: string,
-  second: string | undefined,
-): { cluster: string | null; addr: string } {
+export function splitNode(first: string, second?: string): { cluster: string | null; addr: string } {
   if (second !== undefined) return { cluster: first, addr: canonicalAddress(second) };
   const match = /^([^/:]+)\/(.+)$/s.exec(first);
   if (match?.[1] !== undefined && match[2] !== undefined) {
@@ -71,7 +60,7 @@ export function splitNode(
 const NODE_HELP = "Name a node as CLUSTER ADDR, CLUSTER/ADDR, or just ADDR if only one cluster has it.";
 
 /** Adds a subcommand whose arguments name one node, for `resolveNode`. */
-export function nodeCommand(parent: Command, name: string): Command {
+export function nodeCommand(parent: DuckctlCommand, name: string): DuckctlCommand {
   return parent
     .command(name)
     .argument("<cluster-or-node>")

@@ -1,6 +1,8 @@
 import { InvalidArgumentError, Option } from "commander";
 import type { Command } from "commander";
 
+import { ROLES } from "../../common/auth/roles.js";
+import type { Role } from "../../common/auth/roles.js";
 import { bareNumberAdvice, parseDuration } from "../../common/text/duration.js";
 import { messageOf } from "../../common/errors.js";
 import { isTlsName } from "../../common/tls/identity.js";
@@ -47,4 +49,15 @@ export function countOption(flags: string, description: string, min: number, max
     const range = max === Infinity ? `of at least ${min}` : `from ${min} to ${max}`;
     throw new InvalidArgumentError(`expected a whole number ${range}`);
   });
+}
+
+/** The `--role` and `--cluster` flags, which limit what an access token or a certificate may do. */
+export type GrantOptions = { readonly role: Role; readonly cluster?: readonly string[] };
+
+export function roleOption(description: string): Option {
+  return new Option("--role <role>", description).choices(ROLES.filter((role) => role !== "guest"));
+}
+
+export function clusterOption(description: string): Option {
+  return new Option("--cluster <name...>", description);
 }

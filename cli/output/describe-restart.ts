@@ -1,25 +1,25 @@
 import { formatDuration } from "../../common/text/duration.js";
 import { counted } from "../../common/text/plural.js";
+import { formatTable } from "../../common/text/table.js";
 import { RestartSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Restart, RestartedNode } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { formatTimestamp } from "./print.js";
 import type { Listing } from "./print.js";
-import { formatTable } from "./table.js";
 
 export const RESTART_LIST: Listing<typeof RestartSchema> = {
   schema: RestartSchema,
   name: ({ cluster }) => cluster,
   none: "No rolling restarts are recorded",
-  columns: () => [
-    { header: "ID", value: ({ id }) => id },
-    { header: "CLUSTER", value: ({ cluster }) => cluster },
-    { header: "COMMAND", value: ({ command }) => command },
-    { header: "STATUS", value: ({ status }) => status },
-    { header: "RESTARTED", value: (restart) => `${countIn(restart, "done")} of ${restart.nodes.length}` },
-    { header: "STARTED", value: ({ startedAt }) => formatTimestamp(startedAt) },
-    { header: "BY", value: ({ by }) => by, isWide: true },
-    { header: "NOTE", value: ({ problem, reason }) => problem || reason },
-  ],
+  columns: () => ({
+    ID: ({ id }) => id,
+    CLUSTER: ({ cluster }) => cluster,
+    COMMAND: ({ command }) => command,
+    STATUS: ({ status }) => status,
+    RESTARTED: (restart) => `${countIn(restart, "done")} of ${restart.nodes.length}`,
+    STARTED: ({ startedAt }) => formatTimestamp(startedAt),
+    BY: { wide: ({ by }) => by },
+    NOTE: ({ problem, reason }) => problem || reason,
+  }),
 };
 
 /** The settings of a rolling restart, a table of its nodes, and the output of failed commands. */

@@ -1,5 +1,6 @@
 import { stringify } from "yaml";
 
+import { collectionIn } from "../../common/display/config-change.js";
 import { counted } from "../../common/text/plural.js";
 import { commaList } from "../../common/text/name-list.js";
 import type { ConfigChange } from "../../proto/gen/clusterduck/v1/control_pb.js";
@@ -31,16 +32,6 @@ function inline(text: string): string {
   const value = collectionIn(text);
   if (value === null) return text;
   return stringify(value, { collectionStyle: "flow", flowCollectionPadding: false, lineWidth: 0 }).trimEnd();
-}
-
-/** Coordinators send mappings and lists as compact JSON, and strings unquoted. Null for a scalar. */
-function collectionIn(text: string): object | null {
-  try {
-    const value: unknown = JSON.parse(text);
-    return typeof value === "object" && JSON.stringify(value) === text ? value : null;
-  } catch {
-    return null;
-  }
 }
 
 /** A one-line summary of an added or removed cluster, node or load balancer. Null for other changes. */

@@ -13,9 +13,12 @@ import { COORDINATOR_LIST } from "../commands/coordinators.js";
 import { SILENT_IO } from "../io.js";
 import { CHECK_LIST } from "./listings.js";
 import { printReadiness } from "./print-readiness.js";
+import { shownColumns } from "./print.js";
 
 test("a check that only fails has no latency", () => {
-  const column = CHECK_LIST.columns(SILENT_IO).find(({ header }) => header === "LATENCY");
+  const column = shownColumns({ io: SILENT_IO, format: "table" }, CHECK_LIST).find(
+    ({ header }) => header === "LATENCY",
+  );
   const latencyOf = (outcome: Outcome) =>
     column?.value(create(CheckStatusSchema, { observers: [{ outcome, latencyMs: 2 }] }));
 
@@ -23,7 +26,9 @@ test("a check that only fails has no latency", () => {
 });
 
 test("a log index that the leader does not know is not shown as 0", () => {
-  const column = COORDINATOR_LIST.columns(SILENT_IO).find(({ header }) => header === "LOG-INDEX");
+  const column = shownColumns({ io: SILENT_IO, format: "table" }, COORDINATOR_LIST).find(
+    ({ header }) => header === "LOG-INDEX",
+  );
   const indexOf = (matchIndex: bigint) => column?.value(create(CoordinatorSchema, { matchIndex }));
 
   assert.deepEqual([indexOf(0n), indexOf(7n)], ["-", "7"]);

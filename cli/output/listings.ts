@@ -54,20 +54,20 @@ export const CLUSTER_LIST: Listing<typeof ClusterSummarySchema> = {
   schema: ClusterSummarySchema,
   none: "The configuration has no clusters",
   name: (cluster) => cluster.name,
-  columns: (io) => [
-    { header: "NAME", value: (cluster) => cluster.name },
-    { header: "TYPE", value: (cluster) => cluster.type },
-    { header: "NODES", value: (cluster) => String(cluster.nodes) },
-    { header: "IN-ROTATION", value: (cluster) => String(cluster.active) },
-    { header: "HEALTHY", value: (cluster) => String(cluster.healthy) },
-    { header: "DEGRADED", value: (cluster) => String(cluster.degraded) },
-    { header: "DOWN", value: (cluster) => String(cluster.down) },
-    { header: "UNKNOWN", value: (cluster) => String(cluster.unknown) },
-    { header: "NOTE", value: (cluster) => (cluster.isInPanic ? paint("PANIC", "red", io) : "") },
-    { header: "CHECKS", value: (cluster) => String(cluster.checks), isWide: true },
-    { header: "TRIGGERS", value: (cluster) => String(cluster.triggers), isWide: true },
-    { header: "BALANCERS", value: (cluster) => cluster.balancers.join(","), isWide: true },
-  ],
+  columns: (io) => ({
+    NAME: (cluster) => cluster.name,
+    TYPE: (cluster) => cluster.type,
+    NODES: (cluster) => String(cluster.nodes),
+    "IN-ROTATION": (cluster) => String(cluster.active),
+    HEALTHY: (cluster) => String(cluster.healthy),
+    DEGRADED: (cluster) => String(cluster.degraded),
+    DOWN: (cluster) => String(cluster.down),
+    UNKNOWN: (cluster) => String(cluster.unknown),
+    NOTE: (cluster) => (cluster.isInPanic ? paint("PANIC", "red", io) : ""),
+    CHECKS: { wide: (cluster) => String(cluster.checks) },
+    TRIGGERS: { wide: (cluster) => String(cluster.triggers) },
+    BALANCERS: { wide: (cluster) => cluster.balancers.join(",") },
+  }),
 };
 
 /** The rotation, plus the rule if an override or safeguard decided it: "out (maintenance)", "in (budget)". */
@@ -80,189 +80,145 @@ export const NODE_LIST: Listing<typeof NodeSchema> = {
   schema: NodeSchema,
   none: "No nodes",
   name: (node) => `${node.cluster}/${node.addr}`,
-  columns: (io) => [
-    { header: "CLUSTER", value: (node) => node.cluster },
-    { header: "ADDR", value: (node) => node.addr },
-    { header: "STATE", value: (node) => paintState(stateName(node.state), io) },
-    { header: "ROTATION", value: (node) => rotationCell(node, io) },
-    { header: "ROLE", value: (node) => formatRole(node) || "-" },
-    { header: "SINCE", value: (node) => age(node.since, io) },
-    { header: "LATENCY", value: (node) => (node.latencyMs === 0 ? "-" : `${node.latencyMs.toFixed(1)}ms`) },
-    {
-      header: "CAUSE",
-      value: (node) =>
-        (stateName(node.state) === "healthy" && node.rotationReason) || formatCause(node.cause),
-    },
-    {
-      header: "DECISION",
-      value: (node) => (node.cutIndex === 0n ? "-" : String(node.cutIndex)),
-      isWide: true,
-    },
-    { header: "AGENT", value: (node) => node.agent || "-", isWide: true },
-    { header: "SOURCE", value: (node) => node.source, isWide: true },
-    {
-      header: "ATTRIBUTES",
-      value: (node) =>
+  columns: (io) => ({
+    CLUSTER: (node) => node.cluster,
+    ADDR: (node) => node.addr,
+    STATE: (node) => paintState(stateName(node.state), io),
+    ROTATION: (node) => rotationCell(node, io),
+    ROLE: (node) => formatRole(node) || "-",
+    SINCE: (node) => age(node.since, io),
+    LATENCY: (node) => (node.latencyMs === 0 ? "-" : `${node.latencyMs.toFixed(1)}ms`),
+    CAUSE: (node) => (stateName(node.state) === "healthy" && node.rotationReason) || formatCause(node.cause),
+    DECISION: { wide: (node) => (node.cutIndex === 0n ? "-" : String(node.cutIndex)) },
+    AGENT: { wide: (node) => node.agent || "-" },
+    SOURCE: { wide: (node) => node.source },
+    ATTRIBUTES: {
+      wide: (node) =>
         Object.entries(node.attributes ?? {})
           .map(([name, value]) => `${name}=${formatValue(value)}`)
           .join(","),
-      isWide: true,
     },
-  ],
+  }),
 };
 
 export const CHECK_LIST: Listing<typeof CheckStatusSchema> = {
   schema: CheckStatusSchema,
   none: "No health checks",
   name: (check) => `${check.cluster}/${check.addr}/${check.check}`,
-  columns: (io) => [
-    { header: "CLUSTER", value: (check) => check.cluster },
-    { header: "ADDR", value: (check) => check.addr },
-    { header: "CHECK", value: (check) => check.check },
-    {
-      header: "OBSERVED",
-      value: (check) =>
-        check.observers.length === 0
-          ? "-"
-          : check.observers
-              .map(
-                (each) =>
-                  `${paintState(outcomeName(each.outcome), io)} ${each.consecutive}x by ${each.observer}`,
-              )
-              .join(", "),
+  columns: (io) => ({
+    CLUSTER: (check) => check.cluster,
+    ADDR: (check) => check.addr,
+    CHECK: (check) => check.check,
+    OBSERVED: (check) =>
+      check.observers.length === 0
+        ? "-"
+        : check.observers
+            .map(
+              (each) =>
+                `${paintState(outcomeName(each.outcome), io)} ${each.consecutive}x by ${each.observer}`,
+            )
+            .join(", "),
+    LATENCY: (check) => {
+      const passed = check.observers
+        .filter((each) => each.latencyMs > 0 && ["passed", "degraded"].includes(outcomeName(each.outcome)))
+        .map((each) => each.latencyMs);
+      return passed.length === 0 ? "-" : `${Math.min(...passed).toFixed(1)}ms`;
     },
-    {
-      header: "LATENCY",
-      value: (check) => {
-        const passed = check.observers
-          .filter((each) => each.latencyMs > 0 && ["passed", "degraded"].includes(outcomeName(each.outcome)))
-          .map((each) => each.latencyMs);
-        return passed.length === 0 ? "-" : `${Math.min(...passed).toFixed(1)}ms`;
-      },
-    },
-    { header: "DETAIL", value: (check) => check.observers.find((each) => each.detail !== "")?.detail ?? "" },
-    { header: "TYPE", value: (check) => check.type, isWide: true },
-    { header: "EVERY", value: (check) => formatDuration(check.everyMs), isWide: true },
-    { header: "TIMEOUT", value: (check) => formatDuration(check.timeoutMs), isWide: true },
-    { header: "FALL/RISE", value: (check) => `${check.fall}/${check.rise}`, isWide: true },
-  ],
+    DETAIL: (check) => check.observers.find((each) => each.detail !== "")?.detail ?? "",
+    TYPE: { wide: (check) => check.type },
+    EVERY: { wide: (check) => formatDuration(check.everyMs) },
+    TIMEOUT: { wide: (check) => formatDuration(check.timeoutMs) },
+    "FALL/RISE": { wide: (check) => `${check.fall}/${check.rise}` },
+  }),
 };
 
 export const TRIGGER_LIST: Listing<typeof TriggerSchema> = {
   schema: TriggerSchema,
   none: "No triggers",
   name: (trigger) => `${trigger.cluster}/${trigger.id}`,
-  columns: (io) => [
-    { header: "CLUSTER", value: (trigger) => trigger.cluster },
-    { header: "TRIGGER", value: (trigger) => trigger.id },
-    { header: "ON", value: (trigger) => trigger.on.join(",") },
-    { header: "RUNS", value: (trigger) => String(trigger.runs) },
-    {
-      header: "LAST-RUN",
-      value: (trigger) => (trigger.lastOutcome === "" ? "-" : paintState(trigger.lastOutcome, io)),
-    },
-    { header: "AGE", value: (trigger) => age(trigger.lastAt, io) },
-    { header: "ACTIONS", value: (trigger) => trigger.actions.join("; "), isWide: true },
-  ],
+  columns: (io) => ({
+    CLUSTER: (trigger) => trigger.cluster,
+    TRIGGER: (trigger) => trigger.id,
+    ON: (trigger) => trigger.on.join(","),
+    RUNS: (trigger) => String(trigger.runs),
+    "LAST-RUN": (trigger) => (trigger.lastOutcome === "" ? "-" : paintState(trigger.lastOutcome, io)),
+    AGE: (trigger) => age(trigger.lastAt, io),
+    ACTIONS: { wide: (trigger) => trigger.actions.join("; ") },
+  }),
 };
 
 export const FAILOVER_LIST: Listing<typeof FailoverSchema> = {
   schema: FailoverSchema,
   none: "No failovers are recorded",
   name: (failover) => failover.id,
-  columns: (io) => [
-    { header: "ID", value: (failover) => failover.id },
-    { header: "CLUSTER", value: (failover) => failover.cluster },
-    { header: "FROM", value: (failover) => failover.from || "-" },
-    { header: "TO", value: (failover) => failover.to || "-" },
-    { header: "OUTCOME", value: (failover) => paintState(failover.outcome, io) },
-    {
-      header: "KIND",
-      value: ({ kind, by, isPrediction }) =>
-        by === BY_OBSERVATION && !isPrediction ? `${kind} (observed)` : kind || "-",
-    },
-    { header: "OUTAGE", value: ({ pauseMs }) => (pauseMs === undefined ? "-" : formatOutage(pauseMs)) },
-    {
-      header: "DATA-LOST",
-      value: ({ lostBytes }) => (lostBytes === undefined ? "-" : formatBytes(Number(lostBytes))),
-    },
-    {
-      header: "AGE",
-      value: (failover) =>
-        age(failover.isPrediction ? failover.began : (failover.ended ?? failover.began), io),
-    },
-    {
-      header: "REASON",
-      value: ({ reason, note }) => [...new Set([reason, note])].filter(Boolean).join("; "),
-    },
-    { header: "BY", value: (failover) => failover.by, isWide: true },
-  ],
+  columns: (io) => ({
+    ID: (failover) => failover.id,
+    CLUSTER: (failover) => failover.cluster,
+    FROM: (failover) => failover.from || "-",
+    TO: (failover) => failover.to || "-",
+    OUTCOME: (failover) => paintState(failover.outcome, io),
+    KIND: ({ kind, by, isPrediction }) =>
+      by === BY_OBSERVATION && !isPrediction ? `${kind} (observed)` : kind || "-",
+    OUTAGE: ({ pauseMs }) => (pauseMs === undefined ? "-" : formatOutage(pauseMs)),
+    "DATA-LOST": ({ lostBytes }) => (lostBytes === undefined ? "-" : formatBytes(Number(lostBytes))),
+    AGE: (failover) => age(failover.isPrediction ? failover.began : (failover.ended ?? failover.began), io),
+    REASON: ({ reason, note }) => [...new Set([reason, note])].filter(Boolean).join("; "),
+    BY: { wide: (failover) => failover.by },
+  }),
 };
 
 export const INCIDENT_LIST: Listing<typeof IncidentSchema> = {
   schema: IncidentSchema,
   none: "No incidents",
   name: (incident) => incident.id,
-  columns: (io) => [
-    { header: "ID", value: (incident) => incident.id },
-    { header: "STATE", value: (incident) => paintState(incident.state, io) },
-    { header: "AGE", value: (incident) => age(incident.began, io) },
-    { header: "ACKNOWLEDGED-BY", value: (incident) => incident.acknowledgedBy || "-" },
-    { header: "SUMMARY", value: (incident) => incident.text },
-  ],
+  columns: (io) => ({
+    ID: (incident) => incident.id,
+    STATE: (incident) => paintState(incident.state, io),
+    AGE: (incident) => age(incident.began, io),
+    "ACKNOWLEDGED-BY": (incident) => incident.acknowledgedBy || "-",
+    SUMMARY: (incident) => incident.text,
+  }),
 };
 
 export const RUN_LIST: Listing<typeof RunSchema> = {
   schema: RunSchema,
   none: "No trigger runs",
   name: (run) => run.id,
-  columns: (io) => [
-    { header: "RUN", value: (run) => run.id },
-    { header: "CLUSTER", value: (run) => run.cluster },
-    { header: "TRIGGER", value: (run) => run.trigger },
-    { header: "EVENT", value: (run) => run.event },
-    { header: "HOST", value: (run) => run.host || "-" },
-    { header: "OUTCOME", value: (run) => paintState(run.outcome, io) },
-    {
-      header: "EXIT",
-      value: (run) => (run.exitCode === undefined ? run.signal || "-" : String(run.exitCode)),
-    },
-    { header: "AGE", value: (run) => age(run.finishedAt ?? run.createdAt, io) },
-    {
-      header: "OUTPUT",
-      value: (run) => (run.error === "" ? (run.outputTail.trim().split("\n").at(-1) ?? "") : run.error),
-    },
-    { header: "ATTEMPTS", value: (run) => String(run.attempts), isWide: true },
-  ],
+  columns: (io) => ({
+    RUN: (run) => run.id,
+    CLUSTER: (run) => run.cluster,
+    TRIGGER: (run) => run.trigger,
+    EVENT: (run) => run.event,
+    HOST: (run) => run.host || "-",
+    OUTCOME: (run) => paintState(run.outcome, io),
+    EXIT: (run) => (run.exitCode === undefined ? run.signal || "-" : String(run.exitCode)),
+    AGE: (run) => age(run.finishedAt ?? run.createdAt, io),
+    OUTPUT: (run) => (run.error === "" ? (run.outputTail.trim().split("\n").at(-1) ?? "") : run.error),
+    ATTEMPTS: { wide: (run) => String(run.attempts) },
+  }),
 };
 
 export const AGENT_LIST: Listing<typeof AgentSchema> = {
   schema: AgentSchema,
   none: "No agents: the coordinators run all health checks",
   name: (agent) => agent.id,
-  columns: (io) => [
-    { header: "AGENT", value: (agent) => agent.id },
-    { header: "STATE", value: (agent) => `${paintState(agent.state, io)}${drainSuffix(agent, io)}` },
-    { header: "SINCE", value: (agent) => age(agent.since, io) },
-    { header: "HOST", value: (agent) => agent.host },
-    { header: "NODES", value: nodesOfAgent },
-    { header: "VERSION", value: (agent) => agent.version },
-    {
-      header: "CERT-EXPIRES",
-      value: ({ certificateEnds }) =>
-        certificateEnds === undefined
-          ? "-"
-          : formatTimeLeft({ notAfterMs: timestampMs(certificateEnds) }, io.nowMs()),
-    },
-    {
-      header: "OVERLOAD",
-      value: (agent) =>
-        agent.selfDoubt === 0 ? "-" : `${agent.selfDoubt} of ${ABSTAIN_LEVEL}: ${agent.selfDoubtCause}`,
-    },
-    { header: "ZONE", value: (agent) => agent.zone || "-", isWide: true },
-    { header: "PROXIES", value: (agent) => agent.proxies.join(",") || "-", isWide: true },
-    { header: "ADDRESSES", value: (agent) => agent.addresses.join(",") || "-", isWide: true },
-  ],
+  columns: (io) => ({
+    AGENT: (agent) => agent.id,
+    STATE: (agent) => `${paintState(agent.state, io)}${drainSuffix(agent, io)}`,
+    SINCE: (agent) => age(agent.since, io),
+    HOST: (agent) => agent.host,
+    NODES: nodesOfAgent,
+    VERSION: (agent) => agent.version,
+    "CERT-EXPIRES": ({ certificateEnds }) =>
+      certificateEnds === undefined
+        ? "-"
+        : formatTimeLeft({ notAfterMs: timestampMs(certificateEnds) }, io.nowMs()),
+    OVERLOAD: (agent) =>
+      agent.selfDoubt === 0 ? "-" : `${agent.selfDoubt} of ${ABSTAIN_LEVEL}: ${agent.selfDoubtCause}`,
+    ZONE: { wide: (agent) => agent.zone || "-" },
+    PROXIES: { wide: (agent) => agent.proxies.join(",") || "-" },
+    ADDRESSES: { wide: (agent) => agent.addresses.join(",") || "-" },
+  }),
 };
 
 function drainSuffix({ drain }: Agent, io: CliIo): string {
@@ -285,28 +241,22 @@ export const BALANCER_LIST: Listing<typeof BalancerSchema> = {
   schema: BalancerSchema,
   none: "No load balancers",
   name: (balancer) => balancer.name,
-  columns: (io) => [
-    { header: "BALANCER", value: (balancer) => balancer.name },
-    { header: "TYPE", value: (balancer) => balancer.type },
-    { header: "CLUSTERS", value: (balancer) => balancer.clusters.join(","), isWide: true },
-    { header: "PROXY", value: ({ proxies: [proxy] }) => proxy?.target ?? "-" },
-    { header: "STATE", value: ({ proxies: [proxy] }) => paintState(proxy?.state ?? "none", io) },
-    { header: "DESIRED", value: (balancer) => shortGeneration(balancer.wantedGeneration) },
-    { header: "APPLIED", value: ({ proxies: [proxy] }) => shortGeneration(proxy?.acknowledged ?? "") },
-    {
-      header: "OBSERVED",
-      value: ({ proxies: [proxy] }) => shortGeneration(proxy?.observed ?? ""),
-      isWide: true,
-    },
-    { header: "AGE", value: ({ proxies: [proxy] }) => (proxy === undefined ? "-" : formatAge(proxy.ageMs)) },
-    {
-      header: "METHOD",
-      value: ({ proxies: [proxy] }) =>
+  columns: (io) => ({
+    BALANCER: (balancer) => balancer.name,
+    TYPE: (balancer) => balancer.type,
+    CLUSTERS: { wide: (balancer) => balancer.clusters.join(",") },
+    PROXY: ({ proxies: [proxy] }) => proxy?.target ?? "-",
+    STATE: ({ proxies: [proxy] }) => paintState(proxy?.state ?? "none", io),
+    DESIRED: (balancer) => shortGeneration(balancer.wantedGeneration),
+    APPLIED: ({ proxies: [proxy] }) => shortGeneration(proxy?.acknowledged ?? ""),
+    OBSERVED: { wide: ({ proxies: [proxy] }) => shortGeneration(proxy?.observed ?? "") },
+    AGE: ({ proxies: [proxy] }) => (proxy === undefined ? "-" : formatAge(proxy.ageMs)),
+    METHOD: {
+      wide: ({ proxies: [proxy] }) =>
         proxy === undefined || proxy.method === "" ? "-" : `${proxy.method} ${proxy.durationMs.toFixed(0)}ms`,
-      isWide: true,
     },
-    { header: "ERROR", value: ({ proxies: [proxy], warnings }) => proxy?.error || (warnings[0] ?? "") },
-  ],
+    ERROR: ({ proxies: [proxy], warnings }) => proxy?.error || (warnings[0] ?? ""),
+  }),
 };
 
 const COUNT_FORMAT = new Intl.NumberFormat("en-GB");
@@ -315,14 +265,14 @@ export const BALANCER_STATS: Listing<typeof BalancerSchema> = {
   schema: BalancerSchema,
   none: "No load balancers",
   name: (balancer) => balancer.name,
-  columns: () => [
-    { header: "BALANCER", value: (balancer) => balancer.name },
-    { header: "PROXY", value: ({ proxies: [proxy] }) => proxy?.target ?? "-" },
-    { header: "CONNECTIONS", value: ({ proxies: [proxy] }) => formatCount(proxy?.health?.connections) },
-    { header: "REQUESTS", value: ({ proxies: [proxy] }) => formatCount(proxy?.health?.traffic?.requests) },
-    { header: "ERRORS", value: ({ proxies: [proxy] }) => formatCount(proxy?.health?.traffic?.errors) },
-    { header: "PROBLEM", value: ({ proxies: [proxy] }) => proxy?.health?.problem || (proxy?.error ?? "") },
-  ],
+  columns: () => ({
+    BALANCER: (balancer) => balancer.name,
+    PROXY: ({ proxies: [proxy] }) => proxy?.target ?? "-",
+    CONNECTIONS: ({ proxies: [proxy] }) => formatCount(proxy?.health?.connections),
+    REQUESTS: ({ proxies: [proxy] }) => formatCount(proxy?.health?.traffic?.requests),
+    ERRORS: ({ proxies: [proxy] }) => formatCount(proxy?.health?.traffic?.errors),
+    PROBLEM: ({ proxies: [proxy] }) => proxy?.health?.problem || (proxy?.error ?? ""),
+  }),
 };
 
 function formatCount(count: bigint | undefined): string {

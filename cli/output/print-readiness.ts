@@ -1,20 +1,17 @@
 import { counted } from "../../common/text/plural.js";
+import { formatTable } from "../../common/text/table.js";
 import { CheckFailoverResponseSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CheckFailoverResponse } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { CliIo } from "../io.js";
 import type { Format } from "./format.js";
 import { paintState } from "./paint.js";
 import { printOne } from "./print.js";
-import { formatTable } from "./table.js";
 
 /** Prints the checklist of `failovers check`: whether an automatic failover would work. */
 export function printReadiness(io: CliIo, format: Format, report: CheckFailoverResponse): void {
-  printOne(io, format, {
-    schema: CheckFailoverResponseSchema,
-    message: report,
-    name: report.cluster,
-    toText: () => describeReadiness(report, io),
-  });
+  printOne({ io, format }, CheckFailoverResponseSchema, report, report.cluster, () =>
+    describeReadiness(report, io),
+  );
 }
 
 function describeReadiness(report: CheckFailoverResponse, io: CliIo): string {

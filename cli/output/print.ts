@@ -3,22 +3,22 @@ import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 import { timestampDate } from "@bufbuild/protobuf/wkt";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 
+import { formatTable } from "../../common/text/table.js";
 import { toPlain } from "../../common/wire/plain.js";
 import type { Plain } from "../../common/wire/plain.js";
 import type { CliIo } from "../io.js";
 import type { Format } from "./format.js";
-import { formatTable } from "./table.js";
 
-export type Column<Row> = {
-  readonly header: string;
-  readonly value: (row: Row) => string;
-  /** Shown with `-o wide` only. */
-  readonly isWide?: boolean;
-};
+/** Where a command prints, and in which format. */
+export type CliOutput = { readonly io: CliIo; readonly format: Format };
+
+type CellText<Row> = (row: Row) => string;
+/** A table's columns by their headers, from left to right. `wide` marks those that only `-o wide` shows. */
+export type Columns<Row> = Readonly<Record<string, CellText<Row> | { readonly wide: CellText<Row> }>>;
 
 /** How one kind of row is shown as a table, and with `-o name`. */
 export type TableLayout<Row> = {
-  readonly columns: (io: CliIo) => readonly Column<Row>[];
+  readonly columns: (io: CliIo) => Columns<Row>;
   /** The identifier that `-o name` prints and that other commands accept. */
   readonly name: (row: Row) => string;
   /** Printed to standard error instead of an empty table. */
@@ -42,34 +42,38 @@ function toYaml(data: Plain): string {
 
 /** Prints a list of protobuf messages in the given format. */
 export function printList<Desc extends DescMessage>(
-  io: CliIo,
-  format: Format,
+  output: CliOutput,
   listing: Listing<Desc>,
   rows: readonly MessageShape<Desc>[],
 ): void {
-  printRows(io, format, rows, { ...listing, toData: (row) => toPlain(listing.schema, row) });
+  printRows(output, rows, { ...listing, toData: (row) => toPlain(listing.schema, row) });
 }
 
 /** Prints a list in the given format. `toData` converts a row for JSON and YAML. */
 export function printRows<Row>(
-  io: CliIo,
-  format: Format,
+  { io, format }: CliOutput,
   rows: readonly Row[],
   layout: TableLayout<Row> & { readonly toData: (row: Row) => Plain },
 ): void {
   if (format === "json" || format === "yaml") printData(io, format, rows.map(layout.toData));
   else if (format === "name") for (const row of rows) io.out(`${layout.name(row)}\n`);
   else if (rows.length === 0) io.err(`${layout.none}\n`);
-  else io.out(formatRows(io, format, layout, rows));
+  else io.out(formatRows({ io, format }, layout, rows));
+}
+
+export function shownColumns<Row>({ io, format }: CliOutput, layout: TableLayout<Row>) {
+  return Object.entries(layout.columns(io)).flatMap(([header, value]) => {
+    if (!("wide" in value)) return { header, value };
+    return format === "wide" ? { header, value: value.wide } : [];
+  });
 }
 
 export function formatRows<Row>(
-  io: CliIo,
-  format: "table" | "wide",
+  { io, format }: CliOutput,
   layout: TableLayout<Row>,
   rows: readonly Row[],
 ): string {
-  const columns = layout.columns(io).filter((column) => format === "wide" || column.isWide !== true);
+  const columns = shownColumns({ io, format }, layout);
   return formatTable(
     columns.map((column) => column.header),
     rows.map((row) => columns.map((column) => column.value(row))),
@@ -84,18 +88,29 @@ export function tableWidth(io: CliIo, format: Format): number | null {
 
 /** Prints one resource as JSON or YAML, as its name, or as the text from `toText`. */
 export function printOne<Desc extends DescMessage>(
-  io: CliIo,
-  format: Format,
-  item: {
-    readonly schema: Desc;
-    readonly message: MessageShape<Desc>;
-    readonly name: string;
-    readonly toText: () => string;
-  },
+  { io, format }: CliOutput,
+  schema: Desc,
+  message: MessageShape<Desc>,
+  name: string,
+  toText: () => string,
 ): void {
-  if (format === "json" || format === "yaml") printData(io, format, toPlain(item.schema, item.message));
-  else if (format === "name") io.out(`${item.name}\n`);
-  else io.out(item.toText());
+  if (format === "json" || format === "yaml") printData(io, format, toPlain(schema, message));
+  else io.out(format === "name" ? `${name}\n` : toText());
+}
+
+/** Like `printOne`, for a result that is not a protobuf message and takes one line. */
+export function printResult({ io, format }: CliOutput, data: Plain, name: string, line = name): void {
+  if (format === "json" || format === "yaml") printData(io, format, data);
+  else io.out(`${format === "name" ? name : line}\n`);
+}
+
+/** Prints a line to standard error, unless the format is one for scripts. */
+export function printRemark(output: CliOutput, line: string): void {
+  if (isTableFormat(output)) output.io.err(`${line}\n`);
+}
+
+export function isTableFormat({ format }: CliOutput): boolean {
+  return format === "table" || format === "wide";
 }
 
 export function printData(io: CliIo, format: "json" | "yaml", data: Plain): void {

@@ -2,8 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { runDuckctl } from "../../test/support/duckctl.js";
-import { sanitize } from "../../common/text/sanitize.js";
-import { oneLine } from "./sanitize.js";
+import { sanitize, oneLine } from "../../common/text/sanitize.js";
 import { paint } from "./paint.js";
 
 /** Sequences that write the clipboard, hide text and overwrite the line, a C1 escape, and a bidi override. */

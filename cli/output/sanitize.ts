@@ -14,9 +14,3 @@ export function sanitizedIo(io: CliIo): CliIo {
     prompt: prompt === null ? null : (question) => prompt(sanitize(question, PLAIN)),
   };
 }
-
-/** Joins the lines of a text, for tables and lists. */
-export function oneLine(text: string): string {
-  const lines = text.split(/[\r\n]+/);
-  return lines.length === 1 ? text : lines.map((line) => line.trim()).join(" ");
-}

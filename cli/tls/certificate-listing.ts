@@ -7,35 +7,28 @@ import { formatTimeLeft } from "../../common/tls/problems.js";
 import type { CliIo } from "../io.js";
 import type { Format } from "../output/format.js";
 import { printRows } from "../output/print.js";
-import type { Column } from "../output/print.js";
 
 export function printCertificates(io: CliIo, format: Format, files: readonly CertificateFile[]): void {
   const wallMs = io.nowMs();
-  const columns: readonly Column<CertificateFile>[] = [
-    { header: "FILE", value: ({ file }) => file },
-    { header: "FOR", value: ({ certificate }) => describeHolder(certificate) },
-    { header: "STATE", value: ({ certificate }) => stateOf(certificate, wallMs) },
-    { header: "EXPIRES", value: ({ certificate }) => formatTimeLeft(certificate, wallMs) },
-    { header: "HOSTS", value: ({ certificate }) => certificate.hosts.join(",") },
-  ];
-  printRows(io, format, files, {
+  printRows({ io, format }, files, {
     none: "No certificates",
     name: ({ file }) => file,
-    columns: () => columns,
+    columns: () => ({
+      FILE: ({ file }) => file,
+      FOR: ({ certificate }) => describeHolder(certificate),
+      STATE: ({ certificate }) => stateOf(certificate, wallMs),
+      EXPIRES: ({ certificate }) => formatTimeLeft(certificate, wallMs),
+      HOSTS: ({ certificate }) => certificate.hosts.join(","),
+    }),
     toData: (each) => toData(each, wallMs),
   });
 }
 
 function stateOf(certificate: Certificate, wallMs: number): string {
   if (certificate.conflict !== undefined) return "invalid";
-  switch (validityAt(certificate, wallMs)) {
-    case "expired":
-      return "expired";
-    case "notYetValid":
-      return "not yet valid";
-    case "valid":
-      return isRenewalDue(certificate, wallMs) ? "renew" : "valid";
-  }
+  const validity = validityAt(certificate, wallMs);
+  if (validity === "notYetValid") return "not yet valid";
+  return validity === "valid" && isRenewalDue(certificate, wallMs) ? "renew" : validity;
 }
 
 function toData({ file, certificate }: CertificateFile, wallMs: number) {

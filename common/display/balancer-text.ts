@@ -29,3 +29,9 @@ export function impactText(change: BalancerImpact): string {
       : `reloads; ${connections === 0 ? "open connections" : counted(connections, "open connection")} may finish ${limit}`;
   return `load balancer ${name}: ${type} ${effect}`;
 }
+
+/** How a configuration was applied to a proxy. The other methods, such as `unchanged`, apply nothing. */
+export const APPLY_METHOD_TEXT: Readonly<Record<string, string>> = {
+  runtime: "through the runtime API",
+  reload: "by reload",
+};

@@ -1,11 +1,9 @@
 import { expiryDay } from "../model/node-certificate.js";
 import type { CertificateReport } from "../model/node-certificate.js";
+import type { NoticeText } from "./incident-text.js";
 
 /** Describes a node certificate's expiry. It has no relative time, so it stays true while an alert is open. */
-export function certificateText(report: CertificateReport): {
-  readonly title: string;
-  readonly text: string;
-} {
+export function certificateText(report: CertificateReport): NoticeText {
   const { cluster, addrs, nodes, endsAtMs, sinceMs, phase } = report;
   const day = expiryDay(endsAtMs);
   const names = nodes > addrs.length ? [...addrs, `${nodes - addrs.length} more`] : addrs;

@@ -82,3 +82,13 @@ export function backupHostName({
 }: Pick<FailoverReport["backups"][number], "coordinator" | "agent">): string {
   return agent === "" ? `coordinator ${coordinator}` : `agent ${agent}`;
 }
+
+/** What the removal of `subject`, an agent or a node, does to a primary. `to` is empty if no replica can take over. */
+export function plannedSwitchoverText(
+  { cluster, from, to, problem }: Readonly<Record<"cluster" | "from" | "to" | "problem", string>>,
+  subject: string,
+): string {
+  const primary = `${from} is the primary of ${cluster}.`;
+  if (to === "") return `${primary} It cannot be replaced, so writes may stop: ${problem}.`;
+  return `${primary} The cluster switches over to ${to} before ${subject} is removed.`;
+}

@@ -2,6 +2,7 @@
 import type { FenceCause, FenceReport } from "../model/fence.js";
 import { formatOutage } from "../text/duration.js";
 import { formatUtcTime } from "../text/time-format.js";
+import type { NoticeText } from "./incident-text.js";
 
 export const FENCE_CAUSE_TEXTS: Readonly<Record<FenceCause, string>> = {
   expired: "its lease expired, and its agent could not rule out the promotion of a replica",
@@ -10,10 +11,7 @@ export const FENCE_CAUSE_TEXTS: Readonly<Record<FenceCause, string>> = {
   external: "the leader or an operator fenced it",
 };
 
-export function fenceText(
-  { cluster, addr, reason, sinceMs, end }: FenceReport,
-  nowMs: number,
-): { readonly title: string; readonly text: string } {
+export function fenceText({ cluster, addr, reason, sinceMs, end }: FenceReport, nowMs: number): NoticeText {
   const subject = `${cluster}: the primary ${addr}`;
   const start = `${subject} was fenced at ${formatUtcTime(sinceMs, nowMs)}`;
   const why = `Reason: ${FENCE_CAUSE_TEXTS[reason]}.`;

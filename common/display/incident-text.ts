@@ -8,10 +8,10 @@ import { counted } from "../text/plural.js";
 import { andList } from "../text/name-list.js";
 import { formatUtcTime } from "../text/time-format.js";
 
-export type IncidentText = {
+/** The wording of a notification. */
+export type NoticeText = {
   /** A short form, for a list, an email subject or a small screen. */
   readonly title: string;
-  /** The affected nodes with their causes, how many are healthy, and when the incident began. */
   readonly text: string;
 };
 
@@ -19,7 +19,7 @@ export type IncidentText = {
 const NAMED_MAX = 4;
 
 /** Describes an incident in its current phase. @param nowMs Unix milliseconds. */
-export function incidentText(report: IncidentReport, nowMs: number): IncidentText {
+export function incidentText(report: IncidentReport, nowMs: number): NoticeText {
   const { phase, sinceMs, untilMs, clusters, acknowledged, aside } = report;
   const names = shortList(clusters.map(({ name }) => name));
   // Only the incident has a start time: its nodes may have failed later.

@@ -1,14 +1,12 @@
 import type { AgentList, LostAgentsReport } from "../model/lost-agents.js";
 import { andList } from "../text/name-list.js";
+import type { NoticeText } from "./incident-text.js";
 
 const CONSEQUENCE =
   "Without its agent, a host gets no load balancer updates, and its Redis primary may not fail over automatically.";
 
 /** Describes lost agents. It has no relative time, so it stays true while an alert is open. */
-export function lostAgentsText({ lost, returned, dismissed, phase }: LostAgentsReport): {
-  readonly title: string;
-  readonly text: string;
-} {
+export function lostAgentsText({ lost, returned, dismissed, phase }: LostAgentsReport): NoticeText {
   const facts = [
     { ...returned, state: "connected again" },
     { ...dismissed, state: "removed or in maintenance" },

@@ -9,3 +9,10 @@ export function roleRoutingText(role: string): string {
 }
 
 export const STANDBY_REPLICA = "Standby replica: receives only replica traffic";
+
+/** Which requests a node still gets although it is out of rotation. Null if it gets none. */
+export function remainingTrafficText(routedRole: string, lateProxies: readonly string[]): string | null {
+  if (routedRole !== "") return `Out of rotation, but ${roleRoutingText(routedRole)}`;
+  if (lateProxies.length === 0) return null;
+  return `Out of rotation, but ${lateProxies.join(", ")} may still send requests to it`;
+}

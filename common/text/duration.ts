@@ -55,6 +55,11 @@ export function formatDuration(durationMs: number): string {
   return roundedMs < 0 ? `-${formatDuration(-roundedMs)}` : formatUnits(roundedMs, "compact", UNITS.length);
 }
 
+/** Only the largest unit: `4s`, `2m`, `5d`. */
+export function formatLargestUnit(durationMs: number): string {
+  return formatUnits(durationMs, "compact", 1);
+}
+
 /** The two largest units in whole seconds, for tables: `4s`, `2m10s`, `5d2h`. A negative age, from clock skew, is `0s`. */
 export function formatAge(ageMs: number): string {
   return formatUnits(ageMs - (ageMs % SECOND_MS), "compact", 2);
@@ -74,14 +79,8 @@ export function formatOutage(outageMs: number): string {
 
 /** For the time left until an expiry. Rounded down to days from two days on, and to hours from two hours on. */
 export function formatRoughDuration(durationMs: number): string {
-  const unitMs =
-    durationMs >= 2 * DAY_MS
-      ? DAY_MS
-      : durationMs >= 2 * HOUR_MS
-        ? HOUR_MS
-        : durationMs >= MINUTE_MS
-          ? MINUTE_MS
-          : SECOND_MS;
+  const finestMs = durationMs >= MINUTE_MS ? MINUTE_MS : SECOND_MS;
+  const unitMs = [DAY_MS, HOUR_MS].find((each) => durationMs >= 2 * each) ?? finestMs;
   return formatDuration(Math.floor(durationMs / unitMs) * unitMs);
 }
 

@@ -9,3 +9,9 @@ export function sanitize(text: string, { hasColours }: { readonly hasColours: bo
     return `\\u${match.charCodeAt(0).toString(16).padStart(4, "0")}${match.slice(1)}`;
   });
 }
+
+/** Joins the lines of a text, for tables and lists. */
+export function oneLine(text: string): string {
+  const lines = text.split(/[\r\n]+/);
+  return lines.length === 1 ? text : lines.map((line) => line.trim()).join(" ");
+}

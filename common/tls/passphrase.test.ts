@@ -2,14 +2,15 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import { fc } from "../../test/support/properties.js";
+import { FailureLimiter } from "../auth/failure-limiter.js";
 import type { PassphraseHandshake } from "./passphrase.js";
 import {
   Challenges,
   NONCE_BYTES,
-  GuessLimiter,
   verifyProof,
   passphraseKey,
   computeProof,
+  GUESS_LIMITS,
 } from "./passphrase.js";
 
 const handshake: PassphraseHandshake = {
@@ -109,7 +110,7 @@ test("the oldest challenge is evicted when there are too many", () => {
 });
 
 test("wrong proofs are limited to five per source and sixty in total per minute", () => {
-  const limiter = new GuessLimiter();
+  const limiter = new FailureLimiter(GUESS_LIMITS);
   for (let at = 0; at < 5; at++) {
     assert.equal(limiter.waitMs("c4", at * 1_000), 0);
     limiter.add("c4", at * 1_000);

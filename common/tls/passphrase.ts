@@ -125,27 +125,5 @@ export class Challenges {
   }
 }
 
-/** Limits on wrong proofs within the window, per source and in total. */
-const FAILURES_PER_SOURCE_MAX = 5;
-const FAILURES_MAX = 60;
-const WINDOW_MS = 60_000;
-
-/** Rate-limits passphrase guesses. */
-export class GuessLimiter {
-  /** The recent wrong proofs, oldest first. */
-  #failures: readonly { readonly source: string; readonly atMs: number }[] = [];
-
-  /** How long `source` must wait before its next attempt. Zero if it may try now. */
-  waitMs(source: string, nowMs: number): number {
-    const recent = this.#failures.filter(({ atMs }) => nowMs - atMs < WINDOW_MS);
-    this.#failures = recent;
-    const own = recent.filter((each) => each.source === source);
-    const oldest =
-      own.length >= FAILURES_PER_SOURCE_MAX ? own[0] : recent.length >= FAILURES_MAX ? recent[0] : undefined;
-    return oldest === undefined ? 0 : oldest.atMs + WINDOW_MS - nowMs;
-  }
-
-  add(source: string, nowMs: number): void {
-    this.#failures = [...this.#failures, { source, atMs: nowMs }];
-  }
-}
+/** Wrong proofs per minute. */
+export const GUESS_LIMITS = { perSource: 5, total: 60 };

@@ -57,3 +57,8 @@ export function fromTexts(texts: readonly string[], countMax = TEXTS_MAX): reado
 export function invalidMessage(problem: string): ClusterduckError {
   return new ClusterduckError("INVALID_ARGUMENT", `Invalid message: ${problem}`);
 }
+
+/** For an optional field, which is left unset if there is no value. */
+export function optionalBigInt(value: number | null | undefined): bigint | undefined {
+  return value == null ? undefined : BigInt(value);
+}

@@ -1,6 +1,7 @@
 import { createHmac, randomBytes } from "node:crypto";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Clock } from "../../common/async/clock.js";
+import { FailureLimiter } from "../../common/auth/failure-limiter.js";
 import type { SecretConfig } from "../../common/config/schema/values.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
@@ -14,7 +15,7 @@ import {
   NONCE_BYTES,
   passphraseKey,
   computeProof,
-  GuessLimiter,
+  GUESS_LIMITS,
 } from "../../common/tls/passphrase.js";
 import type { PassphraseHandshake } from "../../common/tls/passphrase.js";
 import type { TlsSource } from "../../common/tls/source.js";
@@ -63,7 +64,7 @@ export class TierPassphrase {
   /** The text that `#key` was derived from. */
   #text: string | null = null;
   readonly #challenges = new Challenges(randomBytes);
-  readonly #wrongProofs = new GuessLimiter();
+  readonly #wrongProofs = new FailureLimiter(GUESS_LIMITS);
   readonly #refusals: RefusalLog;
   /** The fingerprints of this coordinator's current and earlier certificates: a connection may predate a renewal. */
   readonly #ownFingerprints = new Set<string>();

@@ -1,5 +1,6 @@
 import { useState } from "preact/hooks";
 
+import { plannedSwitchoverText } from "../../common/display/failover-text.js";
 import type { RemoveAgentResponse } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { duckctlCommand } from "../components/cli-command.js";
 import { ApiError, apiSend } from "../live/api.js";
@@ -56,12 +57,9 @@ function RemoveAgentDialog({ agent: { id, host, drain } }: { readonly agent: Age
         with a token, its certificate is revoked and it must join again.
         {drain !== null && " Its other nodes stay drained until you enable them."}
       </p>
-      {plan?.map(({ cluster, from, to, problem }) => (
-        <p key={cluster} role="alert">
-          {from} is the primary of {cluster}.{" "}
-          {to === ""
-            ? `It cannot be replaced, so writes may stop: ${problem}.`
-            : `The cluster switches over to ${to} before the agent is removed.`}
+      {plan?.map((switchover) => (
+        <p key={switchover.cluster} role="alert">
+          {plannedSwitchoverText(switchover, "the agent")}
         </p>
       ))}
       {wasRefused && (

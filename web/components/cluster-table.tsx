@@ -1,3 +1,4 @@
+import { countListedNodes } from "../../common/display/node-counts.js";
 import { availabilityText, periodTitle, StatusBars } from "../charts/status-bars.js";
 import { gridOf, valuesOf } from "../charts/series.js";
 import { Sparkline } from "../charts/sparkline.js";
@@ -5,7 +6,6 @@ import { useClusterCharts, useClusterSummaries } from "../live/history.js";
 import type { ClusterJson } from "../live/model.js";
 import { nodesOf } from "../live/store.js";
 import { pathTo } from "../route.js";
-import { countsOf } from "../text/counts.js";
 import { latencyText, timeSpan } from "../text/time.js";
 import { Badge } from "./badge.js";
 import type { Tone } from "./badge.js";
@@ -31,7 +31,7 @@ export function ClusterBadge({ cluster }: { readonly cluster: ClusterJson }) {
 }
 
 function HealthyCount({ cluster }: { readonly cluster: string }) {
-  const { healthy, nodes, setAside } = countsOf(nodesOf(cluster));
+  const { healthy, nodes, setAside } = countListedNodes(nodesOf(cluster).map(({ value }) => value));
   return (
     <>
       {healthy} / {nodes}

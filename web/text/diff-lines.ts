@@ -1,3 +1,4 @@
+import { collectionIn } from "../../common/display/config-change.js";
 import type { ConfigChangeJson, RenderedConfigJson } from "../live/model.js";
 
 export type DiffLine = {
@@ -30,15 +31,7 @@ export function changeLines(changes: readonly ConfigChangeJson[]): readonly Diff
 }
 
 function valueLines(kind: "added" | "removed", value: string): readonly DiffLine[] {
-  return (indented(value) || "(not set)").split("\n").map((text) => ({ kind, numbers: [], text }));
-}
-
-/** Coordinators send mappings and lists as compact JSON, and strings unquoted. */
-function indented(value: string): string {
-  try {
-    const parsed: unknown = JSON.parse(value);
-    return JSON.stringify(parsed) === value ? JSON.stringify(parsed, null, 2) : value;
-  } catch {
-    return value;
-  }
+  const collection = collectionIn(value);
+  const indented = collection === null ? value : JSON.stringify(collection, null, 2);
+  return (indented || "(not set)").split("\n").map((text) => ({ kind, numbers: [], text }));
 }

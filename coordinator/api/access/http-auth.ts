@@ -4,6 +4,7 @@ import { TLSSocket } from "node:tls";
 import { GUEST_GRANT } from "../../../common/auth/roles.js";
 import type { Caller } from "../../../common/auth/roles.js";
 import type { Clock } from "../../../common/async/clock.js";
+import { FailureLimiter } from "../../../common/auth/failure-limiter.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import { authorise } from "../../../common/grpc/authorise.js";
 import { bearerToken, callerWithoutToken } from "../../../common/grpc/caller.js";
@@ -17,7 +18,6 @@ import type { Replica } from "../../replica/replica.js";
 import { METHOD_TABLE } from "../method-table.js";
 import { hostOf } from "./rate-limiter.js";
 import type { CallerRateLimiter } from "./rate-limiter.js";
-import { SignInThrottle } from "./sign-in-throttle.js";
 import type { AuditNotes } from "./audit-notes.js";
 import { auditCallerOf } from "./guard.js";
 import { authorizationError } from "./authorization.js";
@@ -78,6 +78,8 @@ export type HttpAuthOptions = {
 };
 
 const EXPIRE_COOKIE = "Max-Age=0";
+/** A 128-bit code cannot be guessed, so these limits only keep the logs from flooding. */
+const SIGN_IN_LIMITS = { perSource: 10, total: 200 };
 
 /** Returns a function that authenticates access tokens and records failures in the audit log. */
 export function tokenAuthenticator({
@@ -107,7 +109,7 @@ export function tokenAuthenticator({
 export function createHttpAuth(options: HttpAuthOptions): HttpAuth {
   const { id, replica, sessions, notes, rateLimiter, credentialWatcher, clock, tls } = options;
   const authenticateToken = tokenAuthenticator(options);
-  const attempts = new SignInThrottle(clock);
+  const failures = new FailureLimiter(SIGN_IN_LIMITS);
   const setCookieHeader = (value: string, age: string): string =>
     `${sessions.cookieName}=${value}; Path=/; Secure; HttpOnly; SameSite=Strict; ${age}`;
   const sessionOf = (request: IncomingMessage) => {
@@ -182,8 +184,11 @@ export function createHttpAuth(options: HttpAuthOptions): HttpAuth {
         };
       } catch (thrown) {
         // The limit applies only after a failure, so other clients on the host cannot lock out a valid code.
-        attempts.assertBelowLimit(hostOf(from));
-        attempts.recordFailure(hostOf(from));
+        if (failures.waitMs(hostOf(from), clock.monotonicMs()) > 0)
+          throw new ClusterduckError("OVERLOADED", "Too many failed sign-in attempts", {
+            hint: "Try again in a minute",
+          });
+        failures.add(hostOf(from), clock.monotonicMs());
         auditDenial({ callerName: "unknown", from, what: "sign in", why: messageOf(thrown) });
         throw thrown;
       }

@@ -1,7 +1,6 @@
 import { useMemo } from "preact/hooks";
 
-import { shortGeneration } from "../../../common/display/balancer-text.js";
-import { APPLY_METHOD_TEXT } from "../../../common/text/apply-method.js";
+import { shortGeneration, APPLY_METHOD_TEXT } from "../../../common/display/balancer-text.js";
 import { BalancerButtons } from "../../actions/balancer.js";
 import { Badge } from "../../components/badge.js";
 import { Card } from "../../components/card.js";

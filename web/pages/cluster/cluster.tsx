@@ -1,7 +1,7 @@
 import { useComputed } from "@preact/signals";
 import { useState } from "preact/hooks";
 
-import { describeCounts } from "../../../common/display/node-counts.js";
+import { describeCounts, countListedNodes } from "../../../common/display/node-counts.js";
 import { AvailabilityCard } from "../../charts/availability-card.js";
 import { LagCard, LatencyCard } from "../../charts/measurement-cards.js";
 import { SERIES_MAX } from "../../charts/time-chart.js";
@@ -15,7 +15,6 @@ import type { ClusterJson } from "../../live/model.js";
 import { isUnfinishedRestart, useRestarts } from "../../live/restarts.js";
 import { clusterOf, nodesOf, status } from "../../live/store.js";
 import { pagePath } from "../../router.js";
-import { countsOf } from "../../text/counts.js";
 import { FailoverHistory } from "./failover-history.js";
 import { NodeTable } from "./node-table.js";
 import { ObservationCard } from "./observation.js";
@@ -33,7 +32,9 @@ const FAILOVER_MODES: Readonly<Record<string, string>> = {
 /** One cluster: its availability and nodes, and for Redis its replication and failovers. */
 export function ClusterPage({ cluster: name }: { readonly cluster: string }) {
   const cluster = clusterOf(name);
-  const counts = useComputed(() => describeCounts(countsOf(nodesOf(name)))).value;
+  const counts = useComputed(() =>
+    describeCounts(countListedNodes(nodesOf(name).map(({ value }) => value))),
+  ).value;
   const [restart] = useRestarts(name);
   if (cluster === undefined) return null;
   const restartCard = restart !== undefined && <RestartCard restart={restart} />;

@@ -1,5 +1,5 @@
 /** The sentences that describe a node's current state. */
-import { STANDBY_REPLICA, roleRoutingText } from "../../../common/display/role-text.js";
+import { STANDBY_REPLICA, remainingTrafficText } from "../../../common/display/role-text.js";
 import type { NodeJson } from "../../live/model.js";
 import { isFlapping } from "../../text/node-label.js";
 import { clockTime } from "../../text/time.js";
@@ -11,10 +11,8 @@ export function nodeTrafficText(
 ): string {
   if (rotation === "in") return "In rotation";
   if (routedRole === "replica") return STANDBY_REPLICA;
-  if (routedRole !== "") return `Out of rotation, but ${roleRoutingText(routedRole)}`;
-  if (lateProxies.length > 0)
-    return `Out of rotation, but ${lateProxies.join(", ")} may still send requests to it`;
-  return rotation === "draining" ? "Draining, no new connections" : "Out of rotation";
+  const otherwise = rotation === "draining" ? "Draining, no new connections" : "Out of rotation";
+  return remainingTrafficText(routedRole, lateProxies) ?? otherwise;
 }
 
 export function nodeHeadline(node: NodeJson, nowMs: number): string {

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-
 import { displayWidth, formatTable } from "./table.js";
 
 const GREEN = "\u001b[32mup\u001b[39m";

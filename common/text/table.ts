@@ -1,6 +1,5 @@
 import { stripVTControlCharacters } from "node:util";
-import { sanitize } from "../../common/text/sanitize.js";
-import { oneLine } from "./sanitize.js";
+import { sanitize, oneLine } from "./sanitize.js";
 
 const GAP = "  ";
 /** The last column is never truncated below this width, in terminal columns. */
