@@ -1,10 +1,11 @@
 /**
  * Measures the agent's Consul API. First: the time from a fault to the response of a waiting blocking query, compared
  * with Consul, which checks the same servers. Second: whether waiting queries delay the agent's checks.
- * Run `npm run build`, then: node --import tsx bench/consul.ts [--trials 40] [--others 15] [--queries 1000]
- * [--seconds 8] [--first 1] [--json]
- * `--trials` counts the kills with an HTTP check, and `--others` the trials of each other case. `--trials 0` skips the
- * first measurement, and `--seconds 0` the second. On a busy machine, `--first 1` gives the agent and the servers of the
+ * Run `npm run build`, then: node --import tsx bench/consul.ts [--trials 40] [--tcp 40] [--frozen 15] [--queries 1000]
+ * [--seconds 8] [--first 1] [--baseline CHECKOUT] [--json]
+ * `--trials` counts the kills with an HTTP check, `--tcp` those with a TCP check, and `--frozen` the freezes. 0 skips a
+ * case, and `--seconds 0` the second measurement. The baseline checks the same servers, and takes part only in the
+ * first measurement. On a busy machine, `--first 1` gives the agent and the servers of the
  * second measurement real-time priority, which needs root. Needs Consul, which `npm test -- --all` installs.
  */
 import { once } from "node:events";
@@ -22,14 +23,15 @@ import { BlockingQuery } from "./support/blocking-query.js";
 import { startCheckTargets } from "./support/check-targets.js";
 import { startWebService } from "./support/faulty-service.js";
 import type { FaultyService, ServiceFault } from "./support/faulty-service.js";
-import { median, percentile, readOptions, rounded, textTable } from "./support/figures.js";
+import { median, percentile, readComparison, rounded, textTable, THIS_BUILD } from "./support/figures.js";
 import { loadAverage, usageOf } from "./support/process-usage.js";
 import { startProgram } from "./support/program.js";
 import { startBenchTier } from "./support/tier.js";
 
-const { numbers, isJson } = readOptions(process.argv.slice(2), {
+const { numbers, isJson, builds } = readComparison(process.argv.slice(2), {
   trials: 40,
-  others: 15,
+  tcp: 40,
+  frozen: 15,
   queries: 1_000,
   seconds: 8,
   first: 0,
@@ -41,12 +43,12 @@ type Case = {
   readonly fault: ServiceFault;
   readonly trials: number;
 };
-const KILLED: Case = { name: "killed, HTTP check", check: "http", fault: "kill", trials: numbers.trials };
-/** In these cases no closed connection announces the fault. */
-const OTHERS: readonly Case[] = [
-  { name: "killed, TCP check", check: "tcp", fault: "kill", trials: numbers.others },
-  { name: "frozen, HTTP check", check: "http", fault: "stop", trials: numbers.others },
+const ALL_CASES: readonly Case[] = [
+  { name: "killed, HTTP check", check: "http", fault: "kill", trials: numbers.trials },
+  { name: "killed, TCP check", check: "tcp", fault: "kill", trials: numbers.tcp },
+  { name: "frozen, HTTP check", check: "http", fault: "stop", trials: numbers.frozen },
 ];
+const CASES = ALL_CASES.filter(({ trials }) => trials > 0);
 /** The trials of a case rotate through this many services, so that they do not wait for a recovery. */
 const SERVICES_PER_CASE = 4;
 
@@ -56,12 +58,17 @@ const TIMED_NODES = 10;
 const WAKE_INTERVAL_MS = 1_000;
 const OVERLOAD_TIMEOUT_MS = 15_000;
 
-/** One service with two healthy nodes and one that fails, and a waiting query on each side. */
-type Lane = { readonly server: FaultyService; readonly ours: BlockingQuery; readonly theirs: BlockingQuery };
+/** One service with two healthy nodes and one that fails, and a waiting query for each build and for Consul. */
+type Lane = {
+  readonly server: FaultyService;
+  readonly ours: readonly BlockingQuery[];
+  readonly theirs: BlockingQuery;
+};
+type Side = { readonly build: string; readonly url: string; readonly overload: () => Promise<number> };
 type Closers = (() => unknown)[];
 
 const loads = [loadAverage()];
-const detection = numbers.trials === 0 ? [] : await withClosers(measureDetection);
+const detection = CASES.length === 0 ? [] : await withClosers(measureDetection);
 const timing = numbers.seconds === 0 ? [] : await withClosers(measureCheckTiming);
 loads.push(loadAverage());
 report();
@@ -82,7 +89,7 @@ async function measureDetection(closers: Closers) {
   closers.push(() => healthy.program.stop());
   const services: { name: string; of: Case; server: FaultyService }[] = [];
   let yaml = "clusters:\n";
-  for (const of of [KILLED, ...OTHERS]) {
+  for (const of of CASES) {
     for (let at = 0; at < SERVICES_PER_CASE; at++) {
       const name = `${of.check}-${of.fault}-${at}`;
       const server = await startWebService();
@@ -100,41 +107,42 @@ async function measureDetection(closers: Closers) {
       }
     }
   }
-  const { url, overload } = await startClusterduck(yaml, closers);
+  const sides: Side[] = [];
+  for (const build of builds) sides.push(await startClusterduck(yaml, closers, [], build));
   const lanesOf = (wanted: Case): readonly Lane[] =>
     services
       .filter(({ of }) => of === wanted)
       .map(({ name, server }) => ({
         server,
-        ours: watchService(url, name, closers),
+        ours: sides.map(({ url }) => watchService(url, name, closers)),
         theirs: watchService(consul.url, name, closers),
       }));
-  await waitOutOverload(overload);
-  const killed = await runCase(KILLED, lanesOf(KILLED), overload);
-  return [killed, ...(await Promise.all(OTHERS.map((each) => runCase(each, lanesOf(each), overload))))];
+  await Promise.all(sides.map(({ overload }) => waitOutOverload(overload)));
+  const rows = [];
+  // One case at a time: the leader delays a decision while another node is suspect, to batch them.
+  for (const each of CASES) rows.push(...(await runCase(each, lanesOf(each), sides)));
+  return rows;
 }
 
-async function runCase(
-  { name, fault, trials }: Case,
-  lanes: readonly Lane[],
-  overload: () => Promise<number>,
-) {
-  let overloadMax = 0;
-  const oursMs: number[] = [];
+async function runCase({ name, fault, trials }: Case, lanes: readonly Lane[], sides: readonly Side[]) {
   const theirsMs: number[] = [];
+  const rows = sides.map(({ build }) => ({ name, build, oursMs: [] as number[], theirsMs, overloadMax: 0 }));
   for (let trial = 0; trial < trials; trial++) {
     const { server, ours, theirs } = lanes[trial % lanes.length] as Lane;
-    await Promise.all([untilPassing(ours, 3), untilPassing(theirs, 3)]);
+    await Promise.all([...ours, theirs].map((query) => untilPassing(query, 3)));
     // Inject the fault at a random point in the check interval.
     await sleep(100 + Math.random() * 1_000);
     const faultMs = await server.injectFault(fault);
-    oursMs.push(rounded((await untilPassing(ours, 2)) - faultMs));
     theirsMs.push(rounded((await untilPassing(theirs, 2)) - faultMs));
-    overloadMax = Math.max(overloadMax, await overload());
+    for (const [at, row] of rows.entries()) {
+      row.oursMs.push(rounded((await untilPassing(ours[at] as BlockingQuery, 2)) - faultMs));
+      row.overloadMax = Math.max(row.overloadMax, await (sides[at] as Side).overload());
+    }
     await server.recover(fault);
-    process.stderr.write(`${JSON.stringify({ name, oursMs: oursMs.at(-1), theirsMs: theirsMs.at(-1) })}\n`);
+    const oursMs = rows.map((row) => row.oursMs.at(-1));
+    process.stderr.write(`${JSON.stringify({ name, oursMs, theirsMs: theirsMs.at(-1) })}\n`);
   }
-  return { name, oursMs, theirsMs, overloadMax };
+  return rows;
 }
 
 /** Returns the time of the response that lists `count` nodes. */
@@ -226,9 +234,14 @@ async function waitOutOverload(overload: () => Promise<number>): Promise<void> {
 }
 
 /** Starts a coordinator and an agent, and waits until the agent's Consul API has data. */
-async function startClusterduck(yaml: string, closers: Closers, agentPrefix: readonly string[] = []) {
+async function startClusterduck(
+  yaml: string,
+  closers: Closers,
+  agentPrefix: readonly string[] = [],
+  { name: build, checkout } = THIS_BUILD,
+) {
   const port = await freePort();
-  const tier = await startBenchTier(yaml, { agentKeys: `, consul_api: ${port}` });
+  const tier = await startBenchTier(yaml, { checkout, agentKeys: `, consul_api: ${port}` });
   closers.push(tier.stop);
   const agent = await tier.startAgent(agentPrefix);
   const url = `http://127.0.0.1:${port}`;
@@ -240,7 +253,7 @@ async function startClusterduck(yaml: string, closers: Closers, agentPrefix: rea
   // Above level 0, the agent checks less often and extends its timeouts: the machine is too busy for this benchmark.
   const overload = async (): Promise<number> =>
     (await readStatus(join(tier.folder, "agent"))).selfDoubt.level;
-  return { url, tier, agent, overload };
+  return { build, url, tier, agent, overload };
 }
 
 function watchService(url: string, name: string, closers: Closers): BlockingQuery {
@@ -261,9 +274,10 @@ function report(): void {
   const spread = (valuesMs: readonly number[]): string =>
     `${rounded(median(valuesMs), 0)} / ${rounded(percentile(valuesMs, 0.9), 0)}`;
   const detectionTable = textTable(
-    ["fault to response, p50 / p90 ms", "trials", "clusterduck", "Consul", "ratio of p50", "overload"],
-    detection.map(({ name, oursMs, theirsMs, overloadMax }) => [
+    ["fault to response, p50 / p90 ms", "build", "trials", "time", "Consul", "ratio of p50", "overload"],
+    detection.map(({ name, build, oursMs, theirsMs, overloadMax }) => [
       name,
+      build,
       String(oursMs.length),
       spread(oursMs),
       spread(theirsMs),

@@ -1,9 +1,10 @@
 /**
  * Measures the time from a fault to the committed decision, the finished trigger and the rerouting of traffic, and the
- * same for recovery. The baseline is HAProxy with its built-in checks of the same servers.
+ * same for recovery. The rival is HAProxy with its built-in checks of the same servers.
  * Run `npm run build`, then: node --import tsx bench/detection.ts [--trials 30] [--kill 0] [--stop 0] [--refuse 0]
- * [--json]
- * `--kill 0` skips that fault. Needs haproxy and redis-server.
+ * [--pause 0] [--baseline CHECKOUT] [--json]
+ * `--kill 0` skips that fault. `--pause MS` suspends the agents for that long every 15 s, as a hypervisor or a fork may.
+ * Every build manages its own HAProxy, and all see the same faults. Needs haproxy and redis-server.
  */
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -15,16 +16,18 @@ import { startHaproxy } from "../test/support/haproxy.js";
 import { EventLog } from "./support/event-log.js";
 import { SERVICE_FAULTS, startRedisService, startWebService } from "./support/faulty-service.js";
 import type { ServiceFault, FaultyService } from "./support/faulty-service.js";
-import { percentile, readOptions, rounded, textTable } from "./support/figures.js";
+import { median, percentile, readComparison, rounded, textTable } from "./support/figures.js";
+import type { Build } from "./support/figures.js";
 import { loadAverage } from "./support/process-usage.js";
 import { startBenchTier } from "./support/tier.js";
 import { Traffic } from "./support/traffic.js";
 
-const { numbers, isJson } = readOptions(process.argv.slice(2), {
+const { numbers, isJson, builds } = readComparison(process.argv.slice(2), {
   trials: 30,
   kill: 1,
   stop: 1,
   refuse: 1,
+  pause: 0,
 });
 const SELECTED_FAULTS = SERVICE_FAULTS.filter((fault) => numbers[fault] !== 0);
 
@@ -37,6 +40,9 @@ const REQUEST_INTERVAL_MS = 10;
 const ERROR_FREE_MS = 300;
 /** A phase that is not reached within this time counts as missing. */
 const PHASE_TIMEOUT_MS = 20_000;
+/** With these checks, a new leader acts on no timeout for this long. The trials begin afterwards. */
+const WARM_UP_MS = 6_000;
+const PAUSE_EVERY_MS = 15_000;
 
 /** Milliseconds from the fault or the recovery to each phase; null if the phase was not reached. */
 type Phases = {
@@ -46,6 +52,7 @@ type Phases = {
   readonly theirs: number | null;
 };
 type Trial = {
+  readonly build: string;
   readonly kind: Kind;
   readonly fault: ServiceFault;
   /** The agent's observer overload level at the end of the fault. A higher level extends its timeouts. */
@@ -54,13 +61,21 @@ type Trial = {
   readonly back: Phases;
 };
 
-type Shared = { readonly events: EventLog; readonly agentState: string };
+type ByKind<Value> = Readonly<Record<Kind, Value>>;
 
-/** The servers of one type, with traffic through the HAProxy we manage (`ours`) and the baseline (`theirs`). */
+/** One build's coordinator and agent, with traffic through the HAProxy that they manage. */
+type Side = {
+  readonly build: string;
+  readonly events: EventLog;
+  readonly folder: string;
+  readonly traffic: ByKind<Traffic>;
+};
+
+/** The servers of one type. `theirs` is the traffic through the HAProxy that checks them itself. */
 type Lane = {
   readonly kind: Kind;
   readonly services: readonly FaultyService[];
-  readonly ours: Traffic;
+  readonly sides: readonly Side[];
   readonly theirs: Traffic;
 };
 
@@ -74,16 +89,16 @@ const PHASE_NAMES = {
 const loads: number[] = [loadAverage()];
 const closers: (() => Promise<void> | void)[] = [];
 try {
-  const { lanes, shared } = await setUp();
-  const trials = (await Promise.all(lanes.map((lane) => runLane(lane, shared)))).flat();
+  const lanes = await setUp();
+  const trials = (await Promise.all(lanes.map(runLane))).flat();
   loads.push(loadAverage());
   report(trials);
 } finally {
   for (const closer of closers.reverse()) await closer();
 }
 
-/** Starts the servers, both proxies, the coordinator and the agent. Returns once both proxies reach every server. */
-async function setUp(): Promise<{ lanes: readonly Lane[]; shared: Shared }> {
+/** Starts the servers, the proxies and the builds. Returns once every proxy reaches every server. */
+async function setUp(): Promise<readonly Lane[]> {
   const services: Record<Kind, FaultyService[]> = { http: [], redis: [] };
   for (const kind of KINDS) {
     for (let at = 0; at < SERVERS; at++) {
@@ -92,47 +107,69 @@ async function setUp(): Promise<{ lanes: readonly Lane[]; shared: Shared }> {
       closers.push(() => service.stop());
     }
   }
-  const ports = {
-    ours: { http: await freePort(), redis: await freePort() },
-    theirs: { http: await freePort(), redis: await freePort() },
-  };
-  const tier = await startBenchTier(clustersYaml(services, ports.ours));
-  closers.push(() => tier.stop());
-  const events = new EventLog(tier.address);
-  closers.push(() => events.close());
-  for (const [name, text] of [
-    [
-      "ours",
-      "global\ndefaults\n  timeout connect 1s\n  timeout client 1s\n  timeout server 1s\nfrontend f\n  mode http\n  bind unix@FOLDER/start.sock\n  http-request return status 503\n",
-    ],
-    ["theirs", baselineConfig(services, ports.theirs)],
-  ] as const) {
-    const file = join(tier.folder, `${name}.cfg`);
-    await writeFile(file, text.replaceAll("FOLDER", tier.folder));
-    const haproxy = await startHaproxy({
-      files: [file],
-      masterSocket: join(tier.folder, `${name}-master.sock`),
-    });
-    closers.push(() => haproxy.stop());
-  }
-  await tier.startAgent();
-  const lanes = KINDS.map((kind) => {
-    const [ours, theirs] = (["ours", "theirs"] as const).map((which) => {
-      const traffic = new Traffic({ port: ports[which][kind], kind, everyMs: REQUEST_INTERVAL_MS });
-      closers.push(() => traffic.close());
-      return traffic;
-    }) as [Traffic, Traffic];
-    return { kind, services: services[kind], ours, theirs };
+  const sides: Side[] = [];
+  for (const build of builds) sides.push(await startSide(build, services));
+  const ports = { http: await freePort(), redis: await freePort() };
+  await startProxy((sides[0] as Side).folder, "theirs", rivalConfig(services, ports));
+  const theirs = startTraffic(ports);
+  const lanes = KINDS.map((kind) => ({ kind, services: services[kind], sides, theirs: theirs[kind] }));
+  await Promise.all([untilAllReachable(lanes), sleep(WARM_UP_MS)]);
+  return lanes;
+}
+
+async function startSide(
+  { name, checkout }: Build,
+  services: ByKind<readonly FaultyService[]>,
+): Promise<Side> {
+  const ports = { http: await freePort(), redis: await freePort() };
+  const { address, folder, startAgent, stop } = await startBenchTier(clustersYaml(services, ports), {
+    checkout,
   });
-  await untilAllReachable(lanes);
-  return { lanes, shared: { events, agentState: join(tier.folder, "agent") } };
+  closers.push(stop);
+  const events = new EventLog(address);
+  closers.push(() => events.close());
+  await startProxy(
+    folder,
+    "ours",
+    `global\ndefaults\n  timeout connect 1s\n  timeout client 1s\n  timeout server 1s\nfrontend f\n  mode http\n  bind unix@${folder}/start.sock\n  http-request return status 503\n`,
+  );
+  const { child } = await startAgent();
+  if (numbers.pause > 0) {
+    const timer = setInterval(() => {
+      child.kill("SIGSTOP");
+      setTimeout(() => child.kill("SIGCONT"), numbers.pause);
+    }, PAUSE_EVERY_MS);
+    closers.push(() => clearInterval(timer));
+  }
+  return { build: name, events, folder, traffic: startTraffic(ports) };
+}
+
+async function startProxy(folder: string, name: string, config: string): Promise<void> {
+  const file = join(folder, `${name}.cfg`);
+  await writeFile(file, config);
+  const haproxy = await startHaproxy({ files: [file], masterSocket: join(folder, `${name}-master.sock`) });
+  closers.push(() => haproxy.stop());
+}
+
+function startTraffic(ports: ByKind<number>): ByKind<Traffic> {
+  const start = (kind: Kind): Traffic => {
+    const traffic = new Traffic({ port: ports[kind], kind, everyMs: REQUEST_INTERVAL_MS });
+    closers.push(() => traffic.close());
+    return traffic;
+  };
+  return { http: start("http"), redis: start("redis") };
+}
+
+function trafficOf({ kind, sides, theirs }: Lane): readonly Traffic[] {
+  return [...sides.map(({ traffic }) => traffic[kind]), theirs];
 }
 
 async function untilAllReachable(lanes: readonly Lane[]): Promise<void> {
   const deadlineMs = performance.now() + 60_000;
-  for (const { kind, services, ours, theirs } of lanes) {
+  for (const lane of lanes) {
+    const { kind, services } = lane;
     for (const { port } of services) {
-      while (ours.reachesSince(port, 0) === null || theirs.reachesSince(port, 0) === null) {
+      while (trafficOf(lane).some((traffic) => traffic.reachesSince(port, 0) === null)) {
         if (performance.now() > deadlineMs) throw new Error(`No proxy reaches the ${kind} server at ${port}`);
         await sleep(50);
       }
@@ -140,56 +177,62 @@ async function untilAllReachable(lanes: readonly Lane[]): Promise<void> {
   }
 }
 
-async function runLane(lane: Lane, shared: Shared): Promise<readonly Trial[]> {
+async function runLane(lane: Lane): Promise<readonly Trial[]> {
   const trials: Trial[] = [];
   for (let round = 0; round < numbers.trials; round++) {
     for (const fault of SELECTED_FAULTS) {
       const service = lane.services[round % SERVERS] as FaultyService;
       // Inject the fault at a random point in the check interval.
       await sleep(1_000 + Math.random() * 1_000);
-      const trial = await runTrial({ lane, shared, service, fault });
-      trials.push(trial);
-      process.stderr.write(`${JSON.stringify(trial)}\n`);
+      for (const trial of await runTrial(lane, service, fault)) {
+        trials.push(trial);
+        process.stderr.write(`${JSON.stringify(trial)}\n`);
+      }
     }
   }
   return trials;
 }
 
-async function runTrial(options: {
-  readonly lane: Lane;
-  readonly shared: Shared;
-  readonly service: FaultyService;
-  readonly fault: ServiceFault;
-}): Promise<Trial> {
-  const { lane, shared, service, fault } = options;
-  const { events, agentState } = shared;
-  const { kind, ours, theirs } = lane;
-  const addr = `127.0.0.1:${service.port}`;
-  const trigger = (sinceMs: number): number | null =>
-    events.first(sinceMs, ({ type, cluster }) => type === "run.finished" && cluster === kind)?.atMs ?? null;
-  const cut = (sinceMs: number, isDown: boolean): number | null =>
-    events.first(
-      sinceMs,
-      (event) => event.type === "state" && event.addr === addr && (event.to === "healthy") !== isDown,
-    )?.atMs ?? null;
+/** Injects one fault and undoes it. Returns a result for each build. */
+async function runTrial(lane: Lane, service: FaultyService, fault: ServiceFault): Promise<readonly Trial[]> {
+  const { kind, sides, theirs } = lane;
+  const { port } = service;
+  const phasesOf = ({ events, traffic }: Side, sinceMs: number, isDown: boolean): Promise<Phases> => {
+    const cut = (): number | null =>
+      events.first(
+        sinceMs,
+        ({ type, addr, to }) =>
+          type === "state" && addr === `127.0.0.1:${port}` && (to === "healthy") !== isDown,
+      )?.atMs ?? null;
+    const trigger = (): number | null =>
+      events.first(cut() ?? Infinity, ({ type, cluster }) => type === "run.finished" && cluster === kind)
+        ?.atMs ?? null;
+    const moved = (through: Traffic): number | null =>
+      isDown ? through.avoidsSince(port, sinceMs, ERROR_FREE_MS) : through.reachesSince(port, sinceMs);
+    return waitForPhases(sinceMs, {
+      cut,
+      trigger,
+      ours: () => moved(traffic[kind]),
+      theirs: () => moved(theirs),
+    });
+  };
 
-  for (const traffic of [ours, theirs]) traffic.forget();
+  for (const traffic of trafficOf(lane)) traffic.forget();
   const brokenMs = await service.injectFault(fault);
-  const away = await waitForPhases(brokenMs, {
-    cut: () => cut(brokenMs, true),
-    trigger: () => trigger(cut(brokenMs, true) ?? Infinity),
-    ours: () => ours.avoidsSince(service.port, brokenMs, ERROR_FREE_MS),
-    theirs: () => theirs.avoidsSince(service.port, brokenMs, ERROR_FREE_MS),
-  });
-  const { selfDoubt } = await readStatus(agentState);
+  const failures = await Promise.all(
+    sides.map(async (side) => {
+      const away = await phasesOf(side, brokenMs, true);
+      const { selfDoubt } = await readStatus(join(side.folder, "agent"));
+      return { side, selfDoubt: selfDoubt.level, away };
+    }),
+  );
   const recoveredMs = await service.recover(fault);
-  const back = await waitForPhases(recoveredMs, {
-    cut: () => cut(recoveredMs, false),
-    trigger: () => trigger(cut(recoveredMs, false) ?? Infinity),
-    ours: () => ours.reachesSince(service.port, recoveredMs),
-    theirs: () => theirs.reachesSince(service.port, recoveredMs),
-  });
-  return { kind, fault, selfDoubt: selfDoubt.level, away, back };
+  return Promise.all(
+    failures.map(async ({ side, selfDoubt, away }) => {
+      const back = await phasesOf(side, recoveredMs, false);
+      return { build: side.build, kind, fault, selfDoubt, away, back };
+    }),
+  );
 }
 
 /** Waits for all phases. Each function in `find` returns the time of its phase, or null until it is reached. */
@@ -248,7 +291,7 @@ ${KINDS.map(cluster).join("")}balancers:
 `;
 }
 
-function baselineConfig(
+function rivalConfig(
   services: Readonly<Record<Kind, readonly FaultyService[]>>,
   ports: Readonly<Record<Kind, number>>,
 ): string {
@@ -269,22 +312,23 @@ defaults
 ${listen("http", ["mode http", "option httpchk GET /"])}${listen("redis", ["mode tcp", "option redis-check"])}`;
 }
 
-function report(trials: readonly Trial[]): void {
-  const rows = KINDS.flatMap((kind) =>
+function rowsOf(build: string, trials: readonly Trial[]) {
+  return KINDS.flatMap((kind) =>
     SELECTED_FAULTS.flatMap((fault) =>
       (["away", "back"] as const).flatMap((way) =>
         (Object.keys(PHASE_NAMES) as (keyof Phases)[]).map((phase) => {
           const all = trials
-            .filter((trial) => trial.kind === kind && trial.fault === fault)
+            .filter((trial) => trial.build === build && trial.kind === kind && trial.fault === fault)
             .map((trial) => trial[way][phase]);
           const values = all.filter((value) => value !== null);
           return {
+            build,
             kind,
             fault,
             way,
             phase,
-            p50Ms: rounded(percentile(values, 0.5), 0),
-            p99Ms: rounded(percentile(values, 0.99), 0),
+            p50Ms: rounded(median(values), 0),
+            worstMs: rounded(percentile(values, 1), 0),
             missing: all.length - values.length,
             trials: all.length,
           };
@@ -292,6 +336,10 @@ function report(trials: readonly Trial[]): void {
       ),
     ),
   );
+}
+
+function report(trials: readonly Trial[]): void {
+  const rows = builds.flatMap(({ name }) => rowsOf(name, trials));
   if (isJson) {
     process.stdout.write(
       `${JSON.stringify({ trials: numbers.trials, loads, figures: rows, each: trials }, null, 2)}\n`,
@@ -300,12 +348,12 @@ function report(trials: readonly Trial[]): void {
   }
   process.stdout.write(
     textTable(
-      ["service  fault  direction", "phase", "p50 ms", "p99 ms", "missing"],
-      rows.map(({ kind, fault, way, phase, p50Ms, p99Ms, missing }) => [
-        `${kind}  ${fault}  ${way === "away" ? "failure" : "recovery"}`,
+      ["build  service  fault  direction", "phase", "p50 ms", "worst ms", "missing"],
+      rows.map(({ build, kind, fault, way, phase, p50Ms, worstMs, missing }) => [
+        `${build}  ${kind}  ${fault}  ${way === "away" ? "failure" : "recovery"}`,
         PHASE_NAMES[phase],
         String(p50Ms),
-        String(p99Ms),
+        String(worstMs),
         String(missing),
       ]),
     ),

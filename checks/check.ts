@@ -14,6 +14,11 @@ export interface HealthCheck {
    * listeners before it settles.
    */
   run(signal: AbortSignal): Promise<Observation>;
+  /**
+   * True if the last run left no connection whose loss would call `onConnectionLost`. The scheduler then polls a local
+   * server's process for its exit.
+   */
+  readonly isConnectionless?: boolean;
   /** Closes connections and stops child processes. Idempotent. */
   close(): void;
 }

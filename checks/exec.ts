@@ -31,6 +31,7 @@ export function createExecCheck(context: CheckContext, clock: Clock = systemCloc
   const command = Object.hasOwn(context.execChecks, name) ? context.execChecks[name] : undefined;
   const closing = new AbortController();
   return {
+    isConnectionless: true,
     run: async (signal) => {
       if (command === undefined) return unknownCommand(name, context);
       const startedAtMs = clock.monotonicMs();

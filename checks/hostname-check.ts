@@ -54,6 +54,10 @@ export class HostnameCheck implements HealthCheck {
     return firstFailure ?? this.#run(this.#hostname, signal);
   }
 
+  get isConnectionless(): boolean {
+    return this.#checksByHost.get(this.#preferredIp)?.check.isConnectionless === true;
+  }
+
   close(): void {
     for (const { check } of this.#checksByHost.values()) check.close();
     this.#checksByHost.clear();

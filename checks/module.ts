@@ -39,6 +39,7 @@ export function createModuleCheck(context: CheckContext, clock: Clock = systemCl
   };
   let isOpen = true;
   return {
+    isConnectionless: true,
     run: async (signal) => {
       const startedAtMs = clock.monotonicMs();
       const response = await shared.host.call(

@@ -51,6 +51,10 @@ class TcpCheck implements HealthCheck {
     return shouldRetry ? await this.#attempt(null, signal, startedAtMs) : observation;
   }
 
+  get isConnectionless(): boolean {
+    return this.#idle === null;
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#idle = null;

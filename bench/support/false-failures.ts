@@ -12,6 +12,8 @@ export type FalseFailuresOptions = {
   readonly durationMs: number;
   /** The number of busy-loop processes. They start once every node is healthy. */
   readonly hogs: number;
+  /** The checkout whose programs are run. Default: this one. */
+  readonly checkout?: string;
   readonly onSecond?: (line: string) => void;
 };
 
@@ -39,7 +41,7 @@ export async function countFalseFailures(options: FalseFailuresOptions): Promise
     closers.push(() => redis.program.stop());
     const http = await startCheckTargets("http", Math.ceil(checks / 2));
     closers.push(() => http.program.stop());
-    const tier = await startBenchTier(clustersYaml(redis.ports, http.ports));
+    const tier = await startBenchTier(clustersYaml(redis.ports, http.ports), options);
     closers.push(() => tier.stop());
     const log = new EventLog(tier.address);
     closers.push(() => log.close());

@@ -59,6 +59,11 @@ export class HttpConnectionPool {
     return this.#idle.some((connection) => !connection.isClosed);
   }
 
+  /** Whether the exit of the server would call `onLost`. */
+  get reportsLoss(): boolean {
+    return this.#hasKeepAlive && this.#idle.length > 0;
+  }
+
   dropIdle(): void {
     for (const connection of this.#idle) this.drop(connection);
   }

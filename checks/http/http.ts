@@ -118,6 +118,10 @@ class HttpCheck implements HealthCheck {
     return observation;
   }
 
+  get isConnectionless(): boolean {
+    return !this.#pool.reportsLoss;
+  }
+
   close(): void {
     this.#pool.close();
   }

@@ -64,6 +64,10 @@ export class CheckRunner implements RunOwner {
     return this.#lastPassMs >= this.#lastStartMs;
   }
 
+  get isConnectionless(): boolean {
+    return this.#check?.isConnectionless === true;
+  }
+
   get isIdle(): boolean {
     return this.#runs.length === 0;
   }

@@ -7,6 +7,8 @@ const BUSY_LEVEL_MAX = 3;
 /** The inputs of observer overload detection, sampled about once per second. */
 export type OverloadSignals = {
   readonly loopDelayP99Ms: number;
+  /** The delay comes from stalls that are too short and too few to matter. See `RecentStalls`. */
+  readonly areStallsBrief?: boolean;
   /** "some avg10" of the kernel's CPU pressure in percent, or -1 if unavailable. */
   readonly cpuPressure: number;
   /** Round-trip time of the loopback canary. Infinity if the echo was lost, null without a measurement. */
@@ -56,7 +58,7 @@ function busyCauses(signals: OverloadSignals, rules: OverloadRules): readonly st
   const causes: string[] = [];
   const hasCpuPressure = cpuPressure > rules.cpuPressure && loopDelayP99Ms > rules.pressedLoopDelayMs;
   if (hasCpuPressure) causes.push(`CPU pressure ${Math.round(cpuPressure)}%`);
-  if (hasCpuPressure || loopDelayP99Ms > rules.loopDelayMs)
+  if (hasCpuPressure || (loopDelayP99Ms > rules.loopDelayMs && signals.areStallsBrief !== true))
     causes.push(`event loop delay ${Math.round(loopDelayP99Ms)} ms`);
   if (canaryMs !== null && canaryMs !== Infinity && canaryMs > rules.canaryMs)
     causes.push(`the loopback self-test took ${Math.round(canaryMs)} ms`);

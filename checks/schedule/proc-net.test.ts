@@ -8,13 +8,13 @@ import { parseStat } from "./proc-pid.js";
 const HEAD =
   "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n";
 const LISTENING =
-  "   0: 0100007F:18EB 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 4711 1 0000000000000000 100 0 0 10 0\n";
+  "   0: 0100007F:18EB 00000000:0000 0A 00000000:00000000 00:00000000 00000000   105        0 4711 1 0000000000000000 100 0 0 10 0\n";
 const CONNECTED =
   "   1: 0100007F:18EB 0100007F:9C40 01 00000000:00000000 00:00000000 00000000     0        0 4712 1 0000000000000000 20 4 30 10 -1\n";
 
 test("parsing stops at the first socket that is not listening, and keeps an incomplete line for the next chunk", () => {
   assert.deepEqual(parseTcpListeners(HEAD + LISTENING + CONNECTED + LISTENING), {
-    listeners: [{ local: "0100007F", port: 6379, inode: "4711" }],
+    listeners: [{ local: "0100007F", port: 6379, inode: "4711", uid: 105 }],
     isComplete: true,
     rest: "",
   });
@@ -54,13 +54,19 @@ test(
 );
 
 test("parseStat() handles a process name that looks like fields, and detects an exiting process", () => {
-  const fields = (state: string, flags: number) =>
-    `${state} 1 2 3 0 -1 ${flags} 0 0 0 0 0 0 0 0 20 0 1 0 987654 1 2`;
+  const fields = (state: string, flags: number, threads = 1) =>
+    `${state} 1 2 3 0 -1 ${flags} 0 0 0 0 0 0 0 0 20 0 ${threads} 0 987654 1 2`;
 
   assert.deepEqual(parseStat(`42 (a) R 1 (b) ${fields("S", 0x40_00_00)}`), {
     isExiting: false,
+    isFinished: false,
+    isKernelThread: false,
     startTicks: 987_654,
   });
   assert.equal(parseStat(`42 (redis) ${fields("Z", 0)}`).isExiting, true);
   assert.equal(parseStat(`42 (redis) ${fields("R", 0x4)}`).isExiting, true);
+  assert.equal(parseStat(`42 (redis) ${fields("R", 0x4)}`).isFinished, false);
+  assert.equal(parseStat(`42 (redis) ${fields("Z", 0x4, 2)}`).isFinished, false);
+  assert.equal(parseStat(`42 (redis) ${fields("Z", 0x4)}`).isFinished, true);
+  assert.equal(parseStat(`2 (kthreadd) ${fields("S", 0x20_80_40)}`).isKernelThread, true);
 });

@@ -1,7 +1,8 @@
-import { closeSync, openSync, readFileSync, readSync } from "node:fs";
+import { closeSync, openSync, readFileSync, readSync, statSync } from "node:fs";
 import { isIPv4, isIPv6 } from "node:net";
 import { endianness } from "node:os";
 import ipaddr from "ipaddr.js";
+import { tryOr } from "../../common/errors.js";
 import type { Address } from "../../common/model/address.js";
 
 /** A listening socket in this network namespace, as listed in /proc/net. */
@@ -11,6 +12,8 @@ export type ListenSocket = {
   /** The TCP port, or 0 for a Unix socket. */
   readonly port: number;
   readonly inode: string;
+  /** The user who created the socket. The kernel lists it only for TCP. */
+  readonly uid?: number;
 };
 
 const LISTEN_STATE = "0A";
@@ -26,12 +29,8 @@ export function readListeners(withUnix: boolean): readonly ListenSocket[] {
 
 /** Reads the listening sockets. The kernel lists them first, so reading stops before the connections. */
 function readTcp(path: string): readonly ListenSocket[] {
-  let file: number;
-  try {
-    file = openSync(path, "r");
-  } catch {
-    return [];
-  }
+  const file = tryOr(() => openSync(path, "r"), null);
+  if (file === null) return [];
   try {
     const chunk = Buffer.allocUnsafe(CHUNK_BYTES);
     const listeners: ListenSocket[] = [];
@@ -61,24 +60,26 @@ export function parseTcpListeners(text: string): {
   const rest = lines.pop() ?? "";
   for (const line of lines) {
     if (line.startsWith(HEADING)) continue;
-    const [, local = "", , state, , , , , , inode = ""] = line.trim().split(/\s+/, 10);
+    const [, local = "", , state, , , , uid, , inode = ""] = line.trim().split(/\s+/, 10);
     if (state !== LISTEN_STATE) return { listeners, isComplete: true, rest: "" };
     const colon = local.lastIndexOf(":");
     listeners.push({
       local: local.slice(0, colon),
       port: Number.parseInt(local.slice(colon + 1), 16),
       inode,
+      uid: Number(uid),
     });
   }
   return { listeners, isComplete: false, rest };
 }
 
 function readUnix(): readonly ListenSocket[] {
-  try {
-    return parseUnixListeners(readFileSync("/proc/self/net/unix", "latin1"));
-  } catch {
-    return [];
-  }
+  return parseUnixListeners(tryOr(() => readFileSync("/proc/self/net/unix", "latin1"), ""));
+}
+
+/** The ID of the user who owns a socket, or -1 if it is unknown. */
+export function socketOwnerOf({ uid, local }: ListenSocket): number {
+  return uid ?? tryOr(() => statSync(local).uid, -1);
 }
 
 export function parseUnixListeners(text: string): readonly ListenSocket[] {

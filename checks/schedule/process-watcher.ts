@@ -3,15 +3,17 @@ import { isIP } from "node:net";
 import { systemClock } from "../../common/async/clock.js";
 import { groupBy } from "../../common/group-by.js";
 import { parseAddress, type Address } from "../../common/model/address.js";
+import { ExitPoller } from "./exit-poller.js";
 import { isLocalHost, readLocalHosts } from "./local-hosts.js";
 import {
   matchesListener,
   listenerMatchOf,
   readListeners,
+  socketOwnerOf,
   type ListenSocket,
   type ListenerMatch,
 } from "./proc-net.js";
-import { findSocketHolders, hasExited, type ProcessIdentity } from "./proc-pid.js";
+import { findOpaqueProcesses, findSocketHolders, hasExited, type ProcessIdentity } from "./proc-pid.js";
 
 export type ProcessEvidence = {
   /**
@@ -26,6 +28,8 @@ export type ProcessEvidence = {
 const SCAN_GAP_MS = 1_000;
 /** How often all addresses are scanned again without a trigger. */
 const REFRESH_MS = 300_000;
+/** If a socket's process is unknown, all processes of its owner are polled, unless there are more than this. */
+const GUESSES_MAX = 64;
 
 type WatchedAddress = {
   readonly address: Address;
@@ -33,7 +37,18 @@ type WatchedAddress = {
   match: ListenerMatch | null;
   /** The processes known to serve the address. */
   servers: readonly ProcessIdentity[];
+  candidates: Candidates | null;
 };
+
+/** The processes whose exit may close an address's sockets. Their exit prompts a check, and is never evidence. */
+type Candidates = {
+  readonly inodes: readonly string[];
+  readonly processes: readonly ProcessIdentity[];
+  /** How many are polled at a time. One is enough if all of them hold a socket. */
+  readonly polledCount: number;
+};
+
+type ExitSubscription = { readonly listeners: Set<() => void>; cancelPolls: readonly (() => void)[] };
 
 /**
  * Detects process exits through /proc. An infrequent background scan finds the processes of all addresses. A query then
@@ -44,6 +59,8 @@ export class ProcessWatcher {
   readonly #scanGapMs: number;
   readonly #watched = new Map<string, WatchedAddress>();
   readonly #toScan = new Set<string>();
+  readonly #subscriptions = new Map<string, ExitSubscription>();
+  readonly #poller = new ExitPoller();
   readonly #stop = new AbortController();
   /** Listening sockets by port, cached for one tick. */
   #listeners: ReadonlyMap<number, readonly ListenSocket[]> | null = null;
@@ -58,10 +75,14 @@ export class ProcessWatcher {
   /** Replaces the set of addresses, given in canonical form. Their processes are looked up in the background. */
   watch(addresses: readonly string[]): void {
     const requested = new Set(addresses);
-    for (const addr of this.#watched.keys()) if (!requested.has(addr)) this.#watched.delete(addr);
+    for (const addr of this.#watched.keys()) {
+      if (requested.has(addr)) continue;
+      this.#watched.delete(addr);
+      this.#updatePolls(addr);
+    }
     for (const addr of requested) {
       if (this.#watched.has(addr)) continue;
-      this.#watched.set(addr, { address: parseAddress(addr), match: null, servers: [] });
+      this.#watched.set(addr, { address: parseAddress(addr), match: null, servers: [], candidates: null });
       this.#toScan.add(addr);
     }
     this.#scheduleScan();
@@ -91,11 +112,50 @@ export class ProcessWatcher {
     return { state: "exited", detail: `process ${pids} exited, and nothing is listening` };
   }
 
+  /** Calls `listener` whenever a process exit leaves a watched address without a listening socket, until cancelled. */
+  onExit(address: string, listener: () => void): () => void {
+    const subscription = this.#subscriptions.get(address) ?? { listeners: new Set(), cancelPolls: [] };
+    this.#subscriptions.set(address, subscription);
+    subscription.listeners.add(listener);
+    this.#updatePolls(address);
+    return () => {
+      if (!subscription.listeners.delete(listener) || subscription.listeners.size > 0) return;
+      for (const cancel of subscription.cancelPolls) cancel();
+      this.#subscriptions.delete(address);
+    };
+  }
+
   close(): void {
     this.#stop.abort();
     this.#cancelTimer?.();
     this.#cancelTimer = null;
-    this.#watched.clear();
+    this.watch([]);
+  }
+
+  #updatePolls(address: string): void {
+    const subscription = this.#subscriptions.get(address);
+    if (subscription === undefined) return;
+    const { processes = [], polledCount } = this.#watched.get(address)?.candidates ?? {};
+    for (const cancel of subscription.cancelPolls) cancel();
+    subscription.cancelPolls = processes
+      .slice(0, polledCount)
+      .map((process) => this.#poller.watch(process, () => this.#onCandidateExit(address, process)));
+  }
+
+  #onCandidateExit(address: string, exited: ProcessIdentity): void {
+    const watched = this.#watched.get(address);
+    if (watched === undefined || watched.match === null || watched.candidates === null) return;
+    const { candidates } = watched;
+    const sockets = this.#listenersOf(watched.match);
+    const processes = candidates.processes.filter((process) => process !== exited);
+    watched.candidates = sockets.length === 0 ? null : { ...candidates, processes };
+    this.#updatePolls(address);
+    if (sockets.length === 0) {
+      for (const listener of this.#subscriptions.get(address)?.listeners ?? []) listener();
+    } else if (processes.length === 0 || sockets.some(({ inode }) => !candidates.inodes.includes(inode))) {
+      // Another process has taken over, as in a graceful reload.
+      this.rescan(address);
+    }
   }
 
   #listenersOf(match: ListenerMatch): readonly ListenSocket[] {
@@ -139,26 +199,32 @@ export class ProcessWatcher {
 
   async #findServers(addresses: readonly string[]): Promise<void> {
     const local = readLocalHosts();
-    const found: {
-      readonly watched: WatchedAddress;
-      readonly match: ListenerMatch | null;
-      readonly inodes: readonly string[];
-    }[] = [];
     const matches = await Promise.all(addresses.map((addr) => this.#resolveMatch(addr, local)));
-    for (const [index, addr] of addresses.entries()) {
-      const watched = this.#watched.get(addr);
+    const found = addresses.map((addr, index) => {
       const match = matches[index] ?? null;
+      return { addr, match, sockets: match === null ? [] : this.#listenersOf(match) };
+    });
+    const allSockets = found.flatMap(({ sockets }) => sockets);
+    const holders = await findSocketHolders(new Set(allSockets.map(({ inode }) => inode)), this.#stop.signal);
+    if (this.#stop.signal.aborted) return;
+    const opaque = await findOpaqueProcesses(ownersOf(allSockets.filter(({ inode }) => !holders.has(inode))));
+    for (const { addr, match, sockets } of found) {
+      const watched = this.#watched.get(addr);
       if (watched === undefined) continue;
-      const listeners = match === null ? [] : this.#listenersOf(match);
-      found.push({ watched, match, inodes: listeners.map(({ inode }) => inode) });
-    }
-    const inodes = new Set(found.flatMap((each) => each.inodes));
-    const holders = inodes.size === 0 ? null : await findSocketHolders(inodes, this.#stop.signal);
-    for (const { watched, match, inodes: own } of found) {
       watched.match = match;
-      const all = own.flatMap((inode) => holders?.get(inode) ?? []);
       // If nothing is listening, keep the previous processes, so that their exit can be reported.
-      if (all.length > 0) watched.servers = all.some((holder) => holder.isForeign) ? [] : all;
+      if (sockets.length === 0) continue;
+      const inodes = sockets.map(({ inode }) => inode);
+      const servers = inodes.flatMap((inode) => holders.get(inode) ?? []);
+      if (servers.length > 0) {
+        watched.servers = servers.some((holder) => holder.isForeign) ? [] : servers;
+        watched.candidates = { inodes, processes: oldestFirst(servers), polledCount: 1 };
+      } else {
+        const guesses = [...ownersOf(sockets)].flatMap((uid) => opaque.get(uid) ?? []);
+        const processes = guesses.length > GUESSES_MAX ? [] : guesses;
+        watched.candidates = { inodes, processes, polledCount: GUESSES_MAX };
+      }
+      this.#updatePolls(addr);
     }
   }
 
@@ -169,6 +235,15 @@ export class ProcessWatcher {
     const ips = address.host === "localhost" ? ["127.0.0.1", "::1"] : await resolve(address.host);
     return ips.every((ip) => isLocalHost(ip, local)) ? listenerMatchOf(address, ips) : null;
   }
+}
+
+function ownersOf(sockets: readonly ListenSocket[]): ReadonlySet<number> {
+  return new Set(sockets.map(socketOwnerOf));
+}
+
+/** A master process outlives its workers. */
+function oldestFirst(processes: readonly ProcessIdentity[]): readonly ProcessIdentity[] {
+  return processes.toSorted((one, other) => one.startTicks - other.startTicks);
 }
 
 async function resolve(host: string): Promise<readonly string[]> {

@@ -629,6 +629,43 @@ test("an overloaded observer runs passing checks less often until it recovers", 
   assert.equal(schedule.selfDoubt().level, 0);
 });
 
+test("one short stall of the observer does not delay the detection of a frozen service", async () => {
+  const setup = await setUpPassing();
+  const { clock, service, results } = setup;
+  await advanceToNextRun(setup);
+  await clock.advance(850);
+  clock.stall(400);
+  await clock.advance(4_000);
+  assert.ok(setup.schedule.selfDoubt().loopDelayP99Ms > 50);
+
+  service.mode = "silent";
+  await clock.advance(2_500);
+
+  assert.ok(results().filter(({ observation }) => observation.outcome === "failed").length >= 3);
+});
+
+for (const { name, count = 1, stallMs = 400, timeoutMs = 1_000, cpuPressure = 0 } of [
+  { name: "repeated short stalls", count: 8 },
+  { name: "a long stall", stallMs: 1_000, timeoutMs: 5_000 },
+  { name: "a short stall, if a timeout is short too", timeoutMs: 200 },
+  { name: "a short stall on a saturated host", cpuPressure: 90 },
+]) {
+  test(`the observer is overloaded after ${name}`, async () => {
+    const hostLoadSource = { sample: () => ({ cpuPressure, canaryMs: 1 }), close: () => {} };
+    const { clock, schedule } = await setUpPassing({ everyMs: 200, timeoutMs }, { hostLoadSource });
+
+    for (let stall = 0; stall < count; stall++) {
+      clock.stall(stallMs);
+      await clock.advance(100);
+    }
+    await clock.advance(4_000);
+
+    assert.equal(schedule.selfDoubt().level, 3);
+    await clock.advance(12_000);
+    assert.equal(schedule.selfDoubt().level, 0);
+  });
+}
+
 test("losing most remote hosts together counts as observer overload, but losing local services does not", async () => {
   for (const { prefix, isOurs: isOverload } of [
     { prefix: "10.9.0.", isOurs: true },

@@ -16,6 +16,7 @@ import { addressHostOf, isLocalHost, readLocalHosts } from "./local-hosts.js";
 import { MassLossDetector, type RemoteTarget } from "./mass-loss.js";
 import { runCheckOnce } from "./run-once.js";
 import { ProcessWatcher } from "./process-watcher.js";
+import { RecentStalls } from "./recent-stalls.js";
 import { ReportBatch } from "./report-batch.js";
 import { NO_OVERLOAD, nextOverload, type OverloadRules } from "./overload.js";
 import { createHostLoadSource, type HostLoadSource } from "./host-load.js";
@@ -73,6 +74,7 @@ class WheelSchedule implements Schedule {
   readonly #massLoss = new MassLossDetector();
   readonly #lateness = new RecentHistogram();
   readonly #loopDelay = new RecentHistogram();
+  readonly #stalls = new RecentStalls();
   readonly #processes: ProcessWatcher | null;
   readonly #hostLoad: HostLoadSource | null;
   readonly #loopSample = wheelEntry(() => this.#sampleLoopDelay());
@@ -92,7 +94,8 @@ class WheelSchedule implements Schedule {
     this.#clock = clock;
     this.#processes = processWatcher;
     this.#hostLoad = hostLoadSource;
-    this.#wheel = new TimingWheel(clock, (lateMs) => {
+    this.#wheel = new TimingWheel(clock, (lateMs, nowMs) => {
+      this.#stalls.onWake(lateMs, nowMs);
       if (lateMs > STALL_MS) this.#stallCount += 1;
     });
     this.#batch = new ReportBatch(this.#wheel, onReports);
@@ -109,6 +112,7 @@ class WheelSchedule implements Schedule {
       evidence: (addr) =>
         this.#processes?.evidence(addr) ?? { state: "unknown", detail: "process monitoring is off" },
       onAlive: (addr) => this.#processes?.rescan(addr),
+      onExit: (addr, listener) => this.#processes?.onExit(addr, listener) ?? (() => {}),
       onRun: () => (this.#runCount += 1),
       onLateness: (lateMs, nowMs) => this.#lateness.add(lateMs, nowMs),
       onFinished: (watch) => this.#remove(watch),
@@ -252,7 +256,8 @@ class WheelSchedule implements Schedule {
     const nowMs = this.#clock.monotonicMs();
     const load = this.#hostLoad?.sample() ?? { cpuPressure: -1, canaryMs: null };
     const loopDelayP99Ms = this.#loopDelay.percentile(0.99, nowMs);
-    const signals = { ...load, loopDelayP99Ms, massLoss: this.#massLoss.describeLoss(nowMs) };
+    const areStallsBrief = this.#stalls.areBrief(this.#watches.values(), nowMs);
+    const signals = { ...load, loopDelayP99Ms, areStallsBrief, massLoss: this.#massLoss.describeLoss(nowMs) };
     this.#overload = nextOverload(this.#overload, signals, this.#options.overloadRules);
     if (this.#watches.size > 0 || this.#overload.level > 0)
       this.#wheel.set(this.#overloadUpdate, nowMs + OVERLOAD_UPDATE_MS);

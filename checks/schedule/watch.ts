@@ -14,6 +14,8 @@ import { wheelEntry } from "./wheel.js";
 /** What a watch needs from the schedule. All watches share one host. */
 export interface WatchHost extends RunnerHost, ReporterHost {
   readonly random: Random;
+  /** See `ProcessWatcher.onExit`. */
+  onExit(addr: string, listener: () => void): () => void;
   onRun(): void;
   onLateness(lateMs: number, nowMs: number): void;
   onFinished(watch: Watch): void;
@@ -49,6 +51,7 @@ export class Watch implements RunListener, ReporterOwner {
   /** The extra timer is set for the first run, ahead of the cadence. */
   #isFirstRunEarly = false;
   #connectionLostAtMs = -Infinity;
+  #cancelOnExit: (() => void) | null = null;
   #probeUntilMs = -Infinity;
   /** Consecutive observations without a pass since the probe began. */
   #runsWithoutPass = 0;
@@ -126,6 +129,7 @@ export class Watch implements RunListener, ReporterOwner {
   close(): void {
     this.#isClosed = true;
     this.#reporter.stopExitPolling();
+    this.#cancelOnExit?.();
     this.#host.wheel.cancel(this.#regularTimer);
     this.#host.wheel.cancel(this.#extraTimer);
     this.#runner.close();
@@ -135,6 +139,7 @@ export class Watch implements RunListener, ReporterOwner {
     const outcome = outcomeClass(observation.outcome);
     this.#runsWithoutPass = outcome === "passing" ? 0 : this.#runsWithoutPass + 1;
     if (outcome === "passing") {
+      this.#updateExitSubscription();
       if (this.#isProbing(nowMs)) this.#scheduleExtra(this.#nextFastRunMs(nowMs));
       else if (this.isAssigned && !this.#isFirstRunEarly) this.#host.wheel.cancel(this.#extraTimer);
     }
@@ -156,7 +161,7 @@ export class Watch implements RunListener, ReporterOwner {
     this.#startSkippedRun(nowMs);
   }
 
-  /** The connection closed between two runs. Rechecks immediately, within the limits. */
+  /** The connection closed or the process exited between two runs. Rechecks immediately, within the limits. */
   onConnectionLost(): void {
     const nowMs = this.#host.clock.monotonicMs();
     if (this.#isClosed || nowMs - this.#connectionLostAtMs < CONNECTION_LOSS_GAP_MS || this.#isDown()) return;
@@ -164,6 +169,15 @@ export class Watch implements RunListener, ReporterOwner {
     const hasExited = this.#reporter.detectExit();
     // An exit is worth a run even when the rate limit is exhausted.
     if (this.#hasCapacity() && (this.#recheckBudget.take(nowMs) || hasExited)) this.startRun(nowMs);
+  }
+
+  #updateExitSubscription(): void {
+    if (this.#runner.isConnectionless) {
+      this.#cancelOnExit ??= this.#host.onExit(this.target.node.addr, () => this.onConnectionLost());
+    } else {
+      this.#cancelOnExit?.();
+      this.#cancelOnExit = null;
+    }
   }
 
   // Regular runs

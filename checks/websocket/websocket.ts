@@ -83,6 +83,10 @@ class WebsocketCheck implements HealthCheck {
     }
   }
 
+  get isConnectionless(): boolean {
+    return this.#idle.length === 0;
+  }
+
   close(): void {
     this.#isClosed = true;
     for (const controller of this.#running) controller.abort();
