@@ -79,6 +79,7 @@ export class Agent {
     const broadcast = (send: (session: StreamSession) => void): void => {
       for (const { session } of this.#coordinators.streams()) if (session !== null) send(session);
     };
+    const base = (name: string) => ({ clock, random, logger: logger.child(name), stateDir: config.stateDir });
     this.#options = options;
     this.#config = config;
     this.#clusterId = state.clusterId;
@@ -121,9 +122,7 @@ export class Agent {
     });
     this.#primaries.withhold(this.#fenceLog.fencedNodes, false);
     this.#fencers = new Fencers({
-      clock,
-      random,
-      logger: logger.child("guard"),
+      ...base("guard"),
       requestLeases: () => broadcast((session) => session.requestLease()),
       onFenceChange: (node, change, isObserved) => this.#fenceLog.onFenceChange(node, change, isObserved),
       memories: new Map(Object.entries(state.fencing)),
@@ -131,38 +130,30 @@ export class Agent {
     });
     this.readiness = new ReadinessProbe({ nodes: () => this.#nodes, fencers: this.#fencers, clock });
     this.#backups = new BackupQueue({
+      ...base("failover"),
       dir: config.stateDir,
-      clock,
-      logger: logger.child("failover"),
       onUpdate: (update) => broadcast((session) => session.sendBackupUpdate(update)),
     });
     this.#hostServers = new HostServers({
-      clock,
-      logger: logger.child("servers"),
-      stateDir: config.stateDir,
+      ...base("servers"),
       onChange: () => this.#updateDeclaration(),
       onReports: (reports) => this.#onSupervisorReports(reports),
     });
     this.#sources = new NodeSources(config.sources, {
-      clock,
-      logger: logger.child("sources"),
-      stateDir: config.stateDir,
+      ...base("sources"),
       coordinators: () => this.#config.coordinators,
       onChange: () => this.#updateDeclaration(),
     });
     this.#declaration = this.#buildDeclaration();
     this.#triggerRuns = new TriggerRuns({
-      clock,
-      logger: logger.child("triggers"),
+      ...base("triggers"),
       env: process.env,
       dir: join(config.stateDir, "runs"),
       commands: () => this.#config.commands,
       onEnded: (end) => broadcast((session) => session.sendRunEnd(end)),
     });
     this.#pool = new PoolServers({
-      clock,
-      logger: logger.child("servers"),
-      stateDir: config.stateDir,
+      ...base("servers"),
       config: () => this.#config,
       isRegistered: (cluster, addr) => this.#findNode(nodeKey({ cluster, addr })) !== null,
       onReportChange: () => broadcast((session) => session.sendHeartbeatNow()),
@@ -173,8 +164,7 @@ export class Agent {
       logger,
       onRemoved: () => this.#applyAssignments(),
       onDiscovered: () => this.#saver.saveState(),
-      createStream: (address) =>
-        new CoordinatorStream({ address, connect, clock, random, logger: logger.child("stream"), handlers }),
+      createStream: (address) => new CoordinatorStream({ ...base("stream"), address, connect, handlers }),
     });
     this.#coordinators.configure(config.coordinators);
     this.#coordinators.remember(state.coordinators);

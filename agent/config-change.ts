@@ -1,23 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
+import { AGENT_STARTUP_KEYS } from "../common/config/agent-startup-keys.js";
 import type { AgentConfig } from "../common/config/schema/agent.js";
 import { ClusterduckError } from "../common/errors.js";
 import { snakeCase } from "../common/text/snake-case.js";
 
-/** The agent reads these only when it starts. */
-const STARTUP_KEYS = ["id", "stateDir", "tls", "execChecks", "extensions"] as const;
-const LISTENER_KEYS = [
-  "agentCheck",
-  "probes",
-  "preStopSocket",
-  "sentinel",
-  "consulApi",
-  "dns",
-  "http",
-  "datacenter",
-  "dnsConsulDomain",
-  "recursors",
-  "dnsTrustedClients",
-] as const;
 /** The coordinators learn these from the agent's hello. */
 const HELLO_KEYS = ["zone", "labels", "proxies", "commands"] as const;
 
@@ -25,7 +11,7 @@ const HELLO_KEYS = ["zone", "labels", "proxies", "commands"] as const;
 export function reloadActionFor(before: AgentConfig, after: AgentConfig): "restart" | "resendHello" | "none" {
   const differs = (key: keyof AgentConfig): boolean => !isDeepStrictEqual(before[key], after[key]);
   // An empty list of coordinators is invalid. The restart fails on it and so reports the error.
-  if (after.coordinators.length === 0 || [...STARTUP_KEYS, ...LISTENER_KEYS].some(differs)) return "restart";
+  if (after.coordinators.length === 0 || AGENT_STARTUP_KEYS.some(differs)) return "restart";
   return HELLO_KEYS.some(differs) ? "resendHello" : "none";
 }
 

@@ -160,7 +160,7 @@ export class AgentPublisher {
     const command = applied?.result.isAccepted === true ? applied.command : null;
     if (applied === null || command?.type === "setMember" || command?.type === "removeMember")
       this.#broadcasts.members.send();
-    if (applied === null || (command !== null && definitionOf(command).updates.pools))
+    if (applied === null || (command !== null && definitionOf(command).updates.includes("pools")))
       this.#broadcasts.poolOrders.send();
   }
 

@@ -73,7 +73,7 @@ export class AssignmentPlan {
   /** Returns the agents whose assignment may have changed. `applied` is null if a snapshot replaced the state. */
   onStateChange(applied: Pick<AppliedEntry, "command" | "events"> | null): readonly string[] | "all" {
     const { command, events = [] } = applied ?? {};
-    if (command != null && !definitionOf(command).updates.observers) return [];
+    if (command != null && !definitionOf(command).updates.includes("observers")) return [];
     if (command?.type === "beginFailover" && allows(this.#replica.state, "keptPrimaryRecord")) return [];
     if (command?.type === "agentFound" || command?.type === "agentLost") {
       this.#updateLostByLeader(command.type === "agentFound" ? command.agent.id : command.agentId);

@@ -8,6 +8,12 @@ export class Closers {
     this.#closers.push(closer);
   }
 
+  /** Registers the component's `close`, and returns the component. */
+  own<Component extends { close(): Promise<void> | void }>(component: Component): Component {
+    this.add(() => component.close());
+    return component;
+  }
+
   async close(outcome = { hasStarted: true }): Promise<void> {
     for (const closer of this.#closers.splice(0).reverse()) await closer(outcome);
   }

@@ -1,14 +1,12 @@
 import { join } from "node:path";
 import { createAppliers } from "../../appliers/registry.js";
 import { createHealthCheck } from "../../checks/registry.js";
-import type { Schedule } from "../../checks/schedule.js";
 import { createSchedule } from "../../checks/schedule/scheduler.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { coordinatorObserverId } from "../decide/context.js";
 import { DecisionLoop } from "../decide/loop/decision-loop.js";
 import type { MemberPresence } from "../decide/loop/vote-receiver.js";
 import { startDelivery } from "../deliver/delivery.js";
-import type { Delivery } from "../deliver/delivery.js";
 import { EnvoyService } from "../deliver/envoy/service.js";
 import { ServiceCatalog } from "../discovery/service-catalog.js";
 import { BackupDispatcher } from "../failover/backups.js";
@@ -29,30 +27,17 @@ import { probeFromThisHost } from "../readiness/host-probe.js";
 import { Readiness } from "../readiness/readiness.js";
 import { primariesSource } from "../sentinel/primaries-source.js";
 import { RedisClusters } from "../sentinel/redis-clusters.js";
+import type { RunRecord } from "../state/model.js";
 import { AgentRunDispatcher } from "../triggers/agent-runs.js";
 import { AlertResender } from "../triggers/alert-resender.js";
 import { ownerOfRun } from "../triggers/run-owners.js";
 import { startTriggerRunner } from "../triggers/runner.js";
-import type { TriggerRunner } from "../triggers/runner.js";
 import type { Closers } from "./closers.js";
 import type { OpenedState } from "./open-state.js";
 import type { CoordinatorOptions } from "./options.js";
 
 /** A coordinator's ongoing work: agent streams, checks, decisions, delivery to proxies, failovers and triggers. */
-export type ControlLoops = {
-  readonly fleet: FleetServer;
-  readonly schedule: Schedule;
-  readonly decisions: DecisionLoop;
-  readonly measurements: MeasurementStore;
-  readonly delivery: Delivery;
-  readonly envoys: EnvoyService;
-  readonly triggers: TriggerRunner;
-  readonly alerts: AlertResender;
-  readonly declarations: Declarations;
-  readonly failovers: FailoverManager;
-  readonly readiness: Readiness;
-  readonly redisClusters: RedisClusters;
-};
+export type ControlLoops = Readonly<ReturnType<typeof startControlLoops>>;
 
 /** What the loops need from the services of a tier member. */
 export type TierHooks = {
@@ -73,39 +58,38 @@ type ControlLoopOptions = {
   readonly headline: (afterIndex: number) => string;
 };
 
-export function startControlLoops(parts: ControlLoopOptions, closers: Closers): ControlLoops {
+export function startControlLoops(parts: ControlLoopOptions, closers: Closers) {
   const { options, opened, tier } = parts;
-  const { random, logger, file } = options;
+  const { clock, random, logger, env, file } = options;
   const { coordinator: config, agent: agentConfig } = file.config;
-  const { log, replica, clock } = opened;
+  const { log, replica, clock: logClock } = opened;
+  const { id: coordinatorId, dataDir } = config;
+  const isLeader = (): boolean => log.leadership().isLeader;
+  /** What every loop gets. A loop that compares the time with committed timestamps uses `logClock` instead. */
+  const base = (name: string) => ({
+    coordinatorId,
+    replica,
+    log,
+    isLeader,
+    clock,
+    logger: logger.child(name),
+  });
   // Started first, so that its last save comes after everything that is more urgent at a stop.
-  const measurements = startMeasurements(parts, closers);
-  const declarations = new Declarations({
-    replica,
-    log,
-    clock: options.clock,
-    logger: logger.child("agents"),
-  });
-  closers.add(() => declarations.close());
+  const measurements = new MeasurementStore(replica, logClock);
+  const storage = { store: measurements, disk: realDisk, directory: dataDir };
+  const upkeep = new MeasurementUpkeep({ ...base("measurements"), ...storage, clock: logClock });
+  closers.add((outcome) => upkeep.close(outcome));
+  const declarations = closers.own(new Declarations(base("agents")));
   let decisions: DecisionLoop | null = null;
-  const redisClusters = new RedisClusters({ replica, checks: () => decisions, clock: options.clock });
-  closers.add(() => redisClusters.close());
+  const redisClusters = closers.own(new RedisClusters({ replica, checks: () => decisions, clock }));
   const { networkIdentity } = parts.identity.self();
-  const services = new ServiceCatalog({
-    replica,
-    log,
-    networkIdentity,
-    clock: options.clock,
-    env: options.env,
-  });
-  closers.add(() => services.close());
-  const fleet = startFleet(parts, declarations, redisClusters, services);
-  closers.add(() => fleet.close());
+  const services = closers.own(new ServiceCatalog({ replica, log, networkIdentity, clock, env }));
+  const fleet = closers.own(startFleet(parts, declarations, redisClusters, services));
 
   closers.add(fleet.listen({ onReports: (agentId, reports) => measurements.record(agentId, reports) }));
   const ownObserverId = coordinatorObserverId(config.id);
   const schedule = createSchedule({
-    clock: options.clock,
+    clock,
     random,
     createCheck: createHealthCheck,
     execChecks: agentConfig.execChecks,
@@ -115,96 +99,33 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers): 
       measurements.record(ownObserverId, reports);
     },
   });
-  closers.add(() => schedule.close());
-  const loop = new DecisionLoop({
-    coordinatorId: config.id,
-    replica,
-    fleet,
-    schedule,
-    log,
-    clock,
-    logger: logger.child("health"),
-    onVoted: (nodes) => tier()?.voted(nodes),
-  });
+  closers.own(schedule);
+  const onVoted = (nodes: readonly NodeRef[]): void => tier()?.voted(nodes);
+  const loop = closers.own(
+    new DecisionLoop({ ...base("health"), fleet, schedule, clock: logClock, onVoted }),
+  );
   decisions = loop;
-  closers.add(() => loop.close());
 
-  const envoys = new EnvoyService({
-    replica,
-    log,
-    clock: options.clock,
-    logger: logger.child("envoy"),
-  });
-  closers.add(() => envoys.close());
-  const delivery = startDelivery({
-    coordinatorId: config.id,
-    envoys,
-    replica,
-    fleet,
-    log,
-    clock: options.clock,
-    logger: logger.child("delivery"),
-    createApplier: createAppliers({ stateDir: config.dataDir, clock: options.clock }),
-  });
-  closers.add(() => delivery.close());
-  const backups = new BackupDispatcher({
-    coordinatorId: config.id,
-    dataDir: config.dataDir,
-    replica,
-    fleet,
-    clock: options.clock,
-    logger: logger.child("failover"),
-  });
-  closers.add(() => backups.close());
-  const failovers = new FailoverManager({
-    replica,
-    log,
-    fleet,
-    clock: options.clock,
-    logger: logger.child("failover"),
-    checkNow: (nodes) => loop.checkNow(nodes),
-    saveDataset: backups.saveDataset,
-    listenToSentinels,
-  });
-  closers.add(() => failovers.close());
-  const fences = new FenceRecorder({
-    replica,
-    fleet,
-    clock,
-    isLeader: () => log.leadership().isLeader,
-    checkNow: (nodes) => loop.checkNow(nodes),
-    logger: logger.child("failover"),
-  });
-  closers.add(() => fences.close());
-  closers.add(servePlannedStops({ fleet, failovers, isLeader: () => log.leadership().isLeader }));
-  const readiness = new Readiness({
-    coordinators: coordinatorProber(parts),
-    replica,
-    log,
-    fleet,
-    failovers,
-    clock: options.clock,
-    logger: logger.child("readiness"),
-  });
-  closers.add(() => readiness.close());
-  const triggers = startTriggers(parts, closers);
-  const agentRuns = new AgentRunDispatcher({
-    replica,
-    fleet,
-    clock,
-    headline: parts.headline,
-    owner: runOwnerOf(parts.identity.self()),
-    isLeader: () => log.leadership().isLeader,
-    logger: logger.child("triggers"),
-  });
-  closers.add(() => agentRuns.close());
-  const alerts = new AlertResender({
-    replica,
-    clock,
-    isLeader: () => log.leadership().isLeader,
-    logger: logger.child("triggers"),
-  });
-  closers.add(() => alerts.close());
+  const envoys = closers.own(new EnvoyService(base("envoy")));
+  const createApplier = createAppliers({ stateDir: dataDir, clock });
+  const delivery = closers.own(startDelivery({ ...base("delivery"), envoys, fleet, createApplier }));
+
+  const checkNow = (nodes: readonly NodeRef[]): void => loop.checkNow(nodes);
+  const forFailover = { ...base("failover"), fleet, checkNow };
+  const { saveDataset } = closers.own(new BackupDispatcher({ ...forFailover, dataDir }));
+  const failovers = closers.own(new FailoverManager({ ...forFailover, saveDataset, listenToSentinels }));
+  closers.own(new FenceRecorder({ ...forFailover, clock: logClock }));
+  closers.add(servePlannedStops({ fleet, failovers, isLeader }));
+  const coordinators = coordinatorProber(parts);
+  const readiness = closers.own(new Readiness({ ...base("readiness"), coordinators, fleet, failovers }));
+
+  const owner = runOwnerOf(parts.identity.self());
+  const forTriggers = { ...base("triggers"), clock: logClock, owner, headline: parts.headline };
+  const ownership = opened.membership === null ? {} : { ownershipOf: runOwnershipIn(parts) };
+  const triggers = startTriggerRunner({ ...forTriggers, ...ownership, env, dir: join(dataDir, "runs") });
+  closers.add(() => triggers.stop(config.triggerStopTimeoutMs));
+  const agentRuns = closers.own(new AgentRunDispatcher({ ...forTriggers, fleet }));
+  const alerts = closers.own(new AlertResender(forTriggers));
   closers.add(
     log.onLeadership(() => {
       triggers.wake();
@@ -249,21 +170,6 @@ function coordinatorProber({ options, opened, tier }: ControlLoopOptions): Coord
   };
 }
 
-function startMeasurements({ options, opened }: ControlLoopOptions, closers: Closers): MeasurementStore {
-  const { replica, clock } = opened;
-  const store = new MeasurementStore(replica, clock);
-  const upkeep = new MeasurementUpkeep({
-    store,
-    replica,
-    disk: realDisk,
-    directory: options.file.config.coordinator.dataDir,
-    clock,
-    logger: options.logger.child("measurements"),
-  });
-  closers.add((outcome) => upkeep.close(outcome));
-  return store;
-}
-
 function startFleet(
   { options, opened, identity }: ControlLoopOptions,
   declarations: Declarations,
@@ -295,33 +201,13 @@ function startFleet(
   });
 }
 
-function startTriggers(
-  { options, opened, identity, tier, headline }: ControlLoopOptions,
-  closers: Closers,
-): TriggerRunner {
-  const { log, membership, replica, watch, clock } = opened;
-  const { id, dataDir } = options.file.config.coordinator;
-  const isLeader = (): boolean => log.leadership().isLeader;
-  const triggers = startTriggerRunner({
-    replica,
-    isLeader,
-    owner: runOwnerOf(identity.self()),
-    ...(membership === null
-      ? {}
-      : {
-          ownershipOf: (run) => {
-            const nowMs = clock.monotonicMs();
-            const presenceOf = (other: string) => tier()?.presenceOf(other);
-            const leadershipMs = watch.leadershipMs();
-            return ownerOfRun(run, { ownId: id, isLeader: isLeader(), presenceOf, leadershipMs, nowMs });
-          },
-        }),
-    clock,
-    logger: options.logger.child("triggers"),
-    env: options.env,
-    headline,
-    dir: join(dataDir, "runs"),
-  });
-  closers.add(() => triggers.stop(options.file.config.coordinator.triggerStopTimeoutMs));
-  return triggers;
+function runOwnershipIn({ options, opened: { log, watch, clock }, tier }: ControlLoopOptions) {
+  return (run: RunRecord) =>
+    ownerOfRun(run, {
+      ownId: options.file.config.coordinator.id,
+      isLeader: log.leadership().isLeader,
+      presenceOf: (other) => tier()?.presenceOf(other),
+      leadershipMs: watch.leadershipMs(),
+      nowMs: clock.monotonicMs(),
+    });
 }

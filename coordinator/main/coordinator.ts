@@ -81,7 +81,7 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
     logger: logger.child("config"),
     signal: stopping.signal,
   });
-  closers.add(() => configSync.close());
+  closers.own(configSync);
   if (membership === null) {
     // Without a stored configuration to fall back on, the coordinator would start and serve nothing.
     if (replica.state.config.revision === 0) assertNoNewConflicts(file.config.replicated);

@@ -48,23 +48,14 @@ const GAP_COMMIT_WAIT_MS = 3_000;
 export async function openState(options: CoordinatorOptions, closers: Closers): Promise<OpenedState> {
   const { clock, random, logger, file } = options;
   const { coordinator: config } = file.config;
+  const forTls = { clock, logger: logger.child("tls") };
+  const forTier = { id: config.id, clock, logger: logger.child("tier") };
+  const expected = { role: "member", name: config.id } as const;
   const tls =
-    config.tls === null
-      ? null
-      : await openTlsSource({
-          config: config.tls,
-          expected: { role: "member", name: config.id },
-          clock,
-          logger: logger.child("tls"),
-          ...ownCertificate(config, { clock, logger: logger.child("tls") }),
-        });
-  if (tls !== null) closers.add(() => tls.close());
-  const passphrase = await TierPassphrase.open({
-    passphrase: config.raft.passphrase,
-    tls,
-    clock,
-    logger: logger.child("tier"),
-  });
+    config.tls &&
+    (await openTlsSource({ ...forTls, config: config.tls, expected, ...ownCertificate(config, forTls) }));
+  if (tls !== null) closers.own(tls);
+  const passphrase = await TierPassphrase.open({ ...forTier, passphrase: config.raft.passphrase, tls });
   if (config.raft.isEnabled) {
     // Check the ports early: a coordinator that waits for other founders already counts as started, and with etcd it
     // registers before it listens.
@@ -72,7 +63,7 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
     for (const listen of [config.grpc, config.http, ...raftListen])
       if (listen !== null) await assertCanListen(listen);
   }
-  await recoverIfRequested(config, { clock, logger: logger.child("tier") });
+  await recoverIfRequested(config, forTier);
   const { log, tier: membership } = await openLog({
     config,
     tls,
@@ -89,10 +80,8 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
     await log.close();
   });
   const steady = steadyClock(clock);
-  const commits = new CommitMonitor({ log, clock: steady });
-  closers.add(() => commits.close());
-  const freeSpace = config.store === null ? new FreeSpaceMonitor(config.dataDir, clock) : null;
-  closers.add(() => freeSpace?.close());
+  const commits = closers.own(new CommitMonitor({ log, clock: steady }));
+  const space = config.store === null ? closers.own(new FreeSpaceMonitor(config.dataDir, clock)) : null;
   const replica = await openReplica({
     log,
     proposer: commits,
@@ -102,31 +91,15 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
     skipped: await readSkippedEntries(config.dataDir),
     onFailure: options.onFailure,
   });
-  closers.add(() => replica.close());
+  closers.own(replica);
   const memberReadiness = startRaftMember(options, { tls, passphrase, log, membership, replica }, closers);
-  const watch = new TierWatch({
-    id: config.id,
-    log,
-    commits,
-    space: freeSpace,
-    clock,
-    logger: logger.child("tier"),
-  });
-  closers.add(() => watch.close());
+  const watch = closers.own(new TierWatch({ ...forTier, log, commits, space }));
   const decisionClock = leaderClock(steady, () => replica.state.atMs);
   const store = contactFile(config.dataDir);
-  const gaps = new GapRecorder({
-    id: config.id,
-    log,
-    replica,
-    watch,
-    commits,
-    store,
-    stored: await store.read(),
-    clock: decisionClock,
-    logger: logger.child("tier"),
-  });
-  closers.add(() => gaps.close());
+  const stored = await store.read();
+  const gaps = closers.own(
+    new GapRecorder({ ...forTier, log, replica, watch, commits, store, stored, clock: decisionClock }),
+  );
   if (membership === null) await raceDeadline(clock, GAP_COMMIT_WAIT_MS, gaps.record(), null);
   return { tls, passphrase, log, membership, replica, watch, memberReadiness, gaps, clock: decisionClock };
 }

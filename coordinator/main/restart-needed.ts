@@ -1,4 +1,5 @@
 /** Finds the changed settings that a reload cannot apply, because they need a restart. */
+import { AGENT_STARTUP_KEYS } from "../../common/config/agent-startup-keys.js";
 import type { FileConfig } from "../../common/config/model.js";
 import type { AgentConfig } from "../../common/config/schema/agent.js";
 import type { CoordinatorConfig } from "../../common/config/schema/coordinator.js";
@@ -25,26 +26,7 @@ export function processSettingsOf({ coordinator, agent }: FileConfig, hasAgent: 
 
 /** The settings that the embedded agent reads only at its start. All others can be reloaded. */
 export function agentStartSettings(config: AgentConfig): Partial<AgentConfig> {
-  const { id, stateDir, execChecks, extensions, tls, dns, http, agentCheck, sentinel } = config;
-  const { recursors, dnsTrustedClients, consulApi, datacenter, dnsConsulDomain } = config;
-  return {
-    id,
-    stateDir,
-    execChecks,
-    extensions,
-    tls,
-    dns,
-    http,
-    datacenter,
-    dnsConsulDomain,
-    recursors,
-    dnsTrustedClients,
-    consulApi,
-    agentCheck,
-    probes: config.probes,
-    preStopSocket: config.preStopSocket,
-    sentinel,
-  };
+  return Object.fromEntries(AGENT_STARTUP_KEYS.map((key) => [key, config[key]]));
 }
 
 /** The YAML keys of the settings that differ, and so need a restart. */

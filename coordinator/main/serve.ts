@@ -26,7 +26,7 @@ import { RestartLoop } from "../restart/restart-loop.js";
 import { sentinelOperations } from "../sentinel/operations.js";
 import { sentinelTierOf } from "../sentinel/sentinel-peers.js";
 import type { Closers } from "./closers.js";
-import { identifyProcess } from "../../common/process/processes.js";
+import { bootId } from "../../common/process/processes.js";
 import { withCommittedRecords } from "../deliver/sync-status.js";
 import type { BalancerSyncStatus } from "../deliver/sync-status.js";
 import { withProxiesOfPeers } from "../deliver/local-proxies.js";
@@ -93,20 +93,21 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
     (id) => log.status().members.find((member) => member.id === id)?.address ?? null,
     tls,
   );
-  closers.add(() => clients.close());
+  closers.own(clients);
   // With etcd, there are no Raft streams that would present a new certificate to the other coordinators.
   if (tls !== null && config.store !== null) {
     const others = () => log.status().members.flatMap(({ id }) => (id === config.id ? [] : [id]));
     closers.add(tls.onChange(() => void clients.presentCertificate(others())));
   }
-  const tokenFiles = new TokenFiles(config, options.clock, logger.child("access"));
-  closers.add(tokenFiles.close);
+  const tokenFiles = closers.own(new TokenFiles(config, options.clock, logger.child("access")));
   const sessions = new Sessions({ state: replica.state, clock, tokenFiles });
   const rateLimiter = new CallerRateLimiter(clock);
-  const notes = new AuditNotes({ replica, id: config.id, clock, logger: logger.child("access") });
-  closers.add(() => notes.close());
-  const credentialWatcher = new CredentialWatcher({ replica, clock, tokenFiles });
-  closers.add(() => credentialWatcher.close());
+  const notes = closers.own(
+    new AuditNotes({ replica, id: config.id, clock, logger: logger.child("access") }),
+  );
+  const credentialWatcher = closers.own(new CredentialWatcher({ replica, clock, tokenFiles }));
+  /** What every port needs to authenticate, limit and audit its callers. */
+  const guards = { replica, tls, clock, tokenFiles, sessions, rateLimiter, notes, credentialWatcher };
   const syncStatuses = (): readonly BalancerSyncStatus[] => {
     const { isLeader } = log.leadership();
     const viewer = { isLeader, coordinatorId: config.id, nowMs: clock.wallMs() };
@@ -121,7 +122,7 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
     clock: options.clock,
     logger: logger.child("restart"),
   });
-  closers.add(() => restarts.close());
+  closers.own(restarts);
   const secrets = new KnownSecrets(replica.state, options.env);
   closers.add(secrets.follow(replica, options.clock));
   const context = controlContext(parts, { secrets, sessions, restarts }, syncStatuses);
@@ -137,22 +138,8 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
       await replica.propose({ type: "closeRequest" }, `coordinator:${config.id}`, requestId);
     },
   });
-  const guardedControl = guardService(forwarding, {
-    replica,
-    secrets,
-    rateLimiter,
-    notes,
-    credentialWatcher,
-  });
-  const joinService = agentJoinService({
-    replica,
-    tls,
-    rateLimiter,
-    notes,
-    clock,
-    tokenFiles,
-    ownAddress: () => identity.agentAddress,
-  });
+  const guardedControl = guardService(forwarding, { ...guards, secrets });
+  const joinService = agentJoinService({ ...guards, ownAddress: () => identity.agentAddress });
   const grpcOptions = {
     logger: logger.child("grpc"),
     vouchFor: (certificate: CertificateSummary) => isJoinedAgent(replica.state, certificate, clock.wallMs()),
@@ -173,10 +160,10 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
     streams,
     hasSocket: true,
     isForFleet: true,
-    readToken: tokenAuthenticator({ replica, notes, clock, tokenFiles }),
+    readToken: tokenAuthenticator(guards),
     onSent: (who, bytes) => rateLimiter.chargeBytes(who, bytes),
   });
-  closers.add(() => server.close());
+  closers.own(server);
   identity.agentAddress = advertisedAddress({
     listen: config.grpc,
     port: server.port,
@@ -184,30 +171,13 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
     hostAddresses: localAddresses(),
   });
   const metrics = createMetrics(context);
-  const access = createHttpAuth({
-    id: config.id,
-    tokenFiles,
-    replica,
-    sessions,
-    notes,
-    rateLimiter,
-    credentialWatcher,
-    clock,
-    tls,
-  });
+  const access = createHttpAuth({ ...guards, id: config.id });
   let httpAddress: string | null = null;
   if (config.http !== null) {
-    const httpOptions = {
-      context,
-      metrics,
-      control: guardedControl,
-      access,
-      tokenFiles,
-      tls,
-      publicTls: config.httpTls,
-    };
-    const http = await startHttpServer(config.http, httpOptions);
-    closers.add(() => http.close());
+    const httpOptions = { context, metrics, control: guardedControl, access, tokenFiles, tls };
+    const http = closers.own(
+      await startHttpServer(config.http, { ...httpOptions, publicTls: config.httpTls }),
+    );
     httpAddress = http.address;
     identity.httpAddress = webUiAddress({
       listen: config.http,
@@ -267,7 +237,7 @@ async function serveSentinel(
       checkNow: (nodes) => loops.decisions.checkNow(nodes),
     }),
   });
-  closers.add(() => server.close());
+  closers.own(server);
   const { port } = server;
   return advertisedAddress({
     listen: config.listen,
@@ -282,14 +252,16 @@ async function serveSentinel(
 
 function controlContext(
   { options, opened, loops, identity, fileTroubles, localProxies }: ServerOptions,
-  { secrets, sessions, restarts }: Pick<ControlContext, "secrets" | "sessions" | "restarts">,
+  parts: Pick<ControlContext, "secrets" | "sessions" | "restarts">,
   syncStatuses: () => readonly BalancerSyncStatus[],
 ): ControlContext {
   const { id } = options.file.config.coordinator;
-  const boot = identifyProcess(process.pid)?.boot ?? "";
+  const boot = bootId();
   const { tls, log, replica, watch, clock } = opened;
-  const { fleet, declarations, schedule, decisions, delivery, failovers } = loops;
+  const { decisions, delivery } = loops;
   return {
+    ...loops,
+    ...parts,
     coordinatorId: id,
     version: VERSION,
     get address() {
@@ -304,16 +276,8 @@ function controlContext(
       noLeader: () => watch.noLeader(),
       isQuorumLost: () => watch.isQuorumLost(),
     }),
-    fleet,
-    declarations,
-    schedule,
     knowledge: decisions,
     unconfirmedSinceMs: () => opened.gaps.unconfirmedSinceMs(),
-    measurements: loops.measurements,
-    failovers,
-    restarts,
-    readiness: loops.readiness,
-    alerts: loops.alerts,
     balancers: {
       reload: (name) => delivery.reload(name),
       balancers: () => withProxiesOfPeers(syncStatuses(), { id, boot }, localProxies(), clock.monotonicMs()),
@@ -327,8 +291,6 @@ function controlContext(
     fileTroubles,
     logTail: options.logger.tail,
     takeSnapshot: () => exportSnapshot(replica, log, { memberId: id, clock: options.clock }),
-    secrets,
-    sessions,
     sentinelAddress: () => identity.sentinelAddress,
     webUi: () => {
       const { http } = options.file.config.coordinator;

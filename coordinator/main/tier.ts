@@ -10,7 +10,7 @@ import { handleForwarded } from "../api/rpc/forward-to-leader.js";
 import type { FoundingView } from "../members/bootstrap-protocol.js";
 import { founderOf } from "../members/identity.js";
 import type { OwnIdentity } from "../members/identity.js";
-import { identifyProcess } from "../../common/process/processes.js";
+import { bootId } from "../../common/process/processes.js";
 import { localProxiesToWire } from "../deliver/local-proxies.js";
 import { LeaderHistory } from "../members/leader-history.js";
 import { supportsRejoinOf } from "../members/former-member.js";
@@ -60,20 +60,17 @@ export async function startTier(parts: TierOptions, closers: Closers): Promise<T
   const { clusterId, incarnation, founders } = membership.file;
   const logger = options.logger.child("tier");
   const self = () => identity.self();
-  const boot = identifyProcess(process.pid)?.boot ?? "";
+  const boot = bootId();
   const { replaceDeadAfterMs } = raft;
   const reconciler = new MembershipReconciler({ ...opened, self, clusterId, replaceDeadAfterMs, logger });
+  const base = { id, self, log, state: replica.state, clock, logger };
   const receiver = new VoteReceiver({
-    id,
-    log,
-    state: replica.state,
+    ...base,
     votes: decisions.memberVotes,
     admit: async (member) => {
       await reconciler.record(member);
       await reconciler.updateAddress(member);
     },
-    clock,
-    logger,
   });
   watch.setReportSource((member) => receiver.reportOf(member));
   envoys.setRemoteEnvoys(() => {
@@ -82,17 +79,13 @@ export async function startTier(parts: TierOptions, closers: Closers): Promise<T
     return expected.every((member) => reported.has(member.id)) ? [...reported.values()].flat() : null;
   });
   const sender = new VoteSender({
-    self,
-    log,
-    state: replica.state,
+    ...base,
     clients,
     report: () => watch.ownReport(),
     fileTrouble,
     envoys: () => envoys.connected(),
     localProxies: () => localProxiesToWire(syncStatuses(), boot, clock.monotonicMs()),
     ownVote: (node) => decisions.ownVote(node),
-    clock,
-    logger,
   });
   const history = new LeaderHistory({ id, log, replica, watch, clock, logger });
   closers.add(() => {
@@ -146,7 +139,7 @@ export async function startTier(parts: TierOptions, closers: Closers): Promise<T
     hasSocket: true,
     messageBytesMax: MESSAGE_BYTES_MAX,
   });
-  closers.add(() => server.close());
+  closers.own(server);
   return {
     clients,
     voted: (nodes) => sender.onVoted(nodes),

@@ -79,7 +79,7 @@ export class Readiness {
       notify([state.failovers.get(command.id)?.cluster ?? ""], "nodes");
     else if (command.type === "addNode" || command.type === "removeNode" || command.type === "setOverlay")
       notify([command.node.cluster], "nodes");
-    else if (definitionOf(command).updates.agents) notify(all, "agents");
+    else if (definitionOf(command).updates.includes("agents")) notify(all, "agents");
   }
 
   /** Keeps one monitor per cluster with `failover: auto` or `observe` on the leader, and none elsewhere. */

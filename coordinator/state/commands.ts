@@ -42,297 +42,181 @@ type Definition<Each, Audit = Describe<Each> | null> = {
   readonly audit: Audit;
   /** The clusters to render again, in addition to those that the command's events name (removed or drained nodes). */
   readonly touches: (command: Each) => readonly string[] | "all";
-  /** What is recomputed after the command. Choose true if the command can change the result; false saves the work. */
-  readonly updates: {
-    /** Which agent checks which node. */
-    readonly observers: boolean;
-    /** The decision loop. False for commands that cannot affect a decision, which are most of a busy log. */
-    readonly decider: boolean;
-    /** The hosts that triggers run on. The result is replicated state, so changing this needs a feature level. */
-    readonly runHosts: boolean;
-    /** The orders to agents to start and stop pool servers. */
-    readonly pools: boolean;
-    /** The findings about agents in the failover readiness checklist. */
-    readonly agents: boolean;
-  };
+  /** What is recomputed after the command. List every result that the command can change. */
+  readonly updates: readonly DerivedResult[];
 };
+
+type DerivedResult =
+  /** Which agent checks which node. */
+  | "observers"
+  /** The decision loop. Most commands of a busy log cannot affect a decision. */
+  | "decider"
+  /** The hosts that triggers run on. The result is replicated state, so changing this needs a feature level. */
+  | "runHosts"
+  /** The orders to agents to start and stop pool servers. */
+  | "pools"
+  /** The findings about agents in the failover readiness checklist. */
+  | "agents";
 
 /** Returns null if this particular command is not recorded. */
 type Describe<Each> = (command: Each, state: Pick<StateView, "featureLevel">) => AuditedChange | null;
 
-/** Infers a row's command type from its apply function. */
-function define<Each, Audit extends Describe<Each> | null>(
-  row: Definition<Each, Audit>,
-): Definition<Each, Audit> {
-  return row;
+type Row<Each> = Pick<Definition<Each>, "apply" | "updates"> & Partial<Pick<Definition<Each>, "touches">>;
+
+/** Infers a row's command type from its apply function. By default a command touches no cluster. */
+function define<Each>(row: Row<Each>): Definition<Each, null> {
+  return { audit: null, touches: () => [], ...row };
+}
+
+/** Like `define`, for a command that a user can request. */
+function audited<Each>(
+  row: Row<Each> & { readonly audit: Describe<Each> },
+): Definition<Each, Describe<Each>> {
+  return { touches: () => [], ...row };
 }
 
 const ALL = (): "all" => "all";
-const NONE = (): readonly string[] => [];
 
 const COMMANDS = {
-  initialise: define({
-    apply: initialise,
-    audit: null,
-    touches: NONE,
-    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
-  }),
-  applyConfig: define({
+  initialise: define({ apply: initialise, updates: ["observers", "decider"] }),
+  applyConfig: audited({
     apply: applyConfig,
     audit: ({ reason = "" }) => ({ what: "apply configuration", why: reason }),
     touches: ALL,
-    updates: { observers: true, decider: true, runHosts: true, pools: false, agents: false },
+    updates: ["observers", "decider", "runHosts"],
   }),
-  addNode: define({
+  addNode: audited({
     apply: addNode,
     audit: ({ node }) => ({ what: `add node ${nodeKey(node)}` }),
     touches: ({ node }) => [node.cluster],
-    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+    updates: ["observers", "decider"],
   }),
-  removeNode: define({
+  removeNode: audited({
     apply: removeNode,
     audit: ({ node, reason }) => ({ what: `remove node ${nodeKey(node)}`, why: reason }),
     touches: ({ node }) => [node.cluster],
-    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+    updates: ["observers", "decider"],
   }),
   declareNodes: define({
     apply: declareNodes,
-    audit: null,
     touches: ({ nodes }) => nodes.map(({ cluster }) => cluster),
-    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: true },
+    updates: ["observers", "decider", "agents"],
   }),
-  setOverlay: define({
+  setOverlay: audited({
     apply: setOverlay,
     audit: ({ node, overlay }) =>
       overlay === null
         ? { what: `enable node ${nodeKey(node)}` }
         : { what: `set node ${nodeKey(node)} to ${overlay.kind}`, why: overlay.reason },
     touches: ({ node }) => [node.cluster],
-    updates: { observers: false, decider: true, runHosts: false, pools: false, agents: false },
+    updates: ["decider"],
   }),
   cut: define({
     apply: applyDecision,
-    audit: null,
     touches: ({ transitions }) => transitions.map(({ node }) => node.cluster),
-    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+    updates: ["observers", "decider"],
   }),
   rotate: define({
     apply: reevaluateClusters,
-    audit: null,
     touches: ({ clusters }) => clusters,
-    updates: { observers: false, decider: true, runHosts: false, pools: false, agents: false },
+    updates: ["decider"],
   }),
-  agentFound: define({
-    apply: agentFound,
-    audit: null,
-    touches: NONE,
-    updates: { observers: true, decider: true, runHosts: true, pools: false, agents: true },
-  }),
-  agentLost: define({
-    apply: agentLost,
-    audit: null,
-    touches: NONE,
-    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: true },
-  }),
-  removeAgent: define({
+  agentFound: define({ apply: agentFound, updates: ["observers", "decider", "runHosts", "agents"] }),
+  agentLost: define({ apply: agentLost, updates: ["observers", "decider", "agents"] }),
+  removeAgent: audited({
     apply: removeAgent,
     audit: ({ agentId }) => ({ what: `remove agent ${agentId}` }),
     touches: ALL,
-    updates: { observers: true, decider: true, runHosts: true, pools: false, agents: true },
+    updates: ["observers", "decider", "runHosts", "agents"],
   }),
-  drainAgent: define({
+  drainAgent: audited({
     apply: drainAgent,
     audit: ({ agentId, reason }) => ({ what: `drain the host of agent ${agentId}`, why: reason }),
-    touches: NONE,
-    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: true },
+    updates: ["observers", "decider", "agents"],
   }),
-  noteHandOver: define({
-    apply: noteHandOver,
-    audit: null,
-    touches: NONE,
-    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
-  }),
-  undrainAgent: define({
+  noteHandOver: define({ apply: noteHandOver, updates: ["observers", "decider"] }),
+  undrainAgent: audited({
     apply: undrainAgent,
     audit: ({ agentId }) => ({ what: `undrain the host of agent ${agentId}` }),
-    touches: NONE,
-    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: true },
+    updates: ["observers", "decider", "agents"],
   }),
-  startRestart: define({
+  startRestart: audited({
     apply: startRestart,
     audit: ({ settings: { cluster, command, reason } }) => ({
       what: `restart cluster ${cluster} with command ${command}`,
       why: reason,
     }),
-    touches: NONE,
-    updates: { observers: false, decider: true, runHosts: false, pools: false, agents: false },
+    updates: ["decider"],
   }),
-  controlRestart: define({
+  controlRestart: audited({
     apply: controlRestart,
     audit: ({ action, cluster }) => ({ what: `${action} the restart of cluster ${cluster}` }),
-    touches: NONE,
-    updates: { observers: false, decider: true, runHosts: false, pools: false, agents: false },
+    updates: ["decider"],
   }),
-  stepRestart: define({
-    apply: stepRestart,
-    audit: null,
-    touches: NONE,
-    updates: { observers: false, decider: true, runHosts: false, pools: false, agents: false },
-  }),
-  runTrigger: define({
+  stepRestart: define({ apply: stepRestart, updates: ["decider"] }),
+  runTrigger: audited({
     apply: runTrigger,
     audit: ({ cluster, trigger }) => ({ what: `run trigger ${cluster}/${trigger}` }),
-    touches: NONE,
-    updates: { observers: false, decider: true, runHosts: false, pools: false, agents: false },
+    updates: ["decider"],
   }),
-  startRun: define({
-    apply: startRun,
-    audit: null,
-    touches: NONE,
-    updates: { observers: false, decider: false, runHosts: false, pools: false, agents: false },
-  }),
-  finishRun: define({
-    apply: finishRun,
-    audit: null,
-    touches: NONE,
-    updates: { observers: false, decider: false, runHosts: false, pools: false, agents: false },
-  }),
-  recordDelivery: define({
-    apply: recordDelivery,
-    audit: null,
-    touches: NONE,
-    updates: { observers: false, decider: false, runHosts: false, pools: false, agents: false },
-  }),
-  moveRollout: define({
+  startRun: define({ apply: startRun, updates: [] }),
+  finishRun: define({ apply: finishRun, updates: [] }),
+  recordDelivery: define({ apply: recordDelivery, updates: [] }),
+  moveRollout: audited({
     apply: moveRollout,
     audit: ({ balancer, step }, state) => {
       const isUndo = step.kind === "settled" && allows(state, "auditedUndo");
       return { what: `${isUndo ? "undo the rollback of" : "roll back"} balancer ${balancer}` };
     },
     touches: ALL,
-    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+    updates: ["observers", "decider"],
   }),
-  beginFailover: define({
+  beginFailover: audited({
     apply: beginFailover,
     audit: ({ cluster, to }) => ({ what: `promote node ${nodeKey({ cluster, addr: to })}` }),
-    touches: NONE,
-    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+    updates: ["observers", "decider"],
   }),
-  endFailover: define({
-    apply: endFailover,
-    audit: null,
-    touches: NONE,
-    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
-  }),
-  noteFailover: define({
-    apply: noteFailover,
-    audit: null,
-    touches: NONE,
-    updates: { observers: false, decider: true, runHosts: false, pools: false, agents: false },
-  }),
-  noteFence: define({
-    apply: noteFence,
-    audit: null,
-    touches: NONE,
-    updates: { observers: false, decider: false, runHosts: false, pools: false, agents: false },
-  }),
-  reviewFence: define({
-    apply: reviewFence,
-    audit: null,
-    touches: NONE,
-    updates: { observers: false, decider: false, runHosts: false, pools: false, agents: false },
-  }),
-  predict: define({
-    apply: predict,
-    audit: null,
-    touches: NONE,
-    updates: { observers: false, decider: false, runHosts: false, pools: false, agents: false },
-  }),
-  predictFence: define({
-    apply: predictFence,
-    audit: null,
-    touches: NONE,
-    updates: { observers: false, decider: false, runHosts: false, pools: false, agents: false },
-  }),
-  noteRecovery: define({
-    apply: noteRecovery,
-    audit: null,
-    touches: NONE,
-    updates: { observers: false, decider: false, runHosts: false, pools: false, agents: false },
-  }),
-  acknowledgeIncident: define({
+  endFailover: define({ apply: endFailover, updates: ["observers", "decider"] }),
+  noteFailover: define({ apply: noteFailover, updates: ["decider"] }),
+  noteFence: define({ apply: noteFence, updates: [] }),
+  reviewFence: define({ apply: reviewFence, updates: [] }),
+  predict: define({ apply: predict, updates: [] }),
+  predictFence: define({ apply: predictFence, updates: [] }),
+  noteRecovery: define({ apply: noteRecovery, updates: [] }),
+  acknowledgeIncident: audited({
     apply: acknowledgeIncident,
     audit: ({ id, untilMs }, state) => {
       if (!allows(state, "auditedAcknowledgements")) return null;
       const until = untilMs === null ? "" : ` until ${new Date(untilMs).toISOString()}`;
       return { what: `acknowledge incident ${id}${until}` };
     },
-    touches: NONE,
-    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+    updates: ["observers", "decider"],
   }),
-  startServer: define({
-    apply: startPoolServer,
-    audit: null,
-    touches: NONE,
-    updates: { observers: true, decider: true, runHosts: false, pools: true, agents: false },
-  }),
-  noteServer: define({
-    apply: noteServer,
-    audit: null,
-    touches: NONE,
-    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
-  }),
-  missServer: define({
-    apply: missServer,
-    audit: null,
-    touches: NONE,
-    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
-  }),
-  stopServer: define({
-    apply: stopPoolServer,
-    audit: null,
-    touches: NONE,
-    updates: { observers: true, decider: true, runHosts: false, pools: true, agents: false },
-  }),
-  endServer: define({
-    apply: endServer,
-    audit: null,
-    touches: NONE,
-    updates: { observers: true, decider: true, runHosts: false, pools: true, agents: false },
-  }),
-  setMember: define({
-    apply: setMember,
-    audit: null,
-    touches: NONE,
-    updates: { observers: true, decider: true, runHosts: true, pools: false, agents: false },
-  }),
-  removeMember: define({
+  startServer: define({ apply: startPoolServer, updates: ["observers", "decider", "pools"] }),
+  noteServer: define({ apply: noteServer, updates: ["observers", "decider"] }),
+  missServer: define({ apply: missServer, updates: ["observers", "decider"] }),
+  stopServer: define({ apply: stopPoolServer, updates: ["observers", "decider", "pools"] }),
+  endServer: define({ apply: endServer, updates: ["observers", "decider", "pools"] }),
+  setMember: define({ apply: setMember, updates: ["observers", "decider", "runHosts"] }),
+  removeMember: audited({
     apply: markMemberRemoved,
     audit: ({ memberId }) => ({ what: `remove coordinator ${memberId}` }),
-    touches: NONE,
-    updates: { observers: true, decider: true, runHosts: true, pools: false, agents: false },
+    updates: ["observers", "decider", "runHosts"],
   }),
-  setJoinSecret: define({
-    apply: setJoinSecret,
-    audit: null,
-    touches: NONE,
-    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
-  }),
-  addJoinToken: define({
+  setJoinSecret: define({ apply: setJoinSecret, updates: ["observers", "decider"] }),
+  addJoinToken: audited({
     apply: addJoinToken,
     audit: ({ token }) => ({
       what: `make a join token for ${token.agents === undefined ? `coordinator ${token.coordinatorId}` : describeJoiner(token)}`,
     }),
-    touches: NONE,
-    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+    updates: ["observers", "decider"],
   }),
-  revokeJoinToken: define({
+  revokeJoinToken: audited({
     apply: revokeJoinToken,
     audit: ({ tokenId }) => ({ what: `revoke join token ${tokenId}` }),
-    touches: NONE,
-    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+    updates: ["observers", "decider"],
   }),
-  certifyAgent: define({
+  certifyAgent: audited({
     apply: certifyAgent,
     // Agents renew their certificates automatically. Only a join is recorded.
     audit: ({ agentId, shown }) =>
@@ -341,69 +225,33 @@ const COMMANDS = {
         : {
             what: `join as agent ${agentId} with ${"token" in shown ? `token ${shown.token}` : "the shared token"}`,
           },
-    touches: NONE,
-    updates: { observers: false, decider: true, runHosts: false, pools: false, agents: false },
+    updates: ["decider"],
   }),
-  addAccessToken: define({
+  addAccessToken: audited({
     apply: addAccessToken,
     audit: ({ token }) => ({ what: `make access token ${token.id} ("${token.name}", ${token.role})` }),
-    touches: NONE,
-    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+    updates: ["observers", "decider"],
   }),
-  revokeAccess: define({
+  revokeAccess: audited({
     apply: revokeAccess,
     audit: ({ id }) => ({ what: `revoke access ${id}` }),
-    touches: NONE,
-    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+    updates: ["observers", "decider"],
   }),
-  noteAccess: define({
-    apply: noteAccess,
-    audit: null,
-    touches: NONE,
-    updates: { observers: false, decider: true, runHosts: false, pools: false, agents: false },
-  }),
+  noteAccess: define({ apply: noteAccess, updates: ["decider"] }),
   raiseFeatureLevel: define({
     apply: applyFeatureLevel,
-    audit: null,
     touches: ALL,
-    updates: { observers: true, decider: true, runHosts: true, pools: false, agents: false },
+    updates: ["observers", "decider", "runHosts"],
   }),
-  noteLeader: define({
-    apply: noteLeader,
-    audit: null,
-    touches: NONE,
-    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
-  }),
-  noteOutage: define({
-    apply: noteOutage,
-    audit: null,
-    touches: NONE,
-    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
-  }),
-  noteGap: define({
-    apply: noteGap,
-    audit: null,
-    touches: NONE,
-    updates: { observers: false, decider: false, runHosts: false, pools: false, agents: false },
-  }),
-  shortenGap: define({
-    apply: shortenGap,
-    audit: null,
-    touches: NONE,
-    updates: { observers: false, decider: false, runHosts: false, pools: false, agents: false },
-  }),
-  noteCondition: define({
-    apply: noteCondition,
-    audit: null,
-    touches: NONE,
-    updates: { observers: false, decider: true, runHosts: false, pools: false, agents: false },
-  }),
+  noteLeader: define({ apply: noteLeader, updates: ["observers", "decider"] }),
+  noteOutage: define({ apply: noteOutage, updates: ["observers", "decider"] }),
+  noteGap: define({ apply: noteGap, updates: [] }),
+  shortenGap: define({ apply: shortenGap, updates: [] }),
+  noteCondition: define({ apply: noteCondition, updates: ["decider"] }),
   /** Only claims the entry's request ID, so that an attempt of that request that is still in flight is rejected. */
   closeRequest: define({
     apply: (_context, _command: { readonly type: "closeRequest" }) => ACCEPTED,
-    audit: null,
-    touches: NONE,
-    updates: { observers: true, decider: true, runHosts: false, pools: false, agents: false },
+    updates: ["observers", "decider"],
   }),
 };
 

@@ -74,7 +74,7 @@ export class StateMachine {
     const configured = state.config.value.clusters;
     // Thousands of agents may connect together, so only this agent's trigger hosts are compared.
     const agentId = command.type === "agentFound" ? command.agent.id : undefined;
-    const placements = updates.runHosts ? placementsOf(state, agentId) : null;
+    const placements = updates.includes("runHosts") ? placementsOf(state, agentId) : null;
     const result = apply(context, command);
     // Pruning needs no timer, because the state grows only when entries are applied.
     if (isNewHour) {

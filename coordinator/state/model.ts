@@ -1,5 +1,5 @@
 /**
- * The replicated state, and its records of nodes, agents and events. The other subjects have a model.ts in their folder.
+ * The replicated state, and its records of nodes, agents, events and runs. Other subjects have a model.ts in their folder.
  * All field names and string tags are stored in logs and snapshots, so they must not be renamed. Points in time are Unix
  * milliseconds, and `index` is a log index.
  */
@@ -16,6 +16,7 @@ import type {
   Rotation,
 } from "../../common/model/node.js";
 import type { PoolOrder } from "../../common/model/pool.js";
+import type { RecipientResult } from "../../common/model/recipient.js";
 import type { AccessTokenRecord, AgentCertificate, AuditRecord, JoinTokenRecord } from "./access/model.js";
 import type { AvailabilityRecord, DataGap } from "./availability/model.js";
 import type { ConfigRecord, FormerConfig } from "./config/model.js";
@@ -23,7 +24,7 @@ import type { FailoverRecord, Prediction } from "./failover/model.js";
 import type { DeliveryRecord, RolloutRecord } from "./proxies/model.js";
 import type { RestartRecord } from "./restarts/model.js";
 import type { ConditionRecord, LeaderRecord, MemberRecord } from "./tier/model.js";
-import type { IncidentRecord, RunRecord } from "./triggers/model.js";
+import type { IncidentRecord, TriggerEventData } from "./triggers/model.js";
 
 /** The replicated state, read-only. Only the state machine changes it. */
 export type StateView = {
@@ -233,4 +234,39 @@ export type PoolServerRecord = Omit<PoolOrder, "isReplaced"> & {
   readonly error: string;
   /** When it entered its phase. */
   readonly sinceMs: number;
+};
+
+export type RunHost = { readonly kind: "coordinator" | "agent"; readonly id: string };
+
+/** One execution of a trigger, for one event or for several merged ones. */
+export type RunRecord = {
+  /** `index.ordinal`: the entry that created the run, and its position among that entry's runs. */
+  readonly id: string;
+  readonly cluster: string;
+  readonly trigger: string;
+  /** The coordinator or agent that executes the run. Absent if the leader does. */
+  readonly host?: RunHost;
+  readonly event: TriggerEventData;
+  readonly eventIndex: number;
+  readonly createdAtMs: number;
+  readonly outcome: "pending" | "started" | "succeeded" | "failed";
+  /** The earliest start, by the leader's clock. Throttling and retries move it past `createdAtMs`. */
+  readonly notBeforeMs: number;
+  readonly startedAtMs: number | null;
+  readonly finishedAtMs: number | null;
+  readonly attempts: number;
+  readonly exitCode: number | null;
+  readonly signal: string | null;
+  readonly outputTail: string;
+  readonly error: string;
+  /** The coordinator that started the latest attempt, with its boot ID. Absent in older records. */
+  readonly startedBy?: string;
+  /** The maximum duration of an attempt's commands. Absent in older records. */
+  readonly limitMs?: number;
+  /** The zero-based position of the only action to execute. If absent, all actions run in order. */
+  readonly action?: number;
+  /** The index of the entry that started the latest attempt. Only for runs with a `host`. */
+  readonly startIndex?: number;
+  /** Mail recipients that the next attempt skips. Only while the run is pending or started. */
+  readonly recipients?: readonly RecipientResult[];
 };

@@ -2,8 +2,8 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { counted } from "../../common/text/plural.js";
 import { allows, assertLevelSupported } from "./features.js";
 import { asStored, migrateConfig, migrateRecord } from "./migrate.js";
-import type { StateView } from "./model.js";
-import type { RunRecord, TriggerEventData } from "./triggers/model.js";
+import type { RunRecord, StateView } from "./model.js";
+import type { TriggerEventData } from "./triggers/model.js";
 import { emptyState } from "./state.js";
 import type { State } from "./state.js";
 

@@ -8,7 +8,7 @@ import type { RunEnd, RunStart } from "../../triggers/order.js";
 import type { Replica } from "../replica/replica.js";
 import type { AgentSession, Fleet } from "../fleet/fleet.js";
 import { mayAccessCluster } from "../fleet/declaration-rules.js";
-import type { RunRecord } from "../state/triggers/model.js";
+import type { RunRecord } from "../state/model.js";
 import { runHostName, openRuns, slotOf } from "../state/triggers/run-records.js";
 import { eventJson, eventVariables } from "./environment.js";
 import { finishCommandOf, triggerOf } from "./run-attempts.js";

@@ -5,7 +5,7 @@ import { systemClock } from "../../common/async/clock.js";
 import type { ActionConfig, ShellAction } from "../../common/config/schema/action.js";
 import type { TriggerConfig } from "../../common/config/schema/trigger.js";
 import type { IncidentReport } from "../../common/model/incident.js";
-import type { RunRecord } from "../state/triggers/model.js";
+import type { RunRecord } from "../state/model.js";
 import { environmentOf, eventJson, eventVariables } from "./environment.js";
 import { runShell } from "../../triggers/actions/shell.js";
 import { allowedVariablesOf } from "../../triggers/order.js";

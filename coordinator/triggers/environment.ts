@@ -6,7 +6,7 @@ import { failoverText } from "../../common/display/failover-text.js";
 import { incidentText } from "../../common/display/incident-text.js";
 import { pickVariables } from "../../common/system/inherited-environment.js";
 import { ALWAYS_PASSED } from "../../triggers/actions/action.js";
-import type { RunRecord } from "../state/triggers/model.js";
+import type { RunRecord } from "../state/model.js";
 
 /**
  * The environment of a trigger's command. In rising order of precedence: variables inherited from the coordinator, the

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import type { RunRecord } from "../state/triggers/model.js";
+import type { RunRecord } from "../state/model.js";
 import { nextRuns } from "./queue.js";
 import type { NextRuns, RunOwnership } from "./queue.js";
 

@@ -1,4 +1,4 @@
-import type { RunRecord } from "../state/triggers/model.js";
+import type { RunRecord } from "../state/model.js";
 import { openRuns } from "../state/triggers/run-records.js";
 
 /** Who must record the result of a run that is marked as started but is not executing in this process. */

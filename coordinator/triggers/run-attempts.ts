@@ -5,7 +5,7 @@ import type { TriggerConfig } from "../../common/config/schema/trigger.js";
 import type { ActionOutcome } from "../../triggers/actions/action.js";
 import type { Replica } from "../replica/replica.js";
 import type { Command } from "../state/commands.js";
-import type { RunRecord } from "../state/triggers/model.js";
+import type { RunRecord } from "../state/model.js";
 
 const RETRY_BACKOFF = { firstMs: 1_000, maxMs: 60_000 };
 /** Caps the delay that a receiver can request, because later events of the trigger wait behind the retry. */

@@ -1,4 +1,4 @@
-import type { RunRecord } from "../state/triggers/model.js";
+import type { RunRecord } from "../state/model.js";
 import type { RunOwnership } from "./queue.js";
 import type { MemberPresence } from "../decide/loop/vote-receiver.js";
 

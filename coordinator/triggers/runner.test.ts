@@ -18,7 +18,7 @@ import { until } from "../../test/support/until.js";
 import { RunKeeper } from "../../triggers/keeper.js";
 import { leaderClock } from "../main/leader-clock.js";
 import type { Replica } from "../replica/replica.js";
-import type { RunRecord } from "../state/triggers/model.js";
+import type { RunRecord } from "../state/model.js";
 import { startTriggerRunner } from "./runner.js";
 import type { TriggerRunner, TriggerRunnerOptions } from "./runner.js";
 

@@ -5,7 +5,7 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { ErrorCode } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { Replica } from "../replica/replica.js";
-import type { RunRecord } from "../state/triggers/model.js";
+import type { RunRecord } from "../state/model.js";
 import { openRuns } from "../state/triggers/run-records.js";
 import { environmentOf, eventJson } from "./environment.js";
 import { isMessageAction } from "../../triggers/describe-action.js";

@@ -12,7 +12,7 @@ import { enumWord } from "../../common/wire/enums.js";
 import { toPlain } from "../../common/wire/plain.js";
 import type { ControlContext } from "../../coordinator/api/context.js";
 import { createMetrics } from "../../coordinator/api/http/metrics.js";
-import type { RunRecord } from "../../coordinator/state/triggers/model.js";
+import type { RunRecord } from "../../coordinator/state/model.js";
 import { eventVariables } from "../../coordinator/triggers/environment.js";
 import { file_clusterduck_v1_control } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { file_clusterduck_v1_model } from "../../proto/gen/clusterduck/v1/model_pb.js";

@@ -9,8 +9,7 @@ import type { TriggerActionSchema } from "../../../proto/gen/clusterduck/v1/cont
 import { describeAction, describeAgentCommand, isMessageAction } from "../../../triggers/describe-action.js";
 import { hostsOf } from "../../state/triggers/host-runs.js";
 import { previewCommand } from "../../state/machine.js";
-import type { StateView } from "../../state/model.js";
-import type { RunRecord } from "../../state/triggers/model.js";
+import type { RunRecord, StateView } from "../../state/model.js";
 import { environmentOf, eventJson, eventVariables } from "../../triggers/environment.js";
 import { scopedContext } from "../access/scoped-context.js";
 import type { ControlContext, ControlHandlers } from "../context.js";

@@ -1,8 +1,7 @@
 import { nodeKey } from "../../../common/model/node.js";
 import { andList } from "../../../common/text/name-list.js";
 import type { ProxySyncStatus } from "../../deliver/sync-status.js";
-import type { NodeRecord } from "../../state/model.js";
-import type { RunRecord } from "../../state/triggers/model.js";
+import type { NodeRecord, RunRecord } from "../../state/model.js";
 import { isActive } from "../../state/state.js";
 import type { ControlContext } from "../context.js";
 import { effectiveRotationOf, getsTraffic } from "./effective-rotation.js";

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { clusterOf, triggerOf } from "../../../test/support/cluster-config.js";
 import { StateMachine } from "../../state/machine.js";
-import type { RunRecord } from "../../state/triggers/model.js";
+import type { RunRecord } from "../../state/model.js";
 import { newRun } from "../../state/triggers/new-run.js";
 import type { ControlContext } from "../context.js";
 import { runProblems } from "./problems.js";

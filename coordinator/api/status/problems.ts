@@ -8,7 +8,7 @@ import { ABSTAIN_LEVEL } from "../../../common/model/assignment.js";
 import { counted } from "../../../common/text/plural.js";
 import { describeObstacle } from "../../fleet/declaration-rules.js";
 import { quorumStatusOf } from "../../members/tier-health.js";
-import type { RunRecord } from "../../state/triggers/model.js";
+import type { RunRecord } from "../../state/model.js";
 import { currentRuns } from "../../state/triggers/host-runs.js";
 import { runHostName, newestOfEachAction, openRuns } from "../../state/triggers/run-records.js";
 import { clusterConfig, quoteList } from "../../state/state.js";

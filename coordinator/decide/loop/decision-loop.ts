@@ -198,7 +198,7 @@ export class DecisionLoop {
         this.#invalidate();
       }),
       replica.onApplied(({ command, result }) => {
-        if (command !== null && !definitionOf(command).updates.decider) return;
+        if (command !== null && !definitionOf(command).updates.includes("decider")) return;
         if (result.isAccepted) this.#decider.onCommitted(command);
         if (command?.type === "removeAgent" && result.isAccepted)
           this.#absences.lostAtMs.delete(command.agentId);

@@ -7,7 +7,7 @@ import { encodeCommand } from "../codec.js";
 import type { Command } from "../commands.js";
 import { FEATURE_LEVEL } from "../features.js";
 import { StateMachine } from "../machine.js";
-import type { RunRecord } from "./model.js";
+import type { RunRecord } from "../model.js";
 
 const A = "10.0.0.1:80";
 const B = "10.0.0.2:80";

@@ -1,4 +1,4 @@
-/** The stored records of trigger runs and incidents. The rules in ../model.ts apply. */
+/** The stored records of trigger events and incidents. The rules in ../model.ts apply. */
 import type { FailoverReport } from "../../../common/model/failover.js";
 import type { FenceReport } from "../../../common/model/fence.js";
 import type {
@@ -10,42 +10,6 @@ import type {
 import type { LostAgentsReport } from "../../../common/model/lost-agents.js";
 import type { CertificateReport } from "../../../common/model/node-certificate.js";
 import type { NodeRef, NodeState } from "../../../common/model/node.js";
-import type { RecipientResult } from "../../../common/model/recipient.js";
-
-export type RunHost = { readonly kind: "coordinator" | "agent"; readonly id: string };
-
-/** One execution of a trigger, for one event or for several merged ones. */
-export type RunRecord = {
-  /** `index.ordinal`: the entry that created the run, and its position among that entry's runs. */
-  readonly id: string;
-  readonly cluster: string;
-  readonly trigger: string;
-  /** The coordinator or agent that executes the run. Absent if the leader does. */
-  readonly host?: RunHost;
-  readonly event: TriggerEventData;
-  readonly eventIndex: number;
-  readonly createdAtMs: number;
-  readonly outcome: "pending" | "started" | "succeeded" | "failed";
-  /** The earliest start, by the leader's clock. Throttling and retries move it past `createdAtMs`. */
-  readonly notBeforeMs: number;
-  readonly startedAtMs: number | null;
-  readonly finishedAtMs: number | null;
-  readonly attempts: number;
-  readonly exitCode: number | null;
-  readonly signal: string | null;
-  readonly outputTail: string;
-  readonly error: string;
-  /** The coordinator that started the latest attempt, with its boot ID. Absent in older records. */
-  readonly startedBy?: string;
-  /** The maximum duration of an attempt's commands. Absent in older records. */
-  readonly limitMs?: number;
-  /** The zero-based position of the only action to execute. If absent, all actions run in order. */
-  readonly action?: number;
-  /** The index of the entry that started the latest attempt. Only for runs with a `host`. */
-  readonly startIndex?: number;
-  /** Mail recipients that the next attempt skips. Only while the run is pending or started. */
-  readonly recipients?: readonly RecipientResult[];
-};
 
 /** The event that a trigger's actions receive, as environment variables and as JSON. */
 export type TriggerEventData = {

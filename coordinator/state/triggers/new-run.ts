@@ -1,7 +1,7 @@
 /** Builds new runs (executions of triggers), their IDs and their events. */
 import type { ApplyContext } from "../context.js";
-import type { StateView } from "../model.js";
-import type { RunRecord, TriggerEventData } from "./model.js";
+import type { RunRecord, StateView } from "../model.js";
+import type { TriggerEventData } from "./model.js";
 import { activeAddrs, allAddrs } from "../state.js";
 
 export function newRun(

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { fc } from "../../../test/support/properties.js";
-import type { RunRecord } from "./model.js";
+import type { RunRecord } from "../model.js";
 import { newestRuns, openRuns, RunRecords } from "./run-records.js";
 
 const OUTCOMES = ["pending", "started", "succeeded", "failed"] as const;

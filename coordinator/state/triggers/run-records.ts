@@ -1,5 +1,5 @@
 import { sizeOfRecord } from "../bounds.js";
-import type { RunHost, RunRecord } from "./model.js";
+import type { RunHost, RunRecord } from "../model.js";
 
 type ClusterRuns = {
   readonly runs: Map<string, RunRecord>;

@@ -9,8 +9,7 @@ import {
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
-import type { CommandResult } from "../model.js";
-import type { RunRecord } from "./model.js";
+import type { CommandResult, RunRecord } from "../model.js";
 import { runHostName } from "./run-records.js";
 import { clusterConfig } from "../state.js";
 
