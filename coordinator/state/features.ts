@@ -6,8 +6,8 @@ import type { CommandResult, FeatureLevel, StateView } from "./model.js";
 import type { MemberRecord } from "./tier/model.js";
 
 /**
- * The highest feature level that this build supports. Increment it when the log or state gains something that older
- * builds cannot apply, and add the feature to `SINCE`. A feature is used only once all coordinators support it, which
+ * The highest feature level that this build supports. It rises at most once per release, when the log or state gains
+ * something that older builds cannot apply. A feature in `SINCE` is used only once all coordinators support it, which
  * makes rolling upgrades safe. Also raise the version in package.json: level N is version 1.0.0-alpha.N.
  */
 export const FEATURE_LEVEL: number = 21;
