@@ -6,7 +6,7 @@ import { constants } from "node:http2";
 import type { ClientHttp2Stream, IncomingHttpHeaders } from "node:http2";
 import type { Socket } from "node:net";
 import type { DescMessage, DescMethod, DescService, Message } from "@bufbuild/protobuf";
-import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
+import { create } from "@bufbuild/protobuf";
 import { systemClock } from "../async/clock.js";
 import { ClusterduckError } from "../errors.js";
 import type { Address } from "../model/address.js";
@@ -28,6 +28,7 @@ import {
 import { TransportError } from "./transport-error.js";
 import { writeOne } from "./write-one.js";
 import { explainWrongPort } from "./wrong-port.js";
+import { deserializeMessage, serializeMessage } from "./message-codec.js";
 
 export type GrpcClientOptions = {
   /** The largest response accepted. Default: 16 MiB, because responses list whole clusters. */
@@ -309,7 +310,7 @@ function cancelled(address: string, signal: AbortSignal | undefined): Clusterduc
 
 function decode(desc: DescMessage, bytes: Uint8Array, address: string): Message {
   try {
-    return fromBinary(desc, bytes);
+    return deserializeMessage(desc, bytes);
   } catch (cause) {
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
@@ -323,7 +324,7 @@ function decode(desc: DescMessage, bytes: Uint8Array, address: string): Message 
 }
 
 function encode(desc: DescMessage, init: MessageFields): Buffer {
-  const message = toBinary(desc, create(desc, init));
+  const message = serializeMessage(desc, init);
   const bytes = Buffer.allocUnsafe(PREFIX_BYTES + message.length);
   bytes.writeUInt8(0);
   bytes.writeUInt32BE(message.length, 1);

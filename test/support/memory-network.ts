@@ -1,5 +1,5 @@
 import type { RaftMessage } from "../../coordinator/log/raft/message.js";
-import { decodeEnvelopeBytes, encodeEnvelopeBytes } from "../../coordinator/log/transport/codec.js";
+import { decodeEnvelopeBytes, encodeEnvelopeBytes } from "./raft/envelope-bytes.js";
 import type { PeerTransport, TransportHandler } from "../../coordinator/log/transport/peer-transport.js";
 
 /**

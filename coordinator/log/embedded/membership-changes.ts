@@ -13,6 +13,8 @@ const TRANSIENT_REFUSALS: ReadonlySet<MembershipRefusal> = new Set([
   "termNotCommitted",
   "changeInProgress",
 ]);
+/** How long a transfer waits for the new leader's first commit, as a fraction of the election timeout. */
+const FIRST_COMMIT_WAIT = 1 / 10;
 
 type MembershipChangesOptions = {
   readonly core: RaftCore;
@@ -100,10 +102,14 @@ export class MembershipChanges {
     return core.role !== "leader" || (isSettled && transferringTo === null);
   }
 
-  #waitForNewLeader(timeoutMs: number): Promise<boolean> {
-    const { core, runner } = this.#options;
+  async #waitForNewLeader(timeoutMs: number): Promise<boolean> {
+    const { core, runner, electionMs } = this.#options;
     runner.wake();
-    return runner.until(() => core.role !== "leader" && core.leaderId !== null, timeoutMs);
+    if (!(await runner.until(() => core.role !== "leader" && core.leaderId !== null, timeoutMs)))
+      return false;
+    // The caller may stop this member next, and the new leader may need its acknowledgement for the first commit.
+    await runner.until(() => core.termAt(core.commitIndex) === core.term, electionMs * FIRST_COMMIT_WAIT);
+    return true;
   }
 }
 

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import type { RaftCore } from "../raft/core.js";
 import type { RequestId } from "../raft/message.js";
 import { longTest } from "../../../test/support/effort.js";
+import { SteppedTier } from "../../../test/support/raft/tier.js";
 import { ProposalQueue } from "./proposals.js";
 
 const MANY = 200_000;
@@ -38,7 +39,7 @@ test("proposals that the leader refused are forwarded again in their original or
   void proposals.add(Uint8Array.of(4), 0);
 
   for (const { request } of sent.splice(0))
-    proposals.onForwarded({ request, outcome: { kind: "refused", reason: "transferring" } });
+    proposals.onForwarded({ request, outcome: { kind: "refused", reason: "transferring" } }, 1);
   proposals.resume();
   proposals.submit(follower);
 
@@ -68,6 +69,33 @@ test("proposals that are found overwritten one at a time are retried in their or
     { index: 4, term: 2 },
   ]);
 });
+
+for (const lost of ["propose", "proposeReply"] as const) {
+  test(`after a lost ${lost} and an election, a proposal is retried only if the log cannot have it`, async () => {
+    const tier = new SteppedTier({ voters: ["a", "b", "c"] });
+    const proposals = new ProposalQueue("b/1", { maxPendingBytes: Infinity, timeoutMs: 1_000 });
+    const settle = (): boolean => {
+      tier.settle();
+      for (const event of tier.member("b").takeHappenings())
+        if (event.kind === "forwarded") proposals.onForwarded(event.result, tier.core("b").term);
+      return proposals.settle(tier.core("b"));
+    };
+    tier.elect("a");
+    const result = proposals.add(Uint8Array.of(1), 0);
+    tier.at("b", (core) => proposals.submit(core));
+    if (lost === "proposeReply") tier.deliver();
+    tier.drop(({ kind }) => kind === lost);
+
+    tier.at("a", (core) => core.transferLeadership("c"));
+    assert.equal(settle(), lost === "propose");
+    tier.at("b", (core) => proposals.submit(core));
+    settle();
+
+    if (lost === "propose") assert.deepEqual(await result, { index: 3, term: 2 });
+    else await assert.rejects(result, /the leader did not respond/);
+    assert.deepEqual(tier.terms("c"), lost === "propose" ? [1, 2, 2] : [1, 1, 2]);
+  });
+}
 
 /** A fake Raft core that is always the leader, and whose term the test can change. */
 function fakeLeader(term: number) {

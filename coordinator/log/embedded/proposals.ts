@@ -9,6 +9,7 @@ import { noLeaderError, outcomeUnknownError, overloadedError } from "../log-erro
 import type { LogPosition } from "../replicated-log.js";
 
 const ACTION = "Cannot commit the change";
+const NO_RESPONSE = "the leader did not respond";
 /** The most that is submitted to the Raft core in one batch: a good size for one disk write. */
 const MAX_BATCH_BYTES = 4 * 1024 * 1024;
 
@@ -22,7 +23,12 @@ type Proposal = {
 };
 
 /** A proposal that was appended. It is settled when `index` commits, with this entry or with another one. */
-type AppendedProposal = { readonly position: Position; readonly proposal: Proposal };
+type AppendedProposal = {
+  readonly position: Position;
+  readonly proposal: Proposal;
+  /** Set until the leader responds to a forwarded proposal. `position` is then the earliest that it can have. */
+  readonly isUnconfirmed?: true;
+};
 
 export type ProposalLimits = {
   /** New proposals are rejected when the unsettled ones would exceed this size. */
@@ -43,11 +49,11 @@ export class ProposalQueue {
   #queue: Proposal[] = [];
   /** Sorted by index. */
   #appended: AppendedProposal[] = [];
-  readonly #forwarded = new Map<number, Proposal>();
+  readonly #forwarded = new Map<number, AppendedProposal>();
   #forwardSequence = 0;
   #nextOrder = 0;
   #pendingBytes = 0;
-  /** Set when the leader refuses a proposal, as during a transfer. Cleared by the next tick or a new leader. */
+  /** Set when the leader refuses a proposal, as during a transfer. Cleared by the next tick or an election. */
   #isPaused = false;
 
   constructor(clientId: string, limits: ProposalLimits) {
@@ -78,9 +84,10 @@ export class ProposalQueue {
     else this.#forward(core);
   }
 
-  onForwarded({ request, outcome }: ForwardResult): void {
-    const proposal = this.#forwarded.get(request.sequence);
-    if (proposal === undefined) return;
+  onForwarded({ request, outcome }: ForwardResult, currentTerm: number): void {
+    const forwarded = this.#forwarded.get(request.sequence);
+    if (forwarded === undefined) return;
+    const { proposal } = forwarded;
     this.#forwarded.delete(request.sequence);
     switch (outcome.kind) {
       case "appended":
@@ -91,21 +98,26 @@ export class ProposalQueue {
         this.#isPaused = true;
         return;
       case "unknown":
-        this.#reject(proposal, outcomeUnknownError(ACTION, "the leader did not respond"));
+        // A leader appends a proposal only in the term that it was sent in, so the next term's log may rule that out.
+        if (currentTerm > forwarded.position.term) this.#insert(forwarded);
+        else this.#reject(proposal, outcomeUnknownError(ACTION, NO_RESPONSE));
     }
   }
 
-  /** Resolves, retries or rejects the proposals whose index is committed. */
-  settle(core: RaftCore): void {
+  /** Resolves, retries or rejects the proposals whose index is committed. Returns whether any must be retried. */
+  settle(core: RaftCore): boolean {
+    const queuedBefore = this.#queue.length;
     const { commitIndex } = core;
     const firstUncommitted = this.#appended.findIndex(({ position }) => position.index > commitIndex);
     const settled = this.#appended.splice(
       0,
       firstUncommitted === -1 ? this.#appended.length : firstUncommitted,
     );
-    for (const { position, proposal } of settled) {
+    for (const { position, proposal, isUnconfirmed } of settled) {
       const term = core.termAt(position.index);
-      if (term === position.term) {
+      if (isUnconfirmed === true && (term ?? 0) <= position.term) {
+        this.#reject(proposal, outcomeUnknownError(ACTION, NO_RESPONSE));
+      } else if (term === position.term) {
         this.#pendingBytes -= entryBytes(proposal);
         proposal.resolve({ index: position.index, term });
       } else if (term !== null) {
@@ -114,6 +126,7 @@ export class ProposalQueue {
         this.#reject(proposal, outcomeUnknownError(ACTION, "its log entry was replaced by a snapshot"));
       }
     }
+    return this.#queue.length > queuedBefore;
   }
 
   resume(): void {
@@ -145,7 +158,7 @@ export class ProposalQueue {
   /** Rejects the proposals that were appended or forwarded. Their outcome is unknown. */
   rejectSubmitted(error: ClusterduckError): void {
     for (const { proposal } of this.#appended.splice(0)) this.#reject(proposal, error);
-    for (const proposal of this.#forwarded.values()) this.#reject(proposal, error);
+    for (const { proposal } of this.#forwarded.values()) this.#reject(proposal, error);
     this.#forwarded.clear();
   }
 
@@ -167,9 +180,10 @@ export class ProposalQueue {
   }
 
   #forward(core: RaftCore): void {
+    const position = { index: core.commitIndex + 1, term: core.term };
     for (const proposal of this.#queue.splice(0)) {
       const sequence = ++this.#forwardSequence;
-      this.#forwarded.set(sequence, proposal);
+      this.#forwarded.set(sequence, { position, proposal, isUnconfirmed: true });
       core.forward({ client: this.#clientId, sequence }, proposal.payload);
     }
   }

@@ -36,6 +36,25 @@ test("three members elect a leader and commit proposals made on any of them", as
   assert.equal(leader.leadership().isLeader, true);
 });
 
+test("proposals during a leadership transfer commit once each, without waiting for a tick", async (context) => {
+  const { tier, run, leader } = await openVirtualTier(context);
+  const old = await leader();
+  const { index } = await run(old.propose(bytes("before")));
+  await run(Promise.all(tier.logs().map((log) => read(log, 0, index))));
+
+  // Virtual time stands still from here on.
+  const transferred = old.transferLeadership(null).then(() => old.status().commitIndex);
+  const proposed: Promise<{ readonly index: number }>[] = [];
+  for (let turn = 0; turn < 4; turn++) {
+    for (const log of tier.logs()) proposed.push(log.propose(bytes("during")));
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+
+  const indexes = (await Promise.all(proposed)).map((position) => position.index);
+  assert.equal(Math.max(...indexes), index + 1 + proposed.length);
+  assert.ok((await transferred) > index, "the transfer includes the new leader's first commit");
+});
+
 test("a read barrier on a follower covers what was acknowledged before", async (context) => {
   const tier = await openTier(context, 3);
   const leader = await tier.leader();

@@ -201,7 +201,7 @@ export class RaftRunner implements TransportHandler {
   #processReady(): void {
     const { core, proposals } = this.#options;
     for (let ready = core.ready(); !isIdle(ready); ready = core.ready()) this.#handleReady(ready);
-    proposals.settle(core);
+    if (proposals.settle(core)) this.wake();
     this.#updatePeers();
     this.#stateChange.check();
   }
@@ -218,7 +218,7 @@ export class RaftRunner implements TransportHandler {
       this.#options.onDelivered(last.index);
     }
     for (const outcome of ready.reads) reads.onOutcome(outcome);
-    for (const result of ready.forwarded) proposals.onForwarded(result);
+    for (const result of ready.forwarded) proposals.onForwarded(result, core.term);
     if (ready.leadership !== null) this.#onLeadership(ready.leadership);
   }
 
@@ -227,11 +227,10 @@ export class RaftRunner implements TransportHandler {
     const level = view.leaderId === this.#loggedLeaderId ? "debug" : "info";
     logger[level]("raft.leadership", { role: view.role, term: view.term, leader: view.leaderId });
     this.#loggedLeaderId = view.leaderId;
-    if (view.leaderId !== null) {
-      proposals.resume();
-      reads.resume();
-      this.wake();
-    }
+    // Also without a leader, so that the queued proposals share the first write of the next one.
+    proposals.resume();
+    reads.resume();
+    this.wake();
     onLeadership();
   }
 

@@ -9,18 +9,24 @@ export type ProgressState = "probe" | "replicate" | "snapshot";
 
 /** The leader's replication progress and flow control for one peer. */
 export class PeerProgress {
+  /** Empty outside `replicate`. Each append in it ends after `match` and before `next`. */
   readonly #inflights: Inflights;
   #state: ProgressState = "probe";
+  /** Never decreases, and only an acknowledgement raises it. Otherwise an entry could commit without a quorum. */
   #match = 0;
+  /** Always above `match`. In `replicate`, the entries between the two are in flight. */
   #next: number;
   /** In `probe`: wait for the reply to the append in flight, or at most until the next heartbeat reply. */
   #isProbePaused = false;
   /** In `replicate`: the peer is behind, so an append must check whether earlier ones were lost. */
   #needsLossCheck = false;
+  /** Below `next`, because a peer commits only entries that it was sent. 0 outside `replicate`. */
   #sentCommit = 0;
+  /** The last index of the snapshot in flight, during which no append is sent. 0 outside `snapshot`. */
   #snapshotIndex = 0;
   #silentTicks = 0;
   #hasResponded = false;
+  /** Never decreases, so a late reply cannot revoke the confirmation of a read. */
   #ackedRound = 0;
   #hasLostEntries = false;
 
@@ -34,7 +40,7 @@ export class PeerProgress {
     return this.#state;
   }
 
-  /** The highest index known to be durable on the peer. Never decreases within a term. */
+  /** The highest index known to be durable on the peer. */
   get match(): number {
     return this.#match;
   }

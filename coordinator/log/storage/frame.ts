@@ -40,7 +40,8 @@ export function encodeFrame(
   chainCrc: number,
 ): { readonly bytes: Uint8Array; readonly chainCrc: number } {
   const bodyBytes = records.reduce((sum, record) => sum + record.length, 0);
-  const bytes = Buffer.alloc(frameBytes(bodyBytes));
+  // Unlike `alloc`, this takes small buffers from a pool.
+  const bytes = Buffer.allocUnsafe(frameBytes(bodyBytes)).fill(0);
   let at = FRAME_HEADER_BYTES;
   for (const record of records) {
     bytes.set(record, at);

@@ -37,7 +37,7 @@ export function encodeRecord(record: LogRecord): Uint8Array {
       return pack(TYPES.header, Buffer.from(JSON.stringify(record.header)));
     case "hardState": {
       const vote = Buffer.from(record.hardState.vote ?? "");
-      const content = Buffer.alloc(16 + vote.length);
+      const content = Buffer.allocUnsafe(16 + vote.length);
       writeU64(content, record.hardState.term, 0);
       writeU64(content, record.hardState.commit, 8);
       content.set(vote, 16);
@@ -53,12 +53,12 @@ export function encodeRecord(record: LogRecord): Uint8Array {
       return bytes;
     }
     case "truncateAfter": {
-      const content = Buffer.alloc(8);
+      const content = Buffer.allocUnsafe(8);
       writeU64(content, record.index, 0);
       return pack(TYPES.truncateAfter, content);
     }
     case "base": {
-      const content = Buffer.alloc(16);
+      const content = Buffer.allocUnsafe(16);
       writeU64(content, record.position.index, 0);
       writeU64(content, record.position.term, 8);
       return pack(TYPES.base, content);
@@ -122,8 +122,9 @@ function pack(type: number, content: Uint8Array): Uint8Array {
   return bytes;
 }
 
+/** The caller must fill all of the content, which is not initialized. */
 function allocateRecord(type: number, contentBytes: number): Buffer {
-  const bytes = Buffer.alloc(RECORD_HEADER_BYTES + contentBytes);
+  const bytes = Buffer.allocUnsafe(RECORD_HEADER_BYTES + contentBytes);
   bytes.writeUInt8(type, 0);
   bytes.writeUInt32BE(contentBytes, 1);
   return bytes;

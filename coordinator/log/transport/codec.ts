@@ -1,19 +1,13 @@
 /** Converts batches of Raft messages to and from protobuf. decode-message.ts validates each message. */
-import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { ClusterduckError } from "../../../common/errors.js";
 import { fromName, invalidMessage, toUint64 } from "../../../common/wire/values.js";
-import {
-  EntryKind,
-  MemberRole,
-  ProposalRefusal,
-  RaftEnvelopeSchema,
-} from "../../../proto/gen/clusterduck/v1/raft_pb.js";
+import { EntryKind, MemberRole, ProposalRefusal } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type {
   EntryRunSchema,
   LogPositionSchema,
   ProposeReplySchema,
   RaftEnvelope,
+  RaftEnvelopeSchema,
   RaftMessageSchema,
   RequestIdSchema,
   SnapshotMarkSchema,
@@ -68,25 +62,6 @@ export function decodeEnvelope(wire: RaftEnvelope | undefined): ReceivedEnvelope
   }
   const { clusterId, incarnation, membershipProof } = wire;
   return { clusterId, incarnation, membershipProof, from, to, messages, unknownKinds };
-}
-
-/** Serializes an envelope for transports other than gRPC. */
-export function encodeEnvelopeBytes(envelope: Envelope): Uint8Array {
-  return toBinary(RaftEnvelopeSchema, create(RaftEnvelopeSchema, encodeEnvelope(envelope)));
-}
-
-/** @throws ClusterduckError INVALID_ARGUMENT if the envelope is malformed. */
-export function decodeEnvelopeBytes(bytes: Uint8Array): ReceivedEnvelope {
-  let wire: RaftEnvelope;
-  try {
-    wire = fromBinary(RaftEnvelopeSchema, bytes);
-  } catch (cause) {
-    throw new ClusterduckError("INVALID_ARGUMENT", "Cannot decode a Raft envelope: the bytes are malformed", {
-      cause,
-      hint: "Check that both coordinators run the same version",
-    });
-  }
-  return decodeEnvelope(wire);
 }
 
 const ENTRY_KIND: Readonly<Record<RaftEntry["kind"], EntryKind>> = {

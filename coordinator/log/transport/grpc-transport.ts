@@ -1,5 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Clock } from "../../../common/async/clock.js";
+import { registerCodec } from "../../../common/grpc/message-codec.js";
 import { RefusalLog } from "../../../common/grpc/refusal-log.js";
 import { bindService } from "../../../common/grpc/service.js";
 import type { BoundService, CallContext } from "../../../common/grpc/service.js";
@@ -7,13 +8,18 @@ import { ClusterduckError } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logging/logger.js";
 import type { Random } from "../../../common/async/random.js";
 import type { TlsSource } from "../../../common/tls/source.js";
-import { RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
-import type { ExchangeRequest, ExchangeResponseSchema } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
+import {
+  ExchangeRequestSchema,
+  ExchangeResponseSchema,
+  RaftService,
+} from "../../../proto/gen/clusterduck/v1/raft_pb.js";
+import type { ExchangeRequest } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import { coordinatorIdOf } from "../raft-id.js";
 import type { RaftMessage, MessageOf } from "../raft/message.js";
 import { IncarnationMismatch, RefusedPeers } from "./peer-auth.js";
 import type { LocalIdentity, MemberRoster } from "./peer-auth.js";
 import { NO_PROOF } from "./codec.js";
+import { directCodec } from "./direct-codec.js";
 import { InboundStream } from "./inbound-stream.js";
 import { PeerConnection } from "./peer-connection.js";
 import type { PeerConnectionOptions } from "./peer-connection.js";
@@ -51,6 +57,8 @@ const LINGER_MS = 10_000;
  * stream while that is connected, and otherwise on the stream that the peer opened.
  */
 export function createGrpcTransport(options: GrpcTransportOptions): GrpcTransport {
+  for (const frame of [ExchangeRequestSchema, ExchangeResponseSchema])
+    registerCodec(frame, directCodec(frame));
   return new Transport(options);
 }
 
@@ -202,10 +210,10 @@ class Transport implements GrpcTransport {
     requests: AsyncIterable<ExchangeRequest>,
     context: CallContext,
   ): AsyncGenerator<MessageInitShape<typeof ExchangeResponseSchema>> {
-    const { own, onMessages, onUnknown } = this.#connectionOptions;
+    const { own } = this.#connectionOptions;
     if (this.#handler === null) throw notReadyError(own.memberId);
     const roster = this.#roster;
-    const accepting = InboundStream.accept(requests, { own, roster, context, onMessages, onUnknown });
+    const accepting = InboundStream.accept(requests, { ...this.#connectionOptions, roster, context });
     const stream = await accepting.catch((thrown: unknown) => {
       if (thrown instanceof IncarnationMismatch) this.#refused.record(thrown);
       else if (thrown instanceof ClusterduckError && thrown.code === "PERMISSION_DENIED")

@@ -4,20 +4,17 @@ import { invalidMessage } from "../../../common/wire/values.js";
 import type { ExchangeRequest, ExchangeResponseSchema } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type { RaftMessage } from "../raft/message.js";
 import { verifySender, refuseOutsider, memberRemovedError } from "./peer-auth.js";
-import type { LocalIdentity, MemberRoster } from "./peer-auth.js";
+import type { MemberRoster } from "./peer-auth.js";
 import { decodeEnvelope, encodeEnvelope } from "./codec.js";
 import type { ReceivedEnvelope } from "./codec.js";
+import type { PeerConnectionOptions } from "./peer-connection.js";
 import { SendQueue } from "./send-queue.js";
 
 type Response = MessageInitShape<typeof ExchangeResponseSchema>;
 
-export type InboundOptions = {
-  readonly own: LocalIdentity;
+type InboundOptions = Pick<PeerConnectionOptions, "own" | "clock" | "onMessages" | "onUnknown"> & {
   readonly roster: MemberRoster;
   readonly context: CallContext;
-  readonly onMessages: (messages: readonly RaftMessage[]) => void;
-  /** Called with the kinds of messages that were skipped because this version does not know them. */
-  readonly onUnknown: (peer: string, kinds: readonly number[]) => void;
 };
 
 /**
@@ -28,7 +25,7 @@ export class InboundStream {
   readonly peer: string;
   readonly #options: InboundOptions;
   readonly #requests: AsyncIterator<ExchangeRequest>;
-  readonly #queue = new SendQueue();
+  readonly #queue: SendQueue;
   readonly #ended = new AbortController();
   #error: Error | null = null;
 
@@ -40,6 +37,7 @@ export class InboundStream {
   ) {
     this.peer = peer;
     this.#options = options;
+    this.#queue = new SendQueue(options.clock);
     this.#requests = requests;
     this.#dispatch(first);
   }

@@ -58,7 +58,7 @@ const SNAPSHOT_ATTEMPTS = 3;
 export class PeerConnection {
   readonly #options: PeerConnectionOptions;
   readonly #peer: Peer;
-  readonly #queue = new SendQueue();
+  readonly #queue: SendQueue;
   readonly #abort = new AbortController();
   readonly #running: Promise<void>;
   #skipBackoff = new AbortController();
@@ -71,6 +71,7 @@ export class PeerConnection {
 
   constructor(options: PeerConnectionOptions, peer: Peer) {
     this.#options = options;
+    this.#queue = new SendQueue(options.clock);
     this.#peer = peer;
     this.#running = this.#run();
   }

@@ -1,3 +1,4 @@
+import type { Clock } from "../../../common/async/clock.js";
 import { Wakeup } from "../../../common/async/wakeup.js";
 import { entryBytes } from "../raft/entry.js";
 import type { RaftMessage } from "../raft/message.js";
@@ -10,6 +11,8 @@ const MAX_QUEUED_BYTES = 32 * 1024 * 1024;
 const MAX_QUEUED_MESSAGES = 8_192;
 /** Limit on small messages in a frame with bulky ones, so that those neither starve nor overflow the frame. */
 const SMALL_BYTES = 32 * 1024;
+/** How long a new commit index waits for another message to share a frame with. */
+const COMMIT_DELAY_MS = 2;
 
 /** A FIFO queue for one priority class, with its own limits. */
 class Lane {
@@ -65,12 +68,23 @@ class Lane {
  *
  * Small messages overtake bulky ones, or heartbeats and replies behind megabytes of entries would be late enough to
  * cause an election. Appends keep their order, because reordering them causes rejections.
+ *
+ * An append that only announces a commit is held back briefly, unless a caller on the peer waits for that commit. The
+ * leader can then respond to its own caller first, and the next append makes the announcement unnecessary.
  */
 export class SendQueue {
   readonly #small = new Lane();
   readonly #bulky = new Lane();
   #dropped = 0;
+  readonly #clock: Pick<Clock, "after">;
   readonly #wakeup = new Wakeup();
+  #held: { readonly message: RaftMessage; readonly cancel: () => void } | null = null;
+  /** The index of the peer's last forwarded proposal, or null once its commit has been announced. */
+  #awaitedIndex: number | null = null;
+
+  constructor(clock: Pick<Clock, "after">) {
+    this.#clock = clock;
+  }
 
   get dropped(): number {
     return this.#dropped;
@@ -78,12 +92,19 @@ export class SendQueue {
 
   /** Returns false if the message was dropped. */
   push(message: RaftMessage): boolean {
-    if (!this.#enqueue(message)) {
-      this.#dropped++;
-      return false;
+    if (message.kind === "proposeReply" && message.outcome.kind === "appended")
+      this.#awaitedIndex = message.outcome.position.index;
+    if (message.kind !== "append") {
+      this.#releaseHeld();
+    } else if (message.isQuiet === true && this.#awaitedIndex === null) {
+      const cancel = this.#held?.cancel ?? this.#clock.after(COMMIT_DELAY_MS, () => this.#releaseHeld());
+      this.#held = { message, cancel };
+      return true;
+    } else {
+      this.#discardHeld();
+      if (message.commit >= (this.#awaitedIndex ?? 0)) this.#awaitedIndex = null;
     }
-    this.#wakeup.wake();
-    return true;
+    return this.#pushNow(message);
   }
 
   /** Resolves when the queue is not empty, or `signal` aborts. */
@@ -100,11 +121,29 @@ export class SendQueue {
 
   /** Drops all messages after a disconnect, because they would be stale when the peer returns. */
   clear(): void {
+    this.#discardHeld();
     this.#dropped += this.#small.clear() + this.#bulky.clear();
   }
 
   get #isEmpty(): boolean {
     return this.#small.count === 0 && this.#bulky.count === 0;
+  }
+
+  #releaseHeld(): void {
+    if (this.#held !== null) this.#pushNow(this.#held.message);
+    this.#discardHeld();
+  }
+
+  #discardHeld(): void {
+    this.#held?.cancel();
+    this.#held = null;
+  }
+
+  #pushNow(message: RaftMessage): boolean {
+    const isQueued = this.#enqueue(message);
+    if (isQueued) this.#wakeup.wake();
+    else this.#dropped++;
+    return isQueued;
   }
 
   #enqueue(message: RaftMessage): boolean {

@@ -1,4 +1,4 @@
-import { decodeEnvelopeBytes, encodeEnvelopeBytes } from "../../../coordinator/log/transport/codec.js";
+import { decodeEnvelopeBytes, encodeEnvelopeBytes } from "../../support/raft/envelope-bytes.js";
 import type { RaftMessage } from "../../../coordinator/log/raft/message.js";
 
 /** Encodes and decodes a message, so that only what the wire format carries reaches the receiver. */

@@ -1,0 +1,19 @@
+/** Serializes Raft envelopes as the gRPC transport does. */
+import { decodeRequest } from "../../../common/grpc/decode-request.js";
+import { registerCodec, serializeMessage } from "../../../common/grpc/message-codec.js";
+import { decodeEnvelope, encodeEnvelope } from "../../../coordinator/log/transport/codec.js";
+import type { ReceivedEnvelope } from "../../../coordinator/log/transport/codec.js";
+import { directCodec } from "../../../coordinator/log/transport/direct-codec.js";
+import { RaftEnvelopeSchema } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
+import type { RaftEnvelope } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
+
+registerCodec(RaftEnvelopeSchema, directCodec(RaftEnvelopeSchema));
+
+export function encodeEnvelopeBytes(envelope: Parameters<typeof encodeEnvelope>[0]): Uint8Array {
+  return new Uint8Array(serializeMessage(RaftEnvelopeSchema, encodeEnvelope(envelope)));
+}
+
+/** @throws ClusterduckError INVALID_ARGUMENT if the envelope is malformed. */
+export function decodeEnvelopeBytes(bytes: Uint8Array): ReceivedEnvelope {
+  return decodeEnvelope(decodeRequest(RaftEnvelopeSchema, bytes) as RaftEnvelope);
+}
