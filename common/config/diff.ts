@@ -2,10 +2,9 @@ import { isDeepStrictEqual } from "node:util";
 
 import { isObject } from "./yaml/preprocess.js";
 import { toFileFormWithEmptyValues, toFileForm } from "./file-form.js";
-import type { JsonValue } from "./json.js";
+import type { JsonValue, KeyPath } from "./json.js";
 import type { ReplicatedConfig } from "./model.js";
 import { formatPath } from "./problems/problem.js";
-import type { KeyPath } from "./problems/problem.js";
 import { describeWithoutSecrets } from "./secrets/masks.js";
 
 /**

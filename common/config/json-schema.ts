@@ -29,7 +29,10 @@ export function configJsonSchema(): JsonObject {
     patternProperties: { "^x-": { description: "Holds YAML anchors" } },
     // The original clusterduck allows clusters at the top level of the file.
     additionalProperties: { $ref: "#/$defs/cluster" },
-    $defs: { ...(file["$defs"] as JsonObject | undefined), cluster: withoutDialect(toJsonSchema(cluster)) },
+    $defs: {
+      ...(file["$defs"] as JsonObject | undefined),
+      cluster: withoutDialect(toJsonSchema(cluster.schema)),
+    },
   };
 }
 

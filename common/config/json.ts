@@ -6,3 +6,7 @@ export type JsonValue =
   | readonly JsonValue[]
   | { readonly [key: string]: JsonValue };
 export type JsonObject = { readonly [key: string]: JsonValue };
+
+export type PathSegment = string | number;
+/** The keys and list indexes that lead to a value in the configuration. */
+export type KeyPath = readonly PathSegment[];

@@ -20,6 +20,7 @@ import type { Fleet } from "../fleet/fleet.js";
 import { renderBalancer } from "../render/render.js";
 import type { RolloutRecord } from "../state/proxies/model.js";
 import { rolloutHoldOf, isHolding } from "../state/proxies/rollouts.js";
+import { stableJson } from "../state/state.js";
 import { selectAgents } from "./select-agents.js";
 import type { AgentSelection } from "./select-agents.js";
 import { BundleTracker } from "./bundle-tracker.js";
@@ -304,7 +305,7 @@ export class BalancerDelivery {
       this.#local = null;
       return;
     }
-    const key = JSON.stringify([kind, target, mode]);
+    const key = stableJson([kind, target, mode]);
     if (this.#local?.key === key) return;
     this.#local = {
       key,

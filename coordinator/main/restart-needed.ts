@@ -1,15 +1,15 @@
 /** Finds the changed settings that a reload cannot apply, because they need a restart. */
 import { AGENT_STARTUP_KEYS } from "../../common/config/agent-startup-keys.js";
 import type { FileConfig } from "../../common/config/model.js";
+import { agentKeys } from "../../common/config/schema/agent.js";
 import type { AgentConfig } from "../../common/config/schema/agent.js";
+import { coordinatorKeys } from "../../common/config/schema/coordinator.js";
 import type { CoordinatorConfig } from "../../common/config/schema/coordinator.js";
-import { snakeCase } from "../../common/text/snake-case.js";
+import type { KeyTable } from "../../common/config/schema/keys.js";
 
-/** The YAML keys that are not simply the field's name in snake case. */
-const NAMES_IN_FILE: Readonly<Record<string, string>> = {
-  grpc: "listen",
-  agentHeartbeatMs: "agent_heartbeat",
-  triggerStopTimeoutMs: "trigger_stop_timeout",
+const KEYS: Readonly<Record<keyof ProcessSettings, KeyTable>> = {
+  coordinator: coordinatorKeys,
+  agent: agentKeys,
 };
 
 /** The settings that a coordinator process reads only at its start. */
@@ -51,13 +51,13 @@ function bySection({ raft, autoReload: _reloadable, ...coordinator }: Coordinato
 }
 
 function changedKeys(
-  section: string,
+  section: keyof ProcessSettings,
   before: Readonly<Record<string, unknown>>,
   after: Readonly<Record<string, unknown>>,
 ): readonly string[] {
   return Object.keys({ ...after, ...before })
     .filter((key) => !isSame(before[key], after[key]))
-    .map((key) => `${section}.${NAMES_IN_FILE[key] ?? snakeCase(key)}`);
+    .map((key) => `${section}.${KEYS[section][key]?.name ?? key}`);
 }
 
 function isSame(left: unknown, right: unknown): boolean {

@@ -1,7 +1,7 @@
 import * as z from "zod";
-import { LONGEST_DURATION_MS, parseDuration } from "../../text/duration.js";
+import { formatDuration, LONGEST_DURATION_MS, parseDuration } from "../../text/duration.js";
 import { Pattern } from "../../text/pattern.js";
-import { hints } from "../schema/hints.js";
+import { formats, hints } from "../schema/hints.js";
 import { tryParse } from "../schema/issues.js";
 
 /*
@@ -15,7 +15,8 @@ const LIMITS = { minMs: 1, maxMs: LONGEST_DURATION_MS };
 export const durationMs = z
   .union([z.string(), z.number()])
   .register(hints, { hint: "duration" })
-  .transform((value, context) => tryParse(context, () => parseDuration(value, LIMITS)));
+  .transform((value, context) => tryParse(context, () => parseDuration(value, LIMITS)))
+  .register(formats, { format: formatDuration });
 
 /** A regular expression as text, in RE2's syntax and without slashes. */
 export const regexText = z.string().superRefine((source, context) => {

@@ -1,7 +1,9 @@
 import * as z from "zod";
-import { CONFIG_DEFAULTS } from "../defaults.js";
-import type { JsonObject, JsonValue } from "../json.js";
-import { TIMER, duration, durationOr, name } from "../schema/values.js";
+import type { JsonObject } from "../json.js";
+import { Codec, printOptions } from "../schema/codec.js";
+import type { ModelOf } from "../schema/codec.js";
+import { defaulted, loadKeys, optional, optionalOr, printKeys, shapeOf } from "../schema/keys.js";
+import { TIMER, duration, name, timer } from "../schema/values.js";
 import { basicOptions } from "./basic.js";
 import { execOptions } from "./exec.js";
 import { grpcOptions } from "./grpc.js";
@@ -11,57 +13,28 @@ import { moduleOptions } from "./module.js";
 import { tcpOptions } from "./tcp.js";
 import { websocketOptions } from "./websocket.js";
 
-export type CheckType = "basic" | "info" | "http" | "websocket" | "tcp" | "grpc" | "exec" | "module";
+const interval = duration({ ...TIMER, minMs: 10 });
+const streak = z.int().min(1).max(1000);
 
-export type CheckConfig = {
-  /** Unique in the cluster: the configured `name`, or else the type, numbered if it repeats. */
-  readonly id: string;
-  readonly type: CheckType;
-  /** Type-specific options, already validated by that type's schema (`checks/index.ts`). */
-  readonly options: JsonObject;
-  readonly everyMs: number;
-  /** Interval while the check is failing. Present only if shorter than `everyMs`. */
-  readonly failingEveryMs?: number;
-  readonly timeoutMs: number;
-  /** Consecutive failures before the check counts as failed. */
-  readonly fall: number;
-  /** Consecutive passes before the check counts as passed. */
-  readonly rise: number;
+const commonKeys = {
+  name: optional("name", name).describe(
+    "Unique name in the cluster. Default: the type, with a number if it repeats",
+  ),
+  /** Raise it for checks that are expensive for the service. */
+  everyMs: optionalOr("every", interval, 1_000).describe("Interval between checks. Default: 1s"),
+  interval: optional("interval", interval).describe("Alias of every"),
+  /** Present only if shorter than `everyMs`. */
+  failingEveryMs: optional("interval_after_fail", interval).describe(
+    "Interval while the check is failing, to detect recovery sooner. Ignored unless shorter than every",
+  ),
+  /** Raise it for services that respond slowly even when healthy. */
+  timeoutMs: defaulted("timeout", timer, "1s").describe("The check fails if it takes longer than this"),
+  /** Raise it for services that drop occasional requests. */
+  fall: defaulted("fall", streak, 3).describe("Consecutive failures before the check counts as failed"),
+  /** Raise it for services that flap while they recover. */
+  rise: defaulted("rise", streak, 2).describe("Consecutive successes before the check counts as passed"),
 };
-
-const DEFAULTS = CONFIG_DEFAULTS.check;
-
-const common = {
-  name: name
-    .optional()
-    .describe("Unique name in the cluster. Default: the type, with a number if it repeats"),
-  every: duration({ ...TIMER, minMs: 10 })
-    .optional()
-    .describe("Interval between checks. Default: 1s"),
-  interval: duration({ ...TIMER, minMs: 10 })
-    .optional()
-    .describe("Alias of every"),
-  interval_after_fail: duration({ ...TIMER, minMs: 10 })
-    .optional()
-    .describe(
-      "Interval while the check is failing, to detect recovery sooner. Ignored unless shorter than every",
-    ),
-  timeout: durationOr(DEFAULTS.timeoutMs, TIMER).describe("The check fails if it takes longer than this"),
-  fall: z
-    .int()
-    .min(1)
-    .max(1000)
-    .default(DEFAULTS.fall)
-    .describe("Consecutive failures before the check counts as failed"),
-  rise: z
-    .int()
-    .min(1)
-    .max(1000)
-    .default(DEFAULTS.rise)
-    .describe("Consecutive successes before the check counts as passed"),
-};
-
-const COMMON_KEYS: ReadonlySet<string> = new Set(["type", ...Object.keys(common)]);
+const common = shapeOf(commonKeys);
 
 /** The schema of each check type. `safeExtend` keeps the refinements that compare several options. */
 export const CHECK_SCHEMAS = {
@@ -73,36 +46,44 @@ export const CHECK_SCHEMAS = {
   grpc: grpcOptions.safeExtend({ type: z.literal("grpc"), ...common }),
   exec: execOptions.safeExtend({ type: z.literal("exec"), ...common }),
   module: moduleOptions.safeExtend({ type: z.literal("module"), ...common }),
-} satisfies { readonly [Type in CheckType]: z.ZodType<{ type: Type }> };
+};
 
+export type CheckType = keyof typeof CHECK_SCHEMAS;
 type CheckSchema = (typeof CHECK_SCHEMAS)[CheckType];
 const schemas = Object.values(CHECK_SCHEMAS) as [CheckSchema, ...CheckSchema[]];
 
-export type CheckEntry = Omit<CheckConfig, "id"> & { readonly name: string | undefined };
-
-/** One entry of `health_checks`. `normalise` assigns its id once the whole list is known. */
-export const check = z.discriminatedUnion("type", schemas).transform((value, context): CheckEntry => {
-  if (value.every !== undefined && value.interval !== undefined) {
-    context.addIssue({
-      code: "custom",
-      path: ["interval"],
-      message: "is an alias of every: remove one of them",
-    });
-  }
-  const everyMs = value.every ?? value.interval ?? DEFAULTS.everyMs;
-  const failingEveryMs = value.interval_after_fail;
-  const options = Object.entries(value).filter(
-    ([key, option]) => !COMMON_KEYS.has(key) && option !== undefined,
-  );
-  return {
-    name: value.name,
-    type: value.type,
-    options: Object.fromEntries(options as [string, JsonValue][]) satisfies JsonObject,
-    everyMs,
-    // A longer interval for a failing check would only delay detecting its recovery.
-    ...(failingEveryMs === undefined || failingEveryMs >= everyMs ? {} : { failingEveryMs }),
-    timeoutMs: value.timeout,
-    fall: value.fall,
-    rise: value.rise,
-  };
+const anyCheck = z.discriminatedUnion("type", schemas).transform((value, context) => {
+  const message = "is an alias of every: remove one of them";
+  if (value.every !== undefined && value.interval !== undefined)
+    context.addIssue({ code: "custom", path: ["interval"], message });
+  return value;
 });
+
+/** One entry of `health_checks`. */
+export const check = new Codec(
+  anyCheck,
+  ({ type, interval, ...value }, place) => {
+    const { failingEveryMs, ...fields } = loadKeys(
+      commonKeys,
+      { ...value, every: value.every ?? interval },
+      place,
+    );
+    const options = Object.entries(value).filter(([key, option]) => !(key in common) && option !== undefined);
+    return {
+      type,
+      /** Type-specific options by their YAML names, already validated by that type's schema. */
+      options: Object.fromEntries(options) as JsonObject,
+      ...fields,
+      // A longer interval for a failing check would only delay detecting its recovery.
+      ...(failingEveryMs !== undefined && failingEveryMs < fields.everyMs && { failingEveryMs }),
+    };
+  },
+  ({ type, options, ...fields }) => ({
+    type,
+    ...printOptions(CHECK_SCHEMAS[type].shape, options),
+    ...printKeys(commonKeys, fields),
+  }),
+);
+
+/** `id` is unique in the cluster: the configured `name`, or else the type, numbered if it repeats. */
+export type CheckConfig = Omit<ModelOf<typeof check>, "name" | "interval"> & { readonly id: string };

@@ -1,8 +1,7 @@
 import * as z from "zod";
 import { isObject } from "../yaml/preprocess.js";
 import { CONFIG_LIMITS } from "../defaults.js";
-import type { JsonValue } from "../json.js";
-import type { KeyPath, PathSegment } from "./problem.js";
+import type { JsonValue, KeyPath, PathSegment } from "../json.js";
 import type { SchemaShape } from "../yaml/shape.js";
 import { PARSE_OPTIONS } from "./zod-problems.js";
 

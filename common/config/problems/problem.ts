@@ -1,12 +1,8 @@
 import { ClusterduckError } from "../../errors.js";
 import { counted } from "../../text/plural.js";
 import { CONFIG_LIMITS } from "../defaults.js";
-import type { JsonValue } from "../json.js";
+import type { JsonValue, KeyPath } from "../json.js";
 import type { FileConfig } from "../model.js";
-
-export type PathSegment = string | number;
-/** The keys and list indexes that lead to a value in the configuration. */
-export type KeyPath = readonly PathSegment[];
 
 /** One error in a configuration, with its position. */
 export type ConfigProblem = {

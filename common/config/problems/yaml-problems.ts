@@ -2,10 +2,10 @@ import { LineCounter, isAlias, isMap, isSeq } from "yaml";
 import type { Document, Pair, YAMLError } from "yaml";
 import { isExtensionKey } from "../yaml/preprocess.js";
 import { CONFIG_LIMITS } from "../defaults.js";
-import type { JsonValue } from "../json.js";
+import type { JsonValue, KeyPath } from "../json.js";
 import type { ConfigWarning } from "../model.js";
 import { formatPath, isSecretPath, showValue } from "./problem.js";
-import type { ConfigProblem, KeyPath } from "./problem.js";
+import type { ConfigProblem } from "./problem.js";
 import {
   containsSecret,
   isHiddenValue,

@@ -1,7 +1,6 @@
 import type { z } from "zod";
 import { counted } from "../../text/plural.js";
-import type { JsonValue } from "../json.js";
-import type { KeyPath, PathSegment } from "./problem.js";
+import type { JsonValue, KeyPath, PathSegment } from "../json.js";
 import { isHiddenValue } from "../secrets/redact.js";
 import { closestMatch } from "./suggest.js";
 import type { ReportProblem } from "./yaml-problems.js";

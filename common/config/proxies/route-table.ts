@@ -1,7 +1,6 @@
 /** Defines what a frontend's routes mean. The renderers only translate the table that this module builds. */
 import { compareText } from "../../text/compare-text.js";
 import { haproxyQuote, haproxyWords } from "../../text/haproxy-quote.js";
-import type { BalancerConfig } from "../schema/balancer.js";
 import type { FrontendConfig, RouteConfig } from "../schema/frontend.js";
 
 /** A route in normal form. A request takes the first row that matches both its host and its path. */
@@ -25,10 +24,10 @@ export type RoutedFrontend = {
   readonly certificates: NonNullable<FrontendConfig["certificates"]>;
 };
 
+type WithFrontends = { readonly frontends: Readonly<Record<string, FrontendConfig>> };
+
 /** The frontends that have routes, sorted by name. */
-export function routedFrontendsOf({
-  frontends,
-}: Pick<BalancerConfig, "frontends">): readonly RoutedFrontend[] {
+export function routedFrontendsOf({ frontends }: WithFrontends): readonly RoutedFrontend[] {
   return Object.entries(frontends)
     .filter(([, { routes }]) => routes !== undefined)
     .sort(([a], [b]) => compareText(a, b))
@@ -45,7 +44,7 @@ export function routedFrontendsOf({
 }
 
 /** The clusters that the routes name, each once. */
-export function routedClustersOf(balancer: Pick<BalancerConfig, "frontends">): readonly string[] {
+export function routedClustersOf(balancer: WithFrontends): readonly string[] {
   return [
     ...new Set(routedFrontendsOf(balancer).flatMap(({ routes }) => routes.map(({ cluster }) => cluster))),
   ];

@@ -1,61 +1,135 @@
-import type { ExecCommandConfig, AgentCommandConfig } from "./agent-commands.js";
-import type { ConsulApiConfig } from "./consul-api.js";
+import { join } from "node:path";
+import * as z from "zod";
+import { CONFIG_DEFAULTS } from "../defaults.js";
+import { sourceName } from "../source-name.js";
+import { agentCommand, execCommand } from "./agent-commands.js";
+import { byName, listOf, resolvedPath } from "./codec.js";
+import type { ModelOf } from "./codec.js";
+import { consulApi } from "./consul-api.js";
+import { daemonKeys, listenOrOff, peer } from "./daemons.js";
+import { clientNetworks, isOwnListener, recursors } from "./dns.js";
+import { defaulted, nullable, optional, optionalOr, section } from "./keys.js";
+import type { FieldsOf } from "./keys.js";
+import { nodeObject, toNode } from "./node.js";
 import type { NodeConfig } from "./node.js";
-import type { AgentProxyConfig } from "./proxy-target.js";
-import type { SentinelConfig } from "./sentinel.js";
-import type { SourceConfig } from "./sources.js";
-import type { DaemonTlsConfig } from "./tls.js";
-import type { ListenConfig } from "./values.js";
+import type { Place } from "./place.js";
+import { proxyTarget } from "./proxy-target.js";
+import { sentinel } from "./sentinel.js";
+import { nodeSource } from "./sources.js";
+import { resolveTls, tls } from "./tls.js";
+import { labels, line, name, oneOrMore } from "./values.js";
 
-export type AgentConfig = {
-  /** Defaults to the host name. */
-  readonly id: string;
-  /** gRPC addresses of all coordinators. */
-  readonly coordinators: readonly string[];
-  /** Certificates for mTLS. Null if the coordinators are on this host and use no TLS. */
-  readonly tls: DaemonTlsConfig | null;
-  /** Absolute path of the shared token with which the agent joins. Present exactly if `tls` is automatic. */
-  readonly joinTokenFile?: string;
-  readonly zone: string;
-  readonly labels: Readonly<Record<string, string>>;
-  /** Local nodes that this agent registers in their clusters. */
-  readonly nodes: readonly (NodeConfig & {
-    readonly cluster: string;
-    readonly secretValues?: readonly string[];
-  })[];
-  /** Where this agent finds more nodes to register. */
-  readonly sources: readonly SourceConfig[];
-  /** Local proxies that this agent configures, by load balancer name. */
-  readonly proxies: Readonly<Record<string, AgentProxyConfig>>;
-  /** Commands that `exec` checks may run on this host, by the name in the check's `command`. */
-  readonly execChecks: Readonly<Record<string, ExecCommandConfig>>;
-  /** Commands that triggers and pools may run on this host, by name. */
-  readonly commands: Readonly<Record<string, AgentCommandConfig>>;
-  /** Paths of the modules that `module` checks may load on this host, by the name in the check's `module`. */
-  readonly extensions: Readonly<Record<string, string>>;
-  /** Listen addresses for DNS and HTTP service discovery. Null if disabled. */
-  readonly dns: ListenConfig | null;
-  readonly http: ListenConfig | null;
-  /** The datacenter that Consul clients see, and that DNS names may contain. */
-  readonly datacenter: string;
-  /** Whether DNS also answers under the domain `consul`. */
-  readonly dnsConsulDomain: boolean;
-  /** DNS servers to which queries outside `.duck` are forwarded. If empty, such queries are refused. */
-  readonly recursors: readonly ListenConfig[];
-  /** Networks in CIDR notation whose DNS clients are treated like those on loopback. */
-  readonly dnsTrustedClients: readonly string[];
-  /** Null if the Consul-compatible discovery API is disabled. */
-  readonly consulApi: ConsulApiConfig | null;
-  /** Listen address for HAProxy's agent checks of local nodes. Null if disabled. */
-  readonly agentCheck: ListenConfig | null;
-  /** Listen address for /livez and /readyz. Null if disabled. */
-  readonly probes: ListenConfig | null;
-  readonly preStopSocket: string | null;
-  /** Null if the Sentinel endpoint is disabled. */
-  readonly sentinel: SentinelConfig | null;
-  readonly stateDir: string;
-  readonly logDir: string | null;
-  readonly pidFile: string | null;
-  /** Whether a changed file is reloaded without a signal. If absent, only a file in a Kubernetes volume is. */
-  readonly autoReload?: boolean;
+type AgentNode = NodeConfig & { readonly cluster: string; readonly secretValues?: readonly string[] };
+
+const agentNode = nodeObject
+  .safeExtend({ cluster: z.string().describe("The cluster to register the node in") })
+  .transform(({ cluster, ...rest }): AgentNode => ({ ...toNode(rest), cluster }));
+
+const coordinators = oneOrMore(peer)
+  .refine((list) => list.length > 0, { message: "is empty: list at least one coordinator as host:port" })
+  .transform((list) => [...new Set(list)]);
+
+const datacenter = z.string().regex(/^[a-z0-9][a-z0-9_-]{0,62}$/, {
+  error: "is not a valid datacenter name: use up to 63 lower-case letters, digits, _ and -, such as dc1",
+});
+
+export const agentKeys = {
+  id: optional("id", name).describe("Unique ID of this agent. Default: the host name"),
+  coordinators: defaulted("coordinators", coordinators, [...CONFIG_DEFAULTS.agent.coordinators]).describe(
+    "gRPC addresses of all coordinators",
+  ),
+  tls: nullable("tls", tls).describe("mTLS certificates. Required if the coordinators use TLS"),
+  /** Present exactly if `tls` is automatic. */
+  joinTokenFile: optional("join_token_file", resolvedPath).describe(
+    "File with a token from the coordinators' `agent_token_file`, to join automatically. Default: none",
+  ),
+  zone: defaulted("zone", line.min(1).max(100), "default").describe(
+    "Failure domain, such as a rack or data center",
+  ),
+  labels: defaulted("labels", labels, {}).describe(
+    "Labels for selecting this agent in triggers and load balancers",
+  ),
+  nodes: defaulted("nodes", z.array(agentNode), []).describe(
+    "Local nodes that this agent registers in their clusters",
+  ),
+  sources: defaulted("sources", listOf(nodeSource), []).describe(
+    "Where this agent finds more nodes: containers, or a watched file",
+  ),
+  proxies: defaulted("proxies", byName(proxyTarget), {}).describe(
+    "Local proxies that this agent configures, by load balancer name",
+  ),
+  execChecks: defaulted("exec_checks", byName(execCommand), {}).describe(
+    "Commands that exec checks may run on this host, by name",
+  ),
+  commands: defaulted("commands", byName(agentCommand), {}).describe(
+    "Commands that triggers, pools and rolling restarts may run on this host, by name",
+  ),
+  extensions: defaulted("extensions", byName(resolvedPath), {}).describe(
+    "Modules that module checks may load on this host, by name: a file, or an npm package directory",
+  ),
+  dns: optionalOr("dns", listenOrOff, CONFIG_DEFAULTS.agent.dns).describe(
+    "Listen address for DNS service discovery: a port, host:port, or false. Default: 127.0.0.1:8600",
+  ),
+  http: optionalOr("http", listenOrOff, CONFIG_DEFAULTS.agent.http).describe(
+    "Listen address for HTTP service discovery: a port, host:port, or false. Default: 127.0.0.1:8601",
+  ),
+  datacenter: defaulted("datacenter", datacenter, "dc1").describe(
+    "The datacenter that Consul clients see, and that DNS names may contain",
+  ),
+  dnsConsulDomain: defaulted("dns_consul_domain", z.boolean(), false).describe(
+    "Also answer DNS queries for names under .consul",
+  ),
+  recursors: defaulted("recursors", recursors, []).describe(
+    "DNS servers to which the agent forwards queries for names outside .duck: IP or IP:PORT",
+  ),
+  dnsTrustedClients: defaulted("dns_trusted_clients", clientNetworks, []).describe(
+    "Networks besides loopback that may use the recursors and get UDP responses of any size",
+  ),
+  consulApi: nullable("consul_api", consulApi).describe(
+    "Consul-compatible discovery API: a port (usually 8500), host:port, or a mapping. Default: off",
+  ),
+  probes: nullable("probes", listenOrOff).describe(
+    "Listen address for the HTTP probes /livez and /readyz: a port, or host:port. Default: off",
+  ),
+  preStopSocket: nullable("pre_stop_socket", resolvedPath).describe(
+    "Unix socket on which redis-cli can send PRE-STOP before Redis stops. Default: none",
+  ),
+  agentCheck: nullable("agent_check", listenOrOff).describe(
+    "Listen address for HAProxy agent checks of local nodes: a port, or host:port. Default: off",
+  ),
+  sentinel,
+  stateDir: optional("state_dir", resolvedPath).describe(
+    `Persistent directory for the agent's state. Default: ${CONFIG_DEFAULTS.agent.stateDir}, or under ~/.local/state for a regular user`,
+  ),
+  ...daemonKeys,
 };
+
+/** The `agent` section. It applies to one host and is not replicated. */
+export const agent = section(agentKeys).map((fields, place) => {
+  checkAgent(fields, place);
+  const { hostName, stateDirs } = place.context;
+  const { id = hostName, stateDir = place.resolve(stateDirs.agent) } = fields;
+  return { ...fields, id, stateDir, tls: resolveTls(fields.tls, join(stateDir, "tls", "agent.pem"), place) };
+});
+export type AgentConfig = ModelOf<typeof agent>;
+
+function checkAgent(fields: FieldsOf<typeof agentKeys>, place: Place): void {
+  const { sources, recursors, dns, tls, joinTokenFile } = fields;
+  const sourceNames = sources.map(sourceName);
+  for (const [at, name] of sourceNames.entries())
+    if (sourceNames.indexOf(name) < at) place.at("sources", at).report(`repeats source ${name}: remove it`);
+  for (const [at, recursor] of recursors.entries())
+    if (dns !== null && isOwnListener(recursor, dns))
+      place
+        .at("recursors", at)
+        .report("is the agent's own DNS address: use the address of another DNS server");
+  const hasOnlyCa = tls !== null && !("cert" in tls);
+  if (hasOnlyCa && joinTokenFile === undefined)
+    place.at("tls").report("has only ca: add cert and key, or set agent.join_token_file");
+  if (!hasOnlyCa && joinTokenFile !== undefined)
+    place
+      .at("join_token_file")
+      .report(
+        "needs tls: { ca: FILE } without cert and key: the agent verifies the coordinators with that CA, and creates its own certificate",
+      );
+}

@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { formats } from "./hints.js";
 import { refuseValue } from "./issues.js";
 
 const UNITS: Readonly<Record<string, number>> = {
@@ -23,13 +24,14 @@ type ByteLimits = {
 
 /** `64KiB`, `1MiB`, `500kB`; a bare number is bytes. Produces bytes. */
 export function byteSize({ minBytes, maxBytes, advice }: ByteLimits) {
-  return z.union([z.string(), z.number()]).transform((value, context) => {
+  const size = z.union([z.string(), z.number()]).transform((value, context) => {
     const match = /^(\d+(?:\.\d+)?)\s*([a-z]*)$/i.exec(String(value).trim());
     const unit = UNITS[(match?.[2] || "b").toLowerCase()];
     const bytes = match === null || unit === undefined ? Number.NaN : Math.floor(Number(match[1]) * unit);
     if (bytes >= minBytes && bytes <= maxBytes) return bytes;
     return refuseValue(context, `${JSON.stringify(value)} is not a valid size: ${advice}`);
   });
+  return size.register(formats, { format: formatByteSize });
 }
 
 /** The exact size in the largest unit that divides it, such as `64KiB`; otherwise a number of bytes. */

@@ -1,28 +1,30 @@
-import * as z from "zod";
-import { line, listen, path } from "./values.js";
-import type { ListenConfig } from "./values.js";
+import { isLoopbackHost } from "../../net/loopback.js";
+import { resolvedPath } from "./codec.js";
+import { listenerSection } from "./daemons.js";
+import { key, nullable } from "./keys.js";
+import type { FieldsOf } from "./keys.js";
+import { line, listen } from "./values.js";
 
-/** At most one of `token` and `tokenFile` is set. With neither, the listener is on loopback. */
-export type ConsulApiConfig = {
-  readonly listen: ListenConfig;
-  readonly token: string | null;
-  readonly tokenFile: string | null;
+const consulApiKeys = {
+  listen: key("listen", listen).describe("Listen address: a port (loopback only), or host:port"),
+  token: nullable("token", line.min(1).max(1_000)).describe(
+    "The token that clients must send. A token is required beyond loopback",
+  ),
+  tokenFile: nullable("token_file", resolvedPath).describe(
+    "File with the accepted tokens, one per line, instead of `token`",
+  ),
 };
+export type ConsulApiConfig = FieldsOf<typeof consulApiKeys>;
 
 /** The agent's Consul-compatible HTTP API. */
-export const consulApi = z.union([
-  z.literal("off"),
-  z.literal(false).transform(() => "off" as const),
-  listen.transform((at) => ({ listen: at, token: undefined, token_file: undefined })),
-  z.strictObject({
-    listen: listen.describe("Listen address: a port (loopback only), or host:port"),
-    token: line
-      .min(1)
-      .max(1_000)
-      .optional()
-      .describe("The token that clients must send. A token is required beyond loopback"),
-    token_file: path.optional().describe("File with the accepted tokens, one per line, instead of `token`"),
-  }),
-]);
-
-export type ConsulApiEntry = z.infer<typeof consulApi>;
+export const consulApi = listenerSection(consulApiKeys).map((api, place) => {
+  if (api === null) return null;
+  const { listen, token, tokenFile } = api;
+  if (token !== null && tokenFile !== null)
+    place.at("token_file").report("cannot be combined with token: remove one of them");
+  if (token === null && tokenFile === null && !isLoopbackHost(listen.host))
+    place.report(
+      `needs a token, because other hosts can reach ${listen.host}: use { listen: HOST:PORT, token_file: FILE }, or only a port to listen on loopback`,
+    );
+  return api;
+});

@@ -1,62 +1,163 @@
-import type { KubernetesConfig } from "./kubernetes.js";
-import type { SentinelConfig } from "./sentinel.js";
-import type { EtcdConfig } from "./store.js";
-import type { TlsConfig, DaemonTlsConfig } from "./tls.js";
+import * as z from "zod";
+import { isLoopbackHost } from "../../net/loopback.js";
+import { DAY_MS } from "../../text/duration.js";
+import { PASSPHRASE_LENGTH_MIN } from "../../tls/passphrase.js";
+import { CONFIG_DEFAULTS } from "../defaults.js";
+import { byType, resolvedPath } from "./codec.js";
+import type { ModelOf } from "./codec.js";
+import { daemonKeys, listenOrOff, peer } from "./daemons.js";
+import { defaulted, key, loadKeys, nullable, optional, optionalOr, section, splitFields } from "./keys.js";
+import type { FieldsOf } from "./keys.js";
+import { kubernetes } from "./kubernetes.js";
+import type { Place } from "./place.js";
+import { sentinel } from "./sentinel.js";
+import { store } from "./store.js";
+import { certifiedHost, filesOfPattern, httpTls, resolveTls, tls, tlsPattern } from "./tls.js";
+import { delay, duration, durationOr, listen, name, oneOrMore, secureListen } from "./values.js";
 import type { ListenConfig, SecretConfig } from "./values.js";
 
-export type CoordinatorConfig = {
-  /** Defaults to the host name. */
-  readonly id: string;
-  readonly dataDir: string;
-  readonly grpc: ListenConfig;
-  /** Listen address of the HTTP API and web UI. Null if they are disabled. */
-  readonly http: ListenConfig | null;
-  /** Null if the Sentinel endpoint is disabled. */
-  readonly sentinel: SentinelConfig | null;
-  readonly kubernetes?: KubernetesConfig;
-  /** Absolute paths of a certificate that browsers trust, used for HTTP. If null, `tls` is used. */
-  readonly httpTls: Pick<TlsConfig, "cert" | "key"> | null;
-  /** Path of the CA's private key, which joining coordinators receive. If null, they need a certificate. */
-  readonly caKey: string | null;
-  /** Absolute paths of token files. Absent if they are not set. */
-  readonly agentTokenFile?: string;
-  readonly adminTokenFile?: string;
-  readonly metricsTokenFile?: string;
-  /** The `host:port` that agents connect to. Null for the listen address. */
-  readonly advertise: string | null;
-  /** Certificates for mTLS. If null, the coordinator may listen only on loopback. */
-  readonly tls: DaemonTlsConfig | null;
-  /** More names for a certificate that the coordinator issues itself. */
-  readonly tlsHosts: readonly string[];
-  readonly raft: RaftTransportConfig;
-  readonly logDir: string | null;
-  readonly pidFile: string | null;
-  /** Whether a changed file is reloaded without a signal. If absent, only a file in a Kubernetes volume is. */
-  readonly autoReload?: boolean;
-  /** Log entries kept before a snapshot replaces them. */
-  readonly snapshotEntries: number;
-  /** How long running trigger commands may continue when the coordinator stops. */
-  readonly triggerStopTimeoutMs: number;
-  /** Interval of the agents' heartbeats. Null to derive it from the number of agents. */
-  readonly agentHeartbeatMs: number | null;
-  /** Worker processes for the agents' TLS connections. Null to derive it from the number of agents. */
-  readonly streamWorkers: number | null;
-  /** The external store of the state. Null for the built-in Raft log in `dataDir`. */
-  readonly store: EtcdConfig | null;
+/* The `coordinator` and `transports` sections. They apply to one host and are not replicated. */
+
+const COORDINATOR = CONFIG_DEFAULTS.coordinator;
+const RAFT = CONFIG_DEFAULTS.raft;
+
+const group = z
+  .string()
+  .regex(/^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$/, { error: "expected a group name or GID" });
+
+export const coordinatorKeys = {
+  id: optional("id", name).describe("Unique ID of this coordinator. Default: the host name"),
+  dataDir: optional("data_dir", resolvedPath).describe(
+    `Persistent directory for the replicated log. Default: ${COORDINATOR.dataDir}, or under ~/.local/state for a regular user`,
+  ),
+  grpc: defaulted("listen", listen, `${COORDINATOR.grpc.host}:${COORDINATOR.grpc.port}`).describe(
+    "gRPC listen address for agents and duckctl: a port, or host:port",
+  ),
+  http: optionalOr("http", listenOrOff, COORDINATOR.http).describe(
+    "Listen address of the HTTP API and web UI: a port, host:port, or false. Default: 127.0.0.1:8484",
+  ),
+  httpTls: nullable("http_tls", httpTls).describe(
+    "Certificate for `http` on a non-loopback address, such as one that browsers trust. Default: the `tls` certificate",
+  ),
+  sentinel,
+  controlGroup: optional("control_group", group).describe(
+    "Unix group that may control this coordinator locally. Default: only the user that runs it",
+  ),
+  advertise: nullable("advertise", peer).describe(
+    "host:port that agents connect to. Default: the listen address",
+  ),
+  tls: nullable("tls", tls).describe("mTLS certificates. Required to listen on a non-loopback address"),
+  caKey: nullable("ca_key", resolvedPath).describe(
+    "Private key of the CA in `tls`, with which the coordinator issues or renews its certificate. A new coordinator with a valid join token receives a copy. Default: none",
+  ),
+  tlsHosts: defaulted("tls_hosts", oneOrMore(certifiedHost), []).describe(
+    "More host names and IP addresses for the certificate that the coordinator issues from `ca_key`",
+  ),
+  agentTokenFile: optional("agent_token_file", resolvedPath).describe(
+    "File with the shared tokens that let agents join, one per line. Default: none",
+  ),
+  adminTokenFile: optional("admin_token_file", resolvedPath).describe(
+    "File with access tokens for the admin role, one per line. Default: none",
+  ),
+  metricsTokenFile: optional("metrics_token_file", resolvedPath).describe(
+    "File with bearer tokens for /metrics only, one per line. Default: none",
+  ),
+  ...daemonKeys,
+  /** Larger values slow down restarts; smaller ones cause more snapshots. */
+  snapshotEntries: defaulted("snapshot_entries", z.int().min(100).max(10_000_000), 10_000).describe(
+    "Number of log entries after which a snapshot is taken",
+  ),
+  triggerStopTimeoutMs: defaulted("trigger_stop_timeout", delay, "5s").describe(
+    "Time that running trigger commands get to finish when the coordinator stops",
+  ),
+  agentHeartbeatMs: nullable("agent_heartbeat", duration({ minMs: 1_000, maxMs: 60_000 })).describe(
+    "Heartbeat interval of agents. Default: 1s up to 200 agents, rising to 10s at 2000",
+  ),
+  streamWorkers: nullable("stream_workers", z.int().min(0).max(64)).describe(
+    "Worker processes for agent TLS connections. Default: one per 2000 agents, above 2000 agents",
+  ),
+  kubernetes: optional("kubernetes", kubernetes).describe(
+    "Kubernetes Services that the leader updates, and StatefulSets whose size it follows",
+  ),
+  store: nullable("store", store).describe(
+    "External store for the coordinators' state. Default: the built-in Raft log in `data_dir`",
+  ),
 };
 
-/** How the coordinators connect to each other: the `transports` entry of type `raft`. */
-export type RaftTransportConfig = {
-  /** False for a standalone coordinator, whose file has neither a Raft transport nor an etcd store. */
-  readonly isEnabled: boolean;
-  /** The `host:port` that other coordinators connect to. Null for the listen address. */
-  readonly advertise: string | null;
-  readonly heartbeatMs: number;
-  readonly electionMs: number;
-  readonly address: ListenConfig;
-  readonly bootstrap: readonly string[];
-  /** A secret shared by all coordinators. If null, only certificates and join tokens are required. */
-  readonly passphrase: SecretConfig | null;
-  /** A coordinator that is unreachable for this long is removed once a replacement has joined. Null for never. */
-  readonly replaceDeadAfterMs: number | null;
+const passphrase = z
+  .string()
+  .min(PASSPHRASE_LENGTH_MIN, {
+    message: `is too short: use at least ${PASSPHRASE_LENGTH_MIN} characters, for example from \`openssl rand -base64 24\``,
+  })
+  .max(1_000);
+
+const raftKeys = {
+  address: optionalOr("address", secureListen, { ...RAFT.address, isTls: false }).describe(
+    "Listen address for the other coordinators. Default: 127.0.0.1:9910",
+  ),
+  tls: optional("tls", tlsPattern).describe("Path pattern of the certificates. Default: clusterduck.%s"),
+  passphrase: optional("passphrase", passphrase).describe(
+    "Secret shared by all coordinators. Prefer passphrase_file or ${VAR}",
+  ),
+  passphraseFile: optional("passphrase_file", resolvedPath).describe("File that contains the passphrase"),
+  bootstrap: defaulted("bootstrap", oneOrMore(peer), []).describe(
+    "Addresses of some or all of the other coordinators",
+  ),
+  advertise: nullable("advertise", peer).describe(
+    "host:port that the other coordinators connect to. Default: the listen address",
+  ),
+  heartbeatMs: key("heartbeat_interval", durationOr(RAFT.heartbeatMs, { minMs: 5, maxMs: 10_000 })).describe(
+    "Heartbeat interval of the leader. Use the same value on all coordinators",
+  ),
+  electionMs: key("election_timeout", durationOr(RAFT.electionMs, { minMs: 50, maxMs: 50_000 })).describe(
+    "Time without a heartbeat before a leader election starts. At least 5 heartbeat intervals",
+  ),
+  replaceDeadAfterMs: nullable(
+    "replace_dead_after",
+    duration({ minMs: 5_000, maxMs: 365 * DAY_MS }),
+  ).describe(
+    "Remove a coordinator that has been unreachable for this long, once a replacement has joined. Default: never",
+  ),
 };
+
+/** An entry of `transports`, the original clusterduck's syntax for the coordinator's listeners. */
+export const transport = byType([
+  section({ type: key("type", z.literal("raft")), ...raftKeys }),
+  section({
+    type: key("type", z.literal("http")),
+    listen: key("listen", listen).describe("Listen address: a port, or host:port"),
+  }),
+]);
+
+export type CoordinatorConfig = Readonly<ReturnType<typeof toCoordinator>>;
+
+/** Combines the `coordinator` section with `transports`. */
+export function toCoordinator(
+  { id, dataDir, controlGroup, ...fields }: FieldsOf<typeof coordinatorKeys>,
+  transports: readonly ModelOf<typeof transport>[],
+  place: Place,
+) {
+  const given = transports.find((each) => each.type === "raft");
+  const [settings] = splitFields(raftKeys, given ?? loadKeys(raftKeys, {}, place));
+  const { address, tls, passphrase: text, passphraseFile: file, ...raft } = settings;
+  // As in the original clusterduck, `tls://` without `tls` selects the default files, except on loopback.
+  const pattern = tls ?? (address.isTls && !isLoopbackHost(address.host) ? RAFT.tls : null);
+  const passphrase: SecretConfig | null = file ? { file } : text ? { text } : null;
+  const group = controlGroup === undefined ? {} : { controlGroup };
+  const withGroup = ({ host, port }: ListenConfig): ListenConfig => ({ host, port, ...group });
+  return {
+    id: id ?? place.context.hostName,
+    dataDir: dataDir ?? place.resolve(place.context.stateDirs.coordinator),
+    ...fields,
+    grpc: withGroup(fields.grpc),
+    http: transports.find((each) => each.type === "http")?.listen ?? fields.http,
+    tls: resolveTls(fields.tls ?? (pattern === null ? null : filesOfPattern(pattern)), "", place),
+    raft: {
+      ...raft,
+      /** False for a standalone coordinator. With etcd, coordinators use this transport to exchange health votes. */
+      isEnabled: given !== undefined || fields.store !== null,
+      address: withGroup(address),
+      passphrase,
+    },
+  } as const;
+}

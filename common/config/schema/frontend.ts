@@ -1,30 +1,12 @@
 import ipaddr from "ipaddr.js";
 import * as z from "zod";
-
 import { CERTIFICATE_PATH } from "../proxies/bind.js";
-import { normalHost, normalRoute } from "../proxies/route-table.js";
+import { listOf } from "./codec.js";
+import type { ModelOf } from "./codec.js";
+import { defaulted, key, optional, section } from "./keys.js";
+import type { FieldsOf } from "./keys.js";
 import { line, lines, oneOrMore } from "./values.js";
-
-export type FrontendConfig = {
-  readonly bind: readonly string[];
-  readonly options: readonly string[];
-  /** The cluster to route to. If absent, the one with the frontend's name. With `routes`: the default cluster. */
-  readonly cluster?: string;
-  /** Routes only to nodes with this role. If absent, to all nodes. */
-  readonly role?: "primary" | "replica";
-  /** As the user wrote them. `route-table.ts` defines their meaning. */
-  readonly routes?: readonly RouteConfig[];
-  /** Only with `routes`. PEM files on the proxy's host, chosen by SNI. The first is the default. */
-  readonly certificates?: readonly { readonly file: string; readonly hosts?: readonly string[] }[];
-};
-
-export type RouteConfig = {
-  readonly host?: string;
-  readonly path?: string;
-  readonly cluster: string;
-  /** The node gets the request without `path`. */
-  readonly stripPrefix?: true;
-};
+import { abortIfInvalid } from "./issues.js";
 
 /** Text that is refused if `problemOf` returns a message. */
 function checkedText(problemOf: (text: string) => string | null) {
@@ -65,162 +47,64 @@ function pathProblem(text: string): string | null {
 
 const host = checkedText(hostProblem);
 
-const route = z.strictObject({
-  host: host.optional().describe("Host name, such as shop.example.com or *.example.com. Default: any host"),
-  path: checkedText(pathProblem)
-    .optional()
-    .describe("Path prefix of whole segments, such as /api. Default: any path"),
-  cluster: z.string().describe("The HTTP cluster to route to"),
-  strip_prefix: z
-    .boolean()
-    .optional()
+const route = section({
+  host: optional("host", host).describe(
+    "Host name, such as shop.example.com or *.example.com. Default: any host",
+  ),
+  path: optional("path", checkedText(pathProblem)).describe(
+    "Path prefix of whole segments, such as /api. Default: any path",
+  ),
+  cluster: key("cluster", z.string()).describe("The HTTP cluster to route to"),
+  stripPrefix: optional("strip_prefix", z.boolean())
+    .absentIf(false)
     .describe(
       "Removes path from the request, so that /api/orders reaches the node as /orders. Default: false",
     ),
 });
+export type RouteConfig = ModelOf<typeof route>;
+const routes = listOf(route, z.array(route.schema).min(1, "is empty: add a route, or remove the key"));
 
 const certificateFile = z
   .string()
   .regex(CERTIFICATE_PATH, "is not a valid certificate path: use an absolute path without control characters")
   .describe("PEM file with the certificate, its chain and its key, on the proxy's host");
 
+const certificateMapping = z.strictObject({
+  file: certificateFile,
+  hosts: oneOrMore(host.check(abortIfInvalid))
+    .optional()
+    .describe("The names in the certificate. Required if there are several certificates"),
+});
+
 const certificate = z.union(
-  [
-    certificateFile.transform((file) => ({ file, hosts: undefined })),
-    z.strictObject({
-      file: certificateFile,
-      hosts: oneOrMore(host)
-        .optional()
-        .describe("The names in the certificate. Required if there are several certificates"),
-    }),
-  ],
+  [certificateFile.transform((file): z.output<typeof certificateMapping> => ({ file })), certificateMapping],
   { error: "expected the path of a PEM file, or a mapping with file and hosts" },
 );
+const certificates = z.array(certificate).min(1, "is empty: add a certificate, or remove the key");
 
 export const frontendBind = oneOrMore(
-  z.union([line.min(1), z.int().min(1).max(65_535)], {
-    error: "expected a port, or an address in HAProxy bind syntax",
-  }),
+  z
+    .union([line.min(1), z.int().min(1).max(65_535)], {
+      error: "expected a port, or an address in HAProxy bind syntax",
+    })
+    .check(abortIfInvalid),
 )
   .transform((binds) => binds.map((bind) => (typeof bind === "number" ? `:${bind}` : bind)))
   .describe("Listen address of the proxy, such as :80 or 127.0.0.1:8080");
 
-const frontendShape = z.strictObject({
-  bind: frontendBind,
-  options: lines.prefault([]).describe("Extra directives for the frontend"),
-  cluster: z
-    .string()
-    .optional()
-    .describe(
-      "The cluster to route to. Default: the cluster with the frontend's name. With routes: the cluster for requests that match no route",
-    ),
-  role: z
-    .enum(["primary", "replica"])
-    .optional()
-    .describe("Redis: route only to nodes that currently have this role"),
-  routes: z
-    .array(route)
-    .min(1, "is empty: add a route, or remove the key")
-    .optional()
-    .describe("Routes HTTP requests to clusters by host and path"),
-  certificates: z
-    .array(certificate)
-    .min(1, "is empty: add a certificate, or remove the key")
-    .optional()
-    .describe("With routes: TLS certificates, chosen by SNI. The first is the default"),
-});
-
-type FrontendInput = z.output<typeof frontendShape>;
-
-export const frontendSchema = frontendShape.superRefine((value, context) => {
-  const report = (path: readonly (string | number)[], message: string): void =>
-    context.addIssue({ code: "custom", path: [...path], message });
-  const { routes, certificates = [], cluster } = value;
-  if (routes === undefined) {
-    if (certificates.length > 0)
-      report(
-        ["certificates"],
-        'applies only to a frontend with routes: add routes, or use "ssl crt FILE" in bind',
-      );
-    return;
-  }
-  if (value.role !== undefined)
-    report(["role"], "cannot be combined with routes, which are for HTTP: remove it");
-  if (certificates.length > 0 && value.bind.some((text) => /\scrt(-list)?\s/.test(text)))
-    report(["bind"], 'cannot have "crt" together with certificates: move the file to certificates');
-
-  const firstByMatch = new Map<string, number>();
-  for (const [index, each] of routes.entries()) {
-    const { host, path } = normalRoute(toRoute(each));
-    if (each.strip_prefix === true && path === "")
-      report(
-        ["routes", index, "strip_prefix"],
-        "has no prefix to strip: give the route a path such as /api, or remove strip_prefix",
-      );
-    const match = `${host === "" ? "any host" : host} and ${path === "" ? "any path" : path}`;
-    const first = firstByMatch.get(match);
-    if (first !== undefined)
-      report(
-        ["routes", index],
-        `conflicts with routes[${first}]: both match ${match}; remove one, or change its host or path`,
-      );
-    else if (host === "" && path === "" && cluster !== undefined)
-      report(
-        ["routes", index],
-        `conflicts with the default cluster "${cluster}": both match ${match}; remove one`,
-      );
-    firstByMatch.set(match, first ?? index);
-  }
-
-  const [files, names] = [new Set<string>(), new Set<string>()];
-  for (const [index, { file, hosts = [] }] of certificates.entries()) {
-    if (files.has(file)) report(["certificates", index], `lists ${file} again: remove it`);
-    files.add(file);
-    // nginx cannot read the names from the files. Requiring them everywhere keeps a frontend valid for every proxy.
-    if (certificates.length > 1 && hosts.length === 0)
-      report(
-        ["certificates", index],
-        `needs hosts, because there are several certificates: use { file: ${file}, hosts: [NAME] } with the names in that certificate`,
-      );
-    for (const name of hosts.map(normalHost)) {
-      if (names.has(name))
-        report(["certificates", index, "hosts"], `lists ${name} again: give each host one certificate`);
-      names.add(name);
-    }
-  }
-});
-
-export function toFrontend({
-  bind,
-  options,
-  cluster,
-  role,
-  routes,
-  certificates,
-}: FrontendInput): FrontendConfig {
-  return withoutUnset({
-    bind,
-    options,
-    cluster,
-    role,
-    routes: routes?.map(toRoute),
-    certificates: certificates?.map(withoutUnset),
-  });
-}
-
-function toRoute({ strip_prefix, ...rest }: z.output<typeof route>): RouteConfig {
-  return { ...withoutUnset(rest), ...(strip_prefix === true && { stripPrefix: true }) };
-}
-
-type WithoutUnset<Value> = {
-  [Key in keyof Value as undefined extends Value[Key] ? never : Key]: Value[Key];
-} & {
-  [Key in keyof Value as undefined extends Value[Key] ? Key : never]?: Exclude<Value[Key], undefined>;
+export const frontendKeys = {
+  bind: key("bind", frontendBind).printedIfEmpty(),
+  options: defaulted("options", lines, []).printedIfEmpty().describe("Extra directives for the frontend"),
+  cluster: optional("cluster", z.string()).describe(
+    "The cluster to route to. Default: the cluster with the frontend's name. With routes: the cluster for requests that match no route",
+  ),
+  role: optional("role", z.enum(["primary", "replica"])).describe(
+    "Redis: route only to nodes that currently have this role",
+  ),
+  /** As the user wrote them. `route-table.ts` defines their meaning. */
+  routes: optional("routes", routes).describe("Routes HTTP requests to clusters by host and path"),
+  certificates: optional("certificates", certificates).describe(
+    "With routes: TLS certificates, chosen by SNI. The first is the default",
+  ),
 };
-
-/** The stored configuration has no key for an absent setting. */
-function withoutUnset<Value extends object>(value: Value): WithoutUnset<Value> {
-  return Object.fromEntries(
-    Object.entries(value).filter(([, item]) => item !== undefined),
-  ) as WithoutUnset<Value>;
-}
+export type FrontendConfig = FieldsOf<typeof frontendKeys>;

@@ -4,3 +4,6 @@ import * as z from "zod";
 export type SchemaHint = "duration" | "path";
 
 export const hints = z.registry<{ readonly hint: SchemaHint }>();
+
+/** How the number that a schema produces is written in YAML, such as 1000 as `1s`. */
+export const formats = z.registry<{ readonly format: (value: number) => string | number }>();

@@ -15,3 +15,8 @@ export function refuseValue(context: z.RefinementCtx, message: string): never {
   context.addIssue({ code: "custom", message });
   return z.NEVER;
 }
+
+/** A check that makes Zod skip the rules of the enclosing mappings, which would get an invalid value unconverted. */
+export function abortIfInvalid(payload: z.core.ParsePayload): void {
+  payload.issues = payload.issues.map((issue) => ({ ...issue, continue: false }));
+}

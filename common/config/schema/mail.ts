@@ -1,23 +1,8 @@
 import * as z from "zod";
 import { isLoopbackHost } from "../../net/loopback.js";
 import { absolutePath, tlsOption } from "../checks/common-options.js";
-import { CONFIG_DEFAULTS } from "../defaults.js";
+import type { ModelOf } from "./codec.js";
 import { line, oneOrMore } from "./values.js";
-import type { TlsOption } from "../checks/common-options.js";
-
-export type MailSettings = {
-  /** `smtp://` or `smtps://`, host and port. */
-  readonly server: string;
-  /** TLS for SMTP. If absent, STARTTLS is used when the server offers it. */
-  readonly tls?: TlsOption | undefined;
-  readonly helo?: string | undefined;
-  readonly username?: string | undefined;
-  readonly password?: string | undefined;
-  readonly password_file?: string | undefined;
-  readonly allow_insecure_auth?: boolean | undefined;
-  readonly from: string;
-  readonly to: readonly string[];
-};
 
 const ADDRESS = String.raw`(?:[^\s@<>]+@[^\s@<>]+|[\w+-]+)`;
 const mailAddress = line.regex(
@@ -32,7 +17,7 @@ export const mailKeys = {
   server: z
     .string()
     .refine(isServerUrl, { message: "is not a valid SMTP server URL: use smtp://HOST:587 or smtps://HOST" })
-    .default(CONFIG_DEFAULTS.notify.mailServer)
+    .default("smtp://localhost:25")
     .describe(
       "SMTP server. smtps:// uses implicit TLS; smtp:// uses STARTTLS if offered, and port 25 by default",
     ),
@@ -57,6 +42,7 @@ export const mailKeys = {
     .refine((addresses) => addresses.length > 0, { message: "is empty: list at least one address" })
     .describe("Recipient addresses"),
 };
+export type MailSettings = ModelOf<z.ZodObject<typeof mailKeys>>;
 
 /** Refuses TLS settings that contradict each other. Ignores receivers of other types. */
 export function checkMailTls(receiver: Readonly<Record<string, unknown>>, context: z.RefinementCtx): void {

@@ -1,62 +1,20 @@
 import * as z from "zod";
-import { requestHeaders } from "../checks/http-options.js";
 import { absolutePath, tlsOption } from "../checks/common-options.js";
-import { CONFIG_DEFAULTS } from "../defaults.js";
+import { requestHeaders } from "../checks/http-options.js";
+import { Codec, printOptions, printValue } from "./codec.js";
+import type { ModelOf } from "./codec.js";
 import { checkMailTls, mailKeys } from "./mail.js";
-import { TIMER, duration, durationOr, line, name, scalarText } from "./values.js";
-import type { TlsOption } from "../checks/common-options.js";
-import type { MailSettings } from "./mail.js";
+import { TIMER, duration, line, name, scalarText, timer } from "./values.js";
 
-export type SharedReceiver = NotifyAction & { readonly escalateAfterMs?: number };
-
-/** Sends a notification. Secret files are read for each message, so rotating them needs no restart. */
-export type NotifyAction = {
-  readonly type: "notify";
-  /** Timeout of one attempt. */
-  readonly timeoutMs: number;
-  readonly retries: number;
-  /** Whether lost agents are reported. Default: true. */
-  readonly lost_agents?: boolean | undefined;
-} & Receiver;
-
-/** Receiver settings keep their YAML key names, as check options do. */
-type Receiver =
-  | ({ readonly via: "slack" | "teams" } & SecretUrl)
-  | ({ readonly via: "url" } & SecretUrl & RequestOptions)
-  | ({
-      readonly via: "alertmanager";
-      readonly labels: Readonly<Record<string, string>>;
-    } & SecretUrl &
-      RequestOptions)
-  | {
-      readonly via: "pagerduty";
-      readonly url: string;
-      readonly routing_key?: string | undefined;
-      readonly routing_key_file?: string | undefined;
-    }
-  | ({ readonly via: "mail" } & MailSettings);
-
-type SecretUrl = { readonly url?: string | undefined; readonly url_file?: string | undefined };
-type RequestOptions = {
-  readonly headers?: Readonly<Record<string, string>> | undefined;
-  readonly headers_file?: string | undefined;
-  readonly tls?: TlsOption | undefined;
-};
-
-export type AlertmanagerAction = Extract<NotifyAction, { readonly via: "alertmanager" }>;
-
-/* Notification receivers. Their URLs, keys and passwords are secrets, and can be kept in separate files. */
-
-const DEFAULTS = CONFIG_DEFAULTS.notify;
+/*
+ * Notification receivers. Their settings keep their YAML names in the model, as check options do. Their URLs, keys and
+ * passwords are secrets, and can be kept in files. These are read for each message, so rotating them needs no restart.
+ */
 
 const common = {
-  timeout: durationOr(DEFAULTS.timeoutMs, TIMER).describe("Timeout of one attempt"),
-  retries: z
-    .int()
-    .min(0)
-    .max(100)
-    .default(DEFAULTS.retries)
-    .describe("Number of retries after a failed attempt"),
+  timeout: timer.prefault("10s").describe("Timeout of one attempt"),
+  /** Backoff is 1, 2, 4, … seconds, then every minute. The incident itself is often a network outage. */
+  retries: z.int().min(0).max(100).default(20).describe("Number of retries after a failed attempt"),
   lost_agents: z.boolean().optional().describe("Report agents that disconnect and return. Default: true"),
 };
 
@@ -97,7 +55,7 @@ const pagerduty = z.strictObject({
   routing_key: line.min(1).optional().describe("Integration key. Treated as a secret"),
   routing_key_file: absolutePath.optional().describe("File that contains the integration key"),
   url: httpUrl
-    .default(DEFAULTS.pagerdutyUrl)
+    .default("https://events.pagerduty.com/v2/enqueue")
     .describe("Events API endpoint. Change it for the EU service region"),
 });
 const alertmanager = z.strictObject({
@@ -116,16 +74,41 @@ const alertmanager = z.strictObject({
 const mail = z.strictObject({
   ...common,
   via: z.literal("mail").describe("SMTP"),
-  timeout: durationOr(DEFAULTS.mailTimeoutMs, TIMER).describe("Timeout of one attempt"),
+  /** Many servers scan a mail before they acknowledge it. Timing out earlier would send a duplicate. */
+  timeout: timer.prefault("1m").describe("Timeout of one attempt"),
   ...mailKeys,
 });
 
 const type = z.literal("notify").describe("Send a notification");
 
-export const notifyAction = receiverWith({ type })
+const receivers = receiverWith({ type });
+const action = receivers
   .superRefine(checkSecret)
   .superRefine(checkMailTls)
-  .transform(({ timeout, ...action }): NotifyAction => ({ ...action, timeoutMs: timeout }));
+  .transform(({ timeout, ...action }) => ({ ...action, timeoutMs: timeout }));
+
+export type NotifyAction = ModelOf<typeof action>;
+export type AlertmanagerAction = Extract<NotifyAction, { readonly via: "alertmanager" }>;
+export type SharedReceiver = NotifyAction & { readonly escalateAfterMs?: number };
+
+export const notifyAction = new Codec(
+  action,
+  (value): NotifyAction => value,
+  (value) => ({ type: value.type, ...printReceiver(value) }),
+);
+
+export function printReceiver({
+  type: _,
+  via,
+  timeoutMs,
+  retries,
+  escalateAfterMs,
+  ...keys
+}: SharedReceiver) {
+  const shape = receivers.options.find((each) => each.shape.via.value === via)?.shape ?? {};
+  const form = printOptions(shape, { via, ...keys, timeout: timeoutMs, retries });
+  return { ...form, escalate_after: printValue(timer, escalateAfterMs) };
+}
 
 /** Minimum and maximum of `escalate_after`. */
 export const ESCALATION_LIMITS = { minMs: 1_000, maxMs: TIMER.maxMs };

@@ -1,23 +1,10 @@
 import * as z from "zod";
-import { formatAddress, nodeAddress } from "../../model/address.js";
 import { tryOr } from "../../errors.js";
+import { formatAddress, nodeAddress } from "../../model/address.js";
+import { Codec, byType, resolvedPath } from "./codec.js";
+import type { ModelOf } from "./codec.js";
+import { defaulted, key, nullable, section } from "./keys.js";
 import { line, name, path } from "./values.js";
-
-export type SourceConfig = DockerSourceConfig | FileSourceConfig;
-
-export type DockerSourceConfig = {
-  readonly type: "docker";
-  readonly socket: string;
-  /** This host's address for published ports. Null: the address used to reach the coordinators. */
-  readonly host: string | null;
-};
-
-export type FileSourceConfig = {
-  readonly type: "file";
-  readonly path: string;
-  /** The cluster of targets that name none. */
-  readonly cluster: string | null;
-};
 
 /** An IP address or a host name that clients can connect to, without a port. */
 export const reachableHost = line.refine(
@@ -25,21 +12,29 @@ export const reachableHost = line.refine(
   { message: "is not a valid host: use an IP address or a host name, without a port or brackets" },
 );
 
-const dockerSource = z.strictObject({
-  type: z.literal("docker").describe("Labelled containers of Docker or Podman"),
-  socket: path
-    .refine((text) => !text.includes("://"), { message: "is a URL: use the path of a Unix socket" })
-    .default("/var/run/docker.sock")
-    .describe("Unix socket of the Docker or Podman API"),
-  host: reachableHost
-    .optional()
-    .describe("This host's address for published ports. Default: the address used to reach the coordinators"),
+const socket = path.refine((text) => !text.includes("://"), {
+  message: "is a URL: use the path of a Unix socket",
 });
 
-const fileSource = z.strictObject({
-  type: z.literal("file").describe("A list of targets in the format of Prometheus's file_sd"),
-  path: path.describe("JSON or YAML file to watch"),
-  cluster: name.optional().describe("Cluster of the targets that have no clusterduck_cluster label"),
+const dockerSource = section({
+  type: key("type", z.literal("docker")).describe("Labelled containers of Docker or Podman"),
+  socket: defaulted("socket", new Codec(socket, resolvedPath.load), "/var/run/docker.sock").describe(
+    "Unix socket of the Docker or Podman API",
+  ),
+  host: nullable("host", reachableHost).describe(
+    "This host's address for published ports. Default: the address used to reach the coordinators",
+  ),
 });
+export type DockerSourceConfig = ModelOf<typeof dockerSource>;
 
-export const nodeSource = z.discriminatedUnion("type", [dockerSource, fileSource]);
+const fileSource = section({
+  type: key("type", z.literal("file")).describe("A list of targets in the format of Prometheus's file_sd"),
+  path: key("path", resolvedPath).describe("JSON or YAML file to watch"),
+  cluster: nullable("cluster", name).describe(
+    "Cluster of the targets that have no clusterduck_cluster label",
+  ),
+});
+export type FileSourceConfig = ModelOf<typeof fileSource>;
+
+export const nodeSource = byType([dockerSource, fileSource]);
+export type SourceConfig = ModelOf<typeof nodeSource>;

@@ -1,7 +1,12 @@
 import * as z from "zod";
 import { isHostName } from "../../net/host-name.js";
-import { path } from "./values.js";
+import { resolvedPath } from "./codec.js";
 import { refuseValue } from "./issues.js";
+import { key, section } from "./keys.js";
+import type { Place } from "./place.js";
+import { path } from "./values.js";
+
+/* Certificate settings of the daemons. The `_file` aliases match the key names that health checks use. */
 
 /** mTLS files as absolute paths. `ca` and `cert` may also be inline PEM text. */
 export type TlsConfig = { readonly ca: string; readonly cert: string; readonly key: string };
@@ -12,10 +17,13 @@ export type TlsConfig = { readonly ca: string; readonly cert: string; readonly k
  */
 export type DaemonTlsConfig = TlsConfig & { readonly isAutomatic?: true };
 
-/* Certificate settings of the daemons. The `_file` aliases match the key names that health checks use. */
-
-export function isPem(value: string): boolean {
+function isPem(value: string): boolean {
   return value.includes("-----BEGIN ");
+}
+
+/** Returns inline PEM text unchanged, or else the file's absolute path. */
+export function resolvePem(value: string, place: Place): string {
+  return isPem(value) ? value : place.resolve(value);
 }
 
 const file = path.refine((text) => !isPem(text));
@@ -48,9 +56,9 @@ export function filesOfPattern(pattern: string): TlsConfig {
 }
 
 /** A server certificate. There is no `ca`, because the clients decide which CAs they trust. */
-export const httpTls = z.strictObject({
-  cert: path.describe("Path of the certificate, including intermediate certificates"),
-  key: path.describe("Path of the private key"),
+export const httpTls = section({
+  cert: key("cert", resolvedPath).describe("Path of the certificate, including intermediate certificates"),
+  key: key("key", resolvedPath).describe("Path of the private key"),
 });
 
 /** With `ca` alone, the program obtains its own certificate. */
@@ -89,3 +97,11 @@ export const tls = z.union([
       return { ca: pick("ca"), cert: pick("cert"), key: pick("key") };
     }),
 ]);
+
+/** @param ownPair The `cert` and `key` of a program that obtains its own certificate. */
+export function resolveTls(tls: TlsEntry | null, ownPair: string, place: Place): DaemonTlsConfig | null {
+  if (tls === null) return null;
+  const ca = resolvePem(tls.ca, place);
+  if (!("cert" in tls)) return { ca, cert: ownPair, key: ownPair, isAutomatic: true };
+  return { ca, cert: resolvePem(tls.cert, place), key: resolvePem(tls.key, place) };
+}

@@ -2,8 +2,10 @@ import * as z from "zod";
 import { DAY_MS, formatDuration, LONGEST_DURATION_MS, parseDuration } from "../../text/duration.js";
 import type { DurationLimits } from "../../text/duration.js";
 import { canonicalAddress, nodeAddress } from "../../model/address.js";
-import { hints } from "./hints.js";
+import { formats, hints } from "./hints.js";
 import { refuseValue, tryParse } from "./issues.js";
+
+/* Schemas of single values that several sections share. */
 
 export type ListenConfig = {
   readonly host: string;
@@ -18,19 +20,22 @@ export type SecretConfig = { readonly text: string } | { readonly file: string }
 /** Both ends are inclusive. */
 export type PortRange = { readonly first: number; readonly last: number };
 
-/* Schemas of single values that several sections share. */
-
 /** A number of milliseconds or a text such as `1m30s`. Produces milliseconds. */
 export function duration(limits: Partial<DurationLimits> = {}) {
   const bounds: DurationLimits = { minMs: limits.minMs ?? 0, maxMs: limits.maxMs ?? LONGEST_DURATION_MS };
   return z
     .union([z.string(), z.number()], { error: "expected a duration such as 500ms, 10s or 1m30s" })
     .register(hints, { hint: "duration" })
-    .transform((value, context) => tryParse(context, () => parseDuration(value, bounds)));
+    .transform((value, context) => tryParse(context, () => parseDuration(value, bounds)))
+    .register(formats, { format: formatDuration });
 }
 
 /** Limits of durations that become timers. More than a day is probably a mistake in the unit. */
 export const TIMER: DurationLimits = { minMs: 1, maxMs: DAY_MS };
+
+export const timer = duration(TIMER);
+/** Like `timer`, but it may be zero. */
+export const delay = duration({ maxMs: TIMER.maxMs });
 
 /** A duration with a default, which is formatted as in YAML so that the JSON Schema shows it. */
 export function durationOr(defaultMs: number, limits?: Partial<DurationLimits>) {
@@ -83,9 +88,9 @@ export const fraction = z
   });
 
 /** A single item or a list. Produces a list. */
-export function oneOrMore<Item extends z.ZodType>(item: Item) {
+export function oneOrMore<Item extends z.ZodType>(item: Item, options?: { readonly error: string }) {
   return z
-    .union([item, z.array(item)])
+    .union([item, z.array(item)], options)
     .transform((value) => (Array.isArray(value) ? value : [value]) as z.output<Item>[]);
 }
 

@@ -1,7 +1,6 @@
 import { EMBEDDED_SECRET } from "../../text/embedded-secret.js";
-import type { JsonValue } from "../json.js";
+import type { JsonValue, KeyPath, PathSegment } from "../json.js";
 import { isSecretPath } from "../problems/problem.js";
-import type { KeyPath, PathSegment } from "../problems/problem.js";
 import { describeWithoutSecrets, SECRET_CONTAINERS } from "./masks.js";
 
 /*

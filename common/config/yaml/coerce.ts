@@ -1,7 +1,6 @@
 import { bareNumberAdvice } from "../../text/duration.js";
 import { isObject } from "./preprocess.js";
-import type { JsonValue } from "../json.js";
-import type { KeyPath } from "../problems/problem.js";
+import type { JsonValue, KeyPath } from "../json.js";
 import type { SchemaShape } from "./shape.js";
 import { isExact, RawScalar, yamlValue } from "./raw-scalar.js";
 import { typoOf } from "../problems/suggest.js";

@@ -1,4 +1,4 @@
-import type { KeyPath } from "../problems/problem.js";
+import type { KeyPath } from "../json.js";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 

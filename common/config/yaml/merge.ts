@@ -3,9 +3,8 @@ import { isDeepStrictEqual } from "node:util";
 import type { Document } from "yaml";
 
 import { preprocess, isObject } from "./preprocess.js";
-import type { JsonObject, JsonValue } from "../json.js";
+import type { JsonObject, JsonValue, KeyPath } from "../json.js";
 import { formatPath } from "../problems/problem.js";
-import type { KeyPath } from "../problems/problem.js";
 import { editableYaml, toData } from "./document.js";
 import { anchorKeysOf } from "./nodes.js";
 

@@ -1,5 +1,4 @@
-import type { JsonObject, JsonValue } from "../json.js";
-import type { KeyPath } from "../problems/problem.js";
+import type { JsonObject, JsonValue, KeyPath } from "../json.js";
 import { TOP_LEVEL_KEYS } from "../schema.js";
 import { parseClusterType } from "../schema/cluster.js";
 import { RawScalar, yamlValue } from "./raw-scalar.js";

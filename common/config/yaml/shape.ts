@@ -1,7 +1,6 @@
 import type * as z from "zod";
 import { isObject } from "./preprocess.js";
-import type { JsonValue } from "../json.js";
-import type { PathSegment } from "../problems/problem.js";
+import type { JsonValue, PathSegment } from "../json.js";
 import { hints } from "../schema/hints.js";
 import type { SchemaHint } from "../schema/hints.js";
 
