@@ -11,6 +11,7 @@ import { withDeadline } from "../common/async/deadline.js";
 import { ClusterduckError, hasCode, messageOf } from "../common/errors.js";
 import type { ErrorCode } from "../common/errors.js";
 import type { NodeRef } from "../common/model/node.js";
+import { closeHttpServer } from "../common/net/close-http-server.js";
 import { probeSocket } from "../common/net/dead-sockets.js";
 import type { StoredFence } from "./fence-log.js";
 import type { ProxyState } from "./proxies/bundle-dispatcher.js";
@@ -99,8 +100,7 @@ export async function serveStatus(
   }
   return {
     close: async () => {
-      server.closeAllConnections();
-      await new Promise((resolve) => server.close(resolve));
+      await closeHttpServer(server);
       await directory.close();
     },
   };

@@ -3,18 +3,24 @@
  * every coordinator. Next a real agent joins and its servers are stopped, to time how soon its DNS answers change.
  * Finally the leader is killed and restarted, to time the reconnection of all agents.
  * Run `npm run build`, then: node --import tsx bench/fleet.ts [--agents 2000] [--heartbeat 1] [--nodes 1] [--every 10]
- * [--members 3] [--workers 1] [--steps 2] [--seconds 10] [--kills 9] [--simulated 1] [--json]
- * `--nodes` is per agent, `--every` the report interval in seconds, `--workers` per coordinator. `--simulated 1` allows
- * more agents than this host can connect (support/simulated-agents.ts). Needs two open files per agent.
+ * [--members 3] [--workers 1] [--steps 2] [--seconds 10] [--kills 9] [--restarts 5] [--simulated 1] [--json]
+ * [--baseline CHECKOUT] [--floor ROUNDS]
+ * `--nodes` is per agent, `--every` the report interval in seconds, `--workers` per coordinator. `--kills` counts the
+ * stopped servers and `--restarts` the kills of the leader; 0 skips that part. `--simulated 1` allows more agents than
+ * this host can connect (support/simulated-agents.ts). Needs two open files per agent.
+ * Each build runs with the agent code of its own checkout. Builds run one after the other, because a fleet uses much
+ * of the CPU even while it is idle. `--floor` adds the time that bare Node.js needs (support/fleet-floor.ts).
  */
 import { fork } from "node:child_process";
 import { Resolver } from "node:dns/promises";
 import { once } from "node:events";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { createSecureContext } from "node:tls";
 import { fileURLToPath } from "node:url";
 import { setTimeout as sleep } from "node:timers/promises";
 
+import { KEY_EXCHANGES, readTlsMaterial, tlsServerOptions } from "../common/tls/material.js";
 import { buildPatchedPrograms } from "../test/support/patched-programs.js";
 import { startCoordinatorTier } from "../test/support/coordinator-tier.js";
 import type { CoordinatorTier } from "../test/support/coordinator-tier.js";
@@ -24,13 +30,15 @@ import { runProgram } from "../test/support/program.js";
 import { createTlsTier } from "../test/support/tls.js";
 import { until } from "../test/support/until.js";
 import { startWebServer } from "../test/support/web-server.js";
-import { median, readOptions, rounded, textTable } from "./support/figures.js";
+import { median, readComparison, rounded, textTable } from "./support/figures.js";
+import type { Build } from "./support/figures.js";
 import { certificatesLike } from "./support/many-certificates.js";
 import type { FleetAgent, FleetAgentsOptions, ConnectionCounts } from "./support/fleet-agent.js";
+import { connectBareFleetMs } from "./support/fleet-floor.js";
 import { familyOf, loadAverage, usageOf, usageOfAll } from "./support/process-usage.js";
 import { simulateAgents } from "./support/simulated-agents.js";
 
-const { numbers, isJson } = readOptions(process.argv.slice(2), {
+const { numbers, isJson, builds } = readComparison(process.argv.slice(2), {
   agents: 2_000,
   heartbeat: 1,
   nodes: 1,
@@ -40,24 +48,42 @@ const { numbers, isJson } = readOptions(process.argv.slice(2), {
   steps: 2,
   seconds: 10,
   kills: 9,
+  restarts: 5,
   simulated: 0,
+  floor: 0,
 });
-const EMULATOR_PATH = fileURLToPath(new URL("support/agent-emulator.ts", import.meta.url));
+if (numbers.simulated > 0 && builds.length > 1) throw new Error("--simulated cannot measure a --baseline");
 const SIMULATED = fileURLToPath(new URL("support/simulated-agents.ts", import.meta.url));
 const TIMEOUT_MS = 300_000;
 /** Keeps the work left over from connecting out of the steady-state cost. */
 const SETTLE_MS = 10_000;
+/** After this long on a stream, an agent starts its next backoff from the beginning. */
+const BETWEEN_KILLS_MS = 5_000;
 const AGENTS_PER_CLUSTER = 100;
 
 const cleanups: (() => Promise<void> | void)[] = [];
 const owner = { after: (cleanup: () => Promise<void> | void) => void cleanups.push(cleanup) };
-const shutdown = new AbortController();
 const emulators: (() => ConnectionCounts)[] = [];
+const emulatorPids: number[] = [];
 const tls = await createTlsTier();
-cleanups.push(() => tls.remove());
 const certificateOf = await certificatesLike(tls, "host-000000");
 
 try {
+  const tables = [];
+  for (const build of builds) tables.push(...(await measureBuild(build).finally(stopPrograms)));
+  if (numbers.floor > 0) tables.push(printed([await measureFloor()]));
+  if (isJson) console.log(JSON.stringify(tables, null, 2));
+} finally {
+  await tls.remove();
+}
+
+async function stopPrograms(): Promise<void> {
+  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
+  emulators.length = 0;
+  emulatorPids.length = 0;
+}
+
+async function measureBuild(build: Build) {
   const names = Array.from({ length: Math.ceil(numbers.agents / AGENTS_PER_CLUSTER) }, (_, at) => `c${at}`);
   const cluster = (name: string, seconds: number): string =>
     `  ${name}: {type: tcp, health_checks: [{type: tcp, every: ${seconds}s}]}\n`;
@@ -65,7 +91,7 @@ try {
   const fleet = Array.from({ length: numbers.agents }, (_, at) => emulatedAgentOf(at));
   const coordinator = (): string =>
     `, agent_heartbeat: ${numbers.heartbeat}s, stream_workers: ${numbers.workers}`;
-  const folder = numbers.simulated > 0 ? await simulatingPrograms() : undefined;
+  const folder = numbers.simulated > 0 ? await simulatingPrograms() : build.checkout;
   const tier = await startCoordinatorTier(owner, {
     yaml,
     tls,
@@ -77,19 +103,34 @@ try {
 
   const tables = [];
   for (const measure of [
-    () => addAgentsInSteps(tier, fleet),
-    () => measureRealAgent(tier),
-    () => killLeader(tier),
+    () => addAgentsInSteps(tier, fleet, build),
+    ...(numbers.kills > 0 ? [() => measureRealAgent(tier, build)] : []),
+    ...(numbers.restarts > 0 ? [() => measureRestarts(tier)] : []),
   ]) {
-    const rows: readonly object[] = await measure();
-    tables.push(rows);
-    const cells = rows.map((row) => Object.values(row).map(String));
-    if (!isJson) console.log(textTable(Object.keys(rows[0] ?? {}), cells));
+    const rows = (await measure()).map((row) => ({ build: build.name, ...row }));
+    tables.push(printed(rows));
   }
-  if (isJson) console.log(JSON.stringify(tables, null, 2));
-} finally {
-  shutdown.abort();
-  for (const cleanup of cleanups.reverse()) await cleanup();
+  return tables;
+}
+
+function printed(rows: readonly object[]): readonly object[] {
+  const cells = rows.map((row) => Object.values(row).map(String));
+  if (!isJson) console.log(textTable(Object.keys(rows[0] ?? {}), cells));
+  return rows;
+}
+
+async function measureFloor() {
+  const options = {
+    servers: Math.max(1, numbers.workers),
+    serverTls: tlsServerOptions(await readTlsMaterial(await tls.issue("member", "floor"), {})),
+    clients: Array.from({ length: numbers.agents }, (_, at) =>
+      createSecureContext({ ...emulatedAgentOf(at).tls, ca: [], ecdhCurve: KEY_EXCHANGES }),
+    ),
+    heartbeatMs: numbers.heartbeat * 1_000,
+  };
+  const times = [];
+  while (times.length < numbers.floor) times.push(await connectBareFleetMs(options));
+  return { build: "bare Node.js", "all connected in s": rounded(median(times) / 1_000) };
 }
 
 function simulatingPrograms(): Promise<string> {
@@ -112,7 +153,9 @@ function emulatedAgentOf(at: number): FleetAgent {
   return { id, host, nodes, tls: certificateOf(id) };
 }
 
-async function addAgentsInSteps(tier: CoordinatorTier, fleet: readonly FleetAgent[]) {
+async function addAgentsInSteps(tier: CoordinatorTier, fleet: readonly FleetAgent[], build: Build) {
+  const shutdown = new AbortController();
+  cleanups.push(() => shutdown.abort());
   const coordinators = tier.members.map(({ grpc }) => grpc);
   const { pid } = (await tier.leader()).program();
   const idle = await costOf([pid]);
@@ -127,7 +170,9 @@ async function addAgentsInSteps(tier: CoordinatorTier, fleet: readonly FleetAgen
       everyMs: numbers.every * 1_000,
       heartbeatMs: numbers.heartbeat * 1_000,
     };
-    emulators.push(numbers.simulated > 0 ? simulateAgents(order, shutdown.signal) : startEmulator(order));
+    emulators.push(
+      numbers.simulated > 0 ? simulateAgents(order, shutdown.signal) : startEmulator(order, build),
+    );
     for (const at of coordinators.keys()) await untilConnected(at, agents);
     const joinMs = performance.now() - beganMs;
     await sleep(SETTLE_MS);
@@ -149,7 +194,7 @@ async function addAgentsInSteps(tier: CoordinatorTier, fleet: readonly FleetAgen
 }
 
 /** The real agent connects last, so it is also the last to receive each update. */
-async function measureRealAgent(tier: CoordinatorTier) {
+async function measureRealAgent(tier: CoordinatorTier, { checkout }: Build) {
   const servers = await Promise.all(Array.from({ length: 2 * numbers.kills + 1 }, () => startWebServer()));
   for (const server of servers) cleanups.push(() => server.stop());
   const [dns, http] = [await freeDnsPort(), await freePort()].map((port) => `127.0.0.1:${port}`);
@@ -164,7 +209,7 @@ async function measureRealAgent(tier: CoordinatorTier) {
   };
   const file = join(tier.folder, "agent.yaml");
   await writeFile(file, JSON.stringify({ agent }));
-  const program = runProgram("duck-agent", ["-c", file]);
+  const program = runProgram("duck-agent", ["-c", file], process.env, [], checkout);
   cleanups.push(() => program.kill());
   const resolver = new Resolver();
   resolver.setServers([dns ?? ""]);
@@ -188,9 +233,23 @@ async function measureRealAgent(tier: CoordinatorTier) {
   return [{ ...usage, "decision to DNS, p50 ms": median(delays), "worst ms": Math.max(...delays) }];
 }
 
+/** One row per kill, and a last row with the median of each column. */
+async function measureRestarts(tier: CoordinatorTier) {
+  const rows: Record<string, number>[] = [];
+  while (rows.length < numbers.restarts) rows.push(await killLeader(tier));
+  const medians = Object.keys(rows[0] ?? {}).map(
+    (column) => [column, rounded(median(rows.map((row) => row[column] ?? Number.NaN)))] as const,
+  );
+  return [
+    ...rows.map((row, at) => ({ kill: String(at + 1), ...row })),
+    { kill: "median", ...Object.fromEntries(medians) },
+  ];
+}
+
 async function killLeader(tier: CoordinatorTier) {
   const leader = await tier.leader();
   const at = tier.members.indexOf(leader);
+  const agentsBefore = usageOfAll(emulatorPids);
   const killedMs = performance.now();
   await leader.program().kill();
   await untilConnected(at, 0);
@@ -199,13 +258,15 @@ async function killLeader(tier: CoordinatorTier) {
   const backMs = performance.now() - killedMs;
   const { pid } = leader.program();
   const [own, all] = [usageOf(pid), usageOfAll(familyOf(pid))];
-  await sleep(SETTLE_MS);
+  const agentsCpuMs = usageOfAll(emulatorPids).cpuMs - agentsBefore.cpuMs;
+  await sleep(BETWEEN_KILLS_MS);
   const times = {
     "all reconnected in s": rounded(backMs / 1_000),
     "coordinator CPU s": rounded(own.cpuMs / 1_000),
     "workers CPU s": rounded((all.cpuMs - own.cpuMs) / 1_000),
+    "agents CPU s": rounded(agentsCpuMs / 1_000),
   };
-  return [{ ...times, ...(await overloadSignsOf(tier)), load: loadAverage() }];
+  return { ...times, ...(await overloadSignsOf(tier)), load: loadAverage() };
 }
 
 /** Lost streams and healthy nodes. Without these, overloaded coordinators would appear to perform well. */
@@ -238,8 +299,11 @@ async function costOf(pids: readonly number[]) {
 }
 
 /** Forks a process that emulates some of the agents. The returned function gives its latest connection counts. */
-function startEmulator(order: FleetAgentsOptions): () => ConnectionCounts {
-  const child = fork(EMULATOR_PATH, [], { execArgv: ["--import", "tsx", "--max-semi-space-size=128"] });
+function startEmulator(order: FleetAgentsOptions, { checkout }: Build): () => ConnectionCounts {
+  const child = fork(join(checkout, "bench/support/agent-emulator.ts"), [], {
+    execArgv: ["--import", "tsx", "--max-semi-space-size=128"],
+  });
+  if (child.pid !== undefined) emulatorPids.push(child.pid);
   const exited = once(child, "exit");
   let counts: ConnectionCounts = [];
   child.on("message", (latest: ConnectionCounts) => (counts = latest));

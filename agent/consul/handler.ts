@@ -1,4 +1,5 @@
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from "node:http";
+import { memoizeByObject } from "../../common/memoize.js";
 import { formatAddress } from "../../common/model/address.js";
 import { REFUSED_WRITE_HINT } from "../../common/model/refused-writes.js";
 import { isRebindSafeHost } from "../../common/net/loopback.js";
@@ -38,10 +39,13 @@ const NO_DATA = refuse(
   "This agent has not received the catalog yet. It needs a connection to a coordinator of its own version or newer: see duck-agent status",
 );
 
+const prettify = memoizeByObject((compact: Buffer) =>
+  Buffer.from(`${JSON.stringify(JSON.parse(compact.toString()), null, 4)}\n`),
+);
+
 /** Answers the requests of Consul clients. */
 export class ConsulHandler {
   readonly #options: Options;
-  readonly #prettyBodies = new WeakMap<Buffer, Buffer>();
   #waiting = 0;
 
   constructor(options: Options) {
@@ -126,16 +130,8 @@ export class ConsulHandler {
   }
 
   #sendJson(exchange: Exchange, compact: Buffer, headers: OutgoingHttpHeaders = {}): void {
-    const body = exchange.parameters.has("pretty") ? this.#prettify(compact) : compact;
+    const body = exchange.parameters.has("pretty") ? prettify(compact) : compact;
     this.#send(exchange, 200, body, { "Content-Type": "application/json", ...headers });
-  }
-
-  #prettify(compact: Buffer): Buffer {
-    const pretty =
-      this.#prettyBodies.get(compact) ??
-      Buffer.from(`${JSON.stringify(JSON.parse(compact.toString()), null, 4)}\n`);
-    this.#prettyBodies.set(compact, pretty);
-    return pretty;
   }
 
   /** Plain text, as in Consul: clients put the body into their error message. */

@@ -9,6 +9,7 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { FailureLogThrottle } from "../../common/logging/failure-log-throttle.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { formatAddress } from "../../common/model/address.js";
+import { closeHttpServer } from "../../common/net/close-http-server.js";
 import { limitConnections, openFilesMax } from "../../common/net/connection-limit.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { admitPipelined } from "../../common/net/pipelining.js";
@@ -98,10 +99,7 @@ export async function serveConsulApi(options: ConsulApiOptions): Promise<{ close
   return {
     close: async () => {
       unsubscribe();
-      const closed = once(server, "close");
-      server.close();
-      server.closeAllConnections();
-      await closed;
+      await closeHttpServer(server);
     },
   };
 }

@@ -1,6 +1,7 @@
 /** Builds the DNS records of the agent's zone. Sources: RFC 1034, 2308 and 8020 (negative answers), 2782 (SRV). */
 import { isIP } from "node:net";
 import type { Answer, Question } from "dns-packet";
+import { memoizeByObject } from "../../common/memoize.js";
 import { assertNever } from "../../common/errors.js";
 import { parseAddress } from "../../common/model/address.js";
 import type { ServiceNode } from "../../common/model/services.js";
@@ -137,18 +138,12 @@ async function resolveNodeIps(nodes: readonly ServiceNode[], { ipsOf }: DnsZone)
   return ips.filter((each) => !each.includes("%"));
 }
 
-const hostCache = new WeakMap<ServiceNode, readonly string[] | string>();
-
 /** The node's IP addresses, or the host name to resolve. Cached, so that the address is not parsed for each query. */
-function ipsOrHostNameOf(node: ServiceNode): readonly string[] | string {
-  const known = hostCache.get(node);
-  if (known !== undefined) return known;
+const ipsOrHostNameOf = memoizeByObject((node: ServiceNode): readonly string[] | string => {
   const address = parseAddress(node.addr);
   if (address.kind === "unix") return [];
-  const host = isIP(address.host) > 0 ? [address.host] : node.ip !== "" ? [node.ip] : address.host;
-  hostCache.set(node, host);
-  return host;
-}
+  return isIP(address.host) > 0 ? [address.host] : node.ip !== "" ? [node.ip] : address.host;
+});
 
 function addressRecord(name: string, ip: string): Answer {
   return { name, type: addressTypeOf(ip), ttl: TTL_S, data: ip };

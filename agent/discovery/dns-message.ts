@@ -13,6 +13,7 @@ import {
   encode,
 } from "dns-packet";
 import type { Answer, DecodedPacket, Question } from "dns-packet";
+import { tryOr } from "../../common/errors.js";
 
 export const HEADER_BYTES = 12;
 /** The type and class that follow the name of a question. */
@@ -63,7 +64,7 @@ export function readQuery(data: Buffer): DnsQuery | null {
   if (data.length < HEADER_BYTES) return null;
   const [id, flags] = [data.readUInt16BE(0), data.readUInt16BE(2)];
   if ((flags & RESPONSE_FLAG) !== 0) return null;
-  const packet = decodeOrNull(data);
+  const packet = tryOr(() => decode(data), null);
   const question = packet === null ? null : onlyQuestion(packet, data);
   const [opt, ...otherOpts] = (packet?.additionals ?? []).filter((record) => record.type === "OPT");
   const edns =
@@ -75,14 +76,6 @@ export function readQuery(data: Buffer): DnsQuery | null {
   if (otherOpts.length > 0 || (opt !== undefined && opt.name !== ".")) return { ...query, error: "FORMERR" };
   if (opt !== undefined && opt.ednsVersion !== 0) return { ...query, error: "BADVERS" };
   return { ...query, error: question === null ? "FORMERR" : null };
-}
-
-function decodeOrNull(data: Buffer): DecodedPacket | null {
-  try {
-    return decode(data);
-  } catch {
-    return null;
-  }
 }
 
 function onlyQuestion({ questions = [] }: DecodedPacket, data: Buffer): DnsQuery["question"] {

@@ -1,8 +1,8 @@
-import { isOlderToken } from "../../appliers/file/apply-queue.js";
 import type { FencingToken } from "../../common/model/delivery.js";
 import { NO_SERVICES } from "../../common/model/services.js";
 import type { ServiceNode, ServiceNodes, Services } from "../../common/model/services.js";
 import { isSameNodes } from "../../common/wire/services.js";
+import { DiscoveryCache } from "./discovery-cache.js";
 import { KnownCatalog } from "./known-catalog.js";
 import type { StoredCatalog } from "./known-catalog.js";
 
@@ -16,37 +16,26 @@ export type StoredServices = {
 
 export type ServiceRole = "primary" | "replica";
 
-/** Caches the services that the coordinators last reported. The cache stays valid while none is reachable. */
-export class KnownServices {
+export class KnownServices extends DiscoveryCache<StoredServices> {
   /** All nodes, with tags and attributes. The coordinators send them only to an agent that serves the Consul API. */
   readonly catalog: KnownCatalog;
-  readonly #networkIdentity: string;
-  readonly #listeners = new Set<() => void>();
-  #stored: StoredServices | null;
 
-  /** @param stored Null if the agent has never received any services. */
   constructor(networkIdentity: string, stored: StoredServices | null, catalog: StoredCatalog | null = null) {
+    super(networkIdentity, stored);
     this.catalog = new KnownCatalog(networkIdentity, catalog);
-    this.#networkIdentity = networkIdentity;
-    this.#stored = stored;
-  }
-
-  get stored(): StoredServices | null {
-    return this.#stored;
   }
 
   get hasData(): boolean {
-    return this.#stored !== null;
+    return this.stored !== null;
   }
 
   get all(): Services {
-    return this.#stored?.services ?? NO_SERVICES;
+    return this.stored?.services ?? NO_SERVICES;
   }
 
-  /** Returns whether anything changed. Ignores a stale snapshot, so clients never see an older state. */
+  /** Returns whether anything changed. */
   update({ position, services }: Omit<StoredServices, "indexes">): boolean {
-    const before = this.#stored;
-    if (before !== null && isOlderToken(position, before.position)) return false;
+    const before = this.stored;
     const indexes = new Map<string, number>();
     const next = new Map<string, ServiceNodes>();
     let hasChanged = before === null || before.services.size !== services.size;
@@ -59,33 +48,23 @@ export class KnownServices {
       indexes.set(cluster, isSame ? index : Math.max(position.index, index + 1));
       hasChanged ||= !isSame;
     }
-    this.#stored = { position, services: hasChanged ? next : this.all, indexes };
-    if (hasChanged) for (const listener of this.#listeners) listener();
-    return hasChanged;
+    return this.replace({ position, services: hasChanged ? next : this.all, indexes }, hasChanged);
   }
 
   /** The version of the cluster's node list, which grows with each change. 0 for an unknown cluster. */
   indexOf(cluster: string): number {
-    return this.#stored?.indexes.get(cluster) ?? 0;
+    return this.stored?.indexes.get(cluster) ?? 0;
   }
 
   /** The nodes that a client on this host can use, including backup nodes. */
   nodesOf(cluster: string, role: ServiceRole | null): readonly ServiceNode[] {
     const nodes = [...(this.all.get(cluster)?.values() ?? [])];
-    const usable = nodes.filter(
-      ({ networkIdentity }) => networkIdentity === "" || networkIdentity === this.#networkIdentity,
-    );
+    const usable = nodes.filter((node) => this.isReachable(node));
     if (role === null) return usable.filter(({ isActive }) => isActive);
     if (role === "primary") return usable.filter(({ isPrimary }) => isPrimary);
     // The primary is only a backup for reads.
     const readable = usable.filter(({ isReplica }) => isReplica);
     return readable.map((node) => ({ ...node, isBackup: node.isBackup || node.isPrimary }));
-  }
-
-  /** Returns a function that unsubscribes. */
-  onChange(listener: () => void): () => void {
-    this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
   }
 }
 

@@ -1,6 +1,7 @@
 /** Parses and builds the names of the agent's DNS zones. They have the same names under different domains. */
 import { isIPv4, isIPv6 } from "node:net";
 import ipaddr from "ipaddr.js";
+import { memoizeByObject } from "../../common/memoize.js";
 import type { ServiceNodes, Services } from "../../common/model/services.js";
 import type { ServiceRole } from "./known-services.js";
 
@@ -116,25 +117,18 @@ function splitsOf(name: string): readonly (readonly [string, string])[] {
   return [...name.matchAll(/\./g)].map(({ index }) => [name.slice(0, index), name.slice(index + 1)]);
 }
 
-const tagCache = new WeakMap<ServiceNodes, ReadonlySet<string>>();
+const tagsOfNodes = memoizeByObject(
+  (nodes: ServiceNodes) => new Set([...nodes.values()].flatMap((node) => node.tags ?? [])),
+);
 
 function tagsIn(nodes: ServiceNodes | undefined): ReadonlySet<string> {
-  if (nodes === undefined) return new Set();
-  const tags = tagCache.get(nodes) ?? new Set([...nodes.values()].flatMap((node) => node.tags ?? []));
-  tagCache.set(nodes, tags);
-  return tags;
+  return nodes === undefined ? new Set() : tagsOfNodes(nodes);
 }
 
-const clusterNameCache = new WeakMap<Services, ReadonlyMap<string, string>>();
-
-/** Maps each cluster's lower-case name to its real name. Cached per snapshot. */
-function clustersByLowerName(services: Services): ReadonlyMap<string, string> {
-  const cached = clusterNameCache.get(services);
-  if (cached !== undefined) return cached;
-  const clusters = new Map([...services.keys()].sort().map((name) => [name.toLowerCase(), name]));
-  clusterNameCache.set(services, clusters);
-  return clusters;
-}
+/** Maps each cluster's lower-case name to its real name. */
+const clustersByLowerName = memoizeByObject(
+  (services: Services) => new Map([...services.keys()].sort().map((name) => [name.toLowerCase(), name])),
+);
 
 /**
  * The target of an SRV record must be a name, so every IP address has one: `10.0.0.1` is `10-0-0-1.addr.duck`, and

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { ListenConfig } from "../../common/config/schema/values.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { closeHttpServer } from "../../common/net/close-http-server.js";
 import { limitConnections } from "../../common/net/connection-limit.js";
 import type { PodReadiness } from "./redis-readiness.js";
 
@@ -38,10 +39,5 @@ export async function serveProbes(
       },
     );
   }
-  return {
-    close: async () => {
-      server.closeAllConnections();
-      await new Promise((resolve) => server.close(resolve));
-    },
-  };
+  return { close: () => closeHttpServer(server) };
 }

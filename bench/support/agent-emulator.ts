@@ -16,14 +16,12 @@ import { systemRandom } from "../../common/async/random.js";
 import { STREAM_PROTOCOL } from "../../common/tls/client-hello.js";
 import { KEY_EXCHANGES } from "../../common/tls/material.js";
 import { AgentService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import { fleetHelloOf, passedReportsOf } from "./fleet-agent.js";
+import { HANDSHAKES_MAX, fleetHelloOf, passedReportsOf } from "./fleet-agent.js";
 import type { FleetAgent, FleetAgentsOptions, ConnectionCounts } from "./fleet-agent.js";
 
 const SEND_COUNTS_EVERY_MS = 200;
 /** The report interval is divided into this many slots, and each agent reports in one of them. */
 const SLOTS = 100;
-/** Limits concurrent TLS handshakes. Thousands in one process would delay the heartbeats of connected agents. */
-const HANDSHAKES_MAX = 128;
 let handshakes = 0;
 const waiting: (() => void)[] = [];
 

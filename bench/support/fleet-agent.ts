@@ -6,6 +6,9 @@ import type { KeyPair } from "../../common/tls/issue.js";
 import { VERSION } from "../../common/version.js";
 import { PASSED, aReport } from "../../test/support/decision-fixtures.js";
 
+/** Limits concurrent TLS handshakes. Thousands in one process would delay the heartbeats of connected agents. */
+export const HANDSHAKES_MAX = 128;
+
 export type FleetAgent = {
   readonly id: string;
   readonly tls: KeyPair;

@@ -103,3 +103,16 @@ test("an abort ends a waiting consumer, and due messages are not sent", async ()
 
   assert.equal((await next).done, true);
 });
+
+test("a lane that becomes due while a later lane is built is sent", async (t) => {
+  const outbox = new Outbox<string>();
+  const sendUrgent = outbox.addFlag(() => "urgent");
+  const sendNothing = outbox.addFlag(() => {
+    sendUrgent();
+    return null;
+  });
+
+  sendNothing();
+
+  assert.deepEqual(await consume(outbox.messages(t.signal))(), ["urgent"]);
+});

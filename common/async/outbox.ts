@@ -1,5 +1,3 @@
-import { Wakeup } from "./wakeup.js";
-
 /** Builds the next message of a lane, or returns null if the lane has nothing to send. */
 type Lane<Message> = () => Message | null;
 
@@ -9,7 +7,8 @@ type Lane<Message> = () => Message | null;
  */
 export class Outbox<Message> {
   readonly #lanes: Lane<Message>[] = [];
-  readonly #wakeup = new Wakeup();
+  /** Resumes the consumer, if it waits for a message. */
+  #resume: (() => void) | null = null;
   #isPaused: boolean;
 
   constructor({ isPaused = false } = {}) {
@@ -23,13 +22,13 @@ export class Outbox<Message> {
 
   set isPaused(isPaused: boolean) {
     this.#isPaused = isPaused;
-    this.#wakeup.wake();
+    this.#wake();
   }
 
   /** Adds a lane whose content the caller stores. Call the returned function when there is new content. */
   addLane(take: Lane<Message>): () => void {
     this.#lanes.push(take);
-    return () => this.#wakeup.wake();
+    return this.#wake;
   }
 
   /** Adds a lane with one message. The returned function marks it as due; calls before it is sent are coalesced. */
@@ -42,7 +41,7 @@ export class Outbox<Message> {
     });
     return () => {
       isDue = true;
-      this.#wakeup.wake();
+      this.#wake();
     };
   }
 
@@ -58,7 +57,7 @@ export class Outbox<Message> {
     });
     const set = (key: string, value: Value): void => {
       unsent.set(key, value);
-      this.#wakeup.wake();
+      this.#wake();
     };
     return { set, unsent };
   }
@@ -66,12 +65,25 @@ export class Outbox<Message> {
   /** Yields messages to one consumer until `signal` aborts. `handshake` is sent first, even while paused. */
   async *messages(signal: AbortSignal, handshake?: () => Message): AsyncGenerator<Message> {
     if (handshake !== undefined) yield handshake();
-    while (!signal.aborted) {
-      const message = this.#isPaused ? null : this.#next();
-      if (message === null) await this.#wakeup.wait(signal);
-      else yield message;
+    // One listener for the whole stream, because adding one costs more than sending a small message.
+    signal.addEventListener("abort", this.#wake);
+    try {
+      while (!signal.aborted) {
+        // Created first, because building a message can make an earlier lane due.
+        const woken = new Promise<void>((resolve) => (this.#resume = resolve));
+        const message = this.#isPaused ? null : this.#next();
+        if (message === null) await woken;
+        else yield message;
+      }
+    } finally {
+      signal.removeEventListener("abort", this.#wake);
     }
   }
+
+  readonly #wake = (): void => {
+    this.#resume?.();
+    this.#resume = null;
+  };
 
   #next(): Message | null {
     for (const take of this.#lanes) {

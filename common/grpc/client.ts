@@ -3,7 +3,7 @@
  * Source: https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md
  */
 import { constants } from "node:http2";
-import type { ClientHttp2Stream, IncomingHttpHeaders } from "node:http2";
+import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders } from "node:http2";
 import type { Socket } from "node:net";
 import type { DescMessage, DescMethod, DescService, Message } from "@bufbuild/protobuf";
 import { create } from "@bufbuild/protobuf";
@@ -26,7 +26,6 @@ import {
   caOnlyConnector,
 } from "./tls-connector.js";
 import { TransportError } from "./transport-error.js";
-import { writeOne } from "./write-one.js";
 import { explainWrongPort } from "./wrong-port.js";
 import { deserializeMessage, serializeMessage } from "./message-codec.js";
 
@@ -183,18 +182,28 @@ async function* makeCall(
   if (signal?.aborted === true) throw cancelled(address, signal);
   let stream: ClientHttp2Stream | null = null;
   let status: GrpcStatus | null = null;
-  // Aborts when the call is cancelled or times out, with the error to throw.
-  const abandoned = new AbortController();
-  const cancel = () => abandoned.abort(cancelled(address, signal));
+  // The error to throw once the call is cancelled or has timed out.
+  let abandoned: ClusterduckError | null = null;
+  let stopConnecting: (error: ClusterduckError) => void;
+  const abandon = (error: ClusterduckError): void => {
+    abandoned ??= error;
+    if (stream === null) stopConnecting(error);
+    else endCall(stream, error);
+  };
+  const cancel = () => abandon(cancelled(address, signal));
   signal?.addEventListener("abort", cancel, { once: true });
   const expire = () => {
     const isSent = stream !== null;
     const message = isSent ? `No response from ${address} in time` : `Timed out connecting to ${address}`;
-    abandoned.abort(new TransportError("TIMED_OUT", message, { isSent, reason: "silent" }));
+    abandon(new TransportError("TIMED_OUT", message, { isSent, reason: "silent" }));
   };
   const cancelDeadline = timeoutMs === undefined ? null : systemClock.deadline(timeoutMs, expire);
   try {
-    const session = await unlessAborted(connection.session(), abandoned.signal);
+    const session = await new Promise<ClientHttp2Session>((resolve, reject) => {
+      stopConnecting = reject;
+      connection.session().then(resolve, reject);
+    });
+    if (abandoned !== null) throw abandoned;
     const call = (stream = session.request({
       ":method": "POST",
       ":path": methodPath(method),
@@ -208,13 +217,12 @@ async function* makeCall(
     // The status is in the trailers, or in the headers of a trailers-only response.
     const onHeaders = (headers: IncomingHttpHeaders) => void (status ??= statusFromHeaders(headers));
     call.on("response", onHeaders).on("trailers", onHeaders);
-    abandoned.signal.addEventListener("abort", () => endCall(call, abandoned.signal.reason));
     void writeAll(call, method, requests);
     for await (const bytes of readMessages(call, server)) yield decode(method.output, bytes, address);
     const ended = status as GrpcStatus | null;
     if (ended?.code !== "OK") throw errorOf(ended ?? new Error("Connection dropped"), true);
   } catch (thrown) {
-    if (abandoned.signal.aborted) throw abandoned.signal.reason as ClusterduckError;
+    if (abandoned !== null) throw abandoned;
     // A server may reset a call that it has refused, so prefer its status.
     throw thrown instanceof ClusterduckError ? thrown : errorOf(status ?? thrown, stream !== null);
   } finally {
@@ -222,13 +230,6 @@ async function* makeCall(
     signal?.removeEventListener("abort", cancel);
     if (stream !== null) endCall(stream);
   }
-}
-
-function unlessAborted<Value>(promise: Promise<Value>, signal: AbortSignal): Promise<Value> {
-  return new Promise((resolve, reject) => {
-    signal.addEventListener("abort", () => reject(signal.reason as Error), { once: true });
-    promise.then(resolve, reject);
-  });
 }
 
 function endCall(call: ClientHttp2Stream, reason?: unknown): void {
@@ -248,18 +249,15 @@ async function writeAll(
   requests: AsyncIterable<MessageFields>,
 ): Promise<void> {
   const iterator = requests[Symbol.asyncIterator]();
-  const ended = new AbortController();
-  call.once("close", () => {
-    ended.abort();
-    // Release the producer, which may be waiting for its next message.
-    void iterator.return?.().catch(() => undefined);
-  });
+  // Release the producer, which may be waiting for its next message.
+  call.once("close", () => void iterator.return?.().catch(() => undefined));
   try {
     for (;;) {
       const next = await iterator.next();
-      if (ended.signal.aborted) return;
+      if (call.destroyed) return;
       if (next.done === true) break;
-      await writeOne(call, encode(method.input, next.value), ended.signal);
+      await new Promise((resolve) => void call.write(encode(method.input, next.value), resolve));
+      if (call.destroyed) return;
     }
     call.end();
   } catch (thrown) {

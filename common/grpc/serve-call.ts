@@ -12,7 +12,7 @@ import type {
   sendUnaryData,
 } from "@grpc/grpc-js";
 import type { DescMethod, DescService, Message } from "@bufbuild/protobuf";
-import { ClusterduckError, messageOf } from "../errors.js";
+import { ClusterduckError, messageOf, tryOr } from "../errors.js";
 import type { Logger } from "../logging/logger.js";
 import { isSelfSigned, parsePeerCertificate } from "../tls/certificate.js";
 import { identityAs } from "../tls/identity.js";
@@ -28,17 +28,17 @@ import type { CallContext } from "./service.js";
 import { methodPath } from "./service.js";
 import { decodeRequest } from "./decode-request.js";
 import { statusFromError } from "./status.js";
-import { writeOne } from "./write-one.js";
 
 const USER_MAX_CHARS = 64;
+const GUEST = { ...GUEST_GRANT, name: "guest" };
 
 export type ServeOptions = {
   readonly logger: Logger;
   readonly stopping: AbortSignal;
   readonly transport: CallTransport;
-  readonly readToken: TokenAuthenticator | undefined;
+  readonly readToken?: TokenAuthenticator | undefined;
   readonly socketPath?: (() => string | null) | undefined;
-  readonly onSent: (who: Caller, bytes: number) => void;
+  readonly onSent?: (who: Caller, bytes: number) => void;
   readonly limiter: Pick<BufferLimiter, "onStream">;
   /** If set, receives bidirectional streams undecoded, instead of their handlers. */
   readonly onCall?: ((call: RawCall) => void) | undefined;
@@ -68,7 +68,7 @@ export function toGrpcHandler(
           .then(() => run(decodeRequest(method.input, call.request), context))
           .then(async (response) => {
             const message = asBuffer(await encodeInSlices(method.output, response));
-            options.onSent(context.who, message.length);
+            options.onSent?.(context.who, message.length);
             callback(null, message);
           })
           .catch((thrown: unknown) => callback(statusOf(thrown, method, options)));
@@ -123,12 +123,18 @@ async function respond(
     ending.abort(options.stopping.reason);
   };
   options.stopping.addEventListener("abort", stop, { once: true });
+  // grpc-js does not call back for a write once the call has ended.
+  let endWrite = (): void => undefined;
+  signal.addEventListener("abort", () => endWrite());
   try {
     for await (const response of run(context)) {
       if (signal.aborted) break;
       const message = asBuffer(encodeResponse(method.output, response));
-      options.onSent(context.who, message.length);
-      await writeOne(call, message, signal);
+      options.onSent?.(context.who, message.length);
+      await new Promise<void>((resolve) => {
+        endWrite = resolve;
+        call.write(message, endWrite);
+      });
     }
     if (!signal.aborted) call.end();
   } catch (thrown) {
@@ -168,10 +174,11 @@ function createContext(
   const certificate = token === null ? callerCertificate(call) : null;
   const identity = certificate === null ? null : identityAs(certificate, claimedHolder(call.metadata));
   const user = String(call.metadata.get(USER_KEY)[0] ?? "unknown").slice(0, USER_MAX_CHARS);
+  // The interceptor accepted the token. If it has expired or been revoked since, the caller is a guest.
   const who =
     token === null || readToken === undefined
       ? callerWithoutToken(transport, identity, { from, user })
-      : { ...callerOrGuest(() => readToken(token, from)), from: transport === "socket" ? "" : from };
+      : { ...tryOr(() => readToken(token, from), GUEST), from: transport === "socket" ? "" : from };
   const context = { signal, caller: describeCaller(who), identity, who };
   if (transport === "port" && token === null)
     return { ...context, untriedSocket: untriedSocket(call.metadata, socketPath?.() ?? null) };
@@ -182,15 +189,6 @@ function createContext(
   const certifiedHosts = isSelfSigned(certificate) ? [] : [identity.name, ...hosts];
   const { fingerprint, notBeforeMs, notAfterMs } = certificate;
   return { ...context, certificate: { fingerprint, notBeforeMs, notAfterMs }, certifiedHosts };
-}
-
-/** The interceptor accepted the token. If it has expired or been revoked since, the caller is a guest. */
-function callerOrGuest(read: () => Omit<Caller, "from">): Omit<Caller, "from"> {
-  try {
-    return read();
-  } catch {
-    return { ...GUEST_GRANT, name: "guest" };
-  }
 }
 
 function fail(call: StreamingCall, thrown: unknown, method: DescMethod, options: ServeOptions): void {
@@ -233,9 +231,9 @@ export function grpcServiceDefinition(desc: DescService): ServiceDefinition {
         requestStream: method.methodKind === "bidi_streaming" || method.methodKind === "client_streaming",
         responseStream: method.methodKind === "bidi_streaming" || method.methodKind === "server_streaming",
         requestSerialize: asBuffer,
-        requestDeserialize: asBytes,
+        requestDeserialize: asBuffer,
         responseSerialize: asBuffer,
-        responseDeserialize: asBytes,
+        responseDeserialize: asBuffer,
       },
     ]),
   );
@@ -244,10 +242,6 @@ export function grpcServiceDefinition(desc: DescService): ServiceDefinition {
 /** Wraps the bytes in a Buffer without copying them. */
 function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-}
-
-function asBytes(buffer: Buffer): Uint8Array {
-  return buffer;
 }
 
 /** The caller's verified certificate, or null without TLS. */

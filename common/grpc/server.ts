@@ -114,13 +114,14 @@ export async function createGrpcServer(options: GrpcServerOptions): Promise<Grpc
   if (listen.port !== 0) socket = await openSocket(listen.port);
   let port: number;
   try {
-    port = await (listener === null ? bind(server, listen) : bindTls(listener, listen));
+    port = await (listener === null ? bind(server, listen) : listener.listen(listen));
     if (listen.port === 0) socket = await openSocket(port);
   } catch (thrown) {
     socket?.close();
     socket?.destroyConnections();
+    listener?.close();
     server.forceShutdown();
-    throw thrown;
+    throw thrown instanceof ClusterduckError ? thrown : listenError(listen, thrown as Error);
   }
   const address = formatAddress({ kind: "tcp", host: listen.host, port });
   return {
@@ -132,9 +133,7 @@ export async function createGrpcServer(options: GrpcServerOptions): Promise<Grpc
       listener?.close();
       await Promise.all([
         shutDown(server, graceMs, () => listener?.destroyConnections()),
-        ...(socketServer === null
-          ? []
-          : [shutDown(socketServer, graceMs, () => socket?.destroyConnections())]),
+        socketServer && shutDown(socketServer, graceMs, () => socket?.destroyConnections()),
       ]);
     },
   };
@@ -166,7 +165,7 @@ type ServerOptions = AuthInterceptorOptions &
   Pick<ServeOptions, "onCall">;
 
 function makeServer(options: ServerOptions, stopping: AbortSignal, transport: CallTransport): Server {
-  const { logger, services } = options;
+  const { services } = options;
   const keepaliveMs = options.keepaliveMs ?? KEEPALIVE_MS;
   const limiter = new BufferLimiter();
   const server = new Server({
@@ -178,18 +177,8 @@ function makeServer(options: ServerOptions, stopping: AbortSignal, transport: Ca
     "grpc.enable_channelz": 0,
     interceptors: [authInterceptor(transport, limiter, options)],
   });
+  const serveOptions = { ...options, stopping, transport, limiter };
   for (const { desc, handlers } of [...services, healthService(services)]) {
-    const { readToken, socketPath, onCall, onSent = () => undefined } = options;
-    const serveOptions = {
-      logger,
-      stopping,
-      transport,
-      readToken,
-      socketPath,
-      onSent,
-      onCall,
-      limiter,
-    };
     const implementation = desc.methods.map((method) => [
       method.localName,
       toGrpcHandler(method, handlers[method.localName], serveOptions),
@@ -215,15 +204,6 @@ function shutDown(server: Server, graceMs: number, destroyConnections: () => voi
       resolve();
     });
   });
-}
-
-async function bindTls(listener: TlsListener, { host, port }: ListenConfig): Promise<number> {
-  try {
-    return await listener.listen({ host, port });
-  } catch (thrown) {
-    listener.close();
-    throw listenError({ host, port }, thrown instanceof Error ? thrown : new Error(String(thrown)));
-  }
 }
 
 /**

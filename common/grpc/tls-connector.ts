@@ -1,16 +1,23 @@
 /** Opens a gRPC client's TLS connections, verifies the coordinator, and explains TLS failures. */
 import { isIP } from "node:net";
-import { checkServerIdentity, connect } from "node:tls";
+import { checkServerIdentity, connect, createSecureContext } from "node:tls";
 import type { ConnectionOptions, PeerCertificate, TLSSocket } from "node:tls";
 import { ClusterduckError } from "../errors.js";
+import { memoizeByObject } from "../memoize.js";
 import type { Address } from "../model/address.js";
 import { parsePeerCertificate } from "../tls/certificate.js";
 import { describeHolders, describeIdentity } from "../tls/identity.js";
 import { tlsContextOptions, tlsFileLabel } from "../tls/material.js";
+import type { TlsMaterial } from "../tls/material.js";
 import { watchPeerCertificate } from "../tls/peer-watch.js";
 import type { TlsSource } from "../tls/source.js";
 import { RENEW_COMMAND, validityProblemOf, issueCommand } from "../tls/problems.js";
 import { TransportError } from "./transport-error.js";
+
+/** Creating a context costs more than a handshake, and an agent would pay that for every refused connection. */
+const secureContextOf = memoizeByObject((material: TlsMaterial) =>
+  createSecureContext(tlsContextOptions(material)),
+);
 
 /**
  * Mutual TLS. Each new connection uses the current certificates.
@@ -26,7 +33,7 @@ export function tlsConnector(
 ): TlsConnector {
   return verifyingConnector(
     { address, member },
-    () => ({ ...tlsContextOptions(tls.material), ALPNProtocols: ["h2", ...protocols] }),
+    () => ({ secureContext: secureContextOf(tls.material), ALPNProtocols: ["h2", ...protocols] }),
     () => tls.material.identity.cluster,
     (socket) => {
       const outbound = { own: tls.material.own, onOutdated };

@@ -57,10 +57,10 @@ export type TlsListenOptions = {
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 /** The most connections without a valid certificate that may be open and not yet authenticated by a token. */
 const UNAUTHENTICATED_MAX = 16;
-/** How long such a connection may stay open without making a call. */
-const UNAUTHENTICATED_IDLE_MS = 5_000;
-/** How long it stays open after a call was refused. The client may reconnect with a renewed certificate. */
-const CLOSE_AFTER_REFUSAL_MS = 500;
+/** How long such a connection stays open without a call, and after a refused one: its client may have renewed since. */
+const CLOSE_AFTER_MS = { idle: 5_000, refused: 500 };
+/** After a restart, all agents connect together. Beyond the backlog, their attempts would time out and back off. */
+const FLEET_BACKLOG = 10_000;
 
 /**
  * Accepts TLS connections for a gRPC server, because the listener of grpc-js hides handshake errors. A connection with
@@ -107,12 +107,38 @@ export function createTlsListener(server: Server, options: TlsListenOptions): Tl
     refusalLog.warn(from, "tls.refused", { from, ...fields, ca: tlsFileLabel(tls.config, "ca") });
   };
 
+  const refuse = (socket: TLSSocket, certificate: Certificate | null): void => {
+    const context = { wallMs: tls.wallMs(), expected: "client" } as const;
+    const { message, hint } = peerProblemOf(String(socket.authorizationError), certificate, context);
+    const error = new ClusterduckError("UNAUTHENTICATED", message, { hint });
+    logRefusal(socket, {
+      certificate: certificate === null ? "none" : describeCertificate(certificate),
+      error,
+    });
+    const from = socket.remoteAddress ?? "";
+    const peer = `${from}:${socket.remotePort ?? ""}`;
+    const refusal: Refusal = { socket, from, error, phase: "idle" };
+    enterPhase(refusal, "idle");
+    refusals.set(peer, refusal);
+    socket.once("close", () => {
+      clearTimeout(refusal.timer);
+      refusals.delete(peer);
+    });
+    const unauthenticated = [...refusals.values()].filter(({ phase }) => phase !== "admitted");
+    if (unauthenticated.length > UNAUTHENTICATED_MAX) chooseEviction(unauthenticated)?.socket.destroy();
+  };
+
   const sockets = new Set<TLSSocket>();
   let isClosed = false;
   const onSecureConnection = async (socket: TLSSocket): Promise<void> => {
     sockets.add(socket);
     socket.once("close", () => sockets.delete(socket)).on("error", () => undefined);
-    const certificate = socket.authorized ? null : certificateOf(socket);
+    // grpc-js requests the certificate for every call, and Node.js converts it each time. In TLS 1.3 it cannot change.
+    const presented = socket.getPeerCertificate(true);
+    socket.getPeerCertificate = () => presented;
+    // Node.js returns an empty object if there is no certificate.
+    const { raw } = presented as { readonly raw?: Buffer };
+    const certificate = socket.authorized || raw === undefined ? null : parsePeerCertificate(raw);
     if (certificate !== null && prepareVouch !== undefined) await prepareVouch(certificate);
     // The shutdown has missed this connection, which would keep its peer from the next server on this port.
     if (isClosed) socket.destroy();
@@ -120,8 +146,7 @@ export function createTlsListener(server: Server, options: TlsListenOptions): Tl
     const isVouchedFor = certificate !== null && vouchFor(certificate);
     // grpc-js trusts this flag.
     if (isVouchedFor) socket.authorized = true;
-    const refusal = refusalFor(socket, certificate, tls.wallMs());
-    if (refusal === null) {
+    if (socket.authorized) {
       watchPeerCertificate(socket, tls, {
         onEnd: (ended, why) =>
           logger.info("tls.ended", {
@@ -131,37 +156,7 @@ export function createTlsListener(server: Server, options: TlsListenOptions): Tl
           }),
         ...(isVouchedFor ? { vouchFor } : {}),
       });
-    } else {
-      logRefusal(socket, { certificate: refusal.certificate, error: refusal.error });
-      const peer = `${socket.remoteAddress ?? ""}:${socket.remotePort ?? ""}`;
-      let timer = setTimeout(() => socket.destroy(), UNAUTHENTICATED_IDLE_MS);
-      let isTimerFinal = false;
-      const closeSoon = (): void => {
-        if (isTimerFinal) return;
-        isTimerFinal = true;
-        clearTimeout(timer);
-        timer = setTimeout(() => socket.destroy(), CLOSE_AFTER_REFUSAL_MS);
-      };
-      let isAdmitted = false;
-      const admit = (): void => {
-        isAdmitted = isTimerFinal = true;
-        clearTimeout(timer);
-      };
-      refusals.set(peer, {
-        error: refusal.error,
-        from: socket.remoteAddress ?? "",
-        evict: () => socket.destroy(),
-        closeSoon,
-        admit,
-        isAdmitted: () => isAdmitted,
-      });
-      socket.once("close", () => {
-        clearTimeout(timer);
-        refusals.delete(peer);
-      });
-      const unauthenticated = [...refusals.values()].filter((each) => !each.isAdmitted());
-      if (unauthenticated.length > UNAUTHENTICATED_MAX) chooseEviction(unauthenticated)?.evict();
-    }
+    } else refuse(socket, certificate);
     injector.injectConnection(socket);
   };
   tlsServer.on("secureConnection", (socket) => {
@@ -178,17 +173,21 @@ export function createTlsListener(server: Server, options: TlsListenOptions): Tl
 
   return {
     listen: async (at) => {
-      await once(tcpServer.listen(at), "listening");
+      const backlog = options.isForFleet ? FLEET_BACKLOG : undefined;
+      await once(tcpServer.listen({ host: at.host, port: at.port, backlog }), "listening");
       tcpServer.on("error", (error) => logger.error("tls.listener_failed", { error }));
       return port() ?? at.port;
     },
     take: (socket) => void tcpServer.emit("connection", socket),
     refusalOf: (peer) => {
       const refusal = refusals.get(peer);
-      refusal?.closeSoon();
+      if (refusal?.phase === "idle") enterPhase(refusal, "refused");
       return refusal?.error ?? null;
     },
-    admit: (peer) => refusals.get(peer)?.admit(),
+    admit: (peer) => {
+      const refusal = refusals.get(peer);
+      if (refusal !== undefined) enterPhase(refusal, "admitted");
+    },
     close: () => {
       isClosed = true;
       unsubscribe();
@@ -205,11 +204,16 @@ type Refusal = {
   readonly error: ClusterduckError;
   /** The peer's IP address. */
   readonly from: string;
-  readonly evict: () => void;
-  readonly closeSoon: () => void;
-  readonly admit: () => void;
-  readonly isAdmitted: () => boolean;
+  readonly socket: TLSSocket;
+  phase: "idle" | "refused" | "admitted";
+  timer?: NodeJS.Timeout;
 };
+
+function enterPhase(refusal: Refusal, phase: Refusal["phase"]): void {
+  refusal.phase = phase;
+  clearTimeout(refusal.timer);
+  if (phase !== "admitted") refusal.timer = setTimeout(() => refusal.socket.destroy(), CLOSE_AFTER_MS[phase]);
+}
 
 /**
  * Chooses the connection to evict: the oldest one of the address that has the most. A flood from one address then
@@ -219,28 +223,6 @@ function chooseEviction(unauthenticated: readonly Refusal[]): Refusal | undefine
   const countOf = (from: string): number => unauthenticated.filter((each) => each.from === from).length;
   const most = Math.max(...unauthenticated.map(({ from }) => countOf(from)));
   return unauthenticated.find(({ from }) => countOf(from) === most);
-}
-
-function refusalFor(
-  socket: TLSSocket,
-  certificate: Certificate | null,
-  wallMs: number,
-): { readonly certificate: string; readonly error: ClusterduckError } | null {
-  if (socket.authorized) return null;
-  const { message, hint } = peerProblemOf(String(socket.authorizationError), certificate, {
-    wallMs,
-    expected: "client",
-  });
-  return {
-    certificate: certificate === null ? "none" : describeCertificate(certificate),
-    error: new ClusterduckError("UNAUTHENTICATED", message, { hint }),
-  };
-}
-
-function certificateOf(socket: TLSSocket): Certificate | null {
-  // Node.js returns an empty object if there is no certificate.
-  const { raw } = socket.getPeerCertificate() as { readonly raw?: Buffer };
-  return raw === undefined ? null : parsePeerCertificate(raw);
 }
 
 function describeHandshakeError(error: Error): string {

@@ -1,4 +1,5 @@
 /** The catalog lists every node with its tags and attributes. `Services` lists only the nodes that may get traffic. */
+import { isSameAttributes } from "./node.js";
 import type { NodeRole } from "./node.js";
 import { isSameTags } from "./tags.js";
 
@@ -70,12 +71,6 @@ export function isSameCatalogNode(left: CatalogNode | undefined, right: CatalogN
     left.role === right.role &&
     left.networkIdentity === right.networkIdentity &&
     isSameTags(left.tags, right.tags) &&
-    isSameTexts(left.attributes, right.attributes)
+    isSameAttributes(left.attributes, right.attributes)
   );
-}
-
-function isSameTexts(left: CatalogNode["attributes"], right: CatalogNode["attributes"]): boolean {
-  if (left === right) return true;
-  const names = Object.keys(right);
-  return names.length === Object.keys(left).length && names.every((name) => left[name] === right[name]);
 }

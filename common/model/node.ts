@@ -58,6 +58,12 @@ export type RotationRule =
 /** A node's user-defined attributes, such as weight, maxconn, cookie or backup. */
 export type NodeAttributes = Readonly<Record<string, string | number | boolean>>;
 
+export function isSameAttributes(left: NodeAttributes, right: NodeAttributes): boolean {
+  if (left === right) return true;
+  const names = Object.keys(right);
+  return names.length === Object.keys(left).length && names.every((name) => left[name] === right[name]);
+}
+
 export type NodeRef = { readonly cluster: string; readonly addr: string };
 
 /** `cluster/addr`. Unique, because cluster names cannot contain a slash. */

@@ -1,3 +1,4 @@
+import { memoizeByObject } from "../memoize.js";
 import { EMBEDDED_SECRET } from "../text/embedded-secret.js";
 import type { NodeAttributes, NodeRole } from "./node.js";
 
@@ -33,15 +34,16 @@ type TaggedNode = { readonly tags?: readonly string[]; readonly attributes: Node
  * all, because a secret can continue after a comma.
  */
 export function ownTags({ tags = NO_TAGS, attributes }: TaggedNode): readonly string[] {
-  const text = attributes["tags"];
-  if (text === undefined) return tags;
-  const words = String(text)
+  return attributes["tags"] === undefined ? tags : [...new Set([...tags, ...attributeTagsOf(attributes)])];
+}
+
+const attributeTagsOf = memoizeByObject((attributes: NodeAttributes): readonly string[] => {
+  const words = String(attributes["tags"])
     .split(",")
     .map((word) => word.trim())
     .filter((word) => word !== "" && !isRoleTag(word));
-  if (words.some(isSecretTag)) return tags;
-  return [...new Set([...tags, ...words.slice(0, TAG_LIMITS.count)])];
-}
+  return words.some(isSecretTag) ? NO_TAGS : words.slice(0, TAG_LIMITS.count);
+});
 
 const NO_TAGS: readonly string[] = [];
 

@@ -1,6 +1,7 @@
 import { X509Certificate, hash } from "node:crypto";
 import ipaddr from "ipaddr.js";
 import { ClusterduckError } from "../errors.js";
+import { memoizeByObject } from "../memoize.js";
 import { describeIdentity, holdersOf } from "./identity.js";
 import type { Holders } from "./identity.js";
 
@@ -54,18 +55,18 @@ export function publicPem(pem: string): string {
   return [...new Set(pem.match(BLOCK))].map((block) => `${block}\n`).join("");
 }
 
-/** Parsed certificates by hash. Each connection needs one about five times, and parsing is slow in OpenSSL 3. */
+/** Parsed certificates by hash. Parsing is slow in OpenSSL 3, and all connections have the same CA. */
 const peerCache = new Map<string, Certificate>();
 const PEER_CACHE_MAX = 256;
 
-/** Parses a peer's DER certificate, with caching. */
-export function parsePeerCertificate(raw: Buffer): Certificate {
+/** Parses a peer's DER certificate. Also cached by buffer, because more peers than `PEER_CACHE_MAX` can be connecting. */
+export const parsePeerCertificate = memoizeByObject((raw: Buffer): Certificate => {
   const key = hash("sha256", raw);
   const certificate = peerCache.get(key) ?? readCertificate(new X509Certificate(raw));
   if (peerCache.size >= PEER_CACHE_MAX) peerCache.clear();
   peerCache.set(key, certificate);
   return certificate;
-}
+});
 
 /** Extracts the fields. Tolerates the empty names and invalid addresses and dates that OpenSSL lets through. */
 export function readCertificate(x509: X509Certificate): Certificate {

@@ -6,6 +6,7 @@ import type {
   Catalog as WireCatalog,
   CatalogSchema,
 } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import { memoizeByObject } from "../memoize.js";
 import { isSameCatalogNode } from "../model/catalog.js";
 import type { Catalog, CatalogCluster, CatalogNode } from "../model/catalog.js";
 import type { FencingToken } from "../model/delivery.js";
@@ -100,21 +101,15 @@ function fromNode(wire: WireNode): CatalogNode {
 }
 
 /** A hash that does not depend on the order of clusters, nodes and attributes. */
-export function catalogDigest(catalog: Catalog): string {
+export const catalogDigest = memoizeByObject((catalog: Catalog): string => {
   const lines = [...catalog].map(([name, cluster]) => `${JSON.stringify(name)} ${digestOfCluster(cluster)}`);
   return hashOf(lines.sort().join("\n"));
-}
+});
 
-const digests = new WeakMap<CatalogCluster, string>();
-
-function digestOfCluster(cluster: CatalogCluster): string {
-  const known = digests.get(cluster);
-  if (known !== undefined) return known;
+const digestOfCluster = memoizeByObject((cluster: CatalogCluster): string => {
   const sorted = (fields: object): unknown => Object.entries(fields).sort(([a], [b]) => (a < b ? -1 : 1));
   const lines = [...cluster.nodes.values()].map((node) =>
     JSON.stringify(sorted({ ...node, attributes: sorted(node.attributes) })),
   );
-  const digest = hashOf([JSON.stringify(cluster.tags), ...lines.sort()].join("\n"));
-  digests.set(cluster, digest);
-  return digest;
-}
+  return hashOf([JSON.stringify(cluster.tags), ...lines.sort()].join("\n"));
+});

@@ -7,6 +7,7 @@ import type {
   Services as WireServices,
   ServicesSchema,
 } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import { memoizeByObject } from "../memoize.js";
 import type { FencingToken } from "../model/delivery.js";
 import type { ServiceNode, ServiceNodes, Services } from "../model/services.js";
 import { isSameTags, tagsField } from "../model/tags.js";
@@ -58,10 +59,10 @@ export function decodeServices(
 }
 
 /** A hash that does not depend on the order of clusters and nodes. */
-export function servicesDigest(services: Services): string {
+export const servicesDigest = memoizeByObject((services: Services): string => {
   const parts = [...services].map(([cluster, nodes]) => `${JSON.stringify(cluster)} ${digestOfNodes(nodes)}`);
   return hashOf(parts.sort().join("\n"));
-}
+});
 
 export function isSameNodes(left: ServiceNodes | undefined, right: ServiceNodes | undefined): boolean {
   if (left === right) return true;
@@ -69,17 +70,11 @@ export function isSameNodes(left: ServiceNodes | undefined, right: ServiceNodes 
   return [...left.values()].every((node) => isSame(right.get(node.addr), node));
 }
 
-const digests = new WeakMap<ServiceNodes, string>();
-
-function digestOfNodes(nodes: ServiceNodes): string {
-  const known = digests.get(nodes);
-  if (known !== undefined) return known;
+const digestOfNodes = memoizeByObject((nodes: ServiceNodes): string => {
   // Without tags, this is the digest that older versions compute.
   const lines = [...nodes.values()].map((node) => JSON.stringify([...fieldsOf(node), ...(node.tags ?? [])]));
-  const digest = hashOf(lines.sort().join("\n"));
-  digests.set(nodes, digest);
-  return digest;
-}
+  return hashOf(lines.sort().join("\n"));
+});
 
 export function hashOf(text: string): string {
   return createHash("sha256").update(text).digest("base64url").slice(0, 22);

@@ -9,7 +9,7 @@ import { isSameNodes } from "../../common/wire/services.js";
 import { clustersToRender } from "../deliver/clusters-to-render.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { AppliedEntry, Replica } from "../replica/replica.js";
-import type { ServicesSource } from "../fleet/sent-services.js";
+import type { ServicesSource } from "../fleet/agent-publisher.js";
 import { clusterNodes } from "../state/state.js";
 import { catalogClusterOf } from "./catalog-nodes.js";
 import { serviceNodesOf } from "./service-nodes.js";

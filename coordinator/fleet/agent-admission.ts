@@ -1,4 +1,3 @@
-import { once } from "node:events";
 import { TokenBucket } from "../../common/async/rate-limit.js";
 import type { Clock } from "../../common/async/clock.js";
 import { raceDeadline } from "../../common/async/deadline.js";
@@ -9,7 +8,7 @@ import type { Logger } from "../../common/logging/logger.js";
 import { describeIdentity } from "../../common/tls/identity.js";
 import type { TlsIdentity } from "../../common/tls/identity.js";
 import { issueCommand } from "../../common/tls/problems.js";
-import { withAnySignal } from "../../common/async/any-signal.js";
+import { untilAborted } from "../../common/async/any-signal.js";
 import { invalidMessage } from "../../common/wire/values.js";
 import type { ConnectRequest } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { Replica } from "../replica/replica.js";
@@ -136,10 +135,8 @@ export class AgentAdmission {
   ): Promise<ConnectRequest> {
     const { clock, tuning } = this.#options;
     const { helloTimeoutMs } = tuning;
-    const first = await withAnySignal([context.signal], (signal) => {
-      const cancelled = signal.aborted ? null : once(signal, "abort").then(() => null);
-      return raceDeadline(clock, helloTimeoutMs, Promise.race([iterator.next(), cancelled]), null);
-    });
+    const firstOrCancelled = Promise.race([iterator.next(), untilAborted(context.signal)]);
+    const first = await raceDeadline(clock, helloTimeoutMs, firstOrCancelled, null);
     if (first === null)
       throw new ClusterduckError(
         "TIMED_OUT",

@@ -19,7 +19,7 @@ export type VerifiedLocation = {
   readonly clusters?: readonly string[];
 };
 
-type HostLocation = Pick<AgentHello, "host" | "addresses" | "networkIdentity">;
+export type HostLocation = Pick<AgentHello, "host" | "addresses" | "networkIdentity">;
 
 /**
  * Verifies an agent's claimed host name and addresses against its connection's source address and the names in its

@@ -1,10 +1,13 @@
 import { create } from "@bufbuild/protobuf";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Clock } from "../../common/async/clock.js";
+import { TokenBucket } from "../../common/async/rate-limit.js";
 import { RefusalLog } from "../../common/grpc/refusal-log.js";
 import { publicPem } from "../../common/tls/certificate.js";
 import type { TlsView } from "../../common/tls/source.js";
 import type { Logger } from "../../common/logging/logger.js";
+import type { Catalog } from "../../common/model/catalog.js";
+import type { Services } from "../../common/model/services.js";
 import type { PoolOrder } from "../../common/model/pool.js";
 import { encodePoolOrders } from "../../common/wire/pool.js";
 import { toUint64 } from "../../common/wire/values.js";
@@ -20,8 +23,15 @@ import type { AssignmentPlan } from "./assignment.js";
 import { Broadcast } from "./broadcast.js";
 import { reconnectTimeMs, scanPauseMs } from "./fleet.js";
 import { mayAccessCluster } from "./declaration-rules.js";
-import type { SentCatalog } from "./sent-catalog.js";
-import type { ServicesSource, SentServices } from "./sent-services.js";
+import type { Declarer } from "./declaration-rules.js";
+import { CATALOG_FORMAT, SERVICES_FORMAT, SentDiscovery } from "./sent-discovery.js";
+
+export interface ServicesSource {
+  readonly current: () => Services;
+  readonly catalog: () => Catalog;
+  /** Calls `listener` when either may have changed or can be sent again. The returned function unsubscribes. */
+  readonly onChange: (listener: () => void) => () => void;
+}
 
 export interface PrimariesSource {
   readonly current: () => MessageInitShape<typeof PrimariesSchema>;
@@ -48,6 +58,15 @@ type Topic = "assignment" | "members" | "poolOrders" | "primaries" | "services" 
 /** After a renewal, agents replace their streams at 50 per second, so that none waits for admission. */
 const RECONNECT_PER_AGENT_MS = 20;
 const RECONNECT_WITHIN_MIN_MS = 1_000;
+/** Agents that join faster than this are a join storm. Those that only reconnect do not count. */
+const STORM_RATE = { perSecond: 20, burst: 100 };
+/** A storm outlasts its joins, because the new nodes enter rotation only after their first checks. */
+const STORM_LASTS_MS = 15_000;
+/**
+ * During a storm, discovery updates go to 1,000 agents per second. Each new agent changes the services of all others,
+ * and sending every change would delay heartbeats until agents are dropped.
+ */
+const STORM_PAUSE_PER_AGENT_MS = 1;
 
 /** Keeps agents up to date: flags a changed topic for sending on their connections, and builds its message. */
 export class AgentPublisher {
@@ -56,6 +75,8 @@ export class AgentPublisher {
   readonly #agents: ReadonlyMap<string, FleetAgent>;
   readonly #broadcasts: Readonly<Record<Topic, Broadcast<FleetAgent>>>;
   readonly #warnings: RefusalLog;
+  readonly #joins = new TokenBucket(STORM_RATE);
+  #stormEndsAtMs = -Infinity;
   readonly #closing = new AbortController();
   /** New connections that wait for their first list of services. */
   readonly #awaitingServices = new Map<AgentConnection, AgentHello>();
@@ -69,8 +90,10 @@ export class AgentPublisher {
     this.#plan = plan;
     this.#agents = agents;
     this.#warnings = new RefusalLog(options.logger);
-    const toAll = (send: (agent: FleetAgent) => unknown): Broadcast<FleetAgent> =>
-      new Broadcast(options.clock, () => agents.values(), send);
+    const toAll = (send: (agent: FleetAgent) => unknown, pauseMs?: () => number): Broadcast<FleetAgent> =>
+      new Broadcast(options.clock, () => agents.values(), send, pauseMs);
+    const stormPauseMs = (): number =>
+      options.clock.monotonicMs() < this.#stormEndsAtMs ? agents.size * STORM_PAUSE_PER_AGENT_MS : 0;
     this.#broadcasts = {
       assignment: toAll(({ connection }) => connection?.sendAssignment()),
       members: toAll(({ connection }) => connection?.sendMembers()),
@@ -79,7 +102,7 @@ export class AgentPublisher {
       services: toAll(({ hello, connection }) => {
         if (hello.answersDiscovery && connection !== null && !this.#awaitingServices.has(connection))
           sendDiscoveryData(hello, connection);
-      }),
+      }, stormPauseMs),
       tls: toAll(({ connection }) => connection?.sendTls()),
     };
     this.#unsubscribeTls = options.tls?.onChange(() => this.#broadcasts.tls.send());
@@ -102,7 +125,9 @@ export class AgentPublisher {
   }
 
   /** The message builders for one stream. Without a leader they omit primaries and services, which may be stale. */
-  sourcesFor(agent: FleetAgent, sentServices: SentServices, sentCatalog: SentCatalog): MessageSources {
+  sourcesFor(agent: FleetAgent, hello: AgentHello, access: Pick<Declarer, "clusters">): MessageSources {
+    const sentServices = new SentDiscovery(SERVICES_FORMAT, hello.servicesDigest, access);
+    const sentCatalog = new SentDiscovery(CATALOG_FORMAT, hello.catalogDigest ?? "", access);
     const { members, services, replica, hasLeader } = this.#options;
     return {
       primaries: () => (hasLeader() ? this.#primariesMessage(agent) : null),
@@ -158,6 +183,9 @@ export class AgentPublisher {
   /** Sends the members and the pool orders if `applied` changed them. It is null if a snapshot replaced the state. */
   onStateChange(applied: AppliedEntry | null): void {
     const command = applied?.result.isAccepted === true ? applied.command : null;
+    const nowMs = this.#options.clock.monotonicMs();
+    if (command?.type === "agentFound" && !this.#joins.take(nowMs))
+      this.#stormEndsAtMs = nowMs + STORM_LASTS_MS;
     if (applied === null || command?.type === "setMember" || command?.type === "removeMember")
       this.#broadcasts.members.send();
     if (applied === null || (command !== null && definitionOf(command).updates.includes("pools")))

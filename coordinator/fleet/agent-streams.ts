@@ -22,7 +22,7 @@ import { AgentConnection } from "./agent-connection.js";
 import type { AgentResponse } from "./agent-connection.js";
 import type { AgentDeclaration, AgentHello } from "./agent-hello.js";
 import { verifyLocation } from "./agent-location.js";
-import type { VerifiedLocation } from "./agent-location.js";
+import type { HostLocation, VerifiedLocation } from "./agent-location.js";
 import { AgentPublisher } from "./agent-publisher.js";
 import type { PublisherOptions } from "./agent-publisher.js";
 import { readAgentMessages } from "./agent-reader.js";
@@ -34,8 +34,6 @@ import { mayAccessCluster } from "./declaration-rules.js";
 import type { Declarer } from "./declaration-rules.js";
 import { ObserverRing } from "./observers.js";
 import type { ObserverCandidate } from "./observers.js";
-import { SentCatalog } from "./sent-catalog.js";
-import { SentServices } from "./sent-services.js";
 import { watchSilence } from "./silence.js";
 import type { ServeAgent } from "./workers/relayed-call.js";
 
@@ -49,6 +47,8 @@ export type FleetOptions = PublisherOptions & {
   readonly onDeclared: (agent: Declarer, declaration: AgentDeclaration) => void;
   readonly tuning?: Partial<FleetTuning>;
 };
+
+const HOST_CACHE_MS = 100;
 
 export class FleetServer implements Fleet {
   /** Serves one stream. Stream workers call it for the streams that they relay. */
@@ -68,6 +68,7 @@ export class FleetServer implements Fleet {
   readonly #listeners = new Set<FleetListener>();
   readonly #subscriptions: readonly (() => void)[];
   readonly #stopping = new AbortController();
+  #host: (HostLocation & { readonly readAtMs: number }) | null = null;
 
   constructor(options: FleetOptions) {
     const { replica, clock } = options;
@@ -175,7 +176,7 @@ export class FleetServer implements Fleet {
   }
 
   async *#serve(...[requests, context, relayed]: Parameters<ServeAgent>): AsyncGenerator<AgentResponse> {
-    const { networkIdentity, clock, logger, onDeclared } = this.#options;
+    const { clock, logger, onDeclared } = this.#options;
     const iterator = requests[Symbol.asyncIterator]();
     const hello = await this.#admission.admit(iterator, context);
     const existing = this.#agents.get(hello.id);
@@ -187,8 +188,7 @@ export class FleetServer implements Fleet {
       };
       throw thrown;
     }
-    const ownHost = { host: hostname(), addresses: localAddresses(), networkIdentity };
-    const { agent, connection } = this.#connect(hello, verifyLocation(hello, context, ownHost));
+    const { agent, connection } = this.#connect(hello, verifyLocation(hello, context, this.#currentHost()));
     agent.certificate = context.certificate;
     if (relayed !== undefined) relayed.onRepeat = () => this.#onRepeatedHeartbeat(agent, connection);
     const endConnection = () =>
@@ -215,6 +215,15 @@ export class FleetServer implements Fleet {
     }
   }
 
+  /** Cached, because listing the network interfaces is the slowest part of a hello. */
+  #currentHost(): HostLocation {
+    const { clock, networkIdentity } = this.#options;
+    const nowMs = clock.monotonicMs();
+    if (this.#host === null || nowMs - this.#host.readAtMs > HOST_CACHE_MS)
+      this.#host = { host: hostname(), addresses: localAddresses(), networkIdentity, readAtMs: nowMs };
+    return this.#host;
+  }
+
   #connect(
     hello: AgentHello,
     location: VerifiedLocation,
@@ -223,11 +232,10 @@ export class FleetServer implements Fleet {
     const nowMs = this.#options.clock.monotonicMs();
     const existing = this.#agents.get(id);
     const agent = existing ?? new FleetAgent(hello, location, nowMs);
-    const sentServices = new SentServices(hello.servicesDigest, location);
-    const sentCatalog = new SentCatalog(hello.catalogDigest ?? "", location);
-    const connection = new AgentConnection(this.#publisher.sourcesFor(agent, sentServices, sentCatalog));
+    const connection = new AgentConnection(this.#publisher.sourcesFor(agent, hello, location));
     const previous = agent.connection;
-    const hasChanged = !isDeepStrictEqual(announcedFieldsOf(agent.hello), announcedFieldsOf(hello));
+    const hasChanged =
+      agent.isAnnounced && !isDeepStrictEqual(announcedFieldsOf(agent.hello), announcedFieldsOf(hello));
     const lastSequence = agent.connect(hello, location, connection, nowMs);
     previous?.end(
       new ClusterduckError("CONFLICT", `Agent "${id}" has opened a newer stream from host "${host}"`),

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { checksForNode } from "../../common/config/node-checks.js";
 import type { ScheduledNode } from "../../checks/schedule.js";
 import { GroupedMap } from "../state/grouped-map.js";
+import { memoizeByObject } from "../../common/memoize.js";
 import { formatAddress, parseAddress } from "../../common/model/address.js";
 import { plansFailover } from "../../common/config/cluster-types.js";
 import type { FencingPolicy } from "../../common/model/assignment.js";
@@ -295,21 +296,16 @@ function scheduledNode(state: PlanState, record: NodeRecord): ScheduledNode | nu
   };
 }
 
-/** Parsing an address costs more than the rest of the lookup, and every report needs it. */
-const hostsCache = new WeakMap<NodeRecord, readonly [string, ...string[]]>();
-
-/** The canonical host of the node's address, followed by its resolved IP address, if any. */
-function hostsOfNode(record: NodeRecord): readonly [string, ...string[]] {
-  const known = hostsCache.get(record);
-  if (known !== undefined) return known;
+/**
+ * The canonical host of the node's address, followed by its resolved IP address, if any. Cached, because parsing an
+ * address costs more than the rest of the lookup, and every report needs it.
+ */
+const hostsOfNode = memoizeByObject((record: NodeRecord): readonly [string, ...string[]] => {
   const address = parseAddress(record.addr);
-  const hosts =
-    address.kind === "unix" || isLoopbackHost(address.host)
-      ? ([LOCAL_HOST] as const)
-      : ([canonicalHost(address.host), ...nonLoopbackHosts([record.ip ?? ""])] as const);
-  hostsCache.set(record, hosts);
-  return hosts;
-}
+  return address.kind === "unix" || isLoopbackHost(address.host)
+    ? [LOCAL_HOST]
+    : [canonicalHost(address.host), ...nonLoopbackHosts([record.ip ?? ""])];
+});
 
 function hostOf(record: NodeRecord): string {
   return hostsOfNode(record)[0];

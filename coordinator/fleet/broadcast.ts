@@ -14,11 +14,19 @@ export class Broadcast<Listener> {
   readonly #clock: Clock;
   readonly #listeners: () => Iterable<Listener>;
   readonly #notify: (listener: Listener) => void;
+  readonly #pauseMinMs: () => number;
   #cancel: (() => void) | null = null;
   #needsAnotherRound = false;
 
-  constructor(clock: Clock, listeners: () => Iterable<Listener>, notify: (listener: Listener) => void) {
+  /** @param pauseMinMs The pause after the round that has just ended, even if nothing changed during it. */
+  constructor(
+    clock: Clock,
+    listeners: () => Iterable<Listener>,
+    notify: (listener: Listener) => void,
+    pauseMinMs = () => 0,
+  ) {
     this.#clock = clock;
+    this.#pauseMinMs = pauseMinMs;
     this.#listeners = listeners;
     this.#notify = notify;
   }
@@ -34,11 +42,13 @@ export class Broadcast<Listener> {
 
   #sendBatch(waiting: Listener[], startedMs: number): void {
     for (const listener of waiting.splice(0, BATCH_SIZE)) this.#notify(listener);
-    if (waiting.length > 0) this.#after(0, () => this.#sendBatch(waiting, startedMs));
-    else if (this.#needsAnotherRound)
-      this.#after(Math.min(PAUSE_MAX_MS, PAUSE_FACTOR * (this.#clock.monotonicMs() - startedMs)), () =>
-        this.send(),
-      );
+    if (waiting.length > 0) return this.#after(0, () => this.#sendBatch(waiting, startedMs));
+    const pauseMinMs = this.#pauseMinMs();
+    if (!this.#needsAnotherRound && pauseMinMs === 0) return;
+    const pauseMs = Math.max(pauseMinMs, PAUSE_FACTOR * (this.#clock.monotonicMs() - startedMs));
+    this.#after(Math.min(PAUSE_MAX_MS, pauseMs), () => {
+      if (this.#needsAnotherRound) this.send();
+    });
   }
 
   #after(delayMs: number, callback: () => void): void {

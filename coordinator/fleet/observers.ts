@@ -1,6 +1,7 @@
 import { GroupedMap } from "../state/grouped-map.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
+import { compareText } from "../../common/text/compare-text.js";
 
 /** An agent that could check a node remotely. */
 export type ObserverCandidate = {
@@ -78,7 +79,7 @@ function segmentOf(name: string, step: number): string {
 type Ranked = { readonly id: string; readonly rank: number };
 
 function byRank(left: Ranked, right: Ranked): number {
-  return right.rank - left.rank || compare(left.id, right.id);
+  return right.rank - left.rank || compareText(left.id, right.id);
 }
 
 /** Source: FNV-1a, 32 bits (RFC 9923). */
@@ -93,8 +94,4 @@ function mixBits(value: number): number {
   let hash = Math.imul(value ^ (value >>> 16), 0x85ebca6b);
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
   return (hash ^ (hash >>> 16)) >>> 0;
-}
-
-function compare(left: string, right: string): number {
-  return left < right ? -1 : left > right ? 1 : 0;
 }

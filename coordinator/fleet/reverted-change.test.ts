@@ -9,8 +9,7 @@ import type { Services } from "../../common/model/services.js";
 import { catalogDigest, decodeCatalog } from "../../common/wire/catalog.js";
 import { decodeServices, servicesDigest } from "../../common/wire/services.js";
 import { ConnectResponseSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import { SentCatalog } from "./sent-catalog.js";
-import { SentServices } from "./sent-services.js";
+import { CATALOG_FORMAT, SERVICES_FORMAT, SentDiscovery } from "./sent-discovery.js";
 
 type Lists = { readonly services: Services; readonly catalog: Catalog };
 
@@ -40,8 +39,8 @@ for (const [name, steps] of Object.entries({
 
 /** A stream whose hello reported `ORIGINAL`. The result sends one coordinator's lists at a log index. */
 function streamTo(agent: KnownServices) {
-  const sentServices = new SentServices(servicesDigest(ORIGINAL.services), {});
-  const sentCatalog = new SentCatalog(catalogDigest(ORIGINAL.catalog), {});
+  const sentServices = new SentDiscovery(SERVICES_FORMAT, servicesDigest(ORIGINAL.services), {});
+  const sentCatalog = new SentDiscovery(CATALOG_FORMAT, catalogDigest(ORIGINAL.catalog), {});
   return (index: number, { services, catalog }: Lists): void => {
     const position = { term: 1, index };
     const next = () => sentServices.next(position, services) ?? sentCatalog.next(position, catalog);

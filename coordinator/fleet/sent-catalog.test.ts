@@ -8,7 +8,7 @@ import { catalogDigest, decodeCatalog } from "../../common/wire/catalog.js";
 import { ConnectResponseSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { AgentPublisher } from "./agent-publisher.js";
-import { SentCatalog } from "./sent-catalog.js";
+import { CATALOG_FORMAT, SentDiscovery } from "./sent-discovery.js";
 
 const position = { term: 1, index: 5 };
 const WEB = clusterOf([{ addr: "a:1", role: "primary", attributes: { b: "1", a: "2" } }, { addr: "b:1" }]);
@@ -19,7 +19,7 @@ const ALL: Catalog = new Map([
 ]);
 
 test("an agent gets the whole catalog once, and then only what changed", () => {
-  const sent = new SentCatalog("", {});
+  const sent = new SentDiscovery(CATALOG_FORMAT, "", {});
   const first = receive(sent, null, ALL);
   assert.deepEqual(first.catalog, ALL);
   assert.equal(receive(sent, first.catalog, new Map(ALL)).sizes.length, 0);
@@ -49,25 +49,29 @@ test("a change of any field of a node is sent", () => {
     const after = new Map([["web", clusterOf([{ addr: "a:1", [field]: value }])]]);
 
     assert.deepEqual(
-      receive(new SentCatalog(catalogDigest(before), {}), before, after).catalog,
+      receive(new SentDiscovery(CATALOG_FORMAT, catalogDigest(before), {}), before, after).catalog,
       after,
       field,
     );
-    const sent = new SentCatalog("", {});
+    const sent = new SentDiscovery(CATALOG_FORMAT, "", {});
     assert.deepEqual(receive(sent, receive(sent, null, before).catalog, after).catalog, after, field);
   }
 });
 
 test("an agent that reconnects with the current catalog gets one empty update", () => {
-  const known = receive(new SentCatalog("", {}), null, ALL).catalog ?? assert.fail();
+  const known = receive(new SentDiscovery(CATALOG_FORMAT, "", {}), null, ALL).catalog ?? assert.fail();
 
-  const { catalog, nodes, sizes } = receive(new SentCatalog(catalogDigest(known), {}), known, ALL);
+  const { catalog, nodes, sizes } = receive(
+    new SentDiscovery(CATALOG_FORMAT, catalogDigest(known), {}),
+    known,
+    ALL,
+  );
 
   assert.deepEqual([catalog, nodes, sizes.length], [ALL, 0, 1]);
 });
 
 test("an agent that is limited to some clusters learns nothing of the others", () => {
-  const sent = new SentCatalog("", { clusters: ["web"] });
+  const sent = new SentDiscovery(CATALOG_FORMAT, "", { clusters: ["web"] });
   const { catalog } = receive(sent, null, ALL);
 
   assert.deepEqual(catalog, new Map([["web", WEB]]));
@@ -79,7 +83,11 @@ test("a large catalog is split into small messages", () => {
   const nodes = Array.from({ length: 300 }, (_, at) => ({ addr: `a:${at + 1}`, tags }));
   const large = new Map([...ALL, ["large", clusterOf(nodes)]]);
 
-  const { catalog, sizes } = receive(new SentCatalog("outdated", {}), new Map([["gone", WEB]]), large);
+  const { catalog, sizes } = receive(
+    new SentDiscovery(CATALOG_FORMAT, "outdated", {}),
+    new Map([["gone", WEB]]),
+    large,
+  );
 
   assert.deepEqual(catalog, large);
   assert.ok(sizes.length > 5 && Math.max(...sizes) < 300_000, sizes.join());
@@ -114,14 +122,14 @@ test("no catalog is sent before the first configuration", () => {
   const services = { catalog: () => new Map() };
   const options = { replica: { state }, services, hasLeader: () => true, clock: new VirtualClock() };
   const publisher = new AgentPublisher(options as never, {} as never, new Map());
-  const sources = publisher.sourcesFor({} as never, {} as never, new SentCatalog("", {}));
+  const sources = publisher.sourcesFor({} as never, {} as never, {});
 
   assert.equal(sources.catalog(), null);
   state.config.revision = 1;
   assert.equal(sources.catalog()?.message?.case, "catalog");
 });
 
-function receive(sent: SentCatalog, known: Catalog | null, all: Catalog) {
+function receive(sent: SentDiscovery<CatalogCluster>, known: Catalog | null, all: Catalog) {
   const result = { catalog: known, nodes: 0, sizes: [] as number[] };
   let partial = known;
   for (let next = sent.next(position, all); next !== null; next = sent.next(position, all)) {

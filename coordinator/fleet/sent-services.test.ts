@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ServiceNode, Services } from "../../common/model/services.js";
+import type { ServiceNode, ServiceNodes, Services } from "../../common/model/services.js";
 import { servicesDigest } from "../../common/wire/services.js";
-import { SentServices } from "./sent-services.js";
+import { SERVICES_FORMAT, SentDiscovery } from "./sent-discovery.js";
 
 const WEB = nodes("10.0.0.1:80", "10.0.0.2:80");
 const ALL: Services = new Map([
@@ -11,7 +11,10 @@ const ALL: Services = new Map([
 ]);
 
 test("an agent receives the full lists once, then only changes, and nothing that it already has", () => {
-  const [fresh, returning] = [new SentServices("", {}), new SentServices(servicesDigest(ALL), {})];
+  const [fresh, returning] = [
+    new SentDiscovery(SERVICES_FORMAT, "", {}),
+    new SentDiscovery(SERVICES_FORMAT, servicesDigest(ALL), {}),
+  ];
 
   assert.deepEqual(nextUpdate(fresh, ALL), { isFull: true, changed: ["web", "shop"], removed: [] });
   assert.equal(nextUpdate(fresh, ALL), null);
@@ -25,7 +28,7 @@ test("an agent receives the full lists once, then only changes, and nothing that
 });
 
 test("an agent receives nothing about clusters that its certificate does not cover", () => {
-  const sent = new SentServices("", { clusters: ["web"] });
+  const sent = new SentDiscovery(SERVICES_FORMAT, "", { clusters: ["web"] });
 
   assert.deepEqual(nextUpdate(sent, ALL), { isFull: true, changed: ["web"], removed: [] });
   assert.equal(nextUpdate(sent, new Map([["web", WEB]])), null);
@@ -36,7 +39,7 @@ function nodes(...addrs: readonly string[]): ReadonlyMap<string, ServiceNode> {
   return new Map(addrs.map((addr) => [addr, { addr, ...rest, networkIdentity: "" }]));
 }
 
-function nextUpdate(sent: SentServices, services: Services) {
+function nextUpdate(sent: SentDiscovery<ServiceNodes>, services: Services) {
   const response = sent.next({ term: 1, index: 1 }, services);
   if (response?.message?.case !== "services") return null;
   const { isFull, changed = [], removed } = response.message.value;

@@ -35,3 +35,11 @@ test("some heartbeats of a flood are forwarded, so that flow control slows it do
 
   assert.equal(passed.length, 10);
 });
+
+test("an unchanged heartbeat is forwarded if it has proxies, or is followed by another field", () => {
+  for (const request of [heartbeat({ proxies: [{}] }), Buffer.concat([heartbeat(), heartbeat()])]) {
+    const filter = new HeartbeatFilter();
+
+    assert.deepEqual([filter.isRepeat(request, 0), filter.isRepeat(request, 1)], [false, false]);
+  }
+});

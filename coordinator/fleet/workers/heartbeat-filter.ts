@@ -1,16 +1,23 @@
-import { fromBinary } from "@bufbuild/protobuf";
 import type { DescField } from "@bufbuild/protobuf";
-import { WireType } from "@bufbuild/protobuf/wire";
-import { ConnectRequestSchema, ConnectResponseSchema } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
+import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
+import {
+  ConnectRequestSchema,
+  ConnectResponseSchema,
+  HeartbeatSchema,
+} from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 
 /** A heartbeat's gauges are for display only, so they are forwarded only after this many repeats or this much time. */
 const REPEATS_MAX = 30;
 const FORWARD_EVERY_MS = 30_000;
-/** Longer heartbeats are forwarded without being decoded. */
+/** Longer heartbeats are forwarded without being read. */
 const HEARTBEAT_BYTES_MAX = 1_024;
 
 const HEARTBEAT_TAG = tagOf(ConnectRequestSchema.field.heartbeat);
 const ACKNOWLEDGEMENT_TAG = tagOf(ConnectResponseSchema.field.acknowledgement);
+const { sequence, loopDelayP99Ms, cpuPressure, checkLatenessP99Ms, proxies } = HeartbeatSchema.field;
+const GAUGES = new Set(
+  [sequence, loopDelayP99Ms, cpuPressure, checkLatenessP99Ms].map(({ number }) => number),
+);
 
 /**
  * Deduplicates the heartbeats of one stream. Most equal the previous one and get the same acknowledgement, so the
@@ -46,11 +53,19 @@ export class HeartbeatFilter {
 function stableContentOf(request: Uint8Array): string | null {
   if (request.length > HEARTBEAT_BYTES_MAX) return null;
   try {
-    const { message } = fromBinary(ConnectRequestSchema, request);
-    // Proxy health reports include their age, so they are always forwarded.
-    if (message.case !== "heartbeat" || message.value.proxies.length > 0) return null;
-    const gauges = { sequence: 0, loopDelayP99Ms: 0, cpuPressure: 0, checkLatenessP99Ms: 0 };
-    return JSON.stringify(Object.assign(message.value, gauges));
+    // Skipping over the fields is several times faster than decoding them.
+    const reader = new BinaryReader(request);
+    reader.tag();
+    if (reader.uint32() !== reader.len - reader.pos) return null;
+    let content = "";
+    while (reader.pos < reader.len) {
+      const [number, type] = reader.tag();
+      // Proxy health reports include their age, so they are always forwarded.
+      if (number === proxies.number) return null;
+      const bytes = reader.skip(type, number);
+      if (!GAUGES.has(number)) content += `${number} ${type} ${Buffer.from(bytes).toString("base64")} `;
+    }
+    return content;
   } catch {
     return null;
   }

@@ -1,6 +1,6 @@
 import { hasRoleCheck } from "../../../common/config/cluster-types.js";
 import { secretValuesField } from "../../../common/config/secrets/variables.js";
-import { nodeKey } from "../../../common/model/node.js";
+import { isSameAttributes, nodeKey } from "../../../common/model/node.js";
 import { isSameTags } from "../../../common/model/tags.js";
 import type { ReplicatedConfig } from "../../../common/config/model.js";
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
@@ -19,7 +19,6 @@ import {
   createNode,
   setNodeOverlay,
   passesWithoutChecks,
-  sameAttributes,
   UNCHECKED_CAUSE,
 } from "../nodes/nodes.js";
 import { beginRollouts } from "../proxies/rollouts.js";
@@ -251,7 +250,7 @@ function isSameNode(a: NodeConfig, b: NodeConfig): boolean {
   return (
     a.isDisabled === b.isDisabled &&
     a.isSpare === b.isSpare &&
-    sameAttributes(a.attributes, b.attributes) &&
+    isSameAttributes(a.attributes, b.attributes) &&
     isSameTags(a.tags, b.tags)
   );
 }

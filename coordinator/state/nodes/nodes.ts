@@ -4,7 +4,7 @@ import { secretValuesField } from "../../../common/config/secrets/variables.js";
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import type { NodeConfig } from "../../../common/config/schema/node.js";
 import { messageOf } from "../../../common/errors.js";
-import { nodeKey } from "../../../common/model/node.js";
+import { isSameAttributes, nodeKey } from "../../../common/model/node.js";
 import type { NodeAttributes, NodeRef, NodeSource, Overlay } from "../../../common/model/node.js";
 import { isSameTags, tagsField } from "../../../common/model/tags.js";
 import { ACCEPTED, refused } from "../context.js";
@@ -96,7 +96,7 @@ export function addNode(context: ApplyContext, command: AddNodeCommand): Command
   if (problem !== null) return refused("INVALID_ARGUMENT", problem);
   const existing = state.nodes.get(nodeKey(node));
   if (existing !== undefined) {
-    const isSame = sameAttributes(existing.attributes, attributes) && isSameTags(existing.tags, tags);
+    const isSame = isSameAttributes(existing.attributes, attributes) && isSameTags(existing.tags, tags);
     if (command.isIdempotent && isSame) return ACCEPTED;
     const message = `Cannot add node "${node.addr}": it already exists in cluster "${node.cluster}" (source: ${sourceText(existing)})`;
     return refused("CONFLICT", message);
@@ -210,7 +210,7 @@ export function changeAttributes(
   attributes: NodeAttributes,
   tags: readonly string[] | undefined,
 ): void {
-  if (!sameAttributes(node.attributes, attributes)) context.touch(node.cluster).changed.push(node.addr);
+  if (!isSameAttributes(node.attributes, attributes)) context.touch(node.cluster).changed.push(node.addr);
   context.replaceNode({ ...node, attributes, ...tagsField(tags) });
 }
 
@@ -261,10 +261,6 @@ export function setNodeOverlay(
     message: reason === "" ? change : `${change}: ${reason}`,
     data: { overlay, before: node.overlay, by: context.by },
   });
-}
-
-export function sameAttributes(a: NodeAttributes, b: NodeAttributes): boolean {
-  return stableJson(a) === stableJson(b);
 }
 
 function addressProblem(addr: string): string | null {
