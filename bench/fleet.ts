@@ -74,7 +74,7 @@ try {
   if (numbers.floor > 0) tables.push(printed([await measureFloor()]));
   if (isJson) console.log(JSON.stringify(tables, null, 2));
 } finally {
-  await tls.remove();
+  tls.remove();
 }
 
 async function stopPrograms(): Promise<void> {
