@@ -21,3 +21,10 @@ export type Rendering =
   | { readonly kind: "refused"; readonly balancer: string; readonly problems: readonly string[] };
 
 export type Rendered = Extract<Rendering, { kind: "rendered" }>;
+
+export const DO_NOT_EDIT = "# Edits are overwritten: change clusterduck's configuration instead.";
+
+/** One cluster's servers for `mode: marker`. */
+export function markerBlock(cluster: string, servers: readonly string[]): string {
+  return [`#<servers ${cluster}>`, ...servers, "#</servers>", ""].join("\n");
+}

@@ -89,3 +89,22 @@ export const jsonMatches = z
   .union([z.array(z.array(z.json())), z.array(z.json())])
   .transform((value) => (Array.isArray(value[0]) ? value : [value]))
   .pipe(z.array(jsonMatcher).min(1).max(32));
+
+type Connection = { readonly url: string } & Partial<
+  Record<"tls" | "basic_auth" | "bearer_token_file", unknown>
+>;
+
+/** Refuses a `tls` that contradicts the URL, and two kinds of credentials. */
+export function checkConnection(scheme: "http" | "ws") {
+  const [article, schemes] = scheme === "http" ? ["an", ["http"]] : ["a", ["ws", "http"]];
+  return ({ url, tls, basic_auth, bearer_token_file }: Connection, context: z.RefinementCtx): void => {
+    const report = (key: string, message: string) =>
+      context.addIssue({ code: "custom", path: [key], message });
+    if (tls !== undefined && tls !== false && schemes.some((each) => url.startsWith(`${each}:`)))
+      report("tls", `cannot be used with ${article} ${scheme}:// URL: use ${scheme}s:// or a path`);
+    if (tls === false && schemes.some((each) => url.startsWith(`${each}s:`)))
+      report("tls", `cannot be false with ${article} ${scheme}s:// URL: use ${scheme}:// or remove tls`);
+    if (basic_auth !== undefined && bearer_token_file !== undefined)
+      report("bearer_token_file", "cannot be combined with basic_auth: remove one of them");
+  };
+}

@@ -5,6 +5,7 @@ import {
   basicAuth,
   byteCount,
   certificateExpiryDays,
+  checkConnection,
   jsonMatches,
   requestHeaders,
   targetUrl,
@@ -107,21 +108,7 @@ export const httpOptions = z
     /** Every Nth check opens a new connection, to detect full backlogs and client limits. 0 means never. */
     fresh_every: z.int().min(0).max(1_000_000).default(30),
   })
-  .refine(
-    (options) => options.tls === undefined || options.tls === false || !options.url.startsWith("http:"),
-    {
-      path: ["tls"],
-      message: "cannot be used with an http:// URL: use https:// or a path",
-    },
-  )
-  .refine((options) => options.tls !== false || !options.url.startsWith("https:"), {
-    path: ["tls"],
-    message: "cannot be false with an https:// URL: use http:// or remove tls",
-  })
-  .refine((options) => options.basic_auth === undefined || options.bearer_token_file === undefined, {
-    path: ["bearer_token_file"],
-    message: "cannot be combined with basic_auth: remove one of them",
-  })
+  .superRefine(checkConnection("http"))
   .refine((options) => options.body === undefined || !["GET", "HEAD"].includes(options.method), {
     path: ["body"],
     message: "cannot be sent with GET or HEAD: use method: POST",

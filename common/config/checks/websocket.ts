@@ -4,6 +4,7 @@ import {
   basicAuth,
   byteCount,
   certificateExpiryDays,
+  checkConnection,
   jsonMatches,
   requestHeaders,
   targetUrl,
@@ -71,19 +72,5 @@ export const websocketOptions = z
     /** A slower flow marks the node degraded. */
     slow: durationMs.optional(),
   })
-  .refine(
-    (options) => options.tls === undefined || options.tls === false || !/^(ws|http):/.test(options.url),
-    {
-      path: ["tls"],
-      message: "cannot be used with a ws:// URL: use wss:// or a path",
-    },
-  )
-  .refine((options) => options.tls !== false || !/^(wss|https):/.test(options.url), {
-    path: ["tls"],
-    message: "cannot be false with a wss:// URL: use ws:// or remove tls",
-  })
-  .refine((options) => options.basic_auth === undefined || options.bearer_token_file === undefined, {
-    path: ["bearer_token_file"],
-    message: "cannot be combined with basic_auth: remove one of them",
-  });
+  .superRefine(checkConnection("ws"));
 export type WebsocketOptions = z.infer<typeof websocketOptions>;

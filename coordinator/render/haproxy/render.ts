@@ -9,6 +9,7 @@ import { frontendOf } from "../balancer-view.js";
 import type { BalancerView, ClusterSlice } from "../balancer-view.js";
 import { renderNodes } from "../render-nodes.js";
 import type { RenderNotes } from "../render-nodes.js";
+import { DO_NOT_EDIT, markerBlock } from "../rendering.js";
 import type { Rendering } from "../rendering.js";
 import { renderErrorsOf } from "../problems.js";
 import { frontendNamesOf, routedNamesOf } from "./frontend-names.js";
@@ -82,20 +83,20 @@ function assemble(view: BalancerView, blocks: readonly Block[]): readonly [Rende
   const routed = routedFrontendsOf(balancer);
   switch (balancer.mode) {
     case "marker": {
-      const text = blocks.map(markerBlock).join("");
+      const text = blocks.map(({ cluster, lines }) => markerBlock(cluster.name, lines)).join("");
       return [{ role: "servers", text }, generationOf(text)];
     }
     case "include":
       return toConfigFile([
         `# Backends of clusterduck's balancer "${balancer.name}", for "use_backend" in a file beside this one.`,
-        "# Edits are overwritten: change clusterduck's configuration instead.",
+        DO_NOT_EDIT,
         ...MARKER_SECTION,
         ...blocks.flatMap((block) => backend(view, block, [])),
       ]);
     case "file":
       return toConfigFile([
         `# HAProxy configuration of clusterduck's balancer "${balancer.name}".`,
-        "# Edits are overwritten: change clusterduck's configuration instead.",
+        DO_NOT_EDIT,
         ...globalSection(balancer),
         ...defaultsSection(balancer),
         ...blocks.flatMap((block) => frontend(view, block)),
@@ -137,8 +138,4 @@ function backend(
     ...lines.map((line) => `  ${line}`),
     "",
   ];
-}
-
-function markerBlock({ cluster, lines }: Block): string {
-  return [`#<servers ${cluster.name}>`, ...lines, "#</servers>", ""].join("\n");
 }

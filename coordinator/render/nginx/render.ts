@@ -5,6 +5,7 @@ import { generationOf } from "../../../common/model/generation.js";
 import { frontendOf } from "../balancer-view.js";
 import type { BalancerView } from "../balancer-view.js";
 import { renderErrorsOf } from "../problems.js";
+import { DO_NOT_EDIT, markerBlock } from "../rendering.js";
 import type { Rendering } from "../rendering.js";
 import { arrangeBlocks, serverNameSettings, avoidUserNames, withSocketOptionsOnce } from "./collisions.js";
 import { withLegacyComments } from "./comments.js";
@@ -57,7 +58,10 @@ function assemble(
   const { balancer } = view;
   switch (balancer.mode) {
     case "marker":
-      return { role: "servers", text: upstreams.map(markerBlock).join("") };
+      return {
+        role: "servers",
+        text: upstreams.map(({ name, servers }) => markerBlock(name, servers)).join(""),
+      };
     case "include": {
       const context = upstreams.some(({ protocol }) => protocol === "tcp") ? "stream" : "http";
       return toConfigFile([
@@ -92,14 +96,8 @@ function proxyBlocks(
   return hasLegacySettings ? lines : withSocketOptionsOnce(avoidUserNames(lines, balancer));
 }
 
-const DO_NOT_EDIT = "# Edits are overwritten: change clusterduck's configuration instead.";
-
 function toConfigFile(lines: readonly string[]): RenderedFile {
   return { role: "config", text: [...lines, ""].join("\n") };
-}
-
-function markerBlock({ name, servers }: Upstream): string {
-  return [`#<servers ${name}>`, ...servers, "#</servers>", ""].join("\n");
 }
 
 /** Where Debian, Alpine and Fedora list the modules to load. nginx accepts a pattern that matches nothing. */
