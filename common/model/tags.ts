@@ -1,17 +1,10 @@
+import { isSecretTag } from "../config/secrets/patterns.js";
 import { memoizeByObject } from "../memoize.js";
-import { EMBEDDED_SECRET } from "../text/embedded-secret.js";
 import type { NodeAttributes, NodeRole } from "./node.js";
 
 /** Only a node's role gives it these tags. Case is ignored, because DNS and Consul's clients ignore it. */
 export function isRoleTag(tag: string): boolean {
   return /^(primary|replica)$/i.test(tag);
-}
-
-/** Whether a tag has a password, a password hash, a token or a private key. A flag such as `sendToken=true` has none. */
-export function isSecretTag(tag: string): boolean {
-  // Variables are already expanded, so a "$" is part of the value. `${1}` is a group in a Traefik replacement.
-  const text = tag.replace(/=(true|false)$/i, "").replaceAll(/\$(?!\{)/g, "x");
-  return EMBEDDED_SECRET.test(text) || text.includes("PRIVATE KEY");
 }
 
 /** The tags that service discovery reports for a node: its cluster's, its own and its role, each once. */

@@ -102,32 +102,6 @@ export function formatPath(path: KeyPath): string {
     .join("");
 }
 
-/** Whether the value at `path` must never be shown. A `*_file` key holds a path, which is not secret. */
-export function isSecretPath(path: KeyPath): boolean {
-  if (path.at(-2) === "tls" && path.at(-1) === "key") return true;
-  // A chat webhook's URL is a credential: it is enough to post messages.
-  const actionIndex = path.findLastIndex((segment) =>
-    ["do", "actions", "notifications"].includes(String(segment)),
-  );
-  // The URL may be under a wrong key, or under none. Callers can append the source line and the value to the path.
-  if (
-    actionIndex >= 0 &&
-    path.slice(actionIndex).some((segment) => /\burl\b|https?:\/\//.test(String(segment)))
-  )
-    return true;
-  // An environment variable, or a URL with a user name and password.
-  if (path.includes("env") || /:\/\/[^/\s:]*:[^/\s]*@/.test(String(path.at(-1)) + String(path.at(-2))))
-    return true;
-  return path.some(
-    (segment) =>
-      typeof segment === "string" &&
-      /password|passwd|passphrase|secret|token|credential|authorization|(api|routing)_?key|_pass\b|_pwd\b/i.test(
-        segment,
-      ) &&
-      !/(_f|F)ile$/.test(segment),
-  );
-}
-
 /** A value for a message: JSON on one line, at most 80 characters. */
 export function showValue(value: JsonValue): string {
   return shorten(JSON.stringify(value));

@@ -4,20 +4,14 @@ import { isExtensionKey } from "../yaml/preprocess.js";
 import { CONFIG_LIMITS } from "../defaults.js";
 import type { JsonValue, KeyPath } from "../json.js";
 import type { ConfigWarning } from "../model.js";
-import { formatPath, isSecretPath, showValue } from "./problem.js";
+import { formatPath, showValue } from "./problem.js";
 import type { ConfigProblem } from "./problem.js";
-import {
-  containsSecret,
-  isHiddenValue,
-  isInSecretContext,
-  looksSecret,
-  redactMessage,
-  redactValue,
-} from "../secrets/redact.js";
+import { isInSecretContext, redactMessage, redactValue } from "../secrets/redact.js";
 import { secretsIn } from "../secrets/masks.js";
 import { describeSyntaxError, findInvisible, QUOTE_SECRET, quotingAdvice } from "./syntax-advice.js";
 import { findPair, rangeOf } from "../yaml/nodes.js";
 import type { TextRange } from "../yaml/nodes.js";
+import { containsSecret, isHiddenValue, isSecretPath, looksSecret } from "../secrets/patterns.js";
 
 export type ProblemDetails = {
   readonly value?: JsonValue | undefined;

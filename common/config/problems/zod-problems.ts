@@ -1,9 +1,9 @@
 import type { z } from "zod";
 import { counted } from "../../text/plural.js";
 import type { JsonValue, KeyPath, PathSegment } from "../json.js";
-import { isHiddenValue } from "../secrets/redact.js";
 import { closestMatch } from "./suggest.js";
 import type { ReportProblem } from "./yaml-problems.js";
+import { isHiddenValue } from "../secrets/patterns.js";
 
 /*
  * Converts Zod's issues to configuration problems. Zod omits the allowed keys from an issue, so the error map encodes

@@ -1,8 +1,9 @@
 import * as z from "zod";
 import { ClusterduckError } from "../../errors.js";
-import { TAG_LIMITS, isRoleTag, isSecretTag } from "../../model/tags.js";
+import { TAG_LIMITS, isRoleTag } from "../../model/tags.js";
 import { truncate } from "../../text/truncate.js";
 import { line } from "./values.js";
+import { isSecretTag } from "../secrets/patterns.js";
 
 const tag = line
   .refine((text) => text.trim() !== "", { message: "is empty: remove it" })

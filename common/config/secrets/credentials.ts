@@ -1,23 +1,14 @@
 /** Extracts the credentials from a configuration, so that they can be masked in any text that quotes them. */
-import { EMBEDDED_SECRET } from "../../text/embedded-secret.js";
-import { isSecretName } from "./heuristics.js";
-
-/** A scheme and a user name, which are not secret, and then the credential. */
-const CREDENTIAL = /(["']?(?:(?:bearer|basic)\\? )?(?:[\w.-]{0,64}:)?)((?:\\[^rn"]|[^\s"'\\;@&])+)/.source;
-const EMBEDDED = new RegExp(`(${EMBEDDED_SECRET.source})${CREDENTIAL}`, "gi");
-/** These precede a credential in commands and templates, but ordinary words in messages. */
-const ARGUMENT_PREFIX =
-  /(?:^auth(?: \S+(?= \S))?|\b(?:requirepass|masterauth)|--(?:pass\w{0,6}|token)|(?:redis|valkey)-cli.{0,200}? -a|\bcurl.{0,200}? (?:-u|--user)) (?!["']?(?:[\w.-]{0,64}:)?[${])/;
-const ARGUMENT = new RegExp(`(${ARGUMENT_PREFIX.source})${CREDENTIAL}`, "gim");
+import { ARGUMENT_CREDENTIAL, EMBEDDED_CREDENTIAL, isSecretName } from "./patterns.js";
 
 /** Masks the credentials that their context gives away, such as `password=…`. */
 export function maskEmbedded(text: string): string {
-  return text.replaceAll(EMBEDDED, "$1$2(secret)");
+  return text.replaceAll(EMBEDDED_CREDENTIAL, "$1$2(secret)");
 }
 
 /** Masks the credentials that follow a directive or an option, such as `requirepass …`. Only for files and commands. */
 export function maskArguments(text: string): string {
-  return text.replaceAll(ARGUMENT, "$1$2(secret)");
+  return text.replaceAll(ARGUMENT_CREDENTIAL, "$1$2(secret)");
 }
 
 /** The values under keys that name a secret, and the credentials within all other text. */
@@ -28,7 +19,7 @@ export function credentialsIn(value: unknown, key = ""): readonly string[] {
   if (typeof value !== "string" && typeof value !== "number") return [];
   const text = String(value);
   // Unlike `search`, `matchAll` copies the pattern, which is slow for thousands of attributes.
-  const embedded = [EMBEDDED, ARGUMENT].flatMap((pattern) =>
+  const embedded = [EMBEDDED_CREDENTIAL, ARGUMENT_CREDENTIAL].flatMap((pattern) =>
     text.search(pattern) < 0 ? [] : [...text.matchAll(pattern)].map((match) => match[3] ?? ""),
   );
   // A TLS key is usually given as a path.

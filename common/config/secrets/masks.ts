@@ -7,12 +7,11 @@ import { ClusterduckError } from "../../errors.js";
 import { isExtensionKey } from "../yaml/preprocess.js";
 import { CONFIG_LIMITS } from "../defaults.js";
 import type { JsonObject, JsonValue, KeyPath } from "../json.js";
-import { isSecretPath } from "../problems/problem.js";
 import { forEachNode, parseYaml } from "../yaml/document.js";
 import { checkYamlLimits, tokensOf } from "../yaml/limits.js";
 import { isMerge, keyName, rangeOf } from "../yaml/nodes.js";
 import { mapValues } from "../../map-values.js";
-import { EMBEDDED_SECRET } from "../../text/embedded-secret.js";
+import { COMMENT_SECRET, EMBEDDED_SECRET, isSecretKey } from "./patterns.js";
 
 /*
  * Masks secrets in a configuration text, because viewers must not see its passwords. Each secret is replaced by a
@@ -23,8 +22,6 @@ import { EMBEDDED_SECRET } from "../../text/embedded-secret.js";
 const MASK = /masked-secret-([0-9a-f]{16})/g;
 /** A variable reference, optionally after a scheme such as `Bearer`, reveals nothing. A default value would. */
 const VARIABLE_ONLY = /^\s*(?:[A-Za-z]+\s+)?\$\{\w+\}\s*$/;
-const COMMENT_SECRET =
-  /((?:pass(?:word|wd|phrase)?|secret|token|credential|authorization|api_?key|key)\w{0,100}["']?\s*[:=]\s*|https:\/\/(?:hooks\.slack|[\w.-]+\.(?:logic\.azure|webhook\.office|powerplatform))\.com[:\d]*\/)\S.*/i;
 
 /** Replaces secrets with placeholders. With the same `key`, a secret always gets the same placeholder. */
 export function maskSecrets(text: string, key: string): string {
@@ -88,9 +85,6 @@ export function hasSecrets(value: JsonValue): boolean {
   return !isDeepStrictEqual(describeWithoutSecrets(value, []), value);
 }
 
-/** Every value under these keys counts as a secret, because the harmless ones cannot be identified. */
-export const SECRET_CONTAINERS = ["env", "headers", "metadata"];
-
 /** Masks a line of a rendered file from its first secret on, because the end of a secret depends on the syntax. */
 export function maskLine(line: string): string {
   const found = EMBEDDED_SECRET.exec(line);
@@ -113,17 +107,6 @@ export function secretWordsOf(text: string): readonly string[] {
 
 /** Masking a shorter word would garble the rest of a message. */
 const SECRET_WORD_LENGTH_MIN = 5;
-
-/** Looks only at the last two keys, because a cluster may be named "tokens". */
-function isSecretKey(path: KeyPath): boolean {
-  const [name = "", parent = ""] = path.filter((segment) => typeof segment === "string").reverse();
-  // The length excludes the health checks of a top-level cluster named "notifications".
-  if (path[0] === "notifications" && path.length <= 3 && name === "url") return true;
-  return (
-    isSecretPath([["tls", "do", "actions"].includes(parent) ? parent : "", name]) ||
-    (SECRET_CONTAINERS.includes(parent) && !name.endsWith("_file"))
-  );
-}
 
 /** `text` is the scalar as it is written, so that `0123` and `123` are different secrets. */
 type Secret = { readonly node: Scalar; readonly type: string; readonly text: string };

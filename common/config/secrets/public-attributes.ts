@@ -1,15 +1,5 @@
 import type { NodeAttributes } from "../../model/node.js";
-import { isSecretTag } from "../../model/tags.js";
-import { isHiddenValue } from "./redact.js";
-
-/** Besides the names that are secret everywhere. A `cookie` value lets a client choose its server. */
-const SECRET_NAME = /(^|[_.-])(cookie|auth|key|pass|pw|pwd|dsn)($|[_.-])/i;
-
-export function isSecretAttribute(name: string, value: NodeAttributes[string]): boolean {
-  const words = name.replaceAll(/(?<=[a-z\d])(?=[A-Z])/g, "_");
-  // The label `clusterduck.NAME=VALUE` must not publish what the tag `NAME=VALUE` may not.
-  return SECRET_NAME.test(words) || isHiddenValue([name], value) || isSecretTag(`.${name}=${value}`);
-}
+import { isSecretAttribute } from "./patterns.js";
 
 type Texts = Readonly<Record<string, string>>;
 

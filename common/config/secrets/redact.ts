@@ -1,38 +1,11 @@
-import { EMBEDDED_SECRET } from "../../text/embedded-secret.js";
 import type { JsonValue, KeyPath, PathSegment } from "../json.js";
-import { isSecretPath } from "../problems/problem.js";
-import { describeWithoutSecrets, SECRET_CONTAINERS } from "./masks.js";
+import { describeWithoutSecrets } from "./masks.js";
+import { containsSecret, looksSecret } from "./patterns.js";
 
 /*
  * Keeps secrets out of error messages. The rules are broader than those for `config show`, because an invalid file can
  * have a secret anywhere, and hiding too much costs little: the message still has the line and column.
  */
-
-/** `user:password@` or `//user@` in an address. */
-const USER_INFO = /(:(?!\/\/)|\/\/)[^\s*]\S{0,200}@/;
-/** Only this many characters are searched, because no message shows more of a value. */
-const SEARCHED_LENGTH = 10_000;
-/** A Redis or HAProxy `auth`, a private key, or the URL of a chat's webhook. */
-const CREDENTIALS =
-  /\b(auth|requirepass|masterauth|bearer|--pass\w{0,6})["', ]{1,4}[^\s"',]|(redis|valkey)-cli.{0,200} -a |PRIVATE KEY|hooks?[./]\S/i;
-/** Keys whose values can be secrets, with common misspellings of "password". */
-const SECRET_KEY =
-  /\b(env|environment|headers?|metadata|cookie|auth|pw|pwd|pas{1,3}(w\w{0,4})?|url|key)\b["']?\s{0,20}[:=]|\burl\W{1,20}http|[_-]key["']?:|pas{1,3}w|sswo|secret|token|credential|passphrase/i;
-
-/** Whether a text contains a secret, wherever it is written. */
-export function containsSecret(text: string): boolean {
-  const start = text.slice(0, SEARCHED_LENGTH);
-  return (
-    (start.includes("@") && USER_INFO.test(start)) || CREDENTIALS.test(start) || EMBEDDED_SECRET.test(start)
-  );
-}
-
-/** Whether a message must not show the value at `path`. */
-export function isHiddenValue(path: KeyPath, value: JsonValue | undefined): boolean {
-  if (isSecretPath(path) || path.slice(2).some((segment) => SECRET_CONTAINERS.includes(String(segment))))
-    return true;
-  return typeof value === "string" && containsSecret(value);
-}
 
 /** Mappings under these keys usually have a secret, which can be under a misspelt key. */
 const SECRET_PARENTS: ReadonlySet<PathSegment> = new Set(["notifications", "triggers", "health_checks"]);
@@ -44,12 +17,6 @@ export function redactValue(value: JsonValue, path: KeyPath): JsonValue {
   const isHidden =
     path.some((segment) => SECRET_PARENTS.has(segment)) || looksSecret(JSON.stringify(described));
   return isHidden ? "(hidden)" : described;
-}
-
-/** Whether a line of the file may contain a secret, regardless of its context. */
-export function looksSecret(line: string): boolean {
-  const rest = line.replaceAll(/\burl["']?: {1,20}["']?\//g, "");
-  return SECRET_KEY.test(rest) || containsSecret(rest) || isSecretPath([rest]);
 }
 
 /** How far back the parents of a line are searched, in characters. */

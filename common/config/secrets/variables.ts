@@ -3,7 +3,7 @@ import type { NodeAttributes } from "../../model/node.js";
 import { expandVariables } from "../yaml/expand.js";
 import type { Environment } from "../yaml/expand.js";
 import type { FileConfig } from "../model.js";
-import { isSecretVariable } from "./heuristics.js";
+import { isSecretVariable } from "./patterns.js";
 
 /** A shorter value would match ordinary text. */
 const SECRET_LENGTH_MIN = 4;

@@ -7,15 +7,13 @@ import { CONFIG_LIMITS } from "../defaults.js";
 import { isCommandPath, expandVariables, publishedKindOf } from "./expand.js";
 import type { Environment } from "./expand.js";
 import type { JsonValue, KeyPath } from "../json.js";
-import { isSecretPath } from "../problems/problem.js";
-import { isSecretAttribute } from "../secrets/public-attributes.js";
-import { isHiddenValue } from "../secrets/redact.js";
 import { readUnquoted, toScalar } from "./raw-scalar.js";
 import { parseYaml } from "./document.js";
 import { TOO_DEEP } from "./limits.js";
 import { anchorKeysOf, isMerge, keyName, rangeOf, FORBIDDEN_KEY } from "./nodes.js";
 import { SYNTAX_ERRORS_MAX, TooManyProblems } from "../problems/yaml-problems.js";
 import type { YamlProblems } from "../problems/yaml-problems.js";
+import { isHiddenValue, isSecretAttribute, isSecretPath } from "../secrets/patterns.js";
 
 /** Options for reading part of a text that may be invalid elsewhere. */
 type PartialRead = {

@@ -3,13 +3,13 @@ import { isDeepStrictEqual } from "node:util";
 import { credentialsIn } from "../../../common/config/secrets/credentials.js";
 import type { Clock } from "../../../common/async/clock.js";
 import type { Environment } from "../../../common/config/yaml/expand.js";
-import { isSecretAttribute } from "../../../common/config/secrets/public-attributes.js";
 import { attributeEntry, isMaskable } from "../../../common/config/secrets/variables.js";
 import type { NodeAttributes } from "../../../common/model/node.js";
 import { secretValuesOf } from "../../discovery/private-attributes.js";
 import type { Replica } from "../../replica/replica.js";
 import type { StateView } from "../../state/model.js";
 import { formsOf, INFIX_LENGTH_MIN, SecretFinder } from "./secret-finder.js";
+import { isSecretAttribute } from "../../../common/config/secrets/patterns.js";
 
 export const SECRET_MASK = "(secret)";
 
