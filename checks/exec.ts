@@ -3,14 +3,15 @@ import { execOptions } from "../common/config/checks/exec.js";
 import type { ExecCommandConfig } from "../common/config/schema/agent-commands.js";
 import { ClusterduckError, messageOf } from "../common/errors.js";
 import { formatAddress } from "../common/model/address.js";
-import type { Observation } from "../common/model/observation.js";
+import type { CheckReason, Observation } from "../common/model/observation.js";
 import { runCommand, type CommandOutcome } from "../common/process/run-command.js";
 import { lookUpUser } from "../common/system/users.js";
-import { withAnySignal } from "../common/async/any-signal.js";
+import { untilAborted, withAnySignal } from "../common/async/any-signal.js";
 import type { HealthCheck, CheckContext } from "./check.js";
 import { inheritedEnvironment } from "../common/system/inherited-environment.js";
 import { parseOptions } from "./parse-options.js";
 import { withStatedRole } from "./reported-role.js";
+import { observerFault } from "./socket-errors.js";
 
 /** All of a command's output is read, but only this many trailing bytes are kept. */
 const OUTPUT_BYTES = 4 * 1024;
@@ -75,20 +76,10 @@ async function execute(
       user,
       ...(command.cwd === null ? {} : { cwd: command.cwd }),
     });
-    return await Promise.race([outcome, whenAborted(signal, outcome)]);
+    return (await Promise.race([outcome, untilAborted(signal)])) ?? ABORTED;
   } catch (thrown) {
     return thrown instanceof Error ? thrown : new Error(messageOf(thrown));
   }
-}
-
-/** Resolves when `signal` aborts. Removes its listener when `outcome` settles. */
-function whenAborted(signal: AbortSignal, outcome: Promise<unknown>): Promise<CommandOutcome> {
-  return new Promise((resolve) => {
-    const onAbort = (): void => resolve(ABORTED);
-    if (signal.aborted) onAbort();
-    signal.addEventListener("abort", onAbort, { once: true });
-    void outcome.finally(() => signal.removeEventListener("abort", onAbort));
-  });
 }
 
 function environment(
@@ -107,52 +98,28 @@ function environment(
 }
 
 function toObservation(result: CommandOutcome | Error, latencyMs: number): Observation {
-  if (result instanceof Error) {
-    return { outcome: "inconclusive", reason: "internal", detail: messageOf(result), latencyMs };
-  }
+  if (result instanceof Error) return observerFault(messageOf(result), latencyMs);
   const output = result.output.trim();
-  const withOutput = (text: string): string => (output === "" ? text : `${text}: ${output}`);
+  const failure = (reason: CheckReason, text: string) =>
+    ({ outcome: "failed", reason, detail: output === "" ? text : `${text}: ${output}`, latencyMs }) as const;
   switch (result.kind) {
-    case "exited":
+    case "exited": {
       if (result.code === 0) return { outcome: "passed", latencyMs };
-      return {
-        outcome: result.code === 1 ? "degraded" : "failed",
-        reason: "exitCode",
-        detail: withOutput(`exit code ${result.code}`),
-        latencyMs,
-      };
+      const failed = failure("exitCode", `exit code ${result.code}`);
+      return result.code === 1 ? { ...failed, outcome: "degraded" } : failed;
+    }
     case "killed":
-      return {
-        outcome: "failed",
-        reason: "exitCode",
-        detail: withOutput(`killed by ${result.signal}`),
-        latencyMs,
-      };
+      return failure("exitCode", `killed by ${result.signal}`);
     case "timedOut":
     case "aborted":
-      return {
-        outcome: "failed",
-        reason: "timedOut",
-        detail: withOutput(TIMED_OUT),
-        latencyMs,
-      };
+      return failure("timedOut", TIMED_OUT);
     case "notStarted":
-      return {
-        outcome: "inconclusive",
-        reason: "internal",
-        detail: `cannot start the command: ${result.error}`,
-        latencyMs,
-      };
+      return observerFault(`cannot start the command: ${result.error}`, latencyMs);
   }
 }
 
 function unknownCommand(name: string, { execChecks }: CheckContext): Observation {
   const names = Object.keys(execChecks).sort();
   const allowed = names.length === 0 ? "none defined" : `defined: ${names.join(", ")}`;
-  return {
-    outcome: "inconclusive",
-    reason: "internal",
-    detail: `command "${name}" is not in agent.exec_checks on this host (${allowed})`,
-    latencyMs: 0,
-  };
+  return observerFault(`command "${name}" is not in agent.exec_checks on this host (${allowed})`);
 }

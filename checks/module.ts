@@ -11,7 +11,7 @@ import type { Observation } from "../common/model/observation.js";
 import type { HealthCheck, CheckContext } from "./check.js";
 import { parseOptions } from "./parse-options.js";
 import { withStatedRole } from "./reported-role.js";
-import { reasonOfError } from "./socket-errors.js";
+import { observerFault, reasonOfError } from "./socket-errors.js";
 
 /** Module host processes by module path. All checks that use a module share one process. */
 const hosts = new Map<string, { readonly host: ModuleHost; users: number }>();
@@ -71,10 +71,8 @@ function toObservation(response: HostResult, name: string, latencyMs: number): O
       : { outcome: "passed", latencyMs };
   }
   const detail = response.error;
-  if (response.kind === "broken" || response.isBug === true) {
-    const message = `extension "${name}": ${detail}`;
-    return { outcome: "inconclusive", reason: "internal", detail: message, latencyMs };
-  }
+  if (response.kind === "broken" || response.isBug === true)
+    return observerFault(`extension "${name}": ${detail}`, latencyMs);
   const { code = "" } = response;
   const { reason, isObserverFault } = reasonOfError(Object.assign(new Error(detail), { code }));
   if (!isObserverFault) return { outcome: "failed", reason, detail, latencyMs };
@@ -88,5 +86,5 @@ function toObservation(response: HostResult, name: string, latencyMs: number): O
 
 function unknownModule(name: string): Observation {
   const detail = `module "${name}" is not in agent.extensions on this host. Add it to this host's configuration file`;
-  return { outcome: "inconclusive", reason: "internal", detail, latencyMs: 0 };
+  return observerFault(detail);
 }

@@ -80,6 +80,11 @@ export function observationOfError(error: unknown, latencyMs: number): Observati
   return { outcome: isObserverFault ? "inconclusive" : "failed", reason, detail, latencyMs };
 }
 
+/** This host could not run the check, which is no evidence against the service. */
+export function observerFault(detail: string, latencyMs = 0): Observation {
+  return { outcome: "inconclusive", reason: "internal", detail, latencyMs };
+}
+
 function reasonOfCode(code: string): Omit<ErrorReason, "detail"> | undefined {
   if (RESOLVER_CODES.has(code)) return { reason: "dns", isObserverFault: true };
   const reason = REASON_OF_CODE[code] ?? REASON_OF_PREFIX.find(([prefix]) => code.startsWith(prefix))?.[1];

@@ -4,7 +4,9 @@ import { hasClosedFiles, type ProcessIdentity } from "./proc-pid.js";
 
 /** An exit is noticed after half of this on average. Waking up costs more than polling dozens of processes. */
 const POLL_MS = 125;
-/** Bounds the file descriptors and the CPU time. Regular checks detect the exit of further processes. */
+/** With many processes the interval is this long for each, so that the CPU time stops growing. */
+const POLL_MS_PER_PROCESS = 3;
+/** Bounds the file descriptors. Regular checks detect the exit of further processes. */
 export const POLLED_PROCESSES_MAX = 256;
 
 const ZERO = "0".charCodeAt(0);
@@ -30,7 +32,7 @@ export class ExitPoller {
     const key = `${process.pid} ${process.startTicks}`;
     if (!this.#polled.has(key) && this.#polled.size >= POLLED_PROCESSES_MAX) return () => {};
     const polled = this.#polled.get(key) ?? { process, file: openStatm(process), listeners: new Set() };
-    if (this.#polled.size === 0) this.#timer = setInterval(() => this.#poll(), POLL_MS).unref();
+    if (this.#polled.size === 0) this.#timer = this.#startTimer();
     this.#polled.set(key, polled);
     const listener = (): void => {
       cancel();
@@ -40,13 +42,19 @@ export class ExitPoller {
       if (!polled.listeners.delete(listener) || polled.listeners.size > 0) return;
       if (polled.file !== null) closeSync(polled.file);
       this.#polled.delete(key);
-      if (this.#polled.size === 0) clearInterval(this.#timer);
+      if (this.#polled.size === 0) clearTimeout(this.#timer);
     };
     polled.listeners.add(listener);
     return cancel;
   }
 
+  #startTimer(): NodeJS.Timeout {
+    const intervalMs = Math.max(POLL_MS, this.#polled.size * POLL_MS_PER_PROCESS);
+    return setTimeout(() => this.#poll(), intervalMs).unref();
+  }
+
   #poll(): void {
+    this.#timer = this.#startTimer();
     // Find all exits first: the listeners share one reading of the socket list, which must not predate an exit.
     const exited = [...this.#polled.values()].filter(
       ({ process, file }) => (file === null || !hasMemory(file)) && hasClosedFiles(process),

@@ -6,7 +6,7 @@ import { dial } from "../http/dial.js";
 import type { DialOptions } from "../http/dial.js";
 import { ProtocolError } from "../http/http-errors.js";
 import { advanceFlow, beginFlow, describeWait } from "./flow.js";
-import type { Flow, FlowResult, FlowUpdate } from "./flow.js";
+import type { Flow, FlowEvent, FlowResult } from "./flow.js";
 
 /** How long the server has to complete the closing handshake before the socket is destroyed. */
 const CLOSE_GRACE_MS = 1_000;
@@ -23,11 +23,9 @@ export type WebSocketSessionOptions = DialOptions & {
 /** The server responded to the handshake with a status other than 101. */
 export class HandshakeRefused extends Error {
   override readonly name = "HandshakeRefused";
-  readonly status: number;
 
   constructor(status: number) {
     super(`the WebSocket handshake returned status ${status}, expected 101`);
-    this.status = status;
   }
 }
 
@@ -43,6 +41,13 @@ export class SessionEnded extends Error {
     this.hasResponded = hasResponded;
   }
 }
+
+/** The flow in progress. */
+type FlowRun = {
+  hasReceived: boolean;
+  readonly onEvent: (event: FlowEvent) => void;
+  readonly fail: (error: Error) => void;
+};
 
 /** An open WebSocket to a node, which runs one flow at a time. */
 export class WebSocketSession {
@@ -85,10 +90,10 @@ export class WebSocketSession {
     this.certificateEndMs = certificateEndMs;
     // Messages between two flows are unsolicited and are dropped.
     socket.on("message", (data) => {
-      if (this.#flowRun !== null) this.#flowRun.onMessage(textOf(data));
+      if (this.#flowRun !== null) this.#flowRun.onEvent({ kind: "message", text: textOf(data) });
       else this.#earlyMessages?.push(textOf(data));
     });
-    socket.on("pong", () => this.#flowRun?.onPong());
+    socket.on("pong", () => this.#flowRun?.onEvent({ kind: "pong" }));
     socket.on("error", (error) => (this.#error = error));
     socket.on("close", (code, reason) => this.#onClose(code, reason.toString("utf8")));
   }
@@ -103,28 +108,37 @@ export class WebSocketSession {
     const earlyMessages = this.#earlyMessages ?? [];
     this.#earlyMessages = null;
     return new Promise<FlowResult>((resolve, reject) => {
-      let isSettled = false;
-      const settle = (act: () => void) => {
-        isSettled = true;
+      let update = beginFlow(flow);
+      const settle = (end: FlowResult | Error): void => {
         signal.removeEventListener("abort", onAbort);
         this.#flowRun = null;
-        act();
+        if (end instanceof Error) reject(end);
+        else resolve(end);
       };
-      const flowRun = new FlowRun(flow, this.#socket, (result) => settle(() => resolve(result)));
-      flowRun.fail = (error) => settle(() => reject(error));
-      const onAbort = () => {
-        const detail = flowRun.describeWait();
-        settle(() => reject(new FlowTimedOut(detail)));
+      const onAbort = (): void => {
+        settle(new FlowTimedOut(describeWait(flow, update.state)));
         this.#socket.terminate();
       };
+      const applyUpdate = (): void => {
+        for (const effect of update.effects) {
+          // A failed send is reported by the socket's close event.
+          if (effect.kind === "send") this.#socket.send(effect.text, () => undefined);
+          else this.#socket.ping(undefined, undefined, () => undefined);
+        }
+        if (update.result !== null) settle(update.result);
+      };
+      const onEvent = (event: FlowEvent): void => {
+        flowRun.hasReceived = true;
+        update = advanceFlow(flow, update.state, event);
+        applyUpdate();
+      };
+      const flowRun = { hasReceived: false, onEvent, fail: settle };
       signal.addEventListener("abort", onAbort);
       this.#flowRun = flowRun;
-      flowRun.begin();
-      for (const text of earlyMessages) {
-        if (!isSettled) flowRun.onMessage(text);
-      }
+      applyUpdate();
+      for (const text of earlyMessages) if (update.result === null) onEvent({ kind: "message", text });
       // The session may have failed or closed before this flow started.
-      if (!isSettled && this.#error !== null) flowRun.fail(this.#error);
+      if (update.result === null && this.#error !== null) settle(this.#error);
     });
   }
 
@@ -149,51 +163,6 @@ export class WebSocketSession {
 
 export class FlowTimedOut extends Error {
   override readonly name = "FlowTimedOut";
-}
-
-/** Runs one flow on one socket. */
-class FlowRun {
-  readonly #flow: Flow;
-  readonly #socket: WebSocket;
-  readonly #done: (result: FlowResult) => void;
-  #update: FlowUpdate;
-  hasReceived = false;
-  fail: (error: Error) => void = () => undefined;
-
-  constructor(flow: Flow, socket: WebSocket, done: (result: FlowResult) => void) {
-    this.#flow = flow;
-    this.#socket = socket;
-    this.#done = done;
-    this.#update = beginFlow(flow);
-  }
-
-  begin(): void {
-    this.#apply(this.#update);
-  }
-
-  onMessage(text: string): void {
-    this.hasReceived = true;
-    this.#apply(advanceFlow(this.#flow, this.#update.state, { kind: "message", text }));
-  }
-
-  onPong(): void {
-    this.hasReceived = true;
-    this.#apply(advanceFlow(this.#flow, this.#update.state, { kind: "pong" }));
-  }
-
-  describeWait(): string {
-    return describeWait(this.#flow, this.#update.state);
-  }
-
-  #apply(update: FlowUpdate): void {
-    this.#update = update;
-    for (const effect of update.effects) {
-      // A failed send is reported by the socket's close event.
-      if (effect.kind === "send") this.#socket.send(effect.text, () => undefined);
-      else this.#socket.ping(undefined, undefined, () => undefined);
-    }
-    if (update.result !== null) this.#done(update.result);
-  }
 }
 
 function waitForHandshake(socket: WebSocket, signal: AbortSignal): Promise<void> {

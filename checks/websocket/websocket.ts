@@ -1,3 +1,4 @@
+import { withAnySignal } from "../../common/async/any-signal.js";
 import { systemClock } from "../../common/async/clock.js";
 import type { Clock } from "../../common/async/clock.js";
 import { websocketOptions } from "../../common/config/checks/websocket.js";
@@ -33,9 +34,8 @@ class WebsocketCheck implements HealthCheck {
   readonly #authorization: AuthorizationSource;
   readonly #sessionOptions: Omit<WebSocketSessionOptions, "headers">;
   readonly #headers: Readonly<Record<string, string>>;
-  readonly #running = new Set<AbortController>();
+  readonly #closing = new AbortController();
   #idle: WebSocketSession[] = [];
-  #isClosed = false;
 
   constructor(context: CheckContext, options: WebsocketOptions, clock: Clock) {
     this.#options = options;
@@ -64,22 +64,17 @@ class WebsocketCheck implements HealthCheck {
 
   async run(signal: AbortSignal): Promise<Observation> {
     const startMs = this.#clock.monotonicMs();
-    const controller = new AbortController();
-    const onAbort = () => controller.abort();
-    if (signal.aborted || this.#isClosed) controller.abort();
-    else signal.addEventListener("abort", onAbort);
-    this.#running.add(controller);
+    const signals = [signal, this.#closing.signal];
     try {
-      const { result, certificateEndMs } = await this.#runFlow(controller.signal);
-      return this.#observe(result, certificateEndMs, this.#clock.monotonicMs() - startMs);
+      const { result, certificateEndMs } = await withAnySignal(signals, (either) => this.#runFlow(either));
+      const latencyMs = this.#clock.monotonicMs() - startMs;
+      const findings = { latencyMs, slowMs: this.#options.slow, warnings: [], degradation: null };
+      return this.#certificate.annotate(toHttpObservation(result, findings), certificateEndMs);
     } catch (thrown) {
       const latencyMs = this.#clock.monotonicMs() - startMs;
-      return controller.signal.aborted && !(thrown instanceof FlowTimedOut)
+      return signals.some(({ aborted }) => aborted) && !(thrown instanceof FlowTimedOut)
         ? { outcome: "failed", reason: "timedOut", detail: "timed out while connecting", latencyMs }
         : observationOfSessionError(thrown, latencyMs);
-    } finally {
-      signal.removeEventListener("abort", onAbort);
-      this.#running.delete(controller);
     }
   }
 
@@ -88,8 +83,7 @@ class WebsocketCheck implements HealthCheck {
   }
 
   close(): void {
-    this.#isClosed = true;
-    for (const controller of this.#running) controller.abort();
+    this.#closing.abort();
     for (const session of this.#idle.splice(0)) session.terminate();
   }
 
@@ -123,7 +117,7 @@ class WebsocketCheck implements HealthCheck {
         this.#options.persistent &&
         result.outcome === "passed" &&
         session.isOpen &&
-        !this.#isClosed &&
+        !this.#closing.signal.aborted &&
         this.#idle.length < IDLE_MAX;
       if (isReusable) this.#idle.push(session);
       else if (result.outcome === "passed") session.close();
@@ -133,11 +127,6 @@ class WebsocketCheck implements HealthCheck {
       session.terminate();
       throw thrown;
     }
-  }
-
-  #observe(result: FlowResult, certificateEndMs: number | null, latencyMs: number): Observation {
-    const findings = { latencyMs, slowMs: this.#options.slow, warnings: [], degradation: null };
-    return this.#certificate.annotate(toHttpObservation(result, findings), certificateEndMs);
   }
 }
 

@@ -67,6 +67,7 @@ type CheckInput = {
   readonly local: Evidence | null;
   readonly own: Evidence | null;
   readonly peers: readonly Evidence[];
+  readonly failingPeers: readonly Evidence[];
   readonly isOwnPossible: boolean;
   readonly context: CheckVerdictContext;
 };
@@ -85,6 +86,7 @@ function inputOf(
     local: valid.find((each) => each.role === "local") ?? null,
     own: valid.find((each) => each.role === "own") ?? null,
     peers: valid.filter((each) => each.role === "peer"),
+    failingPeers: valid.filter((each) => each.role === "peer" && each.status === "failing"),
     isOwnPossible: context.mayProbe && ownEvidence?.status !== "inconclusive",
     context,
   };
@@ -149,9 +151,8 @@ function evaluateBusy(input: CheckInput): CheckVerdict | null {
 }
 
 function evaluateLocalFailure(input: CheckInput, local: Evidence): CheckVerdict {
-  const { own, peers, check } = input;
+  const { own, peers, failingPeers: failing, check } = input;
   const failure = `agent ${local.observer}: ${streakText(local)}`;
-  const failing = peers.filter((each) => each.status === "failing");
   const wait = (seen: number): CheckVerdict =>
     hold(
       input,
@@ -198,26 +199,19 @@ function evaluateLocalPass(input: CheckInput, local: Evidence): CheckVerdict {
     }
     const rule = `${summary}, but the coordinator probe ${streakText(own)}`;
     if (predates(local, own)) return hold(input, `${rule}; waiting for the agent's next report`, true, own);
-    const isConfirmed = peers.filter((each) => each.status === "failing").length * 2 >= peers.length;
+    const isConfirmed = input.failingPeers.length * 2 >= peers.length;
     if (isConfirmed) return verdict(input, "degraded", `unreachable: ${rule}`, own, true);
   }
   if (own?.status === "suspect" && !predates(own, local)) {
     return hold(input, `${summary}; coordinator probe: ${streakText(own)}`, true, own);
   }
   if (local.status === "settling") return hold(input, summary, false);
-  return verdict(
-    input,
-    local.status === "degraded" ? "degraded" : "healthy",
-    summary,
-    ifDegraded(local),
-    false,
-  );
+  return passed(input, summary, local, false);
 }
 
 /** There is no usable report from a local agent, which by itself is no evidence against the service. */
 function evaluateRemote(input: CheckInput): CheckVerdict {
-  const { own, peers, context } = input;
-  const failing = peers.filter((each) => each.status === "failing");
+  const { own, peers, failingPeers: failing, context } = input;
   if (own === null) {
     if (failing.length >= AGREEING_PEERS_MIN && failing.length * 2 > peers.length) {
       return down(
@@ -247,13 +241,7 @@ function evaluateRemote(input: CheckInput): CheckVerdict {
     case "settling":
       return hold(input, summary, needsRoleProbe(input));
     default:
-      return verdict(
-        input,
-        own.status === "degraded" ? "degraded" : "healthy",
-        summary,
-        ifDegraded(own),
-        needsRoleProbe(input),
-      );
+      return passed(input, summary, own, needsRoleProbe(input));
   }
 }
 
@@ -267,10 +255,6 @@ function needsRoleProbe({ check, evidence }: CheckInput): boolean {
 /** Whether `evidence` predates the current run of equal results of `other`, and so does not contradict it. */
 function predates(evidence: Evidence, other: Evidence): boolean {
   return evidence.history.report.takenAtMs < other.history.sinceMs + ORDER_SLACK_MS;
-}
-
-function ifDegraded(evidence: Evidence): Evidence | null {
-  return evidence.status === "degraded" ? evidence : null;
 }
 
 /** "failed 3 times in a row" or "failed once (threshold 3)". Names no node state, as operators grep for those. */
@@ -304,6 +288,12 @@ function silenceMs({ evidence }: CheckInput, { ageMs, history: { report, sinceMs
   const responses = evidence.filter(({ history }) => hasResponded(history.report));
   const failingMs = ageMs + Math.max(0, report.takenAtMs - sinceMs) + report.observation.latencyMs;
   return Math.min(failingMs, ...responses.map((each) => each.ageMs));
+}
+
+function passed(input: CheckInput, rule: string, evidence: Evidence, isProbeWanted: boolean): CheckVerdict {
+  return evidence.status === "degraded"
+    ? verdict(input, "degraded", rule, evidence, isProbeWanted)
+    : verdict(input, "healthy", rule, null, isProbeWanted);
 }
 
 function hold(

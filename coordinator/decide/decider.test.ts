@@ -19,7 +19,8 @@ import type { NodeRecord } from "../state/model.js";
 import { longTest } from "../../test/support/effort.js";
 import { Decider } from "./decider.js";
 import type { DeciderStep } from "./decider.js";
-import { explain } from "./explain.js";
+import type { NodeEvaluation } from "./decider.js";
+import { describeHold } from "./explain.js";
 import type { MemberVote } from "./context.js";
 
 const NODE = aNode(1);
@@ -33,7 +34,7 @@ type Fixture = {
   /** Ticks whenever the decider asks, up to `atMs`, and returns the first decision. */
   readonly until: (atMs: number) => readonly Transition[] | null;
   readonly set: (changes: Partial<NodeRecord>) => void;
-  readonly explain: (atMs: number) => ReturnType<typeof explain>;
+  readonly explain: (atMs: number) => NodeEvaluation & { readonly hold: string };
 };
 
 type Setup = {
@@ -79,7 +80,7 @@ function fixture(setup: Setup = {}): Fixture {
     explain: (atMs) => {
       const evaluation = decider.evaluate(NODE, now(atMs));
       assert.ok(evaluation);
-      return explain(evaluation);
+      return { ...evaluation, hold: describeHold(evaluation) };
     },
   };
 }
@@ -184,7 +185,7 @@ test("reports on a removed node do not count after it is added again", () => {
   it.set({ epoch: 2 });
 
   assert.equal(it.until(12_000), null);
-  assert.equal(it.explain(12_000).verdict, "unknown");
+  assert.equal(it.explain(12_000).verdict.state, "unknown");
 });
 
 test("a healthy node that stops reporting its role keeps that role, and causes no decision", () => {
@@ -227,7 +228,7 @@ test("with three coordinators two must agree, and a vote for another epoch does 
   }
   fail(it, 10_000);
   assert.equal(it.until(11_000), null);
-  assert.match(it.explain(11_000).tally, /no quorum: 1 down, 0 degraded and 1 healthy of 3 votes/);
+  assert.match(it.explain(11_000).tally.summary, /no quorum: 1 down, 0 degraded and 1 healthy of 3 votes/);
 
   it.decider.vote(NODE, voted("down", 7), 11_000);
   assert.equal(it.until(11_500), null);
@@ -256,8 +257,8 @@ test("the vote of a disconnected coordinator expires after five seconds", () => 
   } as const;
   it.decider.vote(NODE, vote, 10_000);
 
-  assert.equal(it.explain(14_000).ballots.length, 2);
-  assert.equal(it.explain(15_000).ballots.length, 1);
+  assert.equal(it.explain(14_000).votes.length, 2);
+  assert.equal(it.explain(15_000).votes.length, 1);
 });
 
 test("the explanation names the evidence that the decider is waiting for", () => {
@@ -266,8 +267,8 @@ test("the explanation names the evidence that the decider is waiting for", () =>
   it.see(OWN, TIMED_OUT, 1_800);
 
   const explanation = it.explain(1_900);
-  assert.equal(explanation.committed, "healthy");
-  assert.equal(explanation.verdict, "unknown");
+  assert.equal(explanation.record.state, "healthy");
+  assert.equal(explanation.verdict.state, "unknown");
   assert.match(
     explanation.hold,
     /agent a1: failed 3 times in a row; waiting for the coordinator probe \(1 of 3 failures\)/,

@@ -1,36 +1,12 @@
 /** Explains this coordinator's verdict on a node to operators, and why the committed state differs from it. */
-import type { Ballot, BallotEvidence } from "../../common/model/decision.js";
-import type { NodeState } from "../../common/model/node.js";
+import type { BallotEvidence } from "../../common/model/decision.js";
 import type { Facts } from "../../common/model/observation.js";
 import type { NodeEvaluation } from "./decider.js";
 import { currentEvidence, nearestFirst, toBallotEvidence } from "./evidence.js";
 import type { Evidence } from "./evidence.js";
 import { SILENCE_MS } from "./tally.js";
 
-export type NodeExplanation = {
-  readonly committed: NodeState;
-  /** The verdict from this coordinator's own evidence. */
-  readonly verdict: NodeState;
-  readonly cause: string;
-  /** A description of the vote count. */
-  readonly tally: string;
-  /** Why the committed state does not follow the verdict. Empty if they agree. */
-  readonly hold: string;
-  readonly ballots: readonly Ballot[];
-};
-
-export function explain(evaluation: NodeEvaluation): NodeExplanation {
-  const { record, verdict, tally, votes } = evaluation;
-  return {
-    committed: record.state,
-    verdict: verdict.state,
-    cause: verdict.cause,
-    tally: tally.summary,
-    hold: describeHold(evaluation),
-    ballots: votes.map((vote) => vote.ballot),
-  };
-}
-
+/** Why the committed state does not follow the verdict. Empty if they agree. */
 export function describeHold({ record, verdict, tally, hold }: NodeEvaluation): string {
   if (tally.kind === "decided") {
     return tally.state === record.state ? "" : (hold ?? "the change is being committed");

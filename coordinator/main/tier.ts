@@ -74,7 +74,7 @@ export async function startTier(parts: TierOptions, closers: Closers): Promise<T
   });
   watch.setReportSource((member) => receiver.reportOf(member));
   envoys.setRemoteEnvoys(() => {
-    const reported = receiver.envoys();
+    const reported = receiver.envoys;
     const expected = watch.members().filter((member) => member.state !== "missing" && member.id !== id);
     return expected.every((member) => reported.has(member.id)) ? [...reported.values()].flat() : null;
   });
@@ -144,8 +144,8 @@ export async function startTier(parts: TierOptions, closers: Closers): Promise<T
     clients,
     voted: (nodes) => sender.onVoted(nodes),
     presenceOf: (member) => receiver.presenceOf(member),
-    fileTroubles: () => receiver.fileTroubles(),
-    localProxies: () => receiver.localProxies(),
+    fileTroubles: () => receiver.fileTroubles,
+    localProxies: () => receiver.localProxies,
   };
 }
 

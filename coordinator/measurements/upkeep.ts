@@ -2,6 +2,7 @@
 import { join } from "node:path";
 
 import type { Clock } from "../../common/async/clock.js";
+import { repeatWithPause } from "../../common/async/repeat.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { Disk } from "../log/storage/disk.js";
@@ -28,7 +29,7 @@ const STOP_TIMEOUT_MS = 5_000;
 export class MeasurementUpkeep {
   readonly #options: UpkeepOptions;
   readonly #path: string;
-  readonly #closing = new AbortController();
+  readonly #cancelTimers: readonly (() => void)[];
   readonly #timedOut = new AbortController();
   /** The load and the saves run one at a time. Never rejects. */
   #fileWork: Promise<void>;
@@ -38,26 +39,19 @@ export class MeasurementUpkeep {
     this.#path = join(options.directory, MEASUREMENTS_FILE);
     // In the background, so that the start is not delayed. A loaded series replaces the few samples taken meanwhile.
     this.#fileWork = this.#load();
-    void this.#repeat(FREE_EVERY_MS, () => this.#freeRemoved());
-    void this.#repeat(SAVE_EVERY_MS, () => this.#save());
+    this.#cancelTimers = [
+      repeatWithPause(options.clock, FREE_EVERY_MS, () => this.#freeRemoved()),
+      repeatWithPause(options.clock, SAVE_EVERY_MS, () => this.#save()),
+    ];
   }
 
   /** Saves a last time, unless the coordinator failed to start. Never rejects. */
   async close({ hasStarted }: { readonly hasStarted: boolean }): Promise<void> {
-    this.#closing.abort();
+    for (const cancel of this.#cancelTimers) cancel();
     const finished = new AbortController();
     void (hasStarted ? this.#save() : this.#fileWork).then(() => finished.abort());
     await this.#options.clock.sleep(STOP_TIMEOUT_MS, finished.signal);
     this.#timedOut.abort(new Error("the disk is too slow, and the coordinator is stopping"));
-  }
-
-  async #repeat(everyMs: number, work: () => Promise<void>): Promise<void> {
-    const { signal } = this.#closing;
-    for (;;) {
-      await this.#options.clock.sleep(everyMs, signal);
-      if (signal.aborted) return;
-      await work();
-    }
   }
 
   async #freeRemoved(): Promise<void> {

@@ -11,7 +11,7 @@ import { mayAccessCluster } from "../fleet/declaration-rules.js";
 import type { RunRecord } from "../state/model.js";
 import { runHostName, openRuns, slotOf } from "../state/triggers/run-records.js";
 import { eventJson, eventVariables } from "./environment.js";
-import { finishCommandOf, triggerOf } from "./run-attempts.js";
+import { finishCommandOf, runLogFields, triggerOf } from "./run-attempts.js";
 
 /** The delay before another attempt to commit a run's start or result. */
 const PROPOSE_RETRY_MS = 500;
@@ -143,11 +143,8 @@ export class AgentRunDispatcher {
     const { replica, clock, logger } = this.#options;
     const end = finishCommandOf(run, triggerOf(replica, run), outcome, clock.wallMs());
     if (!(await this.#propose(run, end))) return;
-    const { id, cluster, trigger, host } = run;
-    this.#sent.delete(id);
-    const { isSuccess, error, exitCode } = outcome;
-    const fields = { run: id, cluster, trigger, agent: host?.id, is_success: isSuccess };
-    logger.info("trigger.run_finished", { ...fields, exit_code: exitCode, error });
+    this.#sent.delete(run.id);
+    logger.info("trigger.run_finished", { ...runLogFields(run, outcome), agent: run.host?.id });
   }
 
   /** Returns whether the command was accepted, and schedules a retry if the proposal fails. Never rejects. */

@@ -35,6 +35,7 @@ export function dueAlerts(state: StateView, nowMs: number): readonly DueAlert[] 
     ...incidentAlerts(state, nowMs),
     ...certificateAlerts(state, nowMs),
     ...agentAlerts(state, nowMs),
+    ...resolvedAlerts(state, nowMs),
     ...eventAlerts(state, nowMs),
   ];
 }
@@ -58,7 +59,6 @@ function* incidentAlerts(state: StateView, nowMs: number): Iterable<DueAlert> {
   }
 }
 
-/** Alerts for expiring certificates. Firing ones come from `state.conditions`; resolved ones exist only in runs. */
 function* certificateAlerts(state: StateView, nowMs: number): Iterable<DueAlert> {
   for (const condition of state.conditions.values()) {
     if (condition.kind !== "nodeCertificate") continue;
@@ -71,14 +71,6 @@ function* certificateAlerts(state: StateView, nowMs: number): Iterable<DueAlert>
       }
     }
   }
-  for (const run of state.runs.values()) {
-    const { cluster, trigger, event } = run;
-    if (event.certificate?.phase !== "resolved" || event.atMs + RESOLVED_RESEND_MS <= nowMs) continue;
-    for (const action of actionsOf(run, triggerOf({ state }, run)).filter(isAlertmanager)) {
-      const alert = certificateAlert(event.certificate, event.atMs, action.labels);
-      yield { cluster, trigger, action, alert };
-    }
-  }
 }
 
 function* agentAlerts(state: StateView, nowMs: number): Iterable<DueAlert> {
@@ -89,11 +81,16 @@ function* agentAlerts(state: StateView, nowMs: number): Iterable<DueAlert> {
       if (isAlertmanager(action))
         yield { cluster, trigger, action, alert: lostAgentsAlert(report, nowMs, action.labels) };
   }
+}
+
+/** A resolved alert for certificates or agents has left `state.conditions`, and exists only in its runs. */
+function* resolvedAlerts(state: StateView, nowMs: number): Iterable<DueAlert> {
   for (const run of state.runs.values()) {
     const { cluster, trigger, event } = run;
-    if (event.agents?.phase !== "resolved" || event.atMs + RESOLVED_RESEND_MS <= nowMs) continue;
+    if ((event.certificate ?? event.agents)?.phase !== "resolved") continue;
+    if (event.atMs + RESOLVED_RESEND_MS <= nowMs) continue;
     for (const action of actionsOf(run, triggerOf({ state }, run)).filter(isAlertmanager))
-      yield { cluster, trigger, action, alert: lostAgentsAlert(event.agents, event.atMs, action.labels) };
+      yield { cluster, trigger, action, alert: alertOf(noticeOf(eventJson(run)), action.labels, nowMs) };
   }
 }
 

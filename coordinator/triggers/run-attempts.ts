@@ -31,6 +31,11 @@ export function isPartlyDeliveredMail(run: RunRecord, trigger: TriggerConfig | u
   );
 }
 
+export function runLogFields({ id, cluster, trigger }: RunRecord, outcome: ActionOutcome) {
+  const { isSuccess, exitCode, error } = outcome;
+  return { run: id, cluster, trigger, is_success: isSuccess, exit_code: exitCode, error };
+}
+
 /** Builds the command that records an attempt's outcome and schedules the retry, if any. */
 export function finishCommandOf(
   run: RunRecord,

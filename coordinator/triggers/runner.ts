@@ -1,5 +1,4 @@
 import { setMaxListeners } from "node:events";
-import type { TriggerConfig } from "../../common/config/schema/trigger.js";
 import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { ErrorCode } from "../../common/errors.js";
@@ -15,9 +14,15 @@ import { admitRuns } from "./admission.js";
 import type { RunCost } from "./admission.js";
 import { nextRuns } from "./queue.js";
 import type { RunOwnership } from "./queue.js";
-import { actionsOf, finishCommandOf, isPartlyDeliveredMail, triggerOf } from "./run-attempts.js";
+import {
+  actionsOf,
+  finishCommandOf,
+  isPartlyDeliveredMail,
+  runLogFields,
+  triggerOf,
+} from "./run-attempts.js";
 import { coordinatorOf } from "./run-owners.js";
-import { EMPTY_OUTCOME } from "../../triggers/actions/action.js";
+import { failedOutcome } from "../../triggers/actions/action.js";
 import type { ActionOutcome } from "../../triggers/actions/action.js";
 
 /** The delay before another attempt to commit a run's start or result. */
@@ -26,17 +31,12 @@ const RECORD_RETRY_MS = 500;
 const RECORD_MAX_MS = 3_000;
 const TRANSIENT_ERRORS: readonly ErrorCode[] = ["NOT_LEADER", "UNREACHABLE", "OVERLOADED", "DISK_FULL"];
 
-const UNKNOWN_OUTCOME: ActionOutcome = {
-  ...EMPTY_OUTCOME,
-  isSuccess: false,
-  error:
-    "The outcome is unknown: the coordinator that started the run stopped before it could record the result",
-};
-const LOST_OUTCOME: ActionOutcome = {
-  ...EMPTY_OUTCOME,
-  isSuccess: false,
-  error: "The outcome is unknown: the coordinator that started the run did not report a result in time",
-};
+const UNKNOWN_OUTCOME = failedOutcome(
+  "The outcome is unknown: the coordinator that started the run stopped before it could record the result",
+);
+const LOST_OUTCOME = failedOutcome(
+  "The outcome is unknown: the coordinator that started the run did not report a result in time",
+);
 
 /** Runs commands in processes that outlive the coordinator, and saves their outcomes. */
 export type Keeper = Pick<RunKeeper, "prepare" | "run" | "inherited" | "forget" | "keepOnly" | "close">;
@@ -90,6 +90,9 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
   setMaxListeners(0, kill.signal, stopping.signal, stopCommitting.signal);
   let cancelTimer: (() => void) | null = null;
 
+  const costOf = (run: RunRecord): RunCost =>
+    triggerOf(replica, run)?.actions.every(isMessageAction) === true ? "request" : "command";
+
   const wake = (): void => {
     cancelTimer?.();
     cancelTimer = null;
@@ -105,7 +108,6 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
     });
     for (const run of inherited) track(run, () => recover(run));
     for (const run of lost) track(run, () => finish(run, LOST_OUTCOME));
-    const costOf = (run: RunRecord): RunCost => costOfTrigger(triggerOf(replica, run));
     const admitted = admitRuns(ready, { inFlight: executing.values(), costOf, nowMs: clock.monotonicMs() });
     for (const run of admitted.runs) track(run, () => startRun(run));
     const untilNextRunMs = nextAtMs === null ? Infinity : nextAtMs - clock.wallMs();
@@ -127,8 +129,7 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
         executing.delete(runId);
         wake();
       });
-    const cost = costOfTrigger(triggerOf(replica, run));
-    executing.set(runId, { settled, cost, sinceMs: clock.monotonicMs() });
+    executing.set(runId, { settled, cost: costOf(run), sinceMs: clock.monotonicMs() });
   };
 
   const recover = async (run: RunRecord): Promise<void> => {
@@ -163,27 +164,15 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
       await replica.readBarrier();
       if (!isCurrentAttempt(replica, run)) return;
     }
-    const outcome = await runActions(run, triggerOf(replica, run), order);
-    logger.info("trigger.run_finished", {
-      run: run.id,
-      cluster: run.cluster,
-      trigger: run.trigger,
-      is_success: outcome.isSuccess,
-      exit_code: outcome.exitCode,
-      error: outcome.error,
-    });
+    const outcome = await runActions(run, order);
+    logger.info("trigger.run_finished", runLogFields(run, outcome));
     await finish(run, outcome);
   };
 
-  const runActions = async (
-    run: RunRecord,
-    trigger: TriggerConfig | undefined,
-    order: PreparedRun | null,
-  ): Promise<ActionOutcome> => {
-    if (trigger === undefined) {
-      const error = `Trigger "${run.trigger}" was removed from the configuration`;
-      return { ...EMPTY_OUTCOME, isSuccess: false, error };
-    }
+  const runActions = async (run: RunRecord, order: PreparedRun | null): Promise<ActionOutcome> => {
+    const trigger = triggerOf(replica, run);
+    if (trigger === undefined)
+      return failedOutcome(`Trigger "${run.trigger}" was removed from the configuration`);
     const actions = actionsOf(run, trigger).map((action) => ({
       action,
       env: isMessageAction(action)
@@ -258,8 +247,4 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
 function isCurrentAttempt({ state }: Replica, { id, attempts }: RunRecord): boolean {
   const current = state.runs.get(id);
   return current?.outcome === "started" && current.attempts === attempts;
-}
-
-function costOfTrigger(trigger: TriggerConfig | undefined): RunCost {
-  return trigger?.actions.every(isMessageAction) === true ? "request" : "command";
 }

@@ -2,9 +2,8 @@ import { requestHeaders } from "../../common/config/checks/http-options.js";
 import type { NotifyAction } from "../../common/config/schema/notify.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { readSecretFile } from "../../common/system/secret-file.js";
-import { VERSION } from "../../common/version.js";
 import { refusalIn } from "../notices/refusals.js";
-import type { HttpMessage } from "./send.js";
+import { jsonHeaders, type HttpMessage } from "./send.js";
 
 export type HttpReceiver = Exclude<NotifyAction, { readonly via: "mail" }>;
 
@@ -27,14 +26,9 @@ export async function readReceiverSecret(action: NotifyAction): Promise<string> 
 export async function loadRequest(action: HttpReceiver, secret: string): Promise<Omit<HttpMessage, "body">> {
   const { via, timeoutMs } = action;
   const { headers = {}, headers_file: file, tls } = via === "url" || via === "alertmanager" ? action : {};
-  const configured = Object.entries({ ...headers, ...(file === undefined ? {} : await readHeaders(file)) });
   return {
     url: via === "pagerduty" ? action.url : secret,
-    headers: {
-      "content-type": "application/json",
-      "user-agent": `clusterduck/${VERSION}`,
-      ...Object.fromEntries(configured.map(([name, value]) => [name.toLowerCase(), value])),
-    },
+    headers: jsonHeaders({ ...headers, ...(file === undefined ? {} : await readHeaders(file)) }),
     secrets: [secret],
     tls,
     timeoutMs,

@@ -2,11 +2,13 @@ import { STATUS_CODES } from "node:http";
 import { EnvHttpProxyAgent, request } from "undici";
 import type { Dispatcher } from "undici";
 
+import { untilAborted } from "../../common/async/any-signal.js";
 import type { TlsOption } from "../../common/config/checks/common-options.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { messageOf } from "../../common/errors.js";
 import { OutputTail } from "../../common/process/output-tail.js";
 import { loadClientTls } from "../../common/tls/client-options.js";
+import { VERSION } from "../../common/version.js";
 import type { ReceiverRefusal } from "../notices/refusals.js";
 import { EMPTY_OUTCOME, OUTPUT_TAIL_BYTES, failedOutcome } from "./action.js";
 import type { ActionContext, ActionOutcome } from "./action.js";
@@ -65,7 +67,9 @@ export async function postWithResponse(
     const { url, headers, body } = message;
     const options = { method: "POST", headers, body, dispatcher, signal: limit } as const;
     const pending = request(url, { ...options, headersTimeout: 0, bodyTimeout: 0 });
-    const reply = await Promise.race([pending, rejectOnAbort(limit)]);
+    // A request ignores its own signal while it waits for a proxy to connect.
+    const reply = await Promise.race([pending, untilAborted(limit)]);
+    if (reply === null) throw new Error("aborted");
     const cancelBody = clock.deadline(BODY_MAX_MS, () => timeout.abort());
     const text = await readTail(reply.body).finally(cancelBody);
     const dateMs = Date.parse(String(reply.headers["date"]));
@@ -75,10 +79,7 @@ export async function postWithResponse(
       dateMs: Number.isNaN(dateMs) ? null : dateMs,
     };
     const waitMs = retryAfterMs(reply.headers, response.dateMs ?? clock.wallMs());
-    return {
-      outcome: outcomeOf(response, { origin, waitMs, refusal: message.refusalIn?.(text) ?? null }),
-      response,
-    };
+    return { outcome: outcomeOf(response, origin, waitMs, message.refusalIn?.(text) ?? null), response };
   } catch (thrown) {
     const error = signal.aborted
       ? `The request to ${origin} was cancelled: clusterduck is shutting down`
@@ -104,13 +105,13 @@ async function createDispatcher({ url, tls }: HttpMessage): Promise<Dispatcher> 
   });
 }
 
-/** Rejects when `signal` aborts. A request ignores its own signal while it waits for a proxy to connect. */
-function rejectOnAbort(signal: AbortSignal): Promise<never> {
-  return new Promise((_resolve, reject) => {
-    const stop = (): void => reject(new Error("aborted"));
-    if (signal.aborted) stop();
-    else signal.addEventListener("abort", stop, { once: true });
-  });
+/** The headers of a JSON request. Configured headers replace the defaults. */
+export function jsonHeaders(configured: Readonly<Record<string, string>>): Record<string, string> {
+  return {
+    "content-type": "application/json",
+    "user-agent": `clusterduck/${VERSION}`,
+    ...Object.fromEntries(Object.entries(configured).map(([name, value]) => [name.toLowerCase(), value])),
+  };
 }
 
 /** Converts credentials in the URL to a Basic authorization header. */
@@ -139,11 +140,9 @@ async function readTail(body: AsyncIterable<Buffer>): Promise<string> {
 
 function outcomeOf(
   { status, text }: HttpResponse,
-  {
-    origin,
-    waitMs,
-    refusal,
-  }: { readonly origin: string; readonly waitMs: number; readonly refusal: ReceiverRefusal | null },
+  origin: string,
+  waitMs: number,
+  refusal: ReceiverRefusal | null,
 ): ActionOutcome {
   const statusLine = `${status} ${STATUS_CODES[status] ?? ""}`.trim();
   const outputTail = `${statusLine}\n${text}`.trimEnd();

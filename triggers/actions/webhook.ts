@@ -3,10 +3,9 @@ import { createHmac } from "node:crypto";
 import type { WebhookAction } from "../../common/config/schema/action.js";
 import { messageOf } from "../../common/errors.js";
 import { readSecretFile } from "../../common/system/secret-file.js";
-import { VERSION } from "../../common/version.js";
 import { failedOutcome } from "./action.js";
 import type { ActionContext, ActionOutcome } from "./action.js";
-import { postMessage } from "./send.js";
+import { jsonHeaders, postMessage } from "./send.js";
 
 /**
  * Makes one attempt to post the event. Retries have the same `webhook-id`, so that the receiver can deduplicate them.
@@ -24,9 +23,7 @@ export async function runWebhook(action: WebhookAction, context: ActionContext):
   const signed = `${context.key}.${timestamp}.${body}`;
   const signatures = secrets.map((secret) => `v1,${signatureOf(signed, secret)}`).join(" ");
   const headers = {
-    "content-type": "application/json",
-    "user-agent": `clusterduck/${VERSION}`,
-    ...Object.fromEntries(Object.entries(action.headers).map(([name, value]) => [name.toLowerCase(), value])),
+    ...jsonHeaders(action.headers),
     "webhook-id": context.key,
     "webhook-timestamp": timestamp,
     ...(signatures === "" ? {} : { "webhook-signature": signatures }),

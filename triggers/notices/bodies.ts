@@ -69,14 +69,8 @@ const PAGERDUTY_ACTIONS: Readonly<Record<IncidentPhase, PagerdutyAction>> = {
   over: "resolve",
 };
 
-function pagerdutyActions({
-  incident,
-  failover,
-  certificate,
-  fence,
-  agents,
-  isTest,
-}: Notice): readonly PagerdutyAction[] {
+function pagerdutyActions(notice: Notice): readonly PagerdutyAction[] {
+  const { incident, failover, certificate, fence, agents, isTest } = notice;
   // Resolving an alert that was never triggered validates the routing key without paging.
   if (isTest) return ["resolve"];
   const lasting = certificate ?? agents;

@@ -10,8 +10,20 @@ import type { IncidentReport } from "../../common/model/incident.js";
 import type { CertificateReport } from "../../common/model/node-certificate.js";
 import { counted } from "../../common/text/plural.js";
 
+/** The subject of an event or notice. At most one is set. */
+type SubjectReports = {
+  /** A completed change of the primary. */
+  readonly failover?: FailoverReport;
+  /** Certificates of nodes expire, or were renewed. */
+  readonly certificate?: CertificateReport;
+  /** The primary is or was fenced. */
+  readonly fence?: FenceReport;
+  /** Agents are lost, or have returned. */
+  readonly agents?: LostAgentsReport;
+};
+
 /** The content of a notification, independent of the type of receiver. */
-export type Notice = {
+export type Notice = SubjectReports & {
   /** A short summary, such as a mail subject. */
   readonly title: string;
   /** Full sentences in plain text. */
@@ -20,14 +32,6 @@ export type Notice = {
   readonly atMs: number;
   /** The incident that the notice reports, or null. */
   readonly incident: IncidentReport | null;
-  /** Set when the notice reports a completed change of the primary. */
-  readonly failover?: FailoverReport;
-  /** Set when the notice reports that certificates of nodes expire, or were renewed. */
-  readonly certificate?: CertificateReport;
-  /** Set when the notice reports that the primary is or was fenced. */
-  readonly fence?: FenceReport;
-  /** Set when the notice reports that agents are lost, or have returned. */
-  readonly agents?: LostAgentsReport;
   readonly isTest: boolean;
   /** Groups all notifications about one incident. Unique across installations. */
   readonly thread: string;
@@ -38,7 +42,7 @@ export type Notice = {
 };
 
 /** The fields of an action's JSON input that notifications use. */
-type ActionEvent = {
+type ActionEvent = SubjectReports & {
   readonly run: string;
   readonly type: string;
   readonly cluster: string;
@@ -48,10 +52,6 @@ type ActionEvent = {
   readonly allAddrs: readonly string[];
   readonly node: { readonly addr: string; readonly to: string; readonly cause: string } | null;
   readonly incident?: IncidentReport;
-  readonly failover?: FailoverReport;
-  readonly certificate?: CertificateReport;
-  readonly fence?: FenceReport;
-  readonly agents?: LostAgentsReport;
   /** The text of a test notification. */
   readonly test?: string;
 };
@@ -72,46 +72,32 @@ function contentOf(event: ActionEvent): Omit<Notice, "event" | "addrs"> {
   const { atMs, incident, failover, certificate, fence, agents } = event;
   // Receivers identify an incident by the cluster in which it began, so the notice always names that one.
   const cluster = incident?.began ?? event.cluster;
+  const base = { cluster, atMs, incident: null, isTest: false };
   if (failover !== undefined && event.test === undefined) {
     const title = `${failoverTitle(failover)}${titleSuffix(failover)}`;
     const text = failoverText(failover, atMs);
     const thread = `clusterduck-${cluster}-failover-${failover.id}-${failover.atMs}`;
-    return { title, text, cluster, atMs, incident: null, failover, isTest: false, thread };
+    return { ...base, title, text, failover, thread };
   }
   if (agents !== undefined) {
     const thread = `clusterduck-agents-${agents.reportedMs}`;
-    return { ...lostAgentsText(agents), cluster, atMs, incident: null, agents, isTest: false, thread };
+    return { ...base, ...lostAgentsText(agents), agents, thread };
   }
   if (fence !== undefined) {
     const thread = `clusterduck-${cluster}-fence-${fence.id}`;
-    return { ...fenceText(fence, atMs), cluster, atMs, incident: null, fence, isTest: false, thread };
+    return { ...base, ...fenceText(fence, atMs), fence, thread };
   }
   if (certificate !== undefined) {
     const thread = `clusterduck-${cluster}-certificate-${certificate.endsAtMs}-${certificate.sinceMs}`;
-    return {
-      ...certificateText(certificate),
-      cluster,
-      atMs,
-      incident: null,
-      certificate,
-      isTest: false,
-      thread,
-    };
+    return { ...base, ...certificateText(certificate), certificate, thread };
   }
   if (incident === undefined || event.test !== undefined) {
     const thread = `clusterduck-${cluster}-${event.run}-${atMs}`;
-    return {
-      ...textOf(event),
-      cluster,
-      atMs,
-      incident: null,
-      isTest: event.test !== undefined,
-      thread,
-    };
+    return { ...base, ...textOf(event), isTest: event.test !== undefined, thread };
   }
   // Two installations can use the same incident ID, so the start time makes the key unique.
   const thread = `clusterduck-${cluster}-${incident.id}-${incident.sinceMs}`;
-  return { ...incidentText(incident, atMs), cluster, atMs, incident, isTest: false, thread };
+  return { ...base, ...incidentText(incident, atMs), incident, thread };
 }
 
 /** Distinguishes a later report of the same failover from the first one. */

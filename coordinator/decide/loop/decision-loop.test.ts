@@ -180,7 +180,7 @@ test("the coordinator checks a node without an agent and commits the result", as
 
   assert.equal(fixture.state, "down");
   assert.equal(fixture.machine.view.cuts.at(-1)?.transitions[0]?.ballots[0]?.voter, "c1");
-  assert.deepEqual(fixture.loop.explain(NODE)?.hold, "");
+  assert.deepEqual(fixture.loop.holdReasonOf(NODE), "");
   assert.equal(fixture.loop.evidenceOf(NODE)[0]?.observer, "coordinator:c1");
   fixture.loop.close();
   assert.equal(fixture.clock.pendingTimers, 0);

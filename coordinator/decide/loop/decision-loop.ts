@@ -15,8 +15,7 @@ import type { NodeEvaluation } from "../decider.js";
 import type { Evidence } from "../evidence.js";
 import { certificatesOf } from "../certificates.js";
 import type { NodeCertificates } from "../certificates.js";
-import { ballotEvidence, explain, factsOf, warningsOf } from "../explain.js";
-import type { NodeExplanation } from "../explain.js";
+import { ballotEvidence, describeHold, factsOf, warningsOf } from "../explain.js";
 import { coordinatorObserverId } from "../context.js";
 import type { MemberVote, DeciderTime } from "../context.js";
 import type { Leadership, ReplicatedLog } from "../../log/replicated-log.js";
@@ -117,12 +116,6 @@ export class DecisionLoop {
     },
   };
 
-  /** Explains this coordinator's verdict on a node. Null if the node does not exist. */
-  explain(node: NodeRef): NodeExplanation | null {
-    const evaluation = this.#evaluate(node);
-    return evaluation === null ? null : explain(evaluation);
-  }
-
   /** This coordinator's vote in the form that a decision stores. Null if the node does not exist. */
   ballotOf(node: NodeRef): Ballot | null {
     const votes = this.#evaluate(node)?.votes ?? [];
@@ -131,7 +124,8 @@ export class DecisionLoop {
 
   /** Why the committed state does not follow the verdict. Empty if they agree. */
   holdReasonOf(node: NodeRef): string {
-    return this.explain(node)?.hold ?? "";
+    const evaluation = this.#evaluate(node);
+    return evaluation === null ? "" : describeHold(evaluation);
   }
 
   /** Every observer's latest report on every check, nearest observer first. */

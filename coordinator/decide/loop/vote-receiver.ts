@@ -33,7 +33,7 @@ type VoteReceiverOptions = {
 };
 
 type Response = MessageInitShape<typeof ReportResponseSchema>;
-type VoteSession = { readonly member: RunningMember; readonly stream: symbol; readonly term: number };
+type VoteSession = { readonly member: RunningMember; readonly term: number };
 
 /** The state of a member's vote stream. `sinceMs` is monotonic. */
 export type MemberPresence = {
@@ -53,15 +53,16 @@ export class VoteReceiver {
   readonly #options: VoteReceiverOptions;
   readonly #presence = new Map<string, MemberPresence>();
   /** The newest stream of each member. An older stream fails at its next message. */
-  readonly #streams = new Map<string, symbol>();
+  readonly #streams = new Map<string, VoteSession>();
 
   readonly #reports = new Map<string, { readonly report: SelfReport; readonly atMs: number }>();
 
-  readonly #fileProblems = new Map<string, FileTrouble>();
-
-  readonly #envoys = new Map<string, readonly string[]>();
-
-  readonly #localProxies = new Map<string, ReportedProxies>();
+  /** Problems with the configuration files of connected members, by member. */
+  readonly fileTroubles = new Map<string, FileTrouble>();
+  /** The Envoys that each connected member serves. Members that do not report them are absent. */
+  readonly envoys = new Map<string, readonly string[]>();
+  /** The status of each connected member's local proxies. */
+  readonly localProxies = new Map<string, ReportedProxies>();
 
   constructor(options: VoteReceiverOptions) {
     this.#options = options;
@@ -72,21 +73,6 @@ export class VoteReceiver {
     const last = this.#reports.get(id);
     const isFresh = last !== undefined && this.#options.clock.monotonicMs() - last.atMs < SELF_REPORT_TTL_MS;
     return isFresh ? last.report : {};
-  }
-
-  /** Problems with the configuration files of connected members, by member. */
-  fileTroubles(): ReadonlyMap<string, FileTrouble> {
-    return this.#fileProblems;
-  }
-
-  /** The Envoys that each connected member serves. Members that do not report them are absent. */
-  envoys(): ReadonlyMap<string, readonly string[]> {
-    return this.#envoys;
-  }
-
-  /** The status of each connected member's local proxies. */
-  localProxies(): ReadonlyMap<string, ReportedProxies> {
-    return this.#localProxies;
   }
 
   /** The state of a member's stream. Undefined if it has not connected since this coordinator started. */
@@ -121,13 +107,13 @@ export class VoteReceiver {
         }
       }
     } finally {
-      if (session !== null && this.#streams.get(session.member.id) === session.stream) {
+      if (session !== null && this.#streams.get(session.member.id) === session) {
         const { id, bootId } = session.member;
         this.#streams.delete(id);
         this.#reports.delete(id);
-        this.#fileProblems.delete(id);
-        this.#envoys.delete(id);
-        this.#localProxies.delete(id);
+        this.fileTroubles.delete(id);
+        this.envoys.delete(id);
+        this.localProxies.delete(id);
         this.#presence.set(id, { bootId, isConnected: false, sinceMs: this.#options.clock.monotonicMs() });
         votes.forget(id);
         logger.info("tier.member_gone", { coordinator: id });
@@ -139,11 +125,11 @@ export class VoteReceiver {
     const atMs = this.#options.clock.monotonicMs();
     this.#reports.set(id, { report: decodeSelfReport(heartbeat), atMs });
     const fileTrouble = decodeFileTrouble(heartbeat, atMs);
-    if (fileTrouble === null) this.#fileProblems.delete(id);
-    else this.#fileProblems.set(id, fileTrouble);
-    this.#localProxies.set(id, { proxies: heartbeat.localProxies, atMs });
-    if (heartbeat.envoys === undefined) this.#envoys.delete(id);
-    else this.#envoys.set(id, heartbeat.envoys.names);
+    if (fileTrouble === null) this.fileTroubles.delete(id);
+    else this.fileTroubles.set(id, fileTrouble);
+    this.localProxies.set(id, { proxies: heartbeat.localProxies, atMs });
+    if (heartbeat.envoys === undefined) this.envoys.delete(id);
+    else this.envoys.set(id, heartbeat.envoys.names);
   }
 
   /**
@@ -172,8 +158,8 @@ export class VoteReceiver {
     }
     await admit(member);
     assertIsLeader(this.#options, term);
-    const stream = Symbol(member.id);
-    this.#streams.set(member.id, stream);
+    const session = { member, term };
+    this.#streams.set(member.id, session);
     this.#presence.set(member.id, {
       bootId: member.bootId,
       isConnected: true,
@@ -182,12 +168,12 @@ export class VoteReceiver {
     // The member sends all its votes again on the new stream.
     votes.forget(member.id);
     logger.info("tier.member_reports", { coordinator: member.id, version: member.version, term });
-    return { member, stream, term };
+    return session;
   }
 
   #assertCurrent(session: VoteSession): void {
     assertIsLeader(this.#options, session.term);
-    if (this.#streams.get(session.member.id) === session.stream) return;
+    if (this.#streams.get(session.member.id) === session) return;
     throw new ClusterduckError("CONFLICT", `Coordinator "${session.member.id}" has opened a newer stream`);
   }
 }
