@@ -1,6 +1,6 @@
 import { Command, CommanderError, Option } from "commander";
 
-import { ClusterduckError, messageOf } from "../common/errors.js";
+import { ClusterduckError, messageOf, invalidArgument } from "../common/errors.js";
 import { VERSION } from "../common/version.js";
 import type { CommandContext } from "./commands/command.js";
 import { DuckctlCommand } from "./commands/command.js";
@@ -67,11 +67,7 @@ function defaultFormat({ env }: CliIo): Format {
   const requested = env["DUCK_OUTPUT"] ?? "";
   const format = FORMATS.find((each) => each === (requested === "" ? "table" : requested));
   if (format !== undefined) return format;
-  throw new ClusterduckError(
-    "INVALID_ARGUMENT",
-    `Invalid DUCK_OUTPUT ${JSON.stringify(requested)}: expected ${FORMATS.join(", ")}`,
-    { hint: "unset DUCK_OUTPUT" },
-  );
+  throw invalidArgument(`DUCK_OUTPUT ${JSON.stringify(requested)}`, FORMATS.join(", "), "unset DUCK_OUTPUT");
 }
 
 /**

@@ -38,7 +38,11 @@ export class ClusterduckError extends Error {
   /** The command or step that fixes the problem, if there is one. */
   readonly hint: string | undefined;
 
-  constructor(code: ErrorCode, message: string, options: { cause?: unknown; hint?: string } = {}) {
+  constructor(
+    code: ErrorCode,
+    message: string,
+    options: { cause?: unknown; hint?: string | undefined } = {},
+  ) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
     this.code = code;
     this.hint = options.hint;
@@ -78,4 +82,9 @@ export function tryOr<Result>(attempt: () => Result, fallback: Result): Result {
 /** Makes the compiler check that a switch is exhaustive. */
 export function assertNever(value: never): never {
   throw new Error(`Unexpected value: ${JSON.stringify(value)}`);
+}
+
+/** `Invalid limit 0: expected 1 to 100`. `what` names the argument, usually with its value. */
+export function invalidArgument(what: string, expected: string, hint?: string): ClusterduckError {
+  return new ClusterduckError("INVALID_ARGUMENT", `Invalid ${what}: expected ${expected}`, { hint });
 }

@@ -1,3 +1,4 @@
+import { nodeKey } from "../common/model/node.js";
 import { DialogHost } from "./actions/dialogs.js";
 import { TooltipHost } from "./charts/tooltip.js";
 import { ShortcutHelp } from "./components/shortcuts.js";
@@ -35,32 +36,23 @@ export function App() {
   );
 }
 
+const PAGES = {
+  overview: OverviewPage,
+  clusters: ClustersPage,
+  balancers: BalancersPage,
+  triggers: TriggersPage,
+  agents: AgentsPage,
+  coordinators: CoordinatorsPage,
+  incidents: IncidentsPage,
+  events: EventsPage,
+  configuration: ConfigurationPage,
+  notFound: NotFoundPage,
+};
+
 function CurrentPage() {
   const current = route.value;
-  switch (current.page) {
-    case "overview":
-      return <OverviewPage />;
-    case "clusters":
-      return <ClustersPage />;
-    case "cluster":
-      return <ClusterPage key={current.cluster} cluster={current.cluster} />;
-    case "node":
-      return <NodePage key={`${current.cluster}/${current.addr}`} {...current} />;
-    case "balancers":
-      return <BalancersPage />;
-    case "triggers":
-      return <TriggersPage />;
-    case "agents":
-      return <AgentsPage />;
-    case "coordinators":
-      return <CoordinatorsPage />;
-    case "incidents":
-      return <IncidentsPage />;
-    case "events":
-      return <EventsPage />;
-    case "configuration":
-      return <ConfigurationPage />;
-    case "notFound":
-      return <NotFoundPage />;
-  }
+  if (current.page === "cluster") return <ClusterPage key={current.cluster} cluster={current.cluster} />;
+  if (current.page === "node") return <NodePage key={nodeKey(current)} {...current} />;
+  const Shown = PAGES[current.page];
+  return <Shown />;
 }

@@ -1,4 +1,5 @@
 /** Maps URLs to pages and back. Every view has its own URL, so that it can be shared. */
+import { tryOr } from "../common/errors.js";
 
 /** The pages with a fixed path, `/NAME`. */
 const FIXED_PAGES = [
@@ -40,7 +41,7 @@ export function readRoute(
   { pathname, search }: Pick<URL, "pathname" | "search">,
   isCluster: IsCluster,
 ): PageRoute {
-  const segments = decodeSegments(pathname);
+  const segments = tryOr(() => pathname.split("/").filter(Boolean).map(decodeURIComponent), null);
   if (segments === null) return { page: "notFound" };
   const query = new URLSearchParams(search);
   const [first, ...rest] = segments;
@@ -54,17 +55,6 @@ export function readRoute(
   if (addr.length === 0) return { page: "cluster", cluster };
   const cut = Number(query.get("cut"));
   return { page: "node", cluster, addr: addr.join("/"), cut: cut > 0 ? cut : null };
-}
-
-function decodeSegments(pathname: string): readonly string[] | null {
-  try {
-    return pathname
-      .split("/")
-      .filter((segment) => segment !== "")
-      .map(decodeURIComponent);
-  } catch {
-    return null;
-  }
 }
 
 function ownsShortPath(name: string, isCluster: IsCluster): boolean {

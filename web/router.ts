@@ -31,11 +31,17 @@ export function queryParameter(name: string): string {
   return new URLSearchParams(search.value).get(name) ?? "";
 }
 
-/** Stores a filter or a selection in the URL, without a new history entry. An empty value removes the parameter. */
-export function setQueryParameter(name: string, value: string): void {
+/** The current URL with another value of a parameter. An empty value removes the parameter. */
+export function urlWith(name: string, value: string): URL {
   const url = new URL(location.href);
   if (value === "") url.searchParams.delete(name);
   else url.searchParams.set(name, value);
+  return url;
+}
+
+/** Stores a filter or a selection in the URL, without a new history entry. */
+export function setQueryParameter(name: string, value: string): void {
+  const url = urlWith(name, value);
   search.value = url.search;
   history.replaceState(null, "", url);
 }

@@ -12,14 +12,7 @@ import type { CliIo } from "../io.js";
 import { DEFAULT_SERVER } from "../input/options.js";
 
 /** Global options that select the coordinators and the credentials. */
-export type ConnectionFlags = {
-  readonly server?: string;
-  readonly cacert?: string;
-  readonly cert?: string;
-  readonly key?: string;
-  readonly context?: string;
-  readonly token?: string;
-};
+export type ConnectionFlags = CliContext & { readonly context?: string };
 
 export type ConnectionSettings = {
   /** Coordinator addresses of one installation, tried in order. Never empty. */

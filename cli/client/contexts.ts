@@ -6,13 +6,7 @@ import { homeDirectory } from "../../common/system/home-directory.js";
 import type { CliIo } from "../io.js";
 
 /** Named connection settings (addresses and credentials), like a kubectl context. Paths are absolute. */
-export type CliContext = {
-  readonly server?: string | undefined;
-  readonly cacert?: string | undefined;
-  readonly cert?: string | undefined;
-  readonly key?: string | undefined;
-  readonly token?: string | undefined;
-};
+export type CliContext = { readonly [Key in (typeof CONTEXT_KEYS)[number]]?: string | undefined };
 
 export type CliContexts = {
   /** The context to use if neither --context nor DUCK_CONTEXT is set. */

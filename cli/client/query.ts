@@ -28,12 +28,8 @@ type Reply = { readonly attempt: number } & ({ readonly response: unknown } | { 
  * `RESPONSE_GRACE_MS`: they may be hung, or the reporting server may be partitioned from them.
  * @throws ClusterduckError the most informative of the errors.
  */
-export async function hedgedQuery({
-  servers,
-  send,
-  options = {},
-  hedgeDelayMs = HEDGE_DELAY_MS,
-}: HedgedQuery): Promise<unknown> {
+export async function hedgedQuery(query: HedgedQuery): Promise<unknown> {
+  const { servers, send, options = {}, hedgeDelayMs = HEDGE_DELAY_MS } = query;
   const done = new AbortController();
   const { remaining, cancel } = startCallDeadline(options);
   const startAttempt = async (attempt: number): Promise<Reply> => {

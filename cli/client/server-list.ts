@@ -5,20 +5,16 @@ import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ConnectionSettings } from "./connection-settings.js";
 
 export type Fields = Record<string, unknown>;
-type Unary = (request: Fields, options?: CallOptions) => Promise<unknown>;
-type Streaming = (request: Fields, options?: CallOptions) => AsyncIterable<unknown>;
+/** @param name The method's name in the generated client. */
+type Call<Result> = (name: string, request: Fields, options?: CallOptions) => Result;
+type Method<Result> = (request: Fields, options?: CallOptions) => Result;
 
 /** One call's position in the server list. Requests go to the current server until `next` is called. */
 export type ServerCursor = {
-  /** @param name The method's name in the generated client. */
-  readonly send: (name: string, request: Fields, options: CallOptions | undefined) => Promise<unknown>;
+  readonly send: Call<Promise<unknown>>;
   /** Like `send`, but does not update the preferred server or the recorded failures. */
-  readonly peek: (name: string, request: Fields, options: CallOptions | undefined) => Promise<unknown>;
-  readonly stream: (
-    name: string,
-    request: Fields,
-    options: CallOptions | undefined,
-  ) => AsyncIterable<unknown>;
+  readonly peek: Call<Promise<unknown>>;
+  readonly stream: Call<AsyncIterable<unknown>>;
   readonly next: () => void;
 };
 
@@ -26,8 +22,10 @@ export type ServerCursor = {
 export class ServerList {
   readonly #connection: ConnectionSettings;
   readonly #clients = new Map<string, GrpcClient<typeof ControlService>>();
-  readonly #failures = new Map<string, unknown>();
-  #preferred = 0;
+  /** The latest error from each server, by address. */
+  readonly failures = new Map<string, unknown>();
+  /** Index of the server to try first. Indexes wrap around the server list. */
+  preferred = 0;
 
   constructor(connection: ConnectionSettings) {
     this.#connection = connection;
@@ -37,21 +35,11 @@ export class ServerList {
     return this.#connection.servers.length;
   }
 
-  /** Index of the server to try first. Indexes wrap around the server list. */
-  get preferred(): number {
-    return this.#preferred;
-  }
-
-  /** The latest error from each server, by address. */
-  get failures(): ReadonlyMap<string, unknown> {
-    return this.#failures;
-  }
-
   /** Each call gets its own cursor, so that concurrent calls do not make each other skip a server. */
-  createCursor(index: number = this.#preferred): ServerCursor {
+  createCursor(index: number = this.preferred): ServerCursor {
     let at = index;
     const peek: ServerCursor["peek"] = (name, request, options) =>
-      (this.#ensureClient(at)[name] as Unary)(request, options);
+      (this.#ensureClient(at)[name] as Method<Promise<unknown>>)(request, options);
     return {
       peek,
       send: async (name, request, options) => {
@@ -60,17 +48,13 @@ export class ServerList {
           this.#recordSuccess(at);
           return response;
         } catch (thrown) {
-          this.#failures.set(this.#address(at), thrown);
+          this.failures.set(this.#address(at), thrown);
           throw thrown;
         }
       },
       stream: (name, request, options) => this.#stream(at, name, request, options),
       next: () => void at++,
     };
-  }
-
-  prefer(index: number): void {
-    this.#preferred = index;
   }
 
   close(): void {
@@ -80,20 +64,23 @@ export class ServerList {
   async *#stream(at: number, name: string, request: Fields, options?: CallOptions): AsyncIterable<unknown> {
     let hasReceived = false;
     try {
-      for await (const response of (this.#ensureClient(at)[name] as Streaming)(request, options)) {
+      for await (const response of (this.#ensureClient(at)[name] as Method<AsyncIterable<unknown>>)(
+        request,
+        options,
+      )) {
         if (!hasReceived) this.#recordSuccess(at);
         hasReceived = true;
         yield response;
       }
     } catch (thrown) {
-      this.#failures.set(this.#address(at), thrown);
+      this.failures.set(this.#address(at), thrown);
       throw thrown;
     }
   }
 
   #recordSuccess(at: number): void {
-    this.#preferred = at;
-    this.#failures.delete(this.#address(at));
+    this.preferred = at;
+    this.failures.delete(this.#address(at));
   }
 
   #address(at: number): string {

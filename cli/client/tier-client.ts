@@ -52,18 +52,12 @@ export function createTierClient(
   const servers = new ServerList(connection);
   const methods = ControlService.methods.map((method) => {
     const withStaleFlag = (request: Fields): Fields =>
-      isStale && hasField(method, "isStale") ? { ...request, isStale } : request;
+      isStale && "isStale" in method.input.field ? { ...request, isStale } : request;
     const call = isMutation(method) ? mutate : method.methodKind === "unary" ? query : stream;
-    const canFallBack = hasField(method, "isStale") && !isStale;
-    return [
-      method.localName,
-      (request: Fields, options?: CallOptions) =>
-        call(
-          { servers, method, onStaleRead: canFallBack && onStaleRead !== undefined ? onStaleRead : null },
-          withStaleFlag(request),
-          options,
-        ),
-    ] as const;
+    const canFallBack = "isStale" in method.input.field && !isStale;
+    const target = { servers, method, onStaleRead: canFallBack ? (onStaleRead ?? null) : null };
+    const send = (request: Fields, options?: CallOptions) => call(target, withStaleFlag(request), options);
+    return [method.localName, send] as const;
   });
   return {
     control: Object.fromEntries(methods) as unknown as ControlClient,
@@ -89,7 +83,7 @@ async function mutate(
   const cursor = servers.createCursor();
   return retryMutation({
     attempt: (idField, call) => cursor.send(method.localName, { ...request, ...idField }, call),
-    hasRequestId: hasField(method, "requestId"),
+    hasRequestId: "requestId" in method.input.field,
     servers: servers.count,
     next: cursor.next,
     deduplicates: async (call) =>
@@ -132,22 +126,23 @@ async function query(
   try {
     return await hedgedQuery({ servers: servers.count, send, options });
   } catch (thrown) {
-    if (leaderless === null || onStaleRead === null || !isNoLeaderError(thrown)) throw thrown;
+    if (leaderless === null) throw thrown;
     const cursor = servers.createCursor(leaderless);
-    if (!(await warnOfStaleRead(cursor, (status) => onStaleRead(status, thrown.message), options)))
-      throw thrown;
+    if (!(await announceStaleRead(cursor, thrown, onStaleRead, options))) throw thrown;
     return cursor.send(method.localName, { ...request, isStale: true }, options);
   }
 }
 
-/** Reports the status before the stale read, so the data is at least that recent. False if the server fails. */
-async function warnOfStaleRead(
+/** Whether a stale read may follow this error. Reports the status first, so the data is at least that recent. */
+async function announceStaleRead(
   cursor: ServerCursor,
-  onStaleRead: (status: GetStatusResponse) => void,
+  thrown: unknown,
+  onStaleRead: StaleReadListener | null,
   options?: CallOptions,
 ): Promise<boolean> {
+  if (onStaleRead === null || !isNoLeaderError(thrown)) return false;
   try {
-    onStaleRead((await cursor.peek("getStatus", {}, options)) as GetStatusResponse);
+    onStaleRead((await cursor.peek("getStatus", {}, options)) as GetStatusResponse, thrown.message);
     return true;
   } catch {
     return false;
@@ -181,7 +176,7 @@ async function fetchStatus(servers: ServerList, options?: CallOptions): Promise<
   } catch (thrown) {
     const fallback = leaderless as { readonly status: GetStatusResponse; readonly index: number } | null;
     if (fallback === null) throw thrown;
-    servers.prefer(fallback.index);
+    servers.preferred = fallback.index;
     return fallback.status;
   }
 }
@@ -204,16 +199,12 @@ async function* stream(
       }
       return;
     } catch (thrown) {
-      const canFallBack = !hasReceived && currentRequest === request && isNoLeaderError(thrown);
-      if (
-        canFallBack &&
-        onStaleRead !== null &&
-        (await warnOfStaleRead(cursor, (status) => onStaleRead(status, thrown.message), options))
-      ) {
+      const canFallBack = !hasReceived && currentRequest === request;
+      if (canFallBack && (await announceStaleRead(cursor, thrown, onStaleRead, options))) {
         currentRequest = { ...request, isStale: true };
         continue;
       }
-      if (hasReceived && isTransientError(thrown)) servers.prefer(servers.preferred + 1);
+      if (hasReceived && isTransientError(thrown)) servers.preferred++;
       // Restarting here would duplicate messages. Only the caller knows where to resume.
       if (hasReceived || !isTransientError(thrown) || attemptCount >= servers.count) throw thrown;
       cursor.next();
@@ -223,10 +214,6 @@ async function* stream(
 
 function isMutation(method: Method): boolean {
   return (
-    hasField(method, "requestId") || CHANGES_WITHOUT_REQUEST_ID.some((name) => name === method.localName)
+    "requestId" in method.input.field || CHANGES_WITHOUT_REQUEST_ID.some((name) => name === method.localName)
   );
-}
-
-function hasField({ input }: Method, name: string): boolean {
-  return input.fields.some(({ localName }) => localName === name);
 }

@@ -5,8 +5,6 @@ import { pathOf } from "./examples.js";
 
 /** A command's entry in the top-level help, and the loader for its options, subcommands and action. */
 type CommandStub = {
-  /** The name, plus the arguments if the top-level help should show them. */
-  readonly usage: string;
   readonly alias?: string;
   readonly description: string;
   readonly isHidden?: true;
@@ -14,209 +12,176 @@ type CommandStub = {
   readonly load: () => Promise<(command: DuckctlCommand, context: CommandContext) => void>;
 };
 
-/** The commands by heading, in the order of the top-level help. */
-const GROUPS: Readonly<Record<string, readonly CommandStub[]>> = {
-  "Monitor and troubleshoot:": [
-    {
-      usage: "status",
+/** The commands by heading, in the order of the top-level help. A name has its arguments if that help shows them. */
+const GROUPS: Readonly<Record<string, Readonly<Record<string, CommandStub>>>> = {
+  "Monitor and troubleshoot:": {
+    status: {
       description: "show overall health, problems first",
       load: async () => (await import("./online-commands.js")).defineStatus,
     },
-    {
-      usage: "explain <cluster-or-node> [addr]",
+    "explain <cluster-or-node> [addr]": {
       description: "explain why a node or a cluster is in its state",
       load: async () => (await import("./online-commands.js")).defineExplain,
     },
-    {
-      usage: "events",
+    events: {
       description: "list or follow events, oldest first",
       load: async () => (await import("./online-commands.js")).defineEvents,
     },
-    {
-      usage: "incidents",
+    incidents: {
       alias: "incident",
       description: "list and acknowledge incidents",
       load: async () => (await import("./online-commands.js")).addIncidentCommands,
     },
-    {
-      usage: "uptime [cluster]",
+    "uptime [cluster]": {
       description: "show the availability of clusters and nodes",
       load: async () => (await import("./online-commands.js")).defineUptime,
     },
-    {
-      usage: "checks",
+    checks: {
       alias: "check",
       description: "list and run health checks",
       load: async () => (await import("./online-commands.js")).addCheckCommands,
     },
-    {
-      usage: "dashboard",
+    dashboard: {
       alias: "ui",
       description: "sign in to the web UI",
       load: async () => (await import("./dashboard.js")).defineDashboard,
     },
-    {
-      usage: "ls",
+    ls: {
       description: "print clusters, nodes and agents as a tree",
       load: async () => (await import("./online-commands.js")).defineLs,
     },
-    {
-      usage: "wait",
+    wait: {
       description: "wait for nodes or load balancers, in scripts",
       load: async () => (await import("./wait.js")).defineWait,
     },
-  ],
-  "Manage nodes and traffic:": [
-    {
-      usage: "clusters",
+  },
+  "Manage nodes and traffic:": {
+    clusters: {
       alias: "cluster",
       description: "list and restart clusters (named groups of nodes)",
       load: async () => (await import("./online-commands.js")).addClusterCommands,
     },
-    {
-      usage: "nodes",
+    nodes: {
       alias: "node",
       description: "list, add, drain, promote and remove nodes",
       load: async () => (await import("./online-commands.js")).addNodeCommands,
     },
-    {
-      usage: "restarts",
+    restarts: {
       description: "show, pause, resume and cancel rolling restarts",
       load: async () => (await import("./online-commands.js")).addRestartCommands,
     },
-    {
-      usage: "balancers",
+    balancers: {
       alias: "balancer",
       description: "inspect, reload and roll back load balancers",
       load: async () => (await import("./online-commands.js")).addBalancerCommands,
     },
-    {
-      usage: "triggers",
+    triggers: {
       alias: "trigger",
       description: "list, run and test triggers and notifications",
       load: async () => (await import("./online-commands.js")).addTriggerCommands,
     },
-  ],
-  "Redis failover:": [
-    {
-      usage: "failovers",
+  },
+  "Redis failover:": {
+    failovers: {
       alias: "failover",
       description: "show failover history and check readiness",
       load: async () => (await import("./online-commands.js")).addFailoverCommands,
     },
-    {
-      usage: "sentinels",
+    sentinels: {
       description: "migrate from Redis Sentinel, or back to it",
       load: async () => (await import("./sentinels.js")).addSentinelCommands,
     },
-  ],
-  "Configure and back up:": [
-    {
-      usage: "config",
+  },
+  "Configure and back up:": {
+    config: {
       description: "validate, apply and revert the configuration",
       load: async () => (await import("./config.js")).addConfigCommands,
     },
-    {
-      usage: "snapshot",
+    snapshot: {
       description: "back up the coordinators' state",
       load: async () => (await import("./snapshot.js")).addSnapshotCommands,
     },
-  ],
-  "Manage hosts:": [
-    {
-      usage: "agents",
+  },
+  "Manage hosts:": {
+    agents: {
       alias: "agent",
       description: "list, add, drain and remove agents",
       load: async () => (await import("./online-commands.js")).addAgentCommands,
     },
-    {
-      usage: "coordinators",
+    coordinators: {
       alias: "coordinator",
       description: "manage coordinators and read their logs",
       load: async () => (await import("./online-commands.js")).addCoordinatorCommands,
     },
-    {
-      usage: "tokens",
+    tokens: {
       alias: "token",
       description: "manage join tokens for coordinators and agents",
       load: async () => (await import("./online-commands.js")).addTokenCommands,
     },
-  ],
-  "Security:": [
-    {
-      usage: "tls",
+  },
+  "Security:": {
+    tls: {
       description: "create and renew TLS certificates",
       load: async () => (await import("./tls.js")).addTlsCommands,
     },
-    {
-      usage: "gen-tls",
+    "gen-tls": {
       description: "same as tls init",
       isHidden: true,
       load: async () => (await import("./tls.js")).defineTlsInit,
     },
-    {
-      usage: "secrets",
+    secrets: {
       description: "create the secret files for Kubernetes or Compose",
       load: async () => (await import("./tls.js")).addSecretCommands,
     },
-    {
-      usage: "access",
+    access: {
       description: "manage access tokens",
       load: async () => (await import("./online-commands.js")).addAccessCommands,
     },
-    {
-      usage: "audit",
+    audit: {
       description: "show the audit log",
       load: async () => (await import("./online-commands.js")).addAuditCommands,
     },
-  ],
-  "Commands of the original clusterduck:": [
-    {
-      usage: "insert-node",
+  },
+  "Commands of the original clusterduck:": {
+    "insert-node": {
       description: "same as nodes add",
       load: async () => (await import("./online-commands.js")).defineInsertNode,
     },
-    {
-      usage: "delete-node <cluster> <addr>",
+    "delete-node <cluster> <addr>": {
       description: "same as nodes remove",
       load: async () => (await import("./online-commands.js")).defineDeleteNode,
     },
-    {
-      usage: "node-info <cluster> <addr>",
+    "node-info <cluster> <addr>": {
       description: "same as nodes get",
       load: async () => (await import("./online-commands.js")).defineNodeInfo,
     },
-    {
-      usage: "edit",
+    edit: {
       description: "same as config edit",
       load: async () => (await import("./online-commands.js")).defineEdit,
     },
-  ],
-  "Set up duckctl:": [
-    {
-      usage: "contexts",
+  },
+  "Set up duckctl:": {
+    contexts: {
       alias: "context",
       description: "save and switch connection settings",
       load: async () => (await import("./contexts.js")).addContextCommands,
     },
-    {
-      usage: "completion",
+    completion: {
       description: "print a shell completion script",
       load: async () => (await import("../completion/completion-script.js")).defineCompletion,
     },
-    {
-      usage: "version",
+    version: {
       description: "print the version and the commit",
       load: async () => (await import("./version.js")).defineVersion,
     },
-  ],
+  },
 };
 
 /** Registers a stub for each top-level command. Commands that are added later join the last group. */
 export function addCommandStubs(program: Command): void {
   for (const [heading, stubs] of Object.entries(GROUPS)) {
     program.commandsGroup(heading);
-    for (const { usage, alias, description, isHidden } of stubs) {
+    for (const [usage, { alias, description, isHidden }] of Object.entries(stubs)) {
       const command = program.command(usage, { hidden: isHidden === true }).description(description);
       if (alias !== undefined) command.alias(alias);
       addHelpHint(command);
@@ -226,9 +191,8 @@ export function addCommandStubs(program: Command): void {
 
 /** Loads the implementation of a stub. Call it once per command. Does nothing for other commands. */
 export async function loadCommand(command: Command, context: CommandContext): Promise<void> {
-  const stub = Object.values(GROUPS)
-    .flat()
-    .find(({ usage }) => usage.split(" ")[0] === command.name());
+  const stubs = Object.values(GROUPS).flatMap((group) => Object.entries(group));
+  const [, stub] = stubs.find(([usage]) => usage.split(" ")[0] === command.name()) ?? [];
   if (stub === undefined || command.parent?.parent !== null) return;
   const define = await stub.load();
   define(command as DuckctlCommand, context);

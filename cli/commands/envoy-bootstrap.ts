@@ -16,6 +16,7 @@ export type EnvoySettings = {
   readonly tlsFolder: string | null;
 };
 
+const quote = JSON.stringify;
 const HTTP_OPTIONS_TYPE = "envoy.extensions.upstreams.http.v3.HttpProtocolOptions";
 const TLS_CONTEXT_TYPE = "envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext";
 
@@ -93,8 +94,4 @@ function socketAddress(address: string): { readonly host: string; readonly text:
   if (parsed.kind === "unix") return { host: "::1", text: `{pipe: {path: ${quote(parsed.path)}}}` };
   const { host, port } = parsed;
   return { host, text: `{socket_address: {address: ${quote(host)}, port_value: ${port}}}` };
-}
-
-function quote(text: string): string {
-  return JSON.stringify(text);
 }

@@ -1,11 +1,11 @@
 import { EXIT } from "../../common/exit-code.js";
 import { FailoverSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { byId } from "../input/by-id.js";
 import { describeFailover } from "../output/describe-failover.js";
 import { FAILOVER_LIST } from "../output/listings.js";
 import { printList, printOne } from "../output/print.js";
 import { printReadiness } from "../output/print-readiness.js";
 import type { CommandContext, DuckctlCommand } from "./command.js";
+import { byId } from "./print-named.js";
 
 /** `duckctl failovers`: the history of Redis failovers, and the readiness check. */
 export function addFailoverCommands(failovers: DuckctlCommand, context: CommandContext): void {

@@ -4,12 +4,12 @@ import { ClusterduckError } from "../../common/errors.js";
 import { formatUtcTime } from "../../common/text/time-format.js";
 import { IncidentSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Incident } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { byId } from "../input/by-id.js";
 import { INCIDENT_LIST } from "../output/listings.js";
 import { stateLabel } from "../output/paint.js";
 import { printList, printOne } from "../output/print.js";
 import type { CliSession } from "../client/session.js";
 import type { DuckctlCommand } from "./command.js";
+import { byId } from "./print-named.js";
 
 export function addIncidentCommands(incidents: DuckctlCommand): void {
   incidents

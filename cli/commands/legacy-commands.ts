@@ -1,4 +1,4 @@
-import { ClusterduckError } from "../../common/errors.js";
+import { invalidArgument } from "../../common/errors.js";
 import type { AttributeValue } from "../input/attributes.js";
 import { entityTree, formatTree, leafPaths, subtree } from "../output/entity-tree.js";
 import { printData } from "../output/print.js";
@@ -52,8 +52,8 @@ function parseNode(text: string): { addr: string; attributes: Record<string, Att
   } catch {
     // Malformed JSON gets the same error as a missing `addr`.
   }
-  throw new ClusterduckError(
-    "INVALID_ARGUMENT",
-    `Invalid node ${JSON.stringify(text)}: expected an address or JSON like {"addr": "10.0.0.1:80", "weight": 10}`,
+  throw invalidArgument(
+    `node ${JSON.stringify(text)}`,
+    'an address or JSON like {"addr": "10.0.0.1:80", "weight": 10}',
   );
 }

@@ -1,4 +1,4 @@
-import { ClusterduckError } from "../../common/errors.js";
+import { ClusterduckError, invalidArgument } from "../../common/errors.js";
 import { canonicalAddress } from "../../common/model/address.js";
 import type { NodeRef } from "../../common/model/node.js";
 import type { CliSession } from "../client/session.js";
@@ -9,13 +9,12 @@ import type { DuckctlCommand } from "../commands/command.js";
  * @throws ClusterduckError INVALID_ARGUMENT, NOT_FOUND
  */
 export async function resolveNode(session: CliSession, first: string, second?: string): Promise<NodeRef> {
-  if (second === undefined && !isNodeText(first)) {
-    throw new ClusterduckError(
-      "INVALID_ARGUMENT",
-      `Invalid node ${JSON.stringify(first)}: expected CLUSTER ADDR, CLUSTER/ADDR, or ADDR alone`,
-      { hint: "duckctl nodes list -o name" },
+  if (second === undefined && !isNodeText(first))
+    throw invalidArgument(
+      `node ${JSON.stringify(first)}`,
+      "CLUSTER ADDR, CLUSTER/ADDR, or ADDR alone",
+      "duckctl nodes list -o name",
     );
-  }
   const parsed = splitNode(first, second);
   if (parsed.cluster !== null) return { cluster: parsed.cluster, addr: parsed.addr };
   const { nodes } = await session.control.listNodes({ addr: parsed.addr }, session.call);

@@ -20,25 +20,19 @@ export function reportEndpoints(
   names: readonly string[],
   sentinels: readonly RespTarget[],
 ): readonly Obstacle[] {
+  const warn = (message: string): void => warnOf(session, [{ message, hint: HINT }]);
   const addresses = coordinatorEndpoints(status);
   const agents = status.agents.filter(({ servesSentinel }) => servesSentinel).map(({ id }) => `agent ${id}`);
   const all = [...addresses, ...(agents.length > AGENTS_NAMED_MAX ? [`${agents.length} agents`] : agents)];
   if (all.length > 0) {
     session.io.out(`clusterduck serves Sentinel clients at ${all.join(", ")}\n`);
-    if (
-      agents.length === 0 &&
-      addresses.every(isLocal) &&
-      !sentinels.every(({ address }) => isLocal(address))
-    )
-      warnOf(session, [
-        { message: "Sentinel clients on other hosts cannot reach a loopback address", hint: HINT },
-      ]);
+    const isLocalOnly = agents.length === 0 && addresses.every(isLocal);
+    if (isLocalOnly && !sentinels.every(({ address }) => isLocal(address)))
+      warn("Sentinel clients on other hosts cannot reach a loopback address");
     return [];
   }
   if (status.featureLevel < VERIFIABLE_LEVEL) {
-    warnOf(session, [
-      { message: "the coordinators are too old to report whether they serve Sentinel clients", hint: HINT },
-    ]);
+    warn("the coordinators are too old to report whether they serve Sentinel clients");
     return [];
   }
   const missing = [
@@ -65,22 +59,12 @@ export async function queryEndpoints(
   const results = coordinatorEndpoints(status).map((address) =>
     waitUntilClear(session, async () => {
       try {
-        for (const name of names)
-          if (
-            (await sendOnce(
-              "Sentinel",
-              { address, login, tls },
-              "SENTINEL",
-              "get-master-addr-by-name",
-              name,
-            )) === null
-          )
-            return [
-              {
-                message: `the Sentinel endpoint ${address} names no primary for ${name}`,
-                hint: `Run duckctl explain ${name}`,
-              },
-            ];
+        const target = { address, login, tls };
+        for (const name of names) {
+          const primary = await sendOnce("Sentinel", target, "SENTINEL", "get-master-addr-by-name", name);
+          const message = `the Sentinel endpoint ${address} names no primary for ${name}`;
+          if (primary === null) return [{ message, hint: `Run duckctl explain ${name}` }];
+        }
       } catch (thrown) {
         // Clients may have another login or another route than duckctl.
         warnOf(session, [

@@ -2,6 +2,7 @@
 import type { TlsOption } from "../../common/config/checks/common-options.js";
 import { name as clusterName } from "../../common/config/schema/values.js";
 import { ClusterduckError, tryOr } from "../../common/errors.js";
+import { groupBy } from "../../common/group-by.js";
 import { nodeAddress } from "../../common/model/address.js";
 import type { ClusterSummary, Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { FoundCluster } from "./clusters-yaml.js";
@@ -96,16 +97,9 @@ export function discoverClusters(
   watches: readonly SentinelWatch[],
   sources: Sources,
 ): Promise<readonly DiscoveredCluster[]> {
-  const names = [...new Set(watches.map(({ primary }) => primary.name))].sort();
-  return Promise.all(
-    names.map((name) =>
-      discoverCluster(
-        name,
-        watches.filter(({ primary }) => primary.name === name),
-        sources,
-      ),
-    ),
-  );
+  const byName = groupBy(watches, ({ primary }) => primary.name);
+  const names = [...byName.keys()].sort();
+  return Promise.all(names.map((name) => discoverCluster(name, byName.get(name) ?? [], sources)));
 }
 
 async function discoverCluster(

@@ -4,7 +4,7 @@ import { Redis } from "ioredis";
 import { systemClock } from "../../common/async/clock.js";
 import { raceDeadline } from "../../common/async/deadline.js";
 import type { TlsOption } from "../../common/config/checks/common-options.js";
-import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { ClusterduckError, messageOf, invalidArgument } from "../../common/errors.js";
 import { parseAddress } from "../../common/model/address.js";
 import { loadClientTls } from "../../common/tls/client-options.js";
 import type { RedisLogin } from "./logins.js";
@@ -27,8 +27,7 @@ export async function openClient(
   { address, tls, login }: RespTarget,
 ): Promise<RespClient> {
   const target = parseAddress(address);
-  if (target.kind === "unix")
-    throw new ClusterduckError("INVALID_ARGUMENT", `Invalid ${kind} address ${address}: expected HOST:PORT`);
+  if (target.kind === "unix") throw invalidArgument(`${kind} address ${address}`, "HOST:PORT");
   const material = await loadClientTls(tls, target);
   const redis = new Redis(target.port, target.host, {
     ...(material === undefined ? {} : { tls: material }),

@@ -61,16 +61,11 @@ export async function planHandback(
     const isAt = ({ addr, facts }: Node): boolean =>
       entry !== undefined && isSameServer(entry, { addr, runId: facts["run_id"] ?? "" });
     // Only with `auto` is it certain that the Sentinel is the side that is out of date.
-    if (entry !== undefined && !isAt(node) && !(mode === "auto" && nodes.some(isAt)))
-      failOn(
-        [
-          {
-            message: `Sentinel ${sentinel.address} monitors ${entry.addr} as ${name}, but the primary is ${primary}`,
-            hint: `If that entry is obsolete, run SENTINEL REMOVE ${name} on this Sentinel`,
-          },
-        ],
-        NOT_RESTORED,
-      );
+    if (entry !== undefined && !isAt(node) && !(mode === "auto" && nodes.some(isAt))) {
+      const message = `Sentinel ${sentinel.address} monitors ${entry.addr} as ${name}, but the primary is ${primary}`;
+      const hint = `If that entry is obsolete, run SENTINEL REMOVE ${name} on this Sentinel`;
+      failOn([{ message, hint }], NOT_RESTORED);
+    }
     return {
       sentinel,
       watch: { ...watch, host: target.host, port: target.port },
@@ -95,20 +90,15 @@ export async function planHandback(
     ),
     ...rejected.flat(),
     ...(mode === "auto" ? lost.map(lostAgentObstacle) : []),
-    ...(quorum <= saved.length
-      ? []
-      : [
-          {
-            message: `${name} has a quorum of ${quorum}, but only ${saved.length} of its Sentinels would monitor it`,
-            hint: "Add Sentinels to the saved file, or lower quorum in it",
-          },
-        ]),
-    // An outdated Sentinel with a higher epoch would move the others to its old primary.
-    ...(await strangersOn(
-      { ...access, address: primary },
-      saved.map(({ sentinel }) => sentinel),
-    )),
   ];
+  if (quorum > saved.length)
+    obstacles.push({
+      message: `${name} has a quorum of ${quorum}, but only ${saved.length} of its Sentinels would monitor it`,
+      hint: "Add Sentinels to the saved file, or lower quorum in it",
+    });
+  // An outdated Sentinel with a higher epoch would move the others to its old primary.
+  const sentinels = saved.map(({ sentinel }) => sentinel);
+  obstacles.push(...(await strangersOn({ ...access, address: primary }, sentinels)));
   const warnings = nodes
     .filter((each) => each !== node && each.state === NodeState.DOWN)
     .map(({ addr }) => ({

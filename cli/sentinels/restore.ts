@@ -47,36 +47,20 @@ export async function restore(session: CliSession, options: RestoreOptions): Pro
       );
     for (const name of all)
       if (!names.includes(name)) io.err(`warning: ${name} is left out: the cluster does not exist\n`);
-    const clusters = await Promise.all(
-      names.map((name) =>
-        planHandback(
-          session,
-          status,
-          name,
-          watches.filter(({ watch }) => watch.name === name),
-          {
-            login: { ...savedLogin(saved, name), ...serverLogin(confs, name) },
-            tls: saved.redisTls ?? links[0]?.tls ?? false,
-          },
-        ),
-      ),
-    );
+    const tls = saved.redisTls ?? links[0]?.tls ?? false;
+    const plans = names.map((name) => {
+      const own = watches.filter(({ watch }) => watch.name === name);
+      const login = { ...savedLogin(saved, name), ...serverLogin(confs, name) };
+      return planHandback(session, status, name, own, { login, tls });
+    });
+    const clusters = await Promise.all(plans);
     gate(clusters.flatMap(({ obstacles }) => obstacles));
     await withUndo(session, "Run this command again", async (onFailure) => {
       await monitorPassively(clusters, confs, onFailure);
       gate(await verifySentinels(session, clusters));
-      onFailure("set the failover mode back", () =>
-        setModes(
-          session,
-          clusters.map(({ name, mode }) => [name, mode]),
-        ),
-      );
-      await setModes(
-        session,
-        clusters.map(({ name, mode }) => [
-          name,
-          mode === "observe" || saved.observed.includes(name) ? "observe" : "off",
-        ]),
+      onFailure("set the failover mode back", () => setModes(session, clusters, ({ mode }) => mode));
+      await setModes(session, clusters, ({ name, mode }) =>
+        mode === "observe" || saved.observed.includes(name) ? "observe" : "off",
       );
       for (const cluster of clusters) gate(await verifyReleased(session, cluster));
     });

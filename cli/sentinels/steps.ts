@@ -48,14 +48,8 @@ export type Gate = (obstacles: readonly Obstacle[]) => void;
 /** Like `failOn`, for the obstacles that `--force` accepts. */
 export function forcibleGate({ io }: CliSession, outcome: string, isForced: boolean): Gate {
   return (obstacles) => {
-    if (!isForced)
-      failOn(
-        [
-          ...obstacles,
-          ...obstacles.map(({ message }) => ({ message, hint: "Or accept the risk with --force" })),
-        ],
-        outcome,
-      );
+    const forcible = obstacles.map(({ message }) => ({ message, hint: "Or accept the risk with --force" }));
+    if (!isForced) failOn([...obstacles, ...forcible], outcome);
     for (const message of new Set(obstacles.map((each) => each.message)))
       io.err(`warning: ${message}; continuing because of --force\n`);
   };
@@ -102,12 +96,16 @@ export function uninterrupted({ call }: CliSession): CliSession["call"] {
 }
 
 /** Sets `failover` of these clusters in the current configuration. */
-export async function setModes(
+export async function setModes<Cluster extends { readonly name: string }>(
   session: CliSession,
-  modes: readonly (readonly [cluster: string, mode: string])[],
+  clusters: readonly Cluster[],
+  modeOf: (cluster: Cluster) => string,
 ): Promise<void> {
   const call = uninterrupted(session);
   const { yaml: before, revision } = await session.control.getConfig({}, call);
-  const yaml = modes.reduce((text, [name, mode]) => withFailover(text, [name], mode), before);
+  const yaml = clusters.reduce(
+    (text, cluster) => withFailover(text, [cluster.name], modeOf(cluster)),
+    before,
+  );
   await session.control.applyConfig({ yaml, ifRevision: revision }, call);
 }

@@ -74,10 +74,7 @@ export async function takeOver(session: CliSession, plan: Takeover, file: string
     await allFinished(watches.map(({ sentinel, primary }) => stopMonitoring(sentinel, primary.name)));
   });
   // No undo from here on: the next request may enable failover even if it fails, and Sentinel must not also run it.
-  await setModes(
-    session,
-    names.map((name) => [name, "auto"]),
-  ).catch((thrown: unknown) => {
+  await setModes(session, clusters, () => "auto").catch((thrown: unknown) => {
     session.io.err(
       `The Sentinels have stopped monitoring, but automatic failover may still be off. Set failover: auto (duckctl config edit), or run: ${wayBack}\n`,
     );

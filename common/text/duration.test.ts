@@ -8,6 +8,7 @@ import {
   formatSpan,
   LONGEST_DURATION_MS,
   parseDuration,
+  formatLargestUnit,
 } from "./duration.js";
 import { ClusterduckError } from "../errors.js";
 import { fc } from "../../test/support/properties.js";
@@ -124,4 +125,13 @@ test("formatRoughDuration() rounds down to a unit that suits the length", () => 
   const durations = [59_900, 119_000, 7_199_000, 172_799_000, 259_199_000];
 
   assert.deepEqual(durations.map(formatRoughDuration), ["59s", "1m", "1h59m", "1d23h", "2d"]);
+});
+
+test("formatLargestUnit() drops all smaller units", () => {
+  assert.deepEqual([250.5, 59_999, 130_000, 190_000_000].map(formatLargestUnit), [
+    "250ms",
+    "59s",
+    "2m",
+    "2d",
+  ]);
 });

@@ -1,4 +1,4 @@
-import { ClusterduckError, messageOf } from "../errors.js";
+import { ClusterduckError, messageOf, invalidArgument } from "../errors.js";
 import { LONGEST_DURATION_MS, parseDuration } from "./duration.js";
 
 const TIME = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d{1,9})?)?)(Z|[+-]\d\d:\d\d)?)?$/i;
@@ -42,8 +42,5 @@ function parseTime(name: string, text: string): number {
   const atMs = day === "" ? NaN : Date.parse(`${day}T${time}${zone.toUpperCase()}`);
   // Date.parse reads February 30 as a day in March.
   if (atMs >= 0 && new Date(day).toISOString().startsWith(day)) return atMs;
-  throw new ClusterduckError(
-    "INVALID_ARGUMENT",
-    `Invalid ${name} ${JSON.stringify(text)}: expected a time such as ${TIME_EXAMPLES}`,
-  );
+  throw invalidArgument(`${name} ${JSON.stringify(text)}`, `a time such as ${TIME_EXAMPLES}`);
 }

@@ -19,19 +19,14 @@ export function encodeScheduledNode(scheduled: ScheduledNode): NodeInit {
     node: scheduled.node,
     epoch: toUint64(scheduled.epoch),
     clusterType: scheduled.clusterType,
+    // The cast only drops `readonly`. The encoder does not modify the options.
     checks: scheduled.checks.map((check) => ({
-      id: check.id,
-      type: check.type,
-      // The cast only drops `readonly`. The encoder does not modify the options.
+      failingEveryMs: 0,
+      ...check,
       options: check.options as Options,
-      everyMs: check.everyMs,
-      failingEveryMs: check.failingEveryMs ?? 0,
-      timeoutMs: check.timeoutMs,
-      fall: check.fall,
-      rise: check.rise,
     })),
-    ...(scheduled.guard === undefined ? {} : { guard: encodeGuard(scheduled.guard) }),
-    ...(scheduled.observedGuard === undefined ? {} : { observedGuard: encodeGuard(scheduled.observedGuard) }),
+    guard: scheduled.guard && encodeGuard(scheduled.guard),
+    observedGuard: scheduled.observedGuard && encodeGuard(scheduled.observedGuard),
   };
 }
 

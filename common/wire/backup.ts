@@ -11,11 +11,8 @@ import { fromNodeRef, fromUint64, invalidMessage, toUint64 } from "./values.js";
 /** Linux's limit for a path. Paths are committed to the log, and messages are shown in the status. */
 const TEXT_CHARS_MAX = 4_096;
 
-export function encodeBackupOrder({
-  comparison,
-  fileBytesMax,
-  ...order
-}: DatasetOrder): MessageInitShape<typeof BackupOrderSchema> {
+export function encodeBackupOrder(dataset: DatasetOrder): MessageInitShape<typeof BackupOrderSchema> {
+  const { comparison, fileBytesMax, ...order } = dataset;
   return {
     ...order,
     fileBytesMax: toUint64(fileBytesMax),

@@ -30,9 +30,8 @@ export function evidenceToWire(evidence: BallotEvidence): MessageInitShape<typeo
 
 export function ballotToWire(ballot: Ballot): MessageInitShape<typeof BallotSchema> {
   return {
-    voter: ballot.voter,
+    ...ballot,
     verdict: nodeStateToWire(ballot.verdict),
-    rule: ballot.rule,
     evidence: ballot.evidence.map(evidenceToWire),
   };
 }

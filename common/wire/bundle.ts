@@ -2,7 +2,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Applied, AppliedSchema, Apply, ApplySchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { PROXY_RULES, isProxyType } from "../config/proxies/proxy-rules.js";
-import type { ApplyOutcome, Bundle, RenderedFile } from "../model/delivery.js";
+import type { ApplyOutcome, Bundle, RenderedFile, FencingToken } from "../model/delivery.js";
 import {
   fromText,
   fromTexts,
@@ -15,6 +15,7 @@ import {
 
 /** The length limit of an apply error. A proxy's validation error can have several lines. */
 export const ERROR_MAX_CHARS = 4_096;
+const APPLY_METHODS = ["reload", "runtime", "unchanged", "restored", "refused"] as const;
 
 export function encodeBundle(bundle: Bundle): MessageInitShape<typeof ApplySchema> {
   return {
@@ -22,8 +23,7 @@ export function encodeBundle(bundle: Bundle): MessageInitShape<typeof ApplySchem
     kind: bundle.kind,
     generation: bundle.generation,
     files: bundle.files.map(({ role, name = "", text }) => ({ role, name, content: Buffer.from(text) })),
-    fencingTerm: toUint64(bundle.fencing.term),
-    fencingIndex: toUint64(bundle.fencing.index),
+    ...encodeFencing(bundle.fencing),
     isUrgent: bundle.isUrgent,
     hasNewPrimary: bundle.hasNewPrimary === true,
     mustReload: bundle.mustReload === true,
@@ -39,10 +39,7 @@ export function decodeBundleHeader(wire: Apply): BundleHeader {
   return {
     balancer,
     generation: fromName(wire.generation, `the generation of balancer "${balancer}"`),
-    fencing: {
-      term: fromUint64(wire.fencingTerm, "the fencing term"),
-      index: fromUint64(wire.fencingIndex, "the fencing index"),
-    },
+    fencing: decodeFencing(wire),
   };
 }
 
@@ -79,18 +76,8 @@ export function decodeBundle(wire: Apply): Bundle {
 }
 
 export function encodeApplyOutcome(outcome: ApplyOutcome): MessageInitShape<typeof AppliedSchema> {
-  return {
-    balancer: outcome.balancer,
-    wantedGeneration: outcome.wantedGeneration,
-    appliedGeneration: outcome.appliedGeneration,
-    observedGeneration: outcome.observedGeneration,
-    error: outcome.error,
-    warnings: [...outcome.warnings],
-    method: outcome.method,
-    durationMs: outcome.durationMs,
-    fencingTerm: toUint64(outcome.fencing.term),
-    fencingIndex: toUint64(outcome.fencing.index),
-  };
+  const { warnings, fencing, ...fields } = outcome;
+  return { ...fields, warnings: [...warnings], ...encodeFencing(fencing) };
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT for a malformed message. */
@@ -105,26 +92,24 @@ export function decodeApplyOutcome(wire: Applied): ApplyOutcome {
     warnings: fromTexts(wire.warnings),
     method: decodeMethod(wire.method, balancer),
     durationMs: fromDuration(wire.durationMs, "an outcome's duration"),
-    fencing: {
-      term: fromUint64(wire.fencingTerm, "the fencing term"),
-      index: fromUint64(wire.fencingIndex, "the fencing index"),
-    },
+    fencing: decodeFencing(wire),
   };
 }
 
+function encodeFencing({ term, index }: FencingToken) {
+  return { fencingTerm: toUint64(term), fencingIndex: toUint64(index) };
+}
+
+function decodeFencing({ fencingTerm: term, fencingIndex: index }: Apply | Applied): FencingToken {
+  return { term: fromUint64(term, "the fencing term"), index: fromUint64(index, "the fencing index") };
+}
+
 function decodeMethod(method: string, balancer: string): ApplyOutcome["method"] {
-  switch (method) {
-    case "reload":
-    case "runtime":
-    case "unchanged":
-    case "restored":
-    case "refused":
-      return method;
-    default:
-      throw invalidMessage(
-        `the outcome of balancer "${balancer}" has the method ${JSON.stringify(method)}, expected reload, runtime, unchanged, restored or refused`,
-      );
-  }
+  const known = APPLY_METHODS.find((each) => each === method);
+  if (known !== undefined) return known;
+  throw invalidMessage(
+    `the outcome of balancer "${balancer}" has the method ${JSON.stringify(method)}, expected reload, runtime, unchanged, restored or refused`,
+  );
 }
 
 function decodeText(content: Uint8Array, balancer: string): string {

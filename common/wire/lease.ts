@@ -14,13 +14,8 @@ import { fromDuration, fromNodeRef } from "./values.js";
 const STATES: readonly FencingState[] = ["leading", "following", "ready", "fenced", "unable"];
 const ACTIVITIES: readonly Activity[] = ["responsive", "busy", "stopped", "stuck", "gone", "unknown"];
 
-export function encodeLease({
-  askedAtMs,
-  granted,
-  refused,
-  terms = [],
-  objections = {},
-}: LeaseResponse): MessageInitShape<typeof LeaseSchema> {
+export function encodeLease(lease: LeaseResponse): MessageInitShape<typeof LeaseSchema> {
+  const { askedAtMs, granted, refused, terms = [], objections = {} } = lease;
   return {
     askedAtMs,
     durationMs: LEASE_MS,
@@ -51,33 +46,33 @@ export function decodeLeaseRequest({ askedAtMs, nodes }: LeaseRequest): {
   readonly askedAtMs: number;
   readonly nodes: readonly GuardedNode[];
 } {
+  return { askedAtMs: fromDuration(askedAtMs, "the time of a lease request"), nodes: nodes.map(decodeNode) };
+}
+
+function decodeNode(wire: LeaseRequest["nodes"][number]): GuardedNode {
+  const { state, runId, termsId, upstreamRunId, upstreamSilentMs } = wire;
   return {
-    askedAtMs: fromDuration(askedAtMs, "the time of a lease request"),
-    nodes: nodes.map(({ node, state, isResumable, activity, silentMs, isProcessVisible, ...more }) => ({
-      node: fromNodeRef(node),
-      // An unknown value from a newer agent guarantees nothing.
-      state: STATES.find((known) => known === state) ?? "unable",
-      isResumable,
-      ...(more.isObserved ? { isObserved: true } : {}),
-      ...(more.isStopping ? { isStopping: true } : {}),
-      ...(more.runId === undefined ? {} : { runId: more.runId, termsId: more.termsId }),
-      ...(more.upstreamRunId === ""
-        ? {}
-        : {
-            upstream: {
-              runId: more.upstreamRunId,
-              silentMs: fromDuration(more.upstreamSilentMs, "the time since a primary responded"),
-            },
-          }),
-      liveness:
-        activity === ""
-          ? null
-          : {
-              activity: ACTIVITIES.find((known) => known === activity) ?? "unknown",
-              silentMs:
-                silentMs === undefined ? null : fromDuration(silentMs, "the time since a server responded"),
-              isProcessVisible,
-            },
-    })),
+    node: fromNodeRef(wire.node),
+    // An unknown value from a newer agent guarantees nothing.
+    state: STATES.find((known) => known === state) ?? "unable",
+    isResumable: wire.isResumable,
+    ...(wire.isObserved && { isObserved: true }),
+    ...(wire.isStopping && { isStopping: true }),
+    ...(runId !== undefined && { runId, termsId }),
+    ...(upstreamRunId !== "" && {
+      upstream: {
+        runId: upstreamRunId,
+        silentMs: fromDuration(upstreamSilentMs, "the time since a primary responded"),
+      },
+    }),
+    liveness: wire.activity === "" ? null : decodeLiveness(wire),
+  };
+}
+
+function decodeLiveness({ activity, silentMs, isProcessVisible }: LeaseRequest["nodes"][number]) {
+  return {
+    activity: ACTIVITIES.find((known) => known === activity) ?? "unknown",
+    silentMs: silentMs === undefined ? null : fromDuration(silentMs, "the time since a server responded"),
+    isProcessVisible,
   };
 }

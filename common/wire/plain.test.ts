@@ -11,7 +11,7 @@ import {
   SaveSnapshotResponseSchema,
 } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { NodeState, NodeStateSchema, OutcomeSchema } from "../../proto/gen/clusterduck/v1/model_pb.js";
-import { enumFromWord, enumWord } from "./enums.js";
+import { enumWord } from "./enums.js";
 import { toPlain } from "./plain.js";
 
 test("toPlain() converts enums, integers, times and Structs, and includes every field", () => {
@@ -98,15 +98,11 @@ test("toPlain() includes only the set member of a oneof", () => {
   assert.deepEqual(toPlain(ConnectRequestSchema, create(ConnectRequestSchema)), {});
 });
 
-test("enum names convert both ways, and the error for an unknown name lists the valid ones", () => {
-  for (const { number } of NodeStateSchema.values) {
-    assert.equal(enumFromWord(NodeStateSchema, enumWord(NodeStateSchema, number)), number);
-  }
+test("an enum value is named without its prefix, and an unknown one by its number", () => {
+  const outcomes = [1, 2, 3, 4].map((number) => enumWord(OutcomeSchema, number));
+
+  assert.deepEqual(outcomes, ["passed", "degraded", "failed", "inconclusive"]);
   assert.equal(enumWord(NodeStateSchema, 99), "99");
-  assert.throws(() => enumFromWord(OutcomeSchema, "fine"), {
-    code: "INVALID_ARGUMENT",
-    message: /"fine": expected passed, degraded, failed, inconclusive/,
-  });
 });
 
 test("toPlain() repeats a proxy's generations under their former names", () => {

@@ -4,7 +4,9 @@ import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import { StructSchema, TimestampSchema, timestampDate, timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Event } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { EventSchema, ProxyDeliverySchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import { key } from "../config/schema/keys.js";
 import { toCloudEvent } from "../events/cloud-event.js";
+import { mapValues } from "../map-values.js";
 import { enumWord } from "./enums.js";
 
 export type Plain = JsonValue;
@@ -51,12 +53,7 @@ function plainField(field: DescField, value: unknown): Plain {
     case "list":
       return (value as readonly unknown[]).map((item) => plainItem(field, item));
     case "map":
-      return Object.fromEntries(
-        Object.entries(value as Readonly<Record<string, unknown>>).map(([key, item]) => [
-          key,
-          plainItem(field, item),
-        ]),
-      );
+      return mapValues(value as Readonly<Record<string, unknown>>, (item) => plainItem(field, item));
     default:
       return value === undefined ? null : plainItem(field, value);
   }

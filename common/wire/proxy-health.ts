@@ -11,37 +11,23 @@ import { mapValues } from "../map-values.js";
 /** Encodes a proxy's health, with timestamps as ages. @param nowMs Monotonic time. */
 export function proxyHealthToWire(
   balancer: string,
-  {
-    problem,
-    unanswered,
-    faults,
-    silentSinceMs,
-    connections,
-    traffic,
-    shutdownTimeoutMs,
-    leaving,
-  }: ProxyHealth,
+  health: ProxyHealth,
   nowMs: number,
 ): MessageInitShape<typeof ProxyHealthSchema> {
+  const { problem, unanswered, faults = [], silentSinceMs, connections, traffic, leaving } = health;
   return {
     balancer,
     problem,
     unanswered: [...unanswered],
-    shutdownTimeoutMs: shutdownTimeoutMs ?? 0,
-    faults: [...(faults ?? [])],
+    shutdownTimeoutMs: health.shutdownTimeoutMs ?? 0,
+    faults: [...faults],
     silentMs: silentSinceMs === null ? 0 : nowMs - silentSinceMs,
-    ...(connections === null ? {} : { connections: toUint64(connections) }),
-    ...(leaving === undefined
-      ? {}
-      : {
-          leaving: {
-            connections: mapValues(leaving.connections, toUint64),
-            ageMs: nowMs - leaving.askedMs,
-          },
-        }),
-    ...(traffic === null
-      ? {}
-      : { traffic: { requests: toUint64(traffic.requests), errors: toUint64(traffic.errors) } }),
+    connections: connections === null ? undefined : toUint64(connections),
+    leaving: leaving && {
+      connections: mapValues(leaving.connections, toUint64),
+      ageMs: nowMs - leaving.askedMs,
+    },
+    traffic: traffic === null ? undefined : mapValues(traffic, toUint64),
   };
 }
 
@@ -50,47 +36,27 @@ export function proxyHealthsFromWire(
   wire: readonly WireHealth[],
   nowMs: number,
 ): ReadonlyMap<string, ProxyHealth> {
-  return new Map(
-    wire.map(
-      ({
-        balancer,
-        problem,
-        unanswered,
-        faults,
-        silentMs,
-        connections,
-        traffic,
-        shutdownTimeoutMs,
-        leaving,
-      }) => [
-        fromName(balancer, "a proxy's balancer"),
-        {
-          problem: fromText(problem),
-          unanswered: fromTexts(unanswered),
-          ...(shutdownTimeoutMs > 0 && { shutdownTimeoutMs }),
-          ...(faults.length === 0 ? {} : { faults: fromTexts(faults) }),
-          silentSinceMs:
-            silentMs === 0 ? null : nowMs - fromDuration(silentMs, "the time since a proxy responded"),
-          connections: connections === undefined ? null : fromUint64(connections, "a proxy's connections"),
-          ...(leaving === undefined
-            ? {}
-            : {
-                leaving: {
-                  connections: mapValues(leaving.connections, (count) =>
-                    fromUint64(count, "a server's connections"),
-                  ),
-                  askedMs: nowMs - fromDuration(leaving.ageMs, "the age of a server's connections"),
-                },
-              }),
-          traffic:
-            traffic === undefined
-              ? null
-              : {
-                  requests: fromUint64(traffic.requests, "a proxy's requests"),
-                  errors: fromUint64(traffic.errors, "a proxy's errors"),
-                },
-        },
-      ],
-    ),
-  );
+  return new Map(wire.map((each) => [fromName(each.balancer, "a proxy's balancer"), decode(each, nowMs)]));
+}
+
+function decode(wire: WireHealth, nowMs: number): ProxyHealth {
+  const { faults, silentMs, connections, shutdownTimeoutMs } = wire;
+  const leaving = wire.leaving && {
+    connections: mapValues(wire.leaving.connections, (count) => fromUint64(count, "a server's connections")),
+    askedMs: nowMs - fromDuration(wire.leaving.ageMs, "the age of a server's connections"),
+  };
+  const traffic = wire.traffic && {
+    requests: fromUint64(wire.traffic.requests, "a proxy's requests"),
+    errors: fromUint64(wire.traffic.errors, "a proxy's errors"),
+  };
+  return {
+    problem: fromText(wire.problem),
+    unanswered: fromTexts(wire.unanswered),
+    ...(shutdownTimeoutMs > 0 && { shutdownTimeoutMs }),
+    ...(faults.length > 0 && { faults: fromTexts(faults) }),
+    silentSinceMs: silentMs === 0 ? null : nowMs - fromDuration(silentMs, "the time since a proxy responded"),
+    connections: connections === undefined ? null : fromUint64(connections, "a proxy's connections"),
+    ...(leaving && { leaving }),
+    traffic: traffic ?? null,
+  };
 }

@@ -23,7 +23,7 @@ import { allows } from "../state/features.js";
 import type { StateView } from "../state/model.js";
 import type { CallerRateLimiter } from "./access/rate-limiter.js";
 import type { AuditNotes } from "./access/audit-notes.js";
-import { auditCallerOf } from "./access/guard.js";
+import { refusalNote } from "./access/audit-notes.js";
 import type { TokenFiles } from "./access/token-files.js";
 
 export type AgentJoinServiceOptions = {
@@ -55,7 +55,7 @@ export function agentJoinService(options: AgentJoinServiceOptions): BoundService
 
   /** Audits a refused join. `name` must be authenticated, because the audit log has a separate quota per name. */
   const auditRefusal = ({ from }: Caller, reason: string, name = "unknown"): void =>
-    notes.add({ by: auditCallerOf({ name, from }), what: "join as an agent", why: reason, isRefused: true });
+    notes.add(refusalNote({ name, from }, "join as an agent", reason));
 
   const certify = async (command: Omit<CertifyAgentCommand, "type">, who: Caller): Promise<void> => {
     const { agentId, certificate, shown: credential } = command;
@@ -227,7 +227,7 @@ function parseSelfSigned(
     new ClusterduckError(
       "INVALID_ARGUMENT",
       `Cannot register the certificate of agent ${JSON.stringify(identity.name)}: ${problem}`,
-      hint === undefined ? {} : { hint },
+      { hint },
     );
   if (!isTlsName(identity.name))
     throw invalid("expected a name of up to 128 letters, digits or any of _ . : @ -");

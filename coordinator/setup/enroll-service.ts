@@ -13,7 +13,7 @@ import { EnrollService } from "../../proto/gen/clusterduck/v1/enroll_pb.js";
 import { JoinRequestSchema } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import type { CallerRateLimiter } from "../api/access/rate-limiter.js";
 import type { AuditNotes } from "../api/access/audit-notes.js";
-import { auditCallerOf } from "../api/access/guard.js";
+import { auditCallerOf } from "../api/access/audit-notes.js";
 import { handleJoin } from "../members/join-handler.js";
 import type { JoinHandlerOptions } from "../members/join-handler.js";
 import { decodeMember } from "../members/identity.js";

@@ -3,22 +3,16 @@ import { useState } from "preact/hooks";
 import { duckctlCommand } from "../components/cli-command.js";
 import { apiSend } from "../live/api.js";
 import type { IncidentJson } from "../live/model.js";
-import { hasRole } from "../live/permissions.js";
+import { hasRole } from "../live/store.js";
 import { Confirm, DurationField } from "./confirm.js";
 import type { DurationChoice } from "./confirm.js";
-import { openDialog } from "./dialogs.js";
+import { DialogButton } from "./dialogs.js";
 
 /** Renders nothing if the incident needs no acknowledgement, or the user may not give it. */
 export function AcknowledgeButton({ incident }: { readonly incident: IncidentJson }) {
   if (incident.state !== "open" || incident.acknowledgedBy !== "" || !hasRole("operator")) return null;
   return (
-    <button
-      type="button"
-      class="primary"
-      onClick={() => openDialog(<AcknowledgeDialog incident={incident} />)}
-    >
-      Acknowledge
-    </button>
+    <DialogButton label="Acknowledge" class="primary" dialog={<AcknowledgeDialog incident={incident} />} />
   );
 }
 
@@ -32,7 +26,7 @@ function AcknowledgeDialog({ incident: { id, text } }: { readonly incident: Inci
     <Confirm
       title={`Acknowledge incident ${id}`}
       verb="Acknowledge"
-      command={duckctlCommand("incidents ack", [id], duration === null ? [] : ["--for", duration.argument])}
+      command={duckctlCommand("incidents ack", [id], { for: duration?.argument })}
       run={run}
     >
       <p class="quiet">{text}</p>

@@ -1,19 +1,15 @@
 import { useState } from "preact/hooks";
 
 import { apiSend } from "../live/api.js";
-import { hasRole } from "../live/permissions.js";
+import { hasRole } from "../live/store.js";
 import { Confirm } from "./confirm.js";
-import { openDialog } from "./dialogs.js";
+import { DialogButton } from "./dialogs.js";
 import { nodeCommandLine } from "./node-request.js";
 
 /** Renders nothing if the user may not add a node to this cluster. */
 export function AddNodeButton({ cluster }: { readonly cluster: string }) {
   if (!hasRole("operator", cluster)) return null;
-  return (
-    <button type="button" onClick={() => openDialog(<AddNodeDialog cluster={cluster} />)}>
-      Add node
-    </button>
-  );
+  return <DialogButton label="Add node" dialog={<AddNodeDialog cluster={cluster} />} />;
 }
 
 function AddNodeDialog({ cluster }: { readonly cluster: string }) {

@@ -2,9 +2,9 @@ import { counted } from "../../common/text/plural.js";
 import { duckctlCommand } from "../components/cli-command.js";
 import { apiSend } from "../live/api.js";
 import type { BalancerJson } from "../live/model.js";
-import { hasRole } from "../live/permissions.js";
+import { hasRole } from "../live/store.js";
 import { Confirm } from "./confirm.js";
-import { openDialog } from "./dialogs.js";
+import { DialogButton } from "./dialogs.js";
 
 type Props = { readonly balancer: BalancerJson; readonly connections: number };
 
@@ -14,23 +14,15 @@ export function BalancerButtons(props: Props) {
   const { rollout, wantedGeneration } = props.balancer;
   const rollBackButton = (isUndone: boolean) =>
     rollout !== null && (
-      <button
-        type="button"
-        onClick={() =>
-          openDialog(<RollBackDialog {...props} revision={rollout.revision} isUndone={isUndone} />)
-        }
-      >
-        {isUndone ? "Undo rollback" : "Roll back"}
-      </button>
+      <DialogButton
+        label={isUndone ? "Undo rollback" : "Roll back"}
+        dialog={<RollBackDialog {...props} revision={rollout.revision} isUndone={isUndone} />}
+      />
     );
   const isRolledBack = rollout?.phase === "rolledBack";
   return (
     <>
-      {wantedGeneration !== "" && (
-        <button type="button" onClick={() => openDialog(<ReloadDialog {...props} />)}>
-          Reload
-        </button>
-      )}
+      {wantedGeneration !== "" && <DialogButton label="Reload" dialog={<ReloadDialog {...props} />} />}
       {!isRolledBack && rollBackButton(false)}
       {(isRolledBack || (rollout?.rolledBackProxies.length ?? 0) > 0) && rollBackButton(true)}
     </>
@@ -72,7 +64,7 @@ function RollBackDialog(props: Props & { readonly revision: number; readonly isU
     <Confirm
       title={isUndone ? `Undo the rollback of ${name}` : `Roll back ${name}`}
       verb={isUndone ? "Undo rollback" : "Roll back"}
-      command={duckctlCommand("balancers rollback", [name], isUndone ? ["--undo"] : [])}
+      command={duckctlCommand("balancers rollback", [name], { undo: isUndone })}
       run={run}
       isDangerous
     >

@@ -2,7 +2,7 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 
 import { CliCommand } from "../components/cli-command.js";
-import { apiErrorText } from "../live/api.js";
+import { apiErrorText, apiSend } from "../live/api.js";
 import { closeDialog, showNotice } from "./dialogs.js";
 
 type ConfirmProps = {
@@ -74,14 +74,10 @@ const DURATIONS = [
 ] as const;
 export type DurationChoice = (typeof DURATIONS)[number] | null;
 
+type DurationProps = { readonly unlimited: string; readonly onChange: (choice: DurationChoice) => void };
+
 /** `unlimited` labels the choice without an end, such as "until enabled again". */
-export function DurationField({
-  unlimited,
-  onChange,
-}: {
-  readonly unlimited: string;
-  readonly onChange: (choice: DurationChoice) => void;
-}) {
+export function DurationField({ unlimited, onChange }: DurationProps) {
   return (
     <label>
       Duration
@@ -102,4 +98,47 @@ export function ReasonField({ onChange }: { readonly onChange: (reason: string) 
       <input maxLength={500} onInput={({ currentTarget }) => onChange(currentTarget.value)} />
     </label>
   );
+}
+
+type CheckboxProps = {
+  readonly label: string;
+  readonly checked: boolean;
+  readonly onChange: (isChecked: boolean) => void;
+};
+
+export function Checkbox({ label, checked, onChange }: CheckboxProps) {
+  return (
+    <label>
+      <input type="checkbox" checked={checked} onChange={(event) => onChange(event.currentTarget.checked)} />{" "}
+      {label}
+    </label>
+  );
+}
+
+/** The plan of a dry run, or why the coordinator refuses. It has neither while it is loading. */
+export type DryRun<Plan> = { readonly plan?: Plan; readonly refusal?: string };
+
+/** Sends a request as a dry run, and again whenever a value of `on` changes. A null body sends nothing. */
+export function useDryRun<Plan>(
+  path: string,
+  body: object | null,
+  on: readonly unknown[] = [],
+): DryRun<Plan> {
+  const [result, setResult] = useState<DryRun<Plan>>({});
+  useEffect(() => {
+    let isCurrent = true;
+    setResult({});
+    if (body !== null)
+      apiSend<Plan>(path, { ...body, isDryRun: true }).then(
+        (plan) => isCurrent && setResult({ plan }),
+        (thrown: unknown) => isCurrent && setResult({ refusal: apiErrorText(thrown) }),
+      );
+    return () => void (isCurrent = false);
+  }, [path, body === null, ...on]);
+  return result;
+}
+
+export function PendingOrRefused({ dryRun: { plan, refusal } }: { readonly dryRun: DryRun<unknown> }) {
+  if (refusal !== undefined) return <p role="alert">Refused: {refusal}</p>;
+  return plan === undefined ? <p class="quiet">Checking what would happen …</p> : null;
 }

@@ -1,6 +1,6 @@
 /** The open dialog and the latest notice. They live outside the pages, so that live updates cannot close them. */
 import { signal } from "@preact/signals";
-import type { ComponentChildren } from "preact";
+import type { ComponentChildren, ComponentProps } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 
 const NOTICE_MS = 6_000;
@@ -12,6 +12,17 @@ let noticeTimer: ReturnType<typeof setTimeout> | undefined;
 /** Shows a modal dialog. Its content needs a heading with the ID `dialog-title`. */
 export function openDialog(children: ComponentChildren): void {
   content.value = children;
+}
+
+type ButtonProps = ComponentProps<"button"> & { readonly label: string; readonly dialog: ComponentChildren };
+
+/** A button that opens a dialog. */
+export function DialogButton({ label, dialog, ...attributes }: ButtonProps) {
+  return (
+    <button {...attributes} type="button" onClick={() => openDialog(dialog)}>
+      {label}
+    </button>
+  );
 }
 
 export function closeDialog(): void {

@@ -1,29 +1,18 @@
 import { useState } from "preact/hooks";
 
+import { nodeKey } from "../../common/model/node.js";
 import { counted } from "../../common/text/plural.js";
 import type { DrainAgentResponse } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { duckctlCommand } from "../components/cli-command.js";
 import { apiSend } from "../live/api.js";
-import type { Json } from "../live/json.js";
-import { keyOf } from "../live/model.js";
-import type { AgentJson } from "../live/model.js";
-import { Confirm, DurationField, ReasonField } from "./confirm.js";
+import type { AgentJson, Json } from "../live/model.js";
+import { Confirm, DurationField, ReasonField, PendingOrRefused, useDryRun, Checkbox } from "./confirm.js";
 import type { DurationChoice } from "./confirm.js";
-import { openDialog } from "./dialogs.js";
-import { PendingOrRefused, useDryRun } from "./dry-run.js";
 
 type Plan = Json<DrainAgentResponse>;
 type AgentProps = { readonly agent: AgentJson };
 
-export function DrainButton({ agent }: AgentProps) {
-  return (
-    <button type="button" onClick={() => openDialog(<DrainDialog agent={agent} />)}>
-      Drain
-    </button>
-  );
-}
-
-function DrainDialog({ agent: { id, host } }: AgentProps) {
+export function DrainDialog({ agent: { id, host } }: AgentProps) {
   const path = `agents/${encodeURIComponent(id)}/drain`;
   const [reason, setReason] = useState("");
   const [duration, setDuration] = useState<DurationChoice>(null);
@@ -44,16 +33,11 @@ function DrainDialog({ agent: { id, host } }: AgentProps) {
     }
     return `The host of agent ${id} is draining.`;
   };
-  const flags = [
-    ...(reason === "" ? [] : ["--reason", reason]),
-    ...(duration === null ? [] : ["--for", duration.argument]),
-    ...(isForced ? ["--force"] : []),
-  ];
   return (
     <Confirm
       title={`Drain agent ${id} on ${host}`}
       verb="Drain"
-      command={duckctlCommand("agents drain", [id], flags)}
+      command={duckctlCommand("agents drain", [id], { reason, for: duration?.argument, force: isForced })}
       run={run}
       isDangerous={hasLosses}
       isBlocked={plan === null || (hasLosses && !isForced)}
@@ -63,14 +47,11 @@ function DrainDialog({ agent: { id, host } }: AgentProps) {
       <ReasonField onChange={setReason} />
       <DurationField unlimited="until undrained" onChange={setDuration} />
       {hasLosses && (
-        <label>
-          <input
-            type="checkbox"
-            checked={isForced}
-            onChange={({ currentTarget }) => setAgreedPlan(currentTarget.checked ? plan : null)}
-          />
-          Drain anyway, and accept the outage
-        </label>
+        <Checkbox
+          label="Drain anyway, and accept the outage"
+          checked={isForced}
+          onChange={(isOn) => setAgreedPlan(isOn ? plan : null)}
+        />
       )}
     </Confirm>
   );
@@ -87,8 +68,8 @@ function Steps({ nodes, losses }: Plan) {
       ))}
       <ul class="scrolling" tabIndex={0} aria-label="Nodes on the host">
         {nodes.map((node) => (
-          <li key={keyOf(node)}>
-            <b>{keyOf(node)}</b>{" "}
+          <li key={nodeKey(node)}>
+            <b>{nodeKey(node)}</b>{" "}
             {node.state === "kept"
               ? `is unchanged: it ${node.problem}`
               : node.state === "leads"
@@ -101,12 +82,12 @@ function Steps({ nodes, losses }: Plan) {
   );
 }
 
-export function UndrainButton({ agent: { id, host, drain } }: AgentProps) {
+export function UndrainDialog({ agent: { id, host, drain } }: AgentProps) {
   const run = async (): Promise<string> => {
     await apiSend(`agents/${encodeURIComponent(id)}/undrain`, {});
     return `The host of agent ${id} is undrained.`;
   };
-  const dialog = (
+  return (
     <Confirm
       title={`Undrain agent ${id} on ${host}`}
       verb="Undrain"
@@ -118,10 +99,5 @@ export function UndrainButton({ agent: { id, host, drain } }: AgentProps) {
         Other overrides stay. A Redis primary that was switched over remains a replica.
       </p>
     </Confirm>
-  );
-  return (
-    <button type="button" onClick={() => openDialog(dialog)}>
-      Undrain
-    </button>
   );
 }

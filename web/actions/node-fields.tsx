@@ -1,6 +1,4 @@
 /** Consequences and safeguards that the dialogs of several node actions share. */
-import type { ComponentChildren } from "preact";
-
 import { counted } from "../../common/text/plural.js";
 import type { NodeJson } from "../live/model.js";
 import { nodesOf } from "../live/store.js";
@@ -39,26 +37,5 @@ export function ClusterNameField({ cluster }: { readonly cluster: string }) {
       Type the cluster name to confirm
       <input required pattern={cluster.replaceAll(/[^\w-]/g, "\\$&")} title={cluster} autocomplete="off" />
     </label>
-  );
-}
-
-type ForceFieldProps = {
-  readonly label: string;
-  readonly onChange: (isForced: boolean) => void;
-  /** What can go wrong. */
-  readonly children: ComponentChildren;
-};
-
-export function ForceField({ label, onChange, children }: ForceFieldProps) {
-  return (
-    <>
-      <div class="banner down">
-        <p>{children}</p>
-      </div>
-      <label>
-        <input type="checkbox" onChange={({ currentTarget }) => onChange(currentTarget.checked)} />
-        {label}
-      </label>
-    </>
   );
 }

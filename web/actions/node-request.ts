@@ -1,9 +1,8 @@
 /** The REST request and the duckctl command for an action on a node. */
+import type { NodeRef } from "../../common/model/node.js";
 import { duckctlCommand } from "../components/cli-command.js";
+import type { CliFlags } from "../components/cli-command.js";
 import { apiSend } from "../live/api.js";
-import type { NodeJson } from "../live/model.js";
-
-type NodeRef = Pick<NodeJson, "cluster" | "addr">;
 
 export function nodeActionPath({ cluster, addr }: NodeRef, verb: string): string {
   return `nodes/${encodeURIComponent(cluster)}/${encodeURIComponent(addr)}/${verb}`;
@@ -14,10 +13,6 @@ export function sendNodeAction<Body>(node: NodeRef, verb: string, body: object =
 }
 
 /** `subcommand` is such as "nodes drain". */
-export function nodeCommandLine(
-  { cluster, addr }: NodeRef,
-  subcommand: string,
-  flags: readonly string[] = [],
-): string {
+export function nodeCommandLine({ cluster, addr }: NodeRef, subcommand: string, flags?: CliFlags): string {
   return duckctlCommand(subcommand, [cluster, addr], flags);
 }

@@ -1,6 +1,7 @@
 /** Dialogs that set and clear a node's override. */
 import { useState } from "preact/hooks";
 
+import { DangerBanner } from "../components/card.js";
 import type { NodeJson } from "../live/model.js";
 import { clusterOf } from "../live/store.js";
 import { Confirm, DurationField, ReasonField } from "./confirm.js";
@@ -28,13 +29,9 @@ const OVERRIDES = {
   },
 } as const;
 
-export function OverrideDialog({
-  node,
-  intent,
-}: {
-  readonly node: NodeJson;
-  readonly intent: keyof typeof OVERRIDES;
-}) {
+type OverrideProps = { readonly node: NodeJson; readonly intent: keyof typeof OVERRIDES };
+
+export function OverrideDialog({ node, intent }: OverrideProps) {
   const [reason, setReason] = useState("");
   const [duration, setDuration] = useState<DurationChoice>(null);
   const { verb, effect, done } = OVERRIDES[intent];
@@ -42,25 +39,19 @@ export function OverrideDialog({
     await sendNodeAction(node, intent, { reason, durationMs: duration?.ms ?? 0 });
     return `${node.addr} ${done}.`;
   };
-  const flags = [
-    ...(reason === "" ? [] : ["--reason", reason]),
-    ...(duration === null ? [] : ["--for", duration.argument]),
-  ];
   return (
     <Confirm
       title={`${verb}: ${node.addr}`}
       verb={verb}
-      command={nodeCommandLine(node, `nodes ${intent}`, flags)}
+      command={nodeCommandLine(node, `nodes ${intent}`, { reason, for: duration?.argument })}
       run={run}
     >
       <p>{effect}</p>
       {clusterOf(node.cluster)?.primary === node.addr && (
-        <div class="banner down">
-          <p>
-            <b>This node is the primary.</b> No replica takes over, so new clients cannot write. To avoid
-            that, promote a replica first.
-          </p>
-        </div>
+        <DangerBanner>
+          <b>This node is the primary.</b> No replica takes over, so new clients cannot write. To avoid that,
+          promote a replica first.
+        </DangerBanner>
       )}
       <RemainingCapacity node={node} />
       <ReasonField onChange={setReason} />

@@ -4,13 +4,12 @@ import { useState } from "preact/hooks";
 import { formatBytes } from "../../common/text/format-bytes.js";
 import { counted } from "../../common/text/plural.js";
 import type { ResyncNodeResponse } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import type { Json } from "../live/json.js";
-import type { FailoverJson, NodeJson } from "../live/model.js";
+import { DangerBanner } from "../components/card.js";
+import type { FailoverJson, NodeJson, Json } from "../live/model.js";
 import { clusterOf } from "../live/store.js";
-import { Confirm } from "./confirm.js";
-import { PendingOrRefused, useDryRun } from "./dry-run.js";
-import type { DryRun } from "./dry-run.js";
-import { ClusterNameField, ForceField } from "./node-fields.js";
+import { Confirm, PendingOrRefused, useDryRun, Checkbox } from "./confirm.js";
+import type { DryRun } from "./confirm.js";
+import { ClusterNameField } from "./node-fields.js";
 import { nodeActionPath, nodeCommandLine, sendNodeAction } from "./node-request.js";
 
 /** Runs again if the primary changes while the dialog is open. */
@@ -41,7 +40,7 @@ export function PromoteDialog({ node }: { readonly node: NodeJson }) {
     <Confirm
       title={`Promote ${addr}`}
       verb={isForced ? "Force promotion" : "Promote"}
-      command={nodeCommandLine(node, "nodes promote", isForced ? ["--force"] : [])}
+      command={nodeCommandLine(node, "nodes promote", { force: isForced })}
       run={run}
       isDangerous={isForced || plan?.from === ""}
       isBlocked={plan == null && !isForced}
@@ -49,15 +48,22 @@ export function PromoteDialog({ node }: { readonly node: NodeJson }) {
       <PendingOrRefused dryRun={dryRun} />
       {plan !== undefined && <p>{promotionText(node, plan)}</p>}
       {node.overlay !== "" && (
-        <div class="banner down">
-          <p>This node has the override {node.overlay}. Clients are not routed to it until it is enabled.</p>
-        </div>
+        <DangerBanner>
+          This node has the override {node.overlay}. Clients are not routed to it until it is enabled.
+        </DangerBanner>
       )}
       {forcedPlan !== null && (
-        <ForceField label="Force the promotion" onChange={(isOn) => setAgreedPlan(isOn ? forcedPlan : null)}>
-          <b>A forced promotion can lose data.</b> {lossText(forcedPlan)} If the old primary is still running,
-          stop it first, or the cluster may have two primaries.
-        </ForceField>
+        <>
+          <DangerBanner>
+            <b>A forced promotion can lose data.</b> {lossText(forcedPlan)} If the old primary is still
+            running, stop it first, or the cluster may have two primaries.
+          </DangerBanner>
+          <Checkbox
+            label="Force the promotion"
+            checked={isForced}
+            onChange={(isOn) => setAgreedPlan(isOn ? forcedPlan : null)}
+          />
+        </>
       )}
       {isForced && <ClusterNameField cluster={cluster} />}
     </Confirm>

@@ -4,23 +4,13 @@ import { plannedSwitchoverText } from "../../common/display/failover-text.js";
 import type { RemoveAgentResponse } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { duckctlCommand } from "../components/cli-command.js";
 import { ApiError, apiSend } from "../live/api.js";
-import type { Json } from "../live/json.js";
-import type { AgentJson } from "../live/model.js";
-import { Confirm } from "./confirm.js";
-import { openDialog } from "./dialogs.js";
+import type { AgentJson, Json } from "../live/model.js";
+import { Confirm, Checkbox } from "./confirm.js";
 
 type Removal = Json<RemoveAgentResponse>;
 
-export function RemoveAgentButton({ agent }: { readonly agent: AgentJson }) {
-  return (
-    <button type="button" onClick={() => openDialog(<RemoveAgentDialog agent={agent} />)}>
-      Remove
-    </button>
-  );
-}
-
 /** A removal has no dry run. If it needs a switchover, the first request only returns the plan, to confirm again. */
-function RemoveAgentDialog({ agent: { id, host, drain } }: { readonly agent: AgentJson }) {
+export function RemoveAgentDialog({ agent: { id, host, drain } }: { readonly agent: AgentJson }) {
   const [plan, setPlan] = useState<Removal["switchovers"] | null>(null);
   const [wasRefused, setRefused] = useState(false);
   const [isForced, setForced] = useState(false);
@@ -48,7 +38,7 @@ function RemoveAgentDialog({ agent: { id, host, drain } }: { readonly agent: Age
     <Confirm
       title={`Remove agent ${id} on ${host}`}
       verb={plan === null ? "Remove" : "Confirm removal"}
-      command={duckctlCommand("agents remove", [id], isForced ? ["--force"] : [])}
+      command={duckctlCommand("agents remove", [id], { force: isForced })}
       run={run}
       isDangerous
     >
@@ -63,17 +53,14 @@ function RemoveAgentDialog({ agent: { id, host, drain } }: { readonly agent: Age
         </p>
       ))}
       {wasRefused && (
-        <label>
-          <input
-            type="checkbox"
-            checked={isForced}
-            onChange={({ currentTarget }) => {
-              setForced(currentTarget.checked);
-              setPlan(null);
-            }}
-          />
-          Remove it even if no replica can take over from a primary on its host
-        </label>
+        <Checkbox
+          label="Remove it even if no replica can take over from a primary on its host"
+          checked={isForced}
+          onChange={(isOn) => {
+            setForced(isOn);
+            setPlan(null);
+          }}
+        />
       )}
     </Confirm>
   );

@@ -1,14 +1,14 @@
 import { useState } from "preact/hooks";
 
 import type { RemoveNodeResponse } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import { DangerBanner } from "../components/card.js";
 import { ApiError } from "../live/api.js";
-import type { Json } from "../live/json.js";
-import type { NodeJson } from "../live/model.js";
+import type { NodeJson, Json } from "../live/model.js";
 import { clusterOf } from "../live/store.js";
 import { pathTo } from "../route.js";
 import { navigate, route } from "../router.js";
-import { Confirm } from "./confirm.js";
-import { ForceField, RemainingCapacity } from "./node-fields.js";
+import { Confirm, Checkbox } from "./confirm.js";
+import { RemainingCapacity } from "./node-fields.js";
 import { nodeCommandLine, sendNodeAction } from "./node-request.js";
 
 type Removal = Json<RemoveNodeResponse>;
@@ -45,7 +45,7 @@ export function RemoveDialog({ node }: { readonly node: NodeJson }) {
     <Confirm
       title={`Remove ${addr}`}
       verb={plan === undefined ? "Remove" : "Switch over and remove"}
-      command={nodeCommandLine(node, "nodes remove", isForced ? ["--force"] : [])}
+      command={nodeCommandLine(node, "nodes remove", { force: isForced })}
       run={run}
       isDangerous
     >
@@ -68,9 +68,12 @@ export function RemoveDialog({ node }: { readonly node: NodeJson }) {
         </div>
       )}
       {canForce && (
-        <ForceField label="Remove it anyway" onChange={setForced}>
-          If the primary is removed without a switchover, writes to {cluster} may stop.
-        </ForceField>
+        <>
+          <DangerBanner>
+            If the primary is removed without a switchover, writes to {cluster} may stop.
+          </DangerBanner>
+          <Checkbox label="Remove it anyway" checked={isForced} onChange={setForced} />
+        </>
       )}
     </Confirm>
   );

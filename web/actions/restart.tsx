@@ -6,10 +6,9 @@ import { commaList } from "../../common/text/name-list.js";
 import { duckctlCommand } from "../components/cli-command.js";
 import { apiSend } from "../live/api.js";
 import type { RestartJson } from "../live/model.js";
-import { hasRole } from "../live/permissions.js";
-import { Confirm, ReasonField } from "./confirm.js";
-import { openDialog } from "./dialogs.js";
-import { PendingOrRefused, useDryRun } from "./dry-run.js";
+import { hasRole } from "../live/store.js";
+import { Confirm, ReasonField, PendingOrRefused, useDryRun } from "./confirm.js";
+import { DialogButton } from "./dialogs.js";
 
 const ORDER_SHOWN = 10;
 
@@ -19,11 +18,7 @@ function restartPath(cluster: string): string {
 
 export function StartRestartButton({ cluster }: { readonly cluster: string }) {
   if (!hasRole("admin")) return null;
-  return (
-    <button type="button" onClick={() => openDialog(<StartDialog cluster={cluster} />)}>
-      Rolling restart
-    </button>
-  );
+  return <DialogButton label="Rolling restart" dialog={<StartDialog cluster={cluster} />} />;
 }
 
 /** The first confirmation shows the plan, and the second starts it. */
@@ -45,14 +40,13 @@ function StartDialog({ cluster }: { readonly cluster: string }) {
     await apiSend(restartPath(cluster), { ...settings, reason });
     return `The rolling restart of ${cluster} has started.`;
   };
-  const flags = [
-    ...["--command", settings.command || "NAME"],
-    ...(settings.parallel === 1 ? [] : ["--parallel", String(settings.parallel)]),
-    ...(settings.drainTimeoutMs === DEFAULT_DRAIN_TIMEOUT_MS
-      ? []
-      : ["--drain-timeout", `${settings.drainTimeoutMs / 1_000}s`]),
-    ...(reason === "" ? [] : ["--reason", reason]),
-  ];
+  const { command, parallel, drainTimeoutMs } = settings;
+  const flags = {
+    command: command || "NAME",
+    parallel: parallel !== 1 && parallel,
+    "drain-timeout": drainTimeoutMs !== DEFAULT_DRAIN_TIMEOUT_MS && `${drainTimeoutMs / 1_000}s`,
+    reason,
+  };
   return (
     <Confirm
       title={`Rolling restart of ${cluster}`}
@@ -159,11 +153,7 @@ export function RestartControls({ restart: { cluster, status } }: { readonly res
           <p>{consequence}</p>
         </Confirm>
       );
-      return (
-        <button key={verb} type="button" onClick={() => openDialog(dialog)}>
-          {verb}
-        </button>
-      );
+      return <DialogButton key={verb} label={verb} dialog={dialog} />;
     },
   );
   return <>{buttons}</>;

@@ -1,31 +1,23 @@
 import { useMemo, useState } from "preact/hooks";
 
 import { impactText } from "../../common/display/balancer-text.js";
-import { Badge } from "../components/badge.js";
+import { Badge, capitalized, Warnings } from "../components/badge.js";
 import { duckctlCommand } from "../components/cli-command.js";
 import { Diff } from "../components/code.js";
 import { apiSend } from "../live/api.js";
 import type { ConfigPlanJson } from "../live/model.js";
-import { hasRole } from "../live/permissions.js";
+import { hasRole } from "../live/store.js";
 import { changeLines } from "../text/diff-lines.js";
-import { Confirm, ReasonField } from "./confirm.js";
-import { openDialog } from "./dialogs.js";
-import { PendingOrRefused, useDryRun } from "./dry-run.js";
+import { Confirm, ReasonField, PendingOrRefused, useDryRun } from "./confirm.js";
+import { DialogButton } from "./dialogs.js";
 
 type Props = { readonly revision: number };
 
 /** Renders nothing unless the user is an admin. */
 export function RevertButton({ revision }: Props) {
   if (!hasRole("admin")) return null;
-  return (
-    <button
-      type="button"
-      aria-label={`Revert to revision ${revision}`}
-      onClick={() => openDialog(<RevertDialog revision={revision} />)}
-    >
-      Revert
-    </button>
-  );
+  const dialog = <RevertDialog revision={revision} />;
+  return <DialogButton label="Revert" aria-label={`Revert to revision ${revision}`} dialog={dialog} />;
 }
 
 function RevertDialog({ revision }: Props) {
@@ -39,15 +31,11 @@ function RevertDialog({ revision }: Props) {
     const applied = await apiSend<ConfigPlanJson>(path, { ifRevision, reason });
     return `Reverted to revision ${revision}. The new revision is ${applied.revision}.`;
   };
-  const options = [
-    ...(ifRevision === undefined ? [] : ["--if-revision", String(ifRevision)]),
-    ...(reason === "" ? [] : ["--reason", reason]),
-  ];
   return (
     <Confirm
       title={`Revert to revision ${revision}`}
       verb="Revert"
-      command={duckctlCommand("config revert", [String(revision)], options)}
+      command={duckctlCommand("config revert", [String(revision)], { "if-revision": ifRevision, reason })}
       run={run}
       isDangerous
       isBlocked={plan === null || plan.changes.length === 0}
@@ -72,13 +60,9 @@ function Consequences({ plan: { changes, losses, balancers, warnings } }: { read
         </p>
       )}
       {balancers.map((change) => (
-        <p key={change.name}>{impactText(change).replace(/^./, (first) => first.toUpperCase())}.</p>
+        <p key={change.name}>{capitalized(impactText(change))}.</p>
       ))}
-      {warnings.map((warning) => (
-        <p key={warning}>
-          <Badge tone="degraded">Warning</Badge> {warning}
-        </p>
-      ))}
+      <Warnings warnings={warnings} />
     </>
   );
 }

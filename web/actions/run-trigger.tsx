@@ -4,12 +4,10 @@ import type { RunTriggerResponse } from "../../proto/gen/clusterduck/v1/control_
 import { duckctlCommand } from "../components/cli-command.js";
 import { OutcomeBadge } from "../components/outcome.js";
 import { apiSend } from "../live/api.js";
-import type { Json } from "../live/json.js";
-import type { TriggerJson } from "../live/model.js";
-import { hasRole } from "../live/permissions.js";
-import { Confirm } from "./confirm.js";
-import { closeDialog, openDialog } from "./dialogs.js";
-import { PendingOrRefused, useDryRun } from "./dry-run.js";
+import type { TriggerJson, Json } from "../live/model.js";
+import { hasRole } from "../live/store.js";
+import { Confirm, PendingOrRefused, useDryRun } from "./confirm.js";
+import { closeDialog, DialogButton } from "./dialogs.js";
 
 type Result = Json<RunTriggerResponse>;
 type TriggerProps = { readonly trigger: TriggerJson };
@@ -21,14 +19,8 @@ export function TriggerButtons({ trigger, onStarted }: RunProps) {
   if (!hasRole("operator", trigger.cluster)) return null;
   return (
     <>
-      {trigger.sendsMessages && (
-        <button type="button" onClick={() => openDialog(<TestDialog trigger={trigger} />)}>
-          Send test
-        </button>
-      )}
-      <button type="button" onClick={() => openDialog(<RunDialog trigger={trigger} onStarted={onStarted} />)}>
-        Run
-      </button>
+      {trigger.sendsMessages && <DialogButton label="Send test" dialog={<TestDialog trigger={trigger} />} />}
+      <DialogButton label="Run" dialog={<RunDialog trigger={trigger} onStarted={onStarted} />} />
     </>
   );
 }

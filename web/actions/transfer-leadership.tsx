@@ -1,7 +1,7 @@
 import { duckctlCommand } from "../components/cli-command.js";
 import { apiSend } from "../live/api.js";
 import { Confirm } from "./confirm.js";
-import { openDialog } from "./dialogs.js";
+import { DialogButton } from "./dialogs.js";
 
 export function TransferLeadershipButton({ to }: { readonly to: string }) {
   const run = async (): Promise<string> => {
@@ -24,9 +24,5 @@ export function TransferLeadershipButton({ to }: { readonly to: string }) {
       </p>
     </Confirm>
   );
-  return (
-    <button type="button" onClick={() => openDialog(dialog)}>
-      Make leader
-    </button>
-  );
+  return <DialogButton label="Make leader" dialog={dialog} />;
 }

@@ -58,20 +58,9 @@ type ChartCardProps = MeasurementCardProps & {
   readonly scaleMin: number;
 };
 
-function ChartCard({
-  measurements: { data, problem },
-  failovers,
-  aside,
-  title,
-  lines,
-  ...scale
-}: ChartCardProps) {
-  if (data === null)
-    return (
-      <Card title={title} problem={problem}>
-        {problem === "" && <p class="empty">Loading …</p>}
-      </Card>
-    );
+function ChartCard({ measurements, failovers, aside, title, lines, format, scaleMin }: ChartCardProps) {
+  const { data, problem } = measurements;
+  if (data === null) return <Card title={title} problem={problem} isLoading />;
   const grid = gridOf(data);
   const series = lines.map(({ label, addr, field }) => {
     const subject = addr === "" ? data.clusters[0] : data.nodes.find((each) => each.addr === addr);
@@ -87,8 +76,8 @@ function ChartCard({
         grid={grid}
         series={series}
         markers={markers}
-        format={scale.format}
-        scaleMin={scale.scaleMin}
+        format={format}
+        scaleMin={scaleMin}
       />
     </Card>
   );

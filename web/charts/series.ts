@@ -6,11 +6,8 @@ export type MeasurementField = "latencyP50Ms" | "latencyP99Ms" | "lagBytes";
 export type TimeGrid = { readonly fromMs: number; readonly untilMs: number; readonly stepMs: number };
 
 /** The steps of a response. A coordinator aligns them to the clock, so the first may begin before the period. */
-export function gridOf({
-  from,
-  until,
-  stepMs,
-}: Pick<MeasurementsResponseJson, "from" | "until" | "stepMs">): TimeGrid {
+export function gridOf(response: Pick<MeasurementsResponseJson, "from" | "until" | "stepMs">): TimeGrid {
+  const { from, until, stepMs } = response;
   const fromMs = Math.floor(Date.parse(from ?? "") / stepMs) * stepMs;
   return { fromMs, untilMs: Date.parse(until ?? ""), stepMs };
 }

@@ -7,3 +7,15 @@ export type Tone = "healthy" | "degraded" | "down" | "maintenance" | "unknown";
 export function Badge({ tone, children }: { readonly tone: Tone; readonly children: ComponentChildren }) {
   return <span class={`badge ${tone}`}>{children}</span>;
 }
+
+export function Warnings({ warnings }: { readonly warnings: readonly string[] }) {
+  return warnings.map((warning) => (
+    <p key={warning}>
+      <Badge tone="degraded">Warning</Badge> {warning}
+    </p>
+  ));
+}
+
+export function capitalized(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}

@@ -7,11 +7,12 @@ type CardProps = {
   readonly aside?: ComponentChildren;
   /** Why the card's data could not be loaded. */
   readonly problem?: string;
+  readonly isLoading?: boolean;
   readonly children?: ComponentChildren;
 };
 
 /** A titled section of a page. Titles must be unique on a page, because screen readers list them. */
-export function Card({ title, aside, problem = "", children }: CardProps) {
+export function Card({ title, aside, problem = "", isLoading = false, children }: CardProps) {
   const id = useId();
   return (
     <section class="card" aria-labelledby={id}>
@@ -19,9 +20,23 @@ export function Card({ title, aside, problem = "", children }: CardProps) {
         <h2 id={id}>{title}</h2>
         {aside !== undefined && <div class="tools">{aside}</div>}
       </header>
-      {problem !== "" && <p class="load-problem">{problem}</p>}
+      <LoadState problem={problem} isLoading={isLoading} />
       {children}
     </section>
+  );
+}
+
+/** Why data could not be loaded, or else that it is still loading. */
+export function LoadState({ problem, isLoading }: Pick<CardProps, "problem" | "isLoading">) {
+  if (problem) return <p class="load-problem">{problem}</p>;
+  return isLoading ? <p class="empty">Loading …</p> : null;
+}
+
+export function DangerBanner({ children }: Pick<CardProps, "children">) {
+  return (
+    <div class="banner down">
+      <p>{children}</p>
+    </div>
   );
 }
 

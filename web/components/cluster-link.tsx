@@ -3,9 +3,6 @@ import { pathTo } from "../route.js";
 
 /** A cluster that has been removed, or that the user may not see, has no page. */
 export function ClusterLink({ cluster }: { readonly cluster: string }) {
-  return clusterNames.value.has(cluster) ? (
-    <a href={pathTo({ cluster })}>{cluster}</a>
-  ) : (
-    <span>{cluster}</span>
-  );
+  if (!clusterNames.value.has(cluster)) return <span>{cluster}</span>;
+  return <a href={pathTo({ cluster })}>{cluster}</a>;
 }

@@ -126,11 +126,7 @@ export function ClusterTable({ clusters, hasOutages = false, empty }: ClusterTab
   );
   const view = useTableView(rows, columns);
   const charts = useClusterCharts(view.rows.map(({ name }) => name));
-  const problem =
-    summaries.uptime.problem ||
-    summaries.measurements.problem ||
-    charts.uptime.problem ||
-    charts.measurements.problem;
+  const problem = summaries.problem || charts.problem;
   return (
     <>
       {problem !== "" && <p class="load-problem">{problem}</p>}

@@ -1,7 +1,7 @@
 import { Fragment } from "preact";
 import type { ComponentChildren } from "preact";
 
-export type Fact = readonly [name: string, value: ComponentChildren];
+export type Fact = readonly [name: ComponentChildren, value: ComponentChildren];
 
 /** Names and their values. A name whose value is the empty string is left out. */
 export function FactList({ facts }: { readonly facts: readonly Fact[] }) {

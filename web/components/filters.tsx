@@ -1,7 +1,9 @@
 /** Filter controls. Each keeps its value in a query parameter, which the page reads with `queryParameter`. */
+import { clusterNames } from "../live/store.js";
 import { queryParameter, setQueryParameter } from "../router.js";
 
 type FilterProps = { readonly parameter: string; readonly label: string };
+type SelectProps = FilterProps & { readonly options: readonly (readonly [string, string])[] };
 
 export function TextFilter({ parameter, label }: FilterProps) {
   return (
@@ -16,11 +18,7 @@ export function TextFilter({ parameter, label }: FilterProps) {
 }
 
 /** `options` are pairs of a value and its label. Start with the value "", which means no filter. */
-export function SelectFilter({
-  parameter,
-  label,
-  options,
-}: FilterProps & { readonly options: readonly (readonly [string, string])[] }) {
+export function SelectFilter({ parameter, label, options }: SelectProps) {
   const chosen = queryParameter(parameter);
   const isListed = options.some(([value]) => value === chosen);
   return (
@@ -36,4 +34,10 @@ export function SelectFilter({
       ))}
     </select>
   );
+}
+
+/** Selects a cluster with the query parameter `cluster`. */
+export function ClusterFilter() {
+  const names = [...clusterNames.value].map((name) => [name, name] as const);
+  return <SelectFilter parameter="cluster" label="Cluster" options={[["", "All clusters"], ...names]} />;
 }

@@ -1,4 +1,4 @@
-import { Badge } from "./badge.js";
+import { Badge, capitalized } from "./badge.js";
 import type { Tone } from "./badge.js";
 
 /** The outcomes of a trigger run, worst first. */
@@ -13,9 +13,5 @@ export const OUTCOMES: readonly { readonly outcome: string; readonly tone: Tone;
 /** The outcome of a trigger run, or of one action in a test, which may also be "skipped". */
 export function OutcomeBadge({ outcome }: { readonly outcome: string }) {
   const known = OUTCOMES.find((each) => each.outcome === outcome);
-  return (
-    <Badge tone={known?.tone ?? "unknown"}>
-      {known?.label ?? (outcome === "skipped" ? "Skipped" : outcome)}
-    </Badge>
-  );
+  return <Badge tone={known?.tone ?? "unknown"}>{known?.label ?? capitalized(outcome)}</Badge>;
 }

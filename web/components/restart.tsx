@@ -4,7 +4,7 @@ import { counted } from "../../common/text/plural.js";
 import { RestartControls } from "../actions/restart.js";
 import type { RestartJson } from "../live/model.js";
 import { pathTo } from "../route.js";
-import { Badge } from "./badge.js";
+import { Badge, capitalized } from "./badge.js";
 import type { Tone } from "./badge.js";
 import { Card } from "./card.js";
 import { CliCommand, duckctlCommand } from "./cli-command.js";
@@ -29,7 +29,7 @@ function toneOf(word: string): Tone {
 }
 
 function ProgressBadge({ word }: { readonly word: string }) {
-  return <Badge tone={toneOf(word)}>{word.charAt(0).toUpperCase() + word.slice(1)}</Badge>;
+  return <Badge tone={toneOf(word)}>{capitalized(word)}</Badge>;
 }
 
 function progressText({ nodes }: RestartJson): string {

@@ -1,7 +1,6 @@
 import { useSignal } from "@preact/signals";
 
 import { closeDialog, openDialog } from "../actions/dialogs.js";
-import { keyOf } from "../live/model.js";
 import { nodes, status } from "../live/store.js";
 import { pathTo } from "../route.js";
 import { navigate, pagePath } from "../router.js";
@@ -53,20 +52,15 @@ type Result = { readonly path: string; readonly name: string; readonly kind: str
 function search(text: string): readonly Result[] {
   const query = text.trim().toLowerCase();
   const { clusters = [], agents = [] } = status.value ?? {};
-  const matching = <Item,>(items: readonly Item[], textOf: (item: Item) => string): readonly Item[] =>
-    items.filter((item) => textOf(item).toLowerCase().includes(query)).slice(0, RESULTS_MAX);
-  const allNodes = [...nodes.value.values()].map((node) => node.peek());
+  const matches = (each: string): boolean => each.toLowerCase().includes(query);
+  const keys = [...nodes.value].filter(([key]) => matches(key)).slice(0, RESULTS_MAX);
   return [
-    ...matching(clusters, ({ name }) => name).map(({ name }) => ({
-      name,
-      kind: "cluster",
-      path: pathTo({ cluster: name }),
-    })),
-    ...matching(allNodes, keyOf).map((node) => ({ name: keyOf(node), kind: "node", path: pathTo(node) })),
-    ...matching(agents, ({ id, host }) => `${id} ${host}`).map(({ id }) => ({
-      name: id,
-      kind: "agent",
-      path: pagePath("agents", { filter: id }),
-    })),
+    ...clusters
+      .filter(({ name }) => matches(name))
+      .map(({ name }) => ({ name, kind: "cluster", path: pathTo({ cluster: name }) })),
+    ...keys.map(([name, node]) => ({ name, kind: "node", path: pathTo(node.peek()) })),
+    ...agents
+      .filter(({ id, host }) => matches(`${id} ${host}`))
+      .map(({ id }) => ({ name: id, kind: "agent", path: pagePath("agents", { filter: id }) })),
   ].slice(0, RESULTS_MAX);
 }

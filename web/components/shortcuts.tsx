@@ -1,7 +1,9 @@
 import { signal } from "@preact/signals";
 
+import { Checkbox } from "../actions/confirm.js";
 import { pathTo } from "../route.js";
 import { navigate, route } from "../router.js";
+import { FactList } from "./facts.js";
 import { openSearch } from "./search.js";
 
 const KEYS = [
@@ -22,27 +24,15 @@ export function ShortcutHelp() {
   if (!isListOpen.value) return null;
   return (
     <aside class="card keys" aria-label="Keyboard shortcuts">
-      <dl class="facts">
-        {KEYS.map(([key, meaning]) => (
-          <>
-            <dt>
-              <kbd>{key}</kbd>
-            </dt>
-            <dd>{meaning}</dd>
-          </>
-        ))}
-      </dl>
-      <label>
-        <input
-          type="checkbox"
-          checked={areEnabled.value}
-          onChange={({ currentTarget: { checked } }) => {
-            areEnabled.value = checked;
-            localStorage.setItem(STORAGE_KEY, checked ? "on" : "off");
-          }}
-        />{" "}
-        Enable keyboard shortcuts
-      </label>
+      <FactList facts={KEYS.map(([key, meaning]) => [<kbd key={key}>{key}</kbd>, meaning])} />
+      <Checkbox
+        label="Enable keyboard shortcuts"
+        checked={areEnabled.value}
+        onChange={(isOn) => {
+          areEnabled.value = isOn;
+          localStorage.setItem(STORAGE_KEY, isOn ? "on" : "off");
+        }}
+      />
     </aside>
   );
 }
@@ -53,32 +43,22 @@ export function bindShortcuts(): void {
       event.target instanceof HTMLElement && event.target.matches("input, select, textarea, dialog *");
     if (isTyping || event.ctrlKey || event.metaKey || event.altKey) return;
     if (event.key === "?") isListOpen.value = !isListOpen.value;
-    else if (!areEnabled.value || !runShortcut(event.key)) return;
+    else if (areEnabled.value && event.key in SHORTCUTS) SHORTCUTS[event.key]?.();
+    else return;
     event.preventDefault();
   });
 }
 
-function runShortcut(key: string): boolean {
-  switch (key) {
-    case "/":
-      openSearch();
-      return true;
-    case "j":
-    case "k":
-      moveFocus(key === "j" ? 1 : -1);
-      return true;
-    case "u":
-      navigate(route.value.page === "node" ? pathTo({ cluster: route.value.cluster }) : "/");
-      return true;
-    case "c":
-      (document.activeElement?.closest("li, tr") ?? document)
-        .querySelector<HTMLElement>("button.command")
-        ?.click();
-      return true;
-    default:
-      return false;
-  }
-}
+const SHORTCUTS: Readonly<Record<string, () => void>> = {
+  "/": openSearch,
+  j: () => moveFocus(1),
+  k: () => moveFocus(-1),
+  u: () => navigate(route.value.page === "node" ? pathTo({ cluster: route.value.cluster }) : "/"),
+  c: () =>
+    (document.activeElement?.closest("li, tr") ?? document)
+      .querySelector<HTMLElement>("button.command")
+      ?.click(),
+};
 
 /** Moves the focus to the next or previous link in a list or table. */
 function moveFocus(by: number): void {

@@ -90,21 +90,14 @@ type TableProps<Row> = {
   readonly empty: ComponentChildren;
 };
 
-export function DataTable<Row>({
-  rows,
-  pageSize,
-  ...props
-}: TableProps<Row> & { readonly rows: readonly Row[]; readonly pageSize?: number }) {
+type DataTableProps<Row> = TableProps<Row> & { readonly rows: readonly Row[]; readonly pageSize?: number };
+type ViewProps<Row> = { readonly view: TableView<Row> };
+
+export function DataTable<Row>({ rows, pageSize, ...props }: DataTableProps<Row>) {
   return <Table {...props} view={useTableView(rows, props.columns, pageSize)} />;
 }
 
-export function Table<Row>({
-  label,
-  columns,
-  keyOf,
-  empty,
-  view,
-}: TableProps<Row> & { readonly view: TableView<Row> }) {
+export function Table<Row>({ label, columns, keyOf, empty, view }: TableProps<Row> & ViewProps<Row>) {
   const container = useStacking();
   if (view.total === 0) return <p class="empty">{empty}</p>;
   return (
@@ -113,7 +106,7 @@ export function Table<Row>({
         <thead>
           <tr>
             {columns.map((column) => (
-              <Heading key={column.title} column={column} view={view} />
+              <Heading key={column.title} {...column} view={view} />
             ))}
           </tr>
         </thead>
@@ -153,14 +146,7 @@ function useStacking() {
   return container;
 }
 
-function Heading<Row>({
-  column,
-  view,
-}: {
-  readonly column: TableColumn<Row>;
-  readonly view: TableView<Row>;
-}) {
-  const { title, kind, sortBy } = column;
+function Heading<Row>({ title, kind, sortBy, view }: TableColumn<Row> & ViewProps<Row>) {
   const direction = view.sorting?.isDescending === true ? "descending" : "ascending";
   return (
     <th scope="col" class={kind} aria-sort={view.sorting?.title === title ? direction : undefined}>

@@ -32,15 +32,7 @@ type PageProps = {
 
 /** The frame of every page: its heading, the search, the period, and warnings about stale data. */
 export function Page(props: PageProps) {
-  const {
-    title,
-    breadcrumb,
-    badge,
-    summary = "",
-    hasPeriod = false,
-    isAboutCoordinators = false,
-    children,
-  } = props;
+  const { title, breadcrumb, badge, summary = "", hasPeriod, isAboutCoordinators, children } = props;
   const isDisconnected = connection.value === "lost";
   const leaderlessMs = isAboutCoordinators ? null : noLeaderSinceMs.value;
   const asOfMs = leaderlessMs ?? (isDisconnected ? heartbeatMs.value : null);
@@ -114,11 +106,8 @@ function PeriodSelector() {
 function Liveness() {
   if (connection.value === "connecting") return <Badge tone="unknown">Connecting</Badge>;
   if (connection.value === "lost") return <Badge tone="down">Not live</Badge>;
-  return noLeaderSinceMs.value === null ? (
-    <Badge tone="healthy">Live</Badge>
-  ) : (
-    <Badge tone="down">No leader</Badge>
-  );
+  if (noLeaderSinceMs.value !== null) return <Badge tone="down">No leader</Badge>;
+  return <Badge tone="healthy">Live</Badge>;
 }
 
 /** Banner for a lost connection. Links to the other coordinators, which may have newer data. */

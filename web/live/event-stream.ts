@@ -86,21 +86,10 @@ function streamEvents(onMessage: (message: Message) => void): Promise<void> {
 }
 
 function handleMessage({ kind, data = "" }: Message): void {
-  switch (kind) {
-    case "change":
-      store.applyUpdate(JSON.parse(data) as store.StoreUpdate);
-      return;
-    case "status":
-      store.status.value = JSON.parse(data) as StatusJson;
-      return;
-    case "session":
-      void reloadIfSessionChanged();
-      return;
-    case "reset":
-      return;
-    case "beat":
-      onHeartbeat(JSON.parse(data) as { readonly at: string; readonly index: number });
-  }
+  if (kind === "change") store.applyUpdate(JSON.parse(data) as store.StoreUpdate);
+  else if (kind === "status") store.status.value = JSON.parse(data) as StatusJson;
+  else if (kind === "session") void reloadIfSessionChanged();
+  else if (kind === "beat") onHeartbeat(JSON.parse(data) as { readonly at: string; readonly index: number });
 }
 
 /** Discards the previous user's data and dialogs. If the request fails, so does the stream, which starts a full load. */

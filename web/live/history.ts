@@ -20,15 +20,7 @@ export function useUptime({ cluster = "", addrs = [] }: Selection): Loaded<Uptim
 /** The figures of all clusters, without bars and points. */
 export function useClusterSummaries() {
   const since = period.value;
-  return {
-    uptime: useApi<UptimeResponseJson>(apiPath("uptime", { since }), {
-      on: [appliedIndex.value],
-      everyMs: REFRESH_MS,
-    }),
-    measurements: useApi<MeasurementsResponseJson>(apiPath("measurements", { since, withoutPoints: true }), {
-      everyMs: REFRESH_MS,
-    }),
-  };
+  return useHistory(apiPath("uptime", { since }), apiPath("measurements", { since, withoutPoints: true }));
 }
 
 /** The bars and points of a table's visible clusters. The API does not return them for thousands of clusters. */
@@ -36,13 +28,13 @@ export function useClusterCharts(names: readonly string[]) {
   const query = { clusters: names.toSorted(), since: period.value };
   const path = (name: string, more = {}): string | null =>
     names.length === 0 ? null : apiPath(name, { ...query, ...more });
-  return {
-    uptime: useApi<UptimeResponseJson>(path("uptime", { buckets: BARS[period.value] }), {
-      on: [appliedIndex.value],
-      everyMs: REFRESH_MS,
-    }),
-    measurements: useApi<MeasurementsResponseJson>(path("measurements"), { everyMs: REFRESH_MS }),
-  };
+  return useHistory(path("uptime", { buckets: BARS[period.value] }), path("measurements"));
+}
+
+function useHistory(uptimePath: string | null, measurementsPath: string | null) {
+  const uptime = useApi<UptimeResponseJson>(uptimePath, { on: [appliedIndex.value], everyMs: REFRESH_MS });
+  const measurements = useApi<MeasurementsResponseJson>(measurementsPath, { everyMs: REFRESH_MS });
+  return { uptime, measurements, problem: uptime.problem || measurements.problem };
 }
 
 export function useMeasurements(

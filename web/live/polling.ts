@@ -19,13 +19,8 @@ type PollingOptions<Body> = {
 };
 
 /** Loads now, on `refresh`, at an interval, and after a failure. One request runs at a time, so responses are in order. */
-export function startPolling<Body>({
-  load,
-  onData,
-  onError,
-  isPaused,
-  everyMs,
-}: PollingOptions<Body>): Polling {
+export function startPolling<Body>(options: PollingOptions<Body>): Polling {
+  const { load, onData, onError, isPaused, everyMs } = options;
   let [isBusy, isOutdated, isStopped] = [false, false, false];
   let retryMs = RETRY_MS;
   let timer: ReturnType<typeof setTimeout> | undefined;

@@ -1,8 +1,11 @@
 import { batch, computed, signal } from "@preact/signals";
 import type { Signal } from "@preact/signals";
 
+import { includesRole } from "../../common/auth/roles.js";
+import type { Role } from "../../common/auth/roles.js";
 import { groupBy } from "../../common/group-by.js";
-import { keyOf } from "./model.js";
+import type { NodeRef } from "../../common/model/node.js";
+import { nodeKey } from "../../common/model/node.js";
 import type { ClusterJson, Event, NodeJson, UiSession, StatusJson } from "./model.js";
 
 /* The web UI's state. Each node has its own signal, so that a change to one node re-renders only its row. */
@@ -90,7 +93,7 @@ export type StoreUpdate = {
   readonly at: string;
   readonly events: readonly Event[];
   readonly nodes: readonly NodeJson[];
-  readonly removed: readonly { readonly cluster: string; readonly addr: string }[];
+  readonly removed: readonly NodeRef[];
 };
 
 export function resetStore(loaded: {
@@ -100,7 +103,7 @@ export function resetStore(loaded: {
   batch(() => {
     status.value = loaded.status;
     appliedIndex.value = loaded.status.appliedIndex;
-    nodes.value = new Map(loaded.nodes.map((node) => [keyOf(node), signal(node)]));
+    nodes.value = new Map(loaded.nodes.map((node) => [nodeKey(node), signal(node)]));
   });
 }
 
@@ -110,22 +113,25 @@ export function applyUpdate({ index: logIndex, events, nodes: changed, removed }
   batch(() => {
     appliedIndex.value = logIndex;
     if (events.some(({ type }) => /^(run\.|delivery\.|failover$)/.test(type))) effectsIndex.value = logIndex;
-    if (removed.length > 0) nodes.value = without(nodes.value, removed.map(keyOf));
-    const added = changed.filter((node) => !nodes.value.has(keyOf(node)));
+    const gone = new Set(removed.map(nodeKey));
+    if (gone.size > 0) nodes.value = new Map([...nodes.value].filter(([key]) => !gone.has(key)));
+    const added = changed.filter((node) => !nodes.value.has(nodeKey(node)));
     for (const node of changed) {
-      const known = nodes.value.get(keyOf(node));
+      const known = nodes.value.get(nodeKey(node));
       if (known !== undefined) known.value = node;
     }
     if (added.length > 0)
-      nodes.value = new Map([...nodes.value, ...added.map((node) => [keyOf(node), signal(node)] as const)]);
+      nodes.value = new Map([...nodes.value, ...added.map((node) => [nodeKey(node), signal(node)] as const)]);
   });
 }
 
-function without<Value>(
-  map: ReadonlyMap<string, Value>,
-  keys: readonly string[],
-): ReadonlyMap<string, Value> {
-  const rest = new Map(map);
-  for (const key of keys) rest.delete(key);
-  return rest;
+/**
+ * Whether the user has a role for a cluster, or for the whole installation if no cluster is given. This only decides
+ * which controls to show. The coordinator enforces the permission.
+ */
+export function hasRole(needed: Role, cluster?: string): boolean {
+  const { role, clusters } = session.value;
+  return (
+    includesRole(role, needed) && (clusters === null || (cluster !== undefined && clusters.includes(cluster)))
+  );
 }

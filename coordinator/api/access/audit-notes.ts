@@ -1,4 +1,6 @@
 import type { Clock } from "../../../common/async/clock.js";
+import type { Caller } from "../../../common/auth/roles.js";
+import { describeCaller } from "../../../common/auth/roles.js";
 import { messageOf } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logging/logger.js";
 import { truncate } from "../../../common/text/truncate.js";
@@ -6,6 +8,7 @@ import type { Replica } from "../../replica/replica.js";
 import { REFUSAL_MERGE_MS, auditActorOf } from "../../state/access/audit.js";
 import type { AuditRecord } from "../../state/access/model.js";
 import { allows } from "../../state/features.js";
+import { hostOf } from "./rate-limiter.js";
 
 /** An audit record to write: the caller (`by`), the action (`what`) and the reason (`why`). */
 export type AuditNote = Pick<AuditRecord, "by" | "what" | "why" | "isRefused">;
@@ -55,11 +58,8 @@ export class AuditNotes {
     }
     this.#cancelFlush ??= this.#options.clock.after(REFUSAL_MERGE_MS, () => this.#flush());
     this.#repeats.set(keyOf(note), { ...note, count: 0 });
-    this.#options.logger.info(note.isRefused ? "access.refused" : "access.used", {
-      by: note.by,
-      what: note.what,
-      why: note.why,
-    });
+    const { by, what, why, isRefused } = note;
+    this.#options.logger.info(isRefused ? "access.refused" : "access.used", { by, what, why });
     this.#commit([{ ...note, count: 1 }]);
   }
 
@@ -112,4 +112,17 @@ function overflowNote({ by }: AuditNote): AuditNote {
     why: "further denied requests, not listed individually",
     isRefused: true,
   };
+}
+
+/** Describes a caller for the `by` field of an audit record: its name and host, without the port. */
+export function auditCallerOf({ name, from }: Pick<Caller, "name" | "from">): string {
+  return describeCaller({ name, from: hostOf(from) });
+}
+
+export function usageNote(caller: Pick<Caller, "name" | "from">, what: string): AuditNote {
+  return { by: auditCallerOf(caller), what, why: "", isRefused: false };
+}
+
+export function refusalNote(caller: Pick<Caller, "name" | "from">, what: string, why: string): AuditNote {
+  return { by: auditCallerOf(caller), what, why, isRefused: true };
 }

@@ -1,5 +1,4 @@
 import type { DescMethod, Message } from "@bufbuild/protobuf";
-import { describeCaller } from "../../../common/auth/roles.js";
 import type { Caller } from "../../../common/auth/roles.js";
 import { ClusterduckError, hasCode } from "../../../common/errors.js";
 import { withSocketAdvice } from "../../../common/grpc/plain-port.js";
@@ -8,7 +7,7 @@ import { truncate } from "../../../common/text/truncate.js";
 import type { ControlMethod } from "../../../common/grpc/control-methods.js";
 import { clusterConfig } from "../../state/state.js";
 import type { AuditNotes } from "./audit-notes.js";
-import { hostOf } from "./rate-limiter.js";
+import { usageNote, refusalNote } from "./audit-notes.js";
 import type { CallerRateLimiter } from "./rate-limiter.js";
 import { requiredClusterOf, isAuditedByGuard, authorizationError } from "./authorization.js";
 import type { CredentialWatcher } from "./credential-watcher.js";
@@ -46,10 +45,7 @@ function guardUnary({ handlers }: BoundService, method: DescMethod, options: Gua
     const response = await Promise.resolve(handler(request, context)).catch((thrown: unknown) => {
       throw redactError(who, thrown, requiredClusterOf(name, request), options);
     });
-    if (isAuditedByGuard(name, request)) {
-      const what = [name, ...auditSubjectOf(request)].join(" ");
-      options.notes.add({ by: auditCallerOf(who), what, why: "", isRefused: false });
-    }
+    if (isAuditedByGuard(name, request)) options.notes.add(usageNote(who, describeCall(name, request)));
     return redact(who, method.output, response, options);
   };
 }
@@ -60,8 +56,7 @@ function guardStream({ handlers }: BoundService, method: DescMethod, options: Gu
   return async function* (request: Message, context: CallContext): AsyncGenerator<Init> {
     const { who } = context;
     admit(context, name, request, options);
-    if (isAuditedByGuard(name, request))
-      options.notes.add({ by: auditCallerOf(who), what: name, why: "", isRefused: false });
+    if (isAuditedByGuard(name, request)) options.notes.add(usageNote(who, name));
     const closeStream = options.rateLimiter.openStream(who);
     const credentialsEnded = new AbortController();
     const stopWatching = options.credentialWatcher.watch(who, () => credentialsEnded.abort());
@@ -69,16 +64,9 @@ function guardStream({ handlers }: BoundService, method: DescMethod, options: Gu
     try {
       for await (const response of handler(request, { ...context, signal })) {
         if (credentialsEnded.signal.aborted) break;
-        const [payloadField] = method.output.fields;
-        const isScalar = payloadField?.fieldKind !== "message";
-        if (
-          isScalar ||
-          isMessageVisible(
-            who,
-            payloadField.message,
-            (response[payloadField.localName] as Init | undefined) ?? {},
-          )
-        )
+        const [field] = method.output.fields;
+        const payload = (field && response[field.localName]) ?? {};
+        if (field?.fieldKind !== "message" || isMessageVisible(who, field.message, payload as Init))
           yield redact(who, method.output, response, options);
       }
       if (credentialsEnded.signal.aborted)
@@ -99,11 +87,13 @@ function admit(context: CallContext, name: ControlMethod, request: Message, opti
   const { who, untriedSocket = null } = context;
   options.rateLimiter.chargeRequest(who);
   const denial = authorizationError(who, name, requiredClusterOf(name, request));
-  if (denial !== null) {
-    const what = [name, ...auditSubjectOf(request)].join(" ");
-    options.notes.add({ by: auditCallerOf(who), what, why: denial.message, isRefused: true });
-    throw untriedSocket === null ? denial : withSocketAdvice(denial, untriedSocket);
-  }
+  if (denial === null) return;
+  options.notes.add(refusalNote(who, describeCall(name, request), denial.message));
+  throw untriedSocket === null ? denial : withSocketAdvice(denial, untriedSocket);
+}
+
+function describeCall(name: ControlMethod, request: Message): string {
+  return [name, ...auditSubjectOf(request)].join(" ");
 }
 
 /** The error for an unknown cluster lists all clusters, and a token can be limited to one that was removed. */
@@ -119,11 +109,6 @@ function redactError(
       hint: "duckctl clusters list",
     });
   return who.role === "admin" ? thrown : maskThrown(thrown, secrets);
-}
-
-/** Describes a caller for the `by` field of an audit record: its name and host, without the port. */
-export function auditCallerOf({ name, from }: Pick<Caller, "name" | "from">): string {
-  return describeCaller({ name, from: hostOf(from) });
 }
 
 /** The node, trigger or other object that a request refers to, truncated for the audit log. Empty if there is none. */

@@ -19,7 +19,7 @@ import { METHOD_TABLE } from "../method-table.js";
 import { hostOf } from "./rate-limiter.js";
 import type { CallerRateLimiter } from "./rate-limiter.js";
 import type { AuditNotes } from "./audit-notes.js";
-import { auditCallerOf } from "./guard.js";
+import { auditCallerOf, refusalNote, usageNote } from "./audit-notes.js";
 import { authorizationError } from "./authorization.js";
 import { ensureTierSecret } from "../../members/tier-secret.js";
 import { callerOfSession } from "./sessions.js";
@@ -55,13 +55,8 @@ export interface HttpAuth {
   signOut(request: IncomingMessage): Promise<{ readonly cookie: string }>;
   readonly rateLimiter: CallerRateLimiter;
   readonly credentialWatcher: CredentialWatcher;
-  /** Audits a request that the HTTP layer denies itself, for example because of a foreign Origin. */
-  auditDenial(denial: {
-    readonly callerName: string;
-    readonly from: string;
-    readonly what: string;
-    readonly why: string;
-  }): void;
+  /** For the requests that the HTTP layer denies itself, for example because of a foreign Origin. */
+  readonly notes: AuditNotes;
 }
 
 export type HttpAuthOptions = {
@@ -82,12 +77,10 @@ const EXPIRE_COOKIE = "Max-Age=0";
 const SIGN_IN_LIMITS = { perSource: 10, total: 200 };
 
 /** Returns a function that authenticates access tokens and records failures in the audit log. */
-export function tokenAuthenticator({
-  replica,
-  notes,
-  clock,
-  tokenFiles,
-}: Pick<HttpAuthOptions, "replica" | "notes" | "clock" | "tokenFiles">): TokenAuthenticator {
+export function tokenAuthenticator(
+  options: Pick<HttpAuthOptions, "replica" | "notes" | "clock" | "tokenFiles">,
+): TokenAuthenticator {
+  const { replica, notes, clock, tokenFiles } = options;
   return (token, from) => {
     try {
       return (
@@ -95,12 +88,9 @@ export function tokenAuthenticator({
         callerOfToken(verifyAccessToken(replica.state, token, clock.wallMs()))
       );
     } catch (thrown) {
-      notes.add({
-        by: auditCallerOf({ name: "unknown", from }),
-        what: "authenticate with an access token",
-        why: messageOf(thrown),
-        isRefused: true,
-      });
+      notes.add(
+        refusalNote({ name: "unknown", from }, "authenticate with an access token", messageOf(thrown)),
+      );
       throw thrown;
     }
   };
@@ -116,13 +106,11 @@ export function createHttpAuth(options: HttpAuthOptions): HttpAuth {
     const value = cookieOf(request, sessions.cookieName);
     return value === null ? null : sessions.decodeCookie(value);
   };
-  const auditDenial: HttpAuth["auditDenial"] = ({ callerName, from, what, why: reason }) =>
-    notes.add({ by: auditCallerOf({ name: callerName, from }), what, why: reason, isRefused: true });
 
   const auth: HttpAuth = {
     rateLimiter,
     credentialWatcher,
-    auditDenial,
+    notes,
 
     authenticate: (request) => {
       const from = addressOf(request);
@@ -132,12 +120,13 @@ export function createHttpAuth(options: HttpAuthOptions): HttpAuth {
       if (session !== null) return { ...callerOfSession(session), from };
       const hasStaleCookie = cookieOf(request, sessions.cookieName) !== null;
       if (hasStaleCookie)
-        auditDenial({
-          callerName: "unknown session",
-          from,
-          what: "use a session",
-          why: "the session has expired or is invalid",
-        });
+        notes.add(
+          refusalNote(
+            { name: "unknown session", from },
+            "use a session",
+            "the session has expired or is invalid",
+          ),
+        );
       if (!(request.socket instanceof TLSSocket)) return { ...GUEST_GRANT, name: "guest", from };
       const identity = identityOf(request.socket);
       const rejection = tls === null || identity === null ? null : certificateRejection(identity, tls);
@@ -160,8 +149,7 @@ export function createHttpAuth(options: HttpAuthOptions): HttpAuth {
       const scope = METHOD_TABLE[method].scope === "tier" || cluster !== "" ? cluster : null;
       const denial = authorizationError(who, method, scope);
       if (denial === null) return who;
-      const what = subject === "" ? method : `${method} ${subject}`;
-      auditDenial({ callerName: who.name, from: who.from, what, why: denial.message });
+      notes.add(refusalNote(who, subject === "" ? method : `${method} ${subject}`, denial.message));
       throw denial;
     },
 
@@ -171,12 +159,7 @@ export function createHttpAuth(options: HttpAuthOptions): HttpAuth {
       await ensureTierSecret(replica, id);
       try {
         const claims = sessions.begin(code);
-        notes.add({
-          by: auditCallerOf({ name: claims.name, from }),
-          what: `sign in as ${claims.id}`,
-          why: "",
-          isRefused: false,
-        });
+        notes.add(usageNote({ name: claims.name, from }, `sign in as ${claims.id}`));
         const seconds = Math.floor((claims.untilMs - clock.wallMs()) / 1_000);
         return {
           caller: { ...callerOfSession(claims), from },
@@ -189,7 +172,7 @@ export function createHttpAuth(options: HttpAuthOptions): HttpAuth {
             hint: "Try again in a minute",
           });
         failures.add(hostOf(from), clock.monotonicMs());
-        auditDenial({ callerName: "unknown", from, what: "sign in", why: messageOf(thrown) });
+        notes.add(refusalNote({ name: "unknown", from }, "sign in", messageOf(thrown)));
         throw thrown;
       }
     },

@@ -9,8 +9,7 @@ import { BalancerSchema, NodeSchema } from "../../../proto/gen/clusterduck/v1/co
 import { ScriptedState } from "../../../test/support/scripted-state.js";
 import { withoutSecretValues } from "../../discovery/private-attributes.js";
 import { KnownSecrets } from "./known-secrets.js";
-import { maskLogLine, maskThrown } from "./mask-text.js";
-import { otherClustersMask } from "./other-clusters.js";
+import { maskLogLine, maskThrown, otherClustersMask } from "./mask-text.js";
 import { redact } from "./redact.js";
 
 const VIEWER = { role: "viewer", clusters: null } as const;

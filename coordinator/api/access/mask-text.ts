@@ -2,14 +2,15 @@
 import type { DescField } from "@bufbuild/protobuf";
 
 import type { Grant } from "../../../common/auth/roles.js";
+import type { ReplicatedConfig } from "../../../common/config/model.js";
 import { maskArguments, maskEmbedded } from "../../../common/config/secrets/credentials.js";
 import { maskLine } from "../../../common/config/secrets/masks.js";
 import { ClusterduckError, tryOr } from "../../../common/errors.js";
 import type { NodeAttributes } from "../../../common/model/node.js";
+import { anyWordPattern } from "../../../common/text/word-pattern.js";
 import type { ControlContext } from "../context.js";
 import { SECRET_MASK } from "./known-secrets.js";
 import type { KnownSecrets } from "./known-secrets.js";
-import { otherClustersMask } from "./other-clusters.js";
 
 export type MaskContext = {
   readonly secrets: Pick<KnownSecrets, "mask" | "hides">;
@@ -123,9 +124,7 @@ export function maskThrown(thrown: unknown, secrets: MaskContext["secrets"]): un
     return thrown;
   const { code, hint } = thrown;
   const message = secrets.mask(thrown.message);
-  return message === thrown.message
-    ? thrown
-    : new ClusterduckError(code, message, hint === undefined ? {} : { hint });
+  return message === thrown.message ? thrown : new ClusterduckError(code, message, { hint });
 }
 
 function freeTextMask(secrets: MaskContext["secrets"], isAllText: boolean): (value: unknown) => unknown {
@@ -165,4 +164,23 @@ function mapTexts(value: unknown, key: string, map: (text: string, key: string) 
   }
   if (typeof value !== "object" || value === null || value instanceof Uint8Array) return value;
   return mapChanged(value as Record<string, unknown>, (item, name) => mapTexts(item, name, map));
+}
+
+/** Returns a function that masks the names of all clusters except `visible`, with a `/node` that follows one. */
+export function otherClustersMask(
+  { clusters, balancers }: ReplicatedConfig,
+  visible: readonly string[],
+): (text: string) => string {
+  const ownBalancers = Object.values(balancers).filter((each) =>
+    each.clusters.some((name) => visible.includes(name)),
+  );
+  // These are matched too, so that the cluster "web" is not found in the caller's "web-eu".
+  const own = new Set([...visible, ...ownBalancers.map(({ name }) => name)]);
+  const names = anyWordPattern([...own, ...Object.keys(clusters)]);
+  const pattern = new RegExp(`(${names})(/[^\\s"',]*[^\\s"',.:;])?`, "g");
+  const mask = (text: string): string =>
+    text.replaceAll(pattern, (_all, name: string, rest: string = "") =>
+      own.has(name) ? name + mask(rest) : "(other cluster)",
+    );
+  return mask;
 }

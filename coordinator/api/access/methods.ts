@@ -2,7 +2,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { ROLES } from "../../../common/auth/roles.js";
 import type { Grant } from "../../../common/auth/roles.js";
-import { ClusterduckError } from "../../../common/errors.js";
+import { ClusterduckError, invalidArgument } from "../../../common/errors.js";
 import { isTlsName } from "../../../common/tls/identity.js";
 import type {
   AccessTokenSchema,
@@ -13,7 +13,6 @@ import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireFeature } from "../rpc/feature-gate.js";
 import { requireCluster } from "../rpc/lookup.js";
 import { requesterOf, proposeFor, proposeOnce } from "../rpc/propose.js";
-import { syncUnlessStale } from "../rpc/read-barrier.js";
 import { invalidityReason, idOfHash } from "./tokens.js";
 
 type AccessMethods = ControlHandlers<
@@ -46,8 +45,7 @@ export function accessMethods(context: ControlContext): AccessMethods {
       return proposeOnce(context, requester, command, respond);
     },
 
-    listAccessTokens: async (request) => {
-      await syncUnlessStale(replica, request);
+    listAccessTokens: async () => {
       const tokens = [...replica.state.accessTokens.values()];
       return { tokens: tokens.sort((left, right) => right.madeAtMs - left.madeAtMs).map(tokenView) };
     },
@@ -73,7 +71,6 @@ export function accessMethods(context: ControlContext): AccessMethods {
     },
 
     listAudit: async (request) => {
-      await syncUnlessStale(replica, request);
       const { audit, refusals } = replica.state;
       const limit = request.limit === 0 ? DEFAULT_AUDIT_LIMIT : request.limit;
       const newest = [...audit.slice(-limit), ...refusals.slice(-limit)].sort(
@@ -89,17 +86,14 @@ function validateTokenRequest(
   { grant, name, hash, validMs }: CreateAccessTokenRequest,
   context: ControlContext,
 ): Grant {
-  const invalid = (message: string) => new ClusterduckError("INVALID_ARGUMENT", message);
   const role = ROLES.find((each) => each === grant?.role && each !== "guest");
   if (role === undefined)
-    throw invalid(`Invalid role ${JSON.stringify(grant?.role ?? "")}: expected viewer, operator or admin`);
+    throw invalidArgument(`role ${JSON.stringify(grant?.role ?? "")}`, "viewer, operator or admin");
   if (!isTlsName(name))
-    throw invalid(
-      `Invalid name ${JSON.stringify(name)}: expected up to 128 letters, digits or any of _ . : @ -`,
-    );
-  if (!HASH.test(hash)) throw invalid("Invalid token hash: expected a hexadecimal SHA-256 hash");
+    throw invalidArgument(`name ${JSON.stringify(name)}`, "up to 128 letters, digits or any of _ . : @ -");
+  if (!HASH.test(hash)) throw invalidArgument("token hash", "a hexadecimal SHA-256 hash");
   if (!(validMs >= ACCESS_TOKEN_MIN_MS && validMs <= ACCESS_TOKEN_MAX_MS))
-    throw invalid(`Invalid validity ${validMs} ms: expected 1 minute to 400 days`);
+    throw invalidArgument(`validity ${validMs} ms`, "1 minute to 400 days");
   const clusters = grant?.clusters ?? [];
   for (const cluster of clusters) requireCluster(context.replica.state, cluster);
   return { role, clusters: clusters.length === 0 ? null : clusters };

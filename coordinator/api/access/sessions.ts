@@ -19,14 +19,8 @@ export type SessionClaims = Grant & {
   readonly tokenId: string | null;
 };
 
-export function callerOfSession({
-  id,
-  name,
-  role,
-  clusters,
-  untilMs,
-  tokenId,
-}: SessionClaims): Omit<Caller, "from"> {
+export function callerOfSession(claims: SessionClaims): Omit<Caller, "from"> {
+  const { id, name, role, clusters, untilMs, tokenId } = claims;
   return { name, role, clusters, session: { id, untilMs }, ...(tokenId === null ? {} : { tokenId }) };
 }
 

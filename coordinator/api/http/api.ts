@@ -3,11 +3,10 @@ import { create } from "@bufbuild/protobuf";
 import type { JsonObject, Message, MessageInitShape } from "@bufbuild/protobuf";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 
-import { describeCaller } from "../../../common/auth/roles.js";
-import { ADMIN_GRANT } from "../../../common/auth/roles.js";
+import { describeCaller, ADMIN_GRANT } from "../../../common/auth/roles.js";
 import type { Caller, Grant } from "../../../common/auth/roles.js";
 import { CONFIG_LIMITS } from "../../../common/config/defaults.js";
-import { ClusterduckError, hasCode } from "../../../common/errors.js";
+import { ClusterduckError, hasCode, invalidArgument } from "../../../common/errors.js";
 import { splitLongLists } from "../../../common/grpc/encode-response.js";
 import type { BoundService, CallContext } from "../../../common/grpc/service.js";
 import { toPlain } from "../../../common/wire/plain.js";
@@ -25,7 +24,7 @@ import { assertJsonContentType, limitJsonStructure } from "./json-body.js";
 import { addLogRoute } from "./log.js";
 import { freshnessHeaders } from "./freshness-headers.js";
 import { toProtoRequest } from "./parse-request.js";
-import { toProblemDetails, sendProblem } from "./problem-details.js";
+import { sendProblem } from "./problem-details.js";
 import { addPrometheusDiscovery } from "./prometheus-discovery.js";
 import { ROUTES, methodOf } from "./routes.js";
 import type { Route } from "./routes.js";
@@ -124,10 +123,7 @@ async function handleRoute(
     return reply.headers(freshnessHeaders(context)).type("application/json").send(JSON.stringify(plain));
   } catch (thrown) {
     const isPreconditionFailed = ifMatch !== undefined && hasCode(thrown, "CONFLICT");
-    return sendProblem(
-      reply,
-      isPreconditionFailed ? toProblemDetails(thrown, 412) : toProblemDetails(thrown),
-    );
+    return sendProblem(reply, thrown, isPreconditionFailed ? 412 : undefined);
   }
 }
 
@@ -184,6 +180,5 @@ function readBody(body: unknown): JsonObject {
 function readRevision(ifMatch: string): string {
   const [, revision] = /^"(\d+)"$/.exec(ifMatch) ?? [];
   if (revision !== undefined) return revision;
-  const message = `Invalid If-Match ${JSON.stringify(ifMatch)}: expected the ETag of GET /api/v1/config`;
-  throw new ClusterduckError("INVALID_ARGUMENT", message);
+  throw invalidArgument(`If-Match ${JSON.stringify(ifMatch)}`, "the ETag of GET /api/v1/config");
 }

@@ -4,30 +4,23 @@ import type { FastifyInstance } from "fastify";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import { isRebindSafeHost } from "../../../common/net/loopback.js";
 import { truncate } from "../../../common/text/truncate.js";
+import { refusalNote } from "../access/audit-notes.js";
 import type { HttpAuth } from "../access/http-auth.js";
-import { toProblemDetails, sendProblem } from "./problem-details.js";
+import { sendProblem, httpStatusOf } from "./problem-details.js";
 
 const AUDITED_URL_CHARS_MAX = 200;
 /** A wrong method or content type may be a cross-site request that avoids the CORS preflight. */
 const SUSPICIOUS_STATUSES = new Set([405, 415]);
 
 /** Rejects cross-site requests on all routes, and records them in the audit log. */
-export function rejectCrossSiteRequests(
-  server: FastifyInstance,
-  auth: Pick<HttpAuth, "auditDenial">,
-  isTls: boolean,
-): void {
-  const audit = (name: string, { method = "", url = "", socket }: IncomingMessage, reason: string): void =>
-    auth.auditDenial({
-      callerName: name,
-      from: `${socket.remoteAddress ?? ""}:${socket.remotePort ?? 0}`,
-      what: `${method} ${truncate(url, AUDITED_URL_CHARS_MAX)}`,
-      why: reason,
-    });
+export function rejectCrossSiteRequests(server: FastifyInstance, { notes }: HttpAuth, isTls: boolean): void {
+  const audit = (name: string, { method = "", url = "", socket }: IncomingMessage, reason: string): void => {
+    const from = `${socket.remoteAddress ?? ""}:${socket.remotePort ?? 0}`;
+    notes.add(refusalNote({ name, from }, `${method} ${truncate(url, AUDITED_URL_CHARS_MAX)}`, reason));
+  };
   server.setErrorHandler((thrown, { raw }, reply) => {
-    const problem = toProblemDetails(thrown);
-    if (SUSPICIOUS_STATUSES.has(problem.status)) audit("unknown client", raw, messageOf(thrown));
-    return sendProblem(reply, problem);
+    if (SUSPICIOUS_STATUSES.has(httpStatusOf(thrown))) audit("unknown client", raw, messageOf(thrown));
+    return sendProblem(reply, thrown);
   });
   server.addHook("onRequest", async ({ raw }) => {
     const error = crossSiteError(raw, isTls);
@@ -43,7 +36,7 @@ export function rejectCrossSiteRequests(
  * check, because our certificate is not valid for a rebound name.
  */
 function crossSiteError(
-  { headers, method = "GET" }: Pick<IncomingMessage, "headers" | "method">,
+  { headers, method = "GET" }: IncomingMessage,
   isTls: boolean,
 ): ClusterduckError | null {
   const { host = "", origin } = headers;

@@ -1,7 +1,7 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 
 import type { Caller, Grant } from "../../../common/auth/roles.js";
-import { ClusterduckError } from "../../../common/errors.js";
+import { ClusterduckError, invalidArgument } from "../../../common/errors.js";
 import { parseEventType } from "../../../common/events/type-filter.js";
 import { parseEventPosition } from "../../../common/events/position.js";
 import type { EventPosition } from "../../../common/events/position.js";
@@ -20,7 +20,8 @@ import { openEventStream, wantsStream } from "./server-sent-events.js";
 import { EventFeed } from "./event-feed.js";
 import type { EventFeedOptions } from "./event-feed.js";
 import { freshnessHeaders } from "./freshness-headers.js";
-import { toProblemDetails, sendProblem } from "./problem-details.js";
+import { unknownParameter } from "./parse-request.js";
+import { sendProblem } from "./problem-details.js";
 
 type Query = Readonly<Record<string, string | readonly string[] | undefined>>;
 
@@ -52,7 +53,7 @@ export function addEventRoutes(server: FastifyInstance, options: EventRoutesOpti
       if (input !== undefined)
         assertEventsRetained(state, since, "Reload the current state, then subscribe from its index");
     } catch (thrown) {
-      return sendProblem(reply, toProblemDetails(thrown, 410));
+      return sendProblem(reply, thrown, 410);
     }
     if (!isStream) {
       reply.headers(freshnessHeaders(context)).type("application/json");
@@ -66,7 +67,7 @@ export function addEventRoutes(server: FastifyInstance, options: EventRoutesOpti
           hint: "Connect to another coordinator",
         },
       );
-    const raw = openEventStream(request, reply, { caller, credentialWatcher });
+    const raw = openEventStream(reply, caller, credentialWatcher);
     raw.once("close", () => feed.remove(raw));
     feed.add(raw, subscription, since);
     return reply;
@@ -106,7 +107,8 @@ export function readSubscription(
   context: ControlContext,
   grant: Grant,
 ): EventSubscription {
-  if (typeof cluster !== "string") throw invalid("cluster", cluster, "one cluster name");
+  if (typeof cluster !== "string")
+    throw invalidArgument(`cluster ${JSON.stringify(cluster)}`, "one cluster name");
   if (cluster !== "") requireCluster(scopedContext(grant, context).replica.state, cluster);
   const { role, clusters } = grant;
   return {
@@ -120,27 +122,19 @@ export function readSubscription(
 /** @throws ClusterduckError INVALID_ARGUMENT */
 export function assertKnownParameters(query: Query, names: readonly string[]): void {
   const unknownName = Object.keys(query).find((name) => !names.includes(name));
-  if (unknownName === undefined) return;
-  const expected = names.length === 0 ? "this endpoint takes no parameters" : `expected ${names.join(", ")}`;
-  const message = `Unknown parameter ${JSON.stringify(unknownName)}: ${expected}`;
-  throw new ClusterduckError("INVALID_ARGUMENT", message);
+  if (unknownName !== undefined) throw unknownParameter(unknownName, names);
 }
 
 function readSince(input: string | readonly string[]): EventPosition {
   const position = typeof input === "string" ? parseEventPosition(input) : null;
-  if (position === null) throw invalid("since", input, "a log index or an event ID");
+  if (position === null)
+    throw invalidArgument(`since ${JSON.stringify(input)}`, "a log index or an event ID");
   return position;
 }
 
 function readTime(input: string | readonly string[]): number {
   const ms = typeof input === "string" && /^\d{4}-\d\d-\d\dT/.test(input) ? Date.parse(input) : Number.NaN;
-  if (Number.isNaN(ms)) throw invalid("since", input, "a time like 2026-03-05T03:10:00Z");
+  if (Number.isNaN(ms))
+    throw invalidArgument(`since ${JSON.stringify(input)}`, "a time like 2026-03-05T03:10:00Z");
   return ms;
-}
-
-function invalid(name: string, value: unknown, expected: string): ClusterduckError {
-  return new ClusterduckError(
-    "INVALID_ARGUMENT",
-    `Invalid ${name} ${JSON.stringify(value)}: expected ${expected}`,
-  );
 }

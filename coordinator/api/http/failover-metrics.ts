@@ -1,5 +1,5 @@
 /** Failover metrics. Their number is bounded: a few series per Redis cluster and kind of change. */
-import { Counter, Gauge } from "prom-client";
+import { Counter } from "prom-client";
 import type { Registry } from "prom-client";
 
 import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
@@ -9,6 +9,7 @@ import { failoverReport } from "../../state/failover/failover-report.js";
 import type { StateView } from "../../state/model.js";
 import { clusterConfig } from "../../state/state.js";
 import type { ControlContext } from "../context.js";
+import { gaugesIn } from "./gauges.js";
 
 /** "resumed": the same node accepts writes again. "adopted": the primary found running was accepted. */
 const KINDS = ["failover", "switchover", "resumed", "adopted"] as const;
@@ -17,54 +18,35 @@ const OUTCOMES = ["done", "undone"] as const;
 
 export function addFailoverMetrics(registry: Registry, { replica }: Pick<ControlContext, "replica">): void {
   addCounter(registry, replica);
-  const addGauge = (
-    name: string,
-    help: string,
-    record: (gauge: Gauge, labels: Readonly<Record<string, string>>, report: FailoverReport) => void,
-    moreLabels: readonly string[] = [],
-  ): void =>
-    registry.registerMetric(
-      new Gauge({
-        name: `clusterduck_last_failover_${name}`,
-        help,
-        labelNames: ["cluster", "kind", ...moreLabels],
-        registers: [],
-        collect() {
-          this.reset();
-          for (const report of lastReports(replica.state))
-            record(this, { cluster: report.cluster, kind: report.kind }, report);
-        },
-      }),
-    );
-  addGauge(
+  const { labelled } = gaugesIn(registry);
+  const ofLast = (name: string, help: string, valueOf: (report: FailoverReport) => number | null): void =>
+    labelled(`last_failover_${name}`, help, ["cluster", "kind"], (self) => {
+      for (const report of lastReports(replica.state)) {
+        const value = valueOf(report);
+        if (value !== null) self.set({ cluster: report.cluster, kind: report.kind }, value);
+      }
+    });
+  ofLast(
     "timestamp_seconds",
     "Unix time at which the last primary change completed",
-    (gauge, labels, { atMs }) => gauge.set(labels, atMs / 1_000),
+    ({ atMs }) => atMs / 1_000,
   );
-  addGauge(
-    "outage_seconds",
-    "Seconds without writes during the last primary change, if known",
-    (gauge, labels, { pauseMs }) => {
-      if (pauseMs !== null) gauge.set(labels, pauseMs / 1_000);
-    },
+  ofLast("outage_seconds", "Seconds without writes during the last primary change, if known", ({ pauseMs }) =>
+    pauseMs === null ? null : pauseMs / 1_000,
   );
-  addGauge(
+  ofLast(
     "lost_bytes",
     "Bytes of writes that never reached the new primary, if known",
-    (gauge, labels, { lostBytes }) => {
-      if (lostBytes !== null) gauge.set(labels, lostBytes);
-    },
+    ({ lostBytes }) => lostBytes,
   );
-  addGauge(
-    "info",
-    "Always 1; the labels describe the last primary change",
-    (gauge, labels, report) => {
+  const help = "Always 1; the labels describe the last primary change";
+  labelled("last_failover_info", help, ["cluster", "kind", "from", "to", "summary"], (self) => {
+    for (const report of lastReports(replica.state)) {
+      const { cluster, kind, from, to, atMs } = report;
       // Worded as of the change itself, so that the label does not change later.
-      const summary = failoverSummary(report, report.atMs);
-      gauge.set({ ...labels, from: report.from ?? "", to: report.to, summary }, 1);
-    },
-    ["from", "to", "summary"],
-  );
+      self.set({ cluster, kind, from: from ?? "", to, summary: failoverSummary(report, atMs) }, 1);
+    }
+  });
 }
 
 function addCounter(registry: Registry, replica: ControlContext["replica"]): void {

@@ -24,7 +24,7 @@ export function addLogRoute(
         .header("cache-control", "no-store")
         .type("application/json")
         .send(`[${tail.lines.map(mask).join(",")}]`);
-    const raw = openEventStream(request, reply, { caller, credentialWatcher });
+    const raw = openEventStream(reply, caller, credentialWatcher);
     const initial = Buffer.from(`retry: 1000\n\n${tail.lines.map(mask).map(toSseMessage).join("")}`);
     raw.write(initial);
     const unsubscribe = tail.follow((line) => {

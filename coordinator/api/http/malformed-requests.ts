@@ -1,6 +1,6 @@
 import { STATUS_CODES } from "node:http";
 import type { Socket } from "node:net";
-import type { FastifyReply, FastifyRequest } from "fastify";
+import type { FastifyReply } from "fastify";
 
 import { ClusterduckError } from "../../../common/errors.js";
 import { toProblemDetails, sendProblem } from "./problem-details.js";
@@ -9,9 +9,7 @@ const HEADERS_TOO_LARGE = "The URL and headers together exceed 16 KiB";
 
 /** Fastify options that format errors from before routing, Node's included, as problem details. */
 export const MALFORMED_REQUEST_HANDLERS = {
-  frameworkErrors: (error: Error, _request: FastifyRequest, reply: FastifyReply): void => {
-    sendProblem(reply, toProblemDetails(error));
-  },
+  frameworkErrors: (error: Error, _request: unknown, reply: FastifyReply) => void sendProblem(reply, error),
   clientErrorHandler: (error: NodeJS.ErrnoException, socket: Socket): void => {
     if (error.code !== "ECONNRESET" && socket.writable) socket.write(rawErrorResponse(error.code));
     socket.destroy();

@@ -1,9 +1,9 @@
 /** Check latency and replication lag. Their number is bounded: 15 series per cluster, and none per node. */
-import { Gauge } from "prom-client";
 import type { Histogram, Registry } from "prom-client";
 
 import { LATENCY_BOUNDS_MS } from "../../measurements/cluster-measurements.js";
 import type { ControlContext } from "../context.js";
+import { gaugesIn } from "./gauges.js";
 
 const LATENCY = "clusterduck_check_latency_seconds";
 
@@ -27,21 +27,13 @@ export function addMeasurementMetrics(
     }),
   };
   registry.registerMetric(latency as unknown as Histogram);
-  registry.registerMetric(
-    new Gauge({
-      name: "clusterduck_replication_lag_bytes",
-      help: "Largest replication lag among a cluster's connected Redis replicas in bytes",
-      labelNames: ["cluster"],
-      registers: [],
-      collect() {
-        this.reset();
-        for (const cluster of clusters()) {
-          const bytes = measurements.lagBytesOf({ cluster, addr: "" });
-          if (bytes !== undefined) this.set({ cluster }, bytes);
-        }
-      },
-    }),
-  );
+  const help = "Largest replication lag among a cluster's connected Redis replicas in bytes";
+  gaugesIn(registry).labelled("replication_lag_bytes", help, ["cluster"], (self) => {
+    for (const cluster of clusters()) {
+      const bytes = measurements.lagBytesOf({ cluster, addr: "" });
+      if (bytes !== undefined) self.set({ cluster }, bytes);
+    }
+  });
 }
 
 function latencyValues(cluster: string, measurements: ControlContext["measurements"]) {

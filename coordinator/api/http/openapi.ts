@@ -14,7 +14,8 @@ import { supportsStaleRead, routeParametersOf } from "./parse-request.js";
 import { ROUTES, methodOf, pathParameterNames } from "./routes.js";
 import type { Route } from "./routes.js";
 
-const NODE_REF = { cluster: { type: "string" }, addr: { type: "string" } };
+const STRING = { type: "string" };
+const NODE_REF = { cluster: STRING, addr: STRING };
 const TIME = { type: "string", format: "date-time" };
 const PORT = "([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])";
 const IPV6 = "(([0-9a-f]{1,4}:){7}|([0-9a-f]{1,4}:){1,6}:|::)[0-9a-f]{1,4}";
@@ -93,12 +94,12 @@ export function openApiOf(version: string): JsonObject {
 }
 
 const PROBLEM_DETAILS: JsonObject = objectOf({
-  type: { type: "string" },
-  title: { type: "string" },
+  type: STRING,
+  title: STRING,
   status: { type: "integer" },
-  detail: { type: "string" },
-  code: { type: "string" },
-  hint: { type: "string" },
+  detail: STRING,
+  code: STRING,
+  hint: STRING,
 });
 
 function operationOf(route: Route, schemas: Map<string, JsonObject>): JsonObject {
@@ -119,11 +120,7 @@ function operationOf(route: Route, schemas: Map<string, JsonObject>): JsonObject
       required: isInPath,
       schema: isInPath ? (PARAMETER_SCHEMAS[name] ?? { type: "string", minLength: 1 }) : schema,
     }));
-  const consistency = {
-    name: "consistency",
-    in: "query",
-    schema: { type: "string", enum: ["stale", "leader"] },
-  };
+  const consistency = inQuery("consistency", enumOf(["stale", "leader"]));
   const inBody = allParameters.filter(({ isInPath }) => !isInPath).map(({ name, schema }) => [name, schema]);
   const body = {
     type: "object",
@@ -180,7 +177,7 @@ function fieldSchema(field: DescField, schemas: Map<string, JsonObject>): JsonOb
 
 function itemSchema(field: DescField, schemas: Map<string, JsonObject>): JsonObject {
   if (field.enum !== undefined)
-    return { type: "string", enum: field.enum.values.map(({ number }) => enumWord(field.enum, number)) };
+    return enumOf(field.enum.values.map(({ number }) => enumWord(field.enum, number)));
   if (field.message === undefined) return scalarSchema(field.scalar);
   if (field.message.typeName === TimestampSchema.typeName) return TIME;
   if (field.message.typeName === StructSchema.typeName) return { type: "object" };
@@ -195,22 +192,17 @@ function requestFieldSchema(field: DescField): JsonObject {
   return field.proto.proto3Optional ? { anyOf: [item, { type: "null" }] } : item;
 }
 
-function scalarSchema(scalar: ScalarType | undefined): JsonObject {
-  switch (scalar) {
-    case ScalarType.BOOL:
-      return { type: "boolean" };
-    case ScalarType.DOUBLE:
-    case ScalarType.FLOAT:
-      return { type: "number" };
-    case ScalarType.INT32:
-      return { type: "integer", format: "int32" };
-    case ScalarType.UINT32:
-      return { type: "integer", minimum: 0, maximum: 2 ** 32 - 1 };
-    case ScalarType.UINT64:
-      return INDEX;
-    default:
-      return { type: "string" };
-  }
+const SCALAR_SCHEMAS: Partial<Record<ScalarType, JsonObject>> = {
+  [ScalarType.BOOL]: { type: "boolean" },
+  [ScalarType.DOUBLE]: { type: "number" },
+  [ScalarType.FLOAT]: { type: "number" },
+  [ScalarType.INT32]: { type: "integer", format: "int32" },
+  [ScalarType.UINT32]: { type: "integer", minimum: 0, maximum: 2 ** 32 - 1 },
+  [ScalarType.UINT64]: INDEX,
+};
+
+function scalarSchema(scalar = ScalarType.STRING): JsonObject {
+  return SCALAR_SCHEMAS[scalar] ?? STRING;
 }
 
 const TEXT: JsonObject = { type: "string", minLength: 1 };
@@ -225,13 +217,13 @@ const CLOUD_EVENT: JsonObject = {
       description: "Log index and position within that entry",
     },
     source: { ...TEXT, description: "Identifies the installation" },
-    type: { type: "string", enum: [...EVENT_TYPES] },
+    type: enumOf(EVENT_TYPES),
     subject: { ...TEXT, description: "The node, cluster or other object that the event is about" },
     time: TIME,
     datacontenttype: { const: "application/json" },
     data: {
       type: "object",
-      properties: { message: { type: "string" }, cluster: TEXT, addr: TEXT },
+      properties: { message: STRING, cluster: TEXT, addr: TEXT },
       required: ["message"],
     },
   },
@@ -251,16 +243,10 @@ function eventsOperation(schemas: Map<string, JsonObject>): JsonObject {
     operationId: "getEvents",
     summary: "Stream events, or list past events with Accept: application/json",
     parameters: [
-      { name: "cluster", in: "query", schema: { type: "string" } },
+      inQuery("cluster", STRING),
+      inQuery("type", { type: "array", items: enumOf(EVENT_TYPES) }),
       {
-        name: "type",
-        in: "query",
-        schema: { type: "array", items: { type: "string", enum: [...EVENT_TYPES] } },
-      },
-      {
-        name: "since",
-        in: "query",
-        schema: { type: "string", pattern: "^[0-9]{1,15}(\\.[0-9]{1,9})?$" },
+        ...inQuery("since", { type: "string", pattern: "^[0-9]{1,15}(\\.[0-9]{1,9})?$" }),
         description: "Start after this log index or event ID; same as Last-Event-ID",
       },
     ],
@@ -280,19 +266,14 @@ function logOperation(): JsonObject {
 /** One server-sent event. Its `data` is the JSON of one list item. */
 const SSE_MESSAGE: JsonObject = {
   type: "object",
-  properties: {
-    event: { type: "string" },
-    id: { type: "string" },
-    data: { type: "string" },
-    retry: { type: "integer" },
-  },
+  properties: { event: STRING, id: STRING, data: STRING, retry: { type: "integer" } },
 };
 
 function sessionOperations(): JsonObject {
   const caller = objectOf({
-    name: { type: "string" },
-    role: { type: "string", enum: [...ROLES] },
-    clusters: { anyOf: [{ type: "array", items: { type: "string" } }, { type: "null" }] },
+    name: STRING,
+    role: enumOf(ROLES),
+    clusters: { anyOf: [{ type: "array", items: STRING }, { type: "null" }] },
   });
   const code = { ...objectOf({ code: { type: "string", minLength: 1 } }), additionalProperties: true };
   return {
@@ -325,19 +306,14 @@ function streamedResponsesOf(item: JsonObject, description: string): JsonObject 
 }
 
 function historyOperation(): JsonObject {
-  const stateChange = objectOf({
-    at: TIME,
-    state: { type: "string" },
-    overlay: { type: "string" },
-    cutIndex: INDEX,
-  });
+  const stateChange = objectOf({ at: TIME, state: STRING, overlay: STRING, cutIndex: INDEX });
   const timeline = objectOf({ ...NODE_REF, from: TIME, changes: { type: "array", items: stateChange } });
   return {
     operationId: "getHistory",
     summary: "Get the state history of all nodes",
     parameters: [
-      { name: "cluster", in: "query", schema: { type: "string" } },
-      { name: "since", in: "query", schema: TIME, description: "Default: 24 hours ago" },
+      inQuery("cluster", STRING),
+      { ...inQuery("since", TIME), description: "Default: 24 hours ago" },
     ],
     responses: responsesOf({ type: "array", items: timeline }),
   };
@@ -345,15 +321,23 @@ function historyOperation(): JsonObject {
 
 function prometheusDiscoveryOperation(): JsonObject {
   const group = objectOf({
-    targets: { type: "array", items: { type: "string" } },
-    labels: { type: "object", additionalProperties: { type: "string" } },
+    targets: { type: "array", items: STRING },
+    labels: { type: "object", additionalProperties: STRING },
   });
   return {
     operationId: "getSdPrometheus",
     summary: "List nodes as targets for Prometheus's HTTP service discovery",
-    parameters: [{ name: "cluster", in: "query", schema: { type: "string" } }],
+    parameters: [inQuery("cluster", STRING)],
     responses: responsesOf({ type: "array", items: group }),
   };
+}
+
+function inQuery(name: string, schema: JsonObject): JsonObject {
+  return { name, in: "query", schema };
+}
+
+function enumOf(values: readonly string[]): JsonObject {
+  return { type: "string", enum: [...values] };
 }
 
 function objectOf(properties: JsonObject): JsonObject {

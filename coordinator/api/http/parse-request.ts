@@ -1,7 +1,7 @@
 import { ScalarType, fromJson } from "@bufbuild/protobuf";
 import type { DescField, DescMessage, JsonObject, JsonValue, Message } from "@bufbuild/protobuf";
 
-import { ClusterduckError, messageOf } from "../../../common/errors.js";
+import { ClusterduckError, messageOf, invalidArgument } from "../../../common/errors.js";
 import { methodOf, pathParameterNames } from "./routes.js";
 import type { Route } from "./routes.js";
 
@@ -46,7 +46,7 @@ export type HttpRequestInput = {
 export function toProtoRequest(route: Route, { path, query, body }: HttpRequestInput): Message {
   const { consistency = "stale", ...queryParameters } = query;
   if (consistency !== "stale" && consistency !== "leader")
-    throw invalid(`Invalid consistency ${JSON.stringify(consistency)}: expected leader or stale`);
+    throw invalidArgument(`consistency ${JSON.stringify(consistency)}`, "leader or stale");
   const parameters = routeParametersOf(route);
   const request: JsonObject = { ...route.fixed };
   if (supportsStaleRead(route)) request["isStale"] = consistency === "stale";
@@ -56,9 +56,7 @@ export function toProtoRequest(route: Route, { path, query, body }: HttpRequestI
       const known = parameters
         .map((each) => each.name)
         .filter((each) => !pathParameterNames(route).includes(each));
-      const expectation =
-        known.length === 0 ? "this endpoint takes no parameters" : `expected ${known.join(", ")}`;
-      throw invalid(`Unknown parameter ${JSON.stringify(name)}: ${expectation}`);
+      throw unknownParameter(name, known);
     }
     setField(request, parameter, value);
   };
@@ -89,9 +87,8 @@ function parseQueryValue(field: DescField, name: string, value: string | readonl
   if (field.fieldKind === "list") return [value].flat();
   if (typeof value !== "string") throw invalid(`Parameter ${JSON.stringify(name)} is given more than once`);
   if (field.scalar !== ScalarType.BOOL) return value;
-  if (value !== "true" && value !== "false")
-    throw invalid(`Invalid ${name} ${JSON.stringify(value)}: expected true or false`);
-  return value === "true";
+  if (value === "true" || value === "false") return value === "true";
+  throw invalidArgument(`${name} ${JSON.stringify(value)}`, "true or false");
 }
 
 function fieldsOf(message: DescMessage, path: string): RouteParameter["fields"] {
@@ -100,6 +97,11 @@ function fieldsOf(message: DescMessage, path: string): RouteParameter["fields"] 
   if (field === undefined) throw new Error(`${message.typeName} has no field ${path}`);
   if (rest.length === 0 || field.message === undefined) return [field];
   return [field, ...fieldsOf(field.message, rest.join("."))];
+}
+
+export function unknownParameter(name: string, known: readonly string[]): ClusterduckError {
+  const expected = known.length === 0 ? "this endpoint takes no parameters" : `expected ${known.join(", ")}`;
+  return invalid(`Unknown parameter ${JSON.stringify(name)}: ${expected}`);
 }
 
 function invalid(message: string): ClusterduckError {

@@ -4,18 +4,6 @@ import type { FastifyReply } from "fastify";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import type { ErrorCode } from "../../../common/errors.js";
 
-/** The body of an error response (RFC 9457). */
-export type HttpProblem = {
-  readonly type: "about:blank";
-  readonly title: string;
-  readonly status: number;
-  readonly detail: string;
-  /** A clusterduck `ErrorCode`. */
-  readonly code: string;
-  /** A suggested fix. May be empty. */
-  readonly hint: string;
-};
-
 const STATUSES: Partial<Readonly<Record<ErrorCode, number>>> = {
   INVALID_ARGUMENT: 400,
   CONFIG_INVALID: 400,
@@ -34,7 +22,8 @@ const STATUSES: Partial<Readonly<Record<ErrorCode, number>>> = {
   DISK_FULL: 507,
 };
 
-export function toProblemDetails(thrown: unknown, status = statusOf(thrown)): HttpProblem {
+/** The body of an error response (RFC 9457), with an `ErrorCode` and a hint, which may be empty. */
+export function toProblemDetails(thrown: unknown, status: number) {
   const isOurs = thrown instanceof ClusterduckError;
   return {
     type: "about:blank",
@@ -46,12 +35,17 @@ export function toProblemDetails(thrown: unknown, status = statusOf(thrown)): Ht
   };
 }
 
-export function sendProblem(reply: FastifyReply, problem: HttpProblem): FastifyReply {
-  return reply.code(problem.status).type("application/problem+json").send(JSON.stringify(problem));
+export function sendProblem(
+  reply: FastifyReply,
+  thrown: unknown,
+  status = httpStatusOf(thrown),
+): FastifyReply {
+  const body = JSON.stringify(toProblemDetails(thrown, status));
+  return reply.code(status).type("application/problem+json").send(body);
 }
 
 /** The HTTP status for an error. Fastify's own errors, such as an oversized body, carry their status code. */
-function statusOf(thrown: unknown): number {
+export function httpStatusOf(thrown: unknown): number {
   const { statusCode } = thrown as { readonly statusCode?: unknown };
   if (typeof statusCode === "number" && statusCode >= 400) return statusCode;
   return thrown instanceof ClusterduckError ? (STATUSES[thrown.code] ?? 500) : 500;

@@ -3,12 +3,8 @@ import type { ControlContext } from "../context.js";
 export type ReadinessCheck = { readonly name: string; readonly isOk: boolean; readonly detail: string };
 
 /** The checks behind `/readyz`. Proxies are unaffected by a failure: they keep their last configuration. */
-export function readinessOf({
-  log,
-  replica,
-  tier,
-  memberReadiness = null,
-}: Pick<ControlContext, "log" | "replica" | "tier" | "memberReadiness">): readonly ReadinessCheck[] {
+export function readinessOf(context: ControlContext): readonly ReadinessCheck[] {
+  const { log, replica, tier, memberReadiness = null } = context;
   const { leaderId, term } = log.leadership();
   const { commitIndex } = log.status();
   const problem = memberReadiness?.problem() ?? null;

@@ -11,17 +11,14 @@ export function wantsStream({ headers }: FastifyRequest): boolean {
 
 /** Starts a `text/event-stream` response. It is closed when the caller's credentials expire or are revoked. */
 export function openEventStream(
-  { raw: request }: FastifyRequest,
   reply: FastifyReply,
-  {
-    caller,
-    credentialWatcher,
-  }: { readonly caller: Caller; readonly credentialWatcher: Pick<CredentialWatcher, "watch"> },
+  caller: Caller,
+  credentialWatcher: Pick<CredentialWatcher, "watch">,
 ): ServerResponse {
   reply.hijack();
   const { raw } = reply;
   // Send each message immediately, without chunked encoding.
-  request.socket.setNoDelay(true);
+  reply.request.socket.setNoDelay(true);
   raw.useChunkedEncodingByDefault = false;
   raw.writeHead(200, {
     "content-type": "text/event-stream",

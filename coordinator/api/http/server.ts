@@ -31,7 +31,7 @@ import type { Metrics } from "./metrics.js";
 import { loadPublicCertificate } from "./public-certificate.js";
 import { addWebUi } from "./web-ui.js";
 import { readinessOf } from "./readiness.js";
-import { toProblemDetails, sendProblem } from "./problem-details.js";
+import { sendProblem } from "./problem-details.js";
 import { rejectCrossSiteRequests } from "./cross-site.js";
 import { MALFORMED_REQUEST_HANDLERS } from "./malformed-requests.js";
 
@@ -105,7 +105,7 @@ export async function startHttpServer(listen: ListenConfig, options: HttpServerO
         });
   limitConnections(server.server, { isLoopback: isLoopbackHost(listen.host) });
   serializePipelined(server);
-  server.setNotFoundHandler((request, reply) => sendProblem(reply, toProblemDetails(notFoundError(request))));
+  server.setNotFoundHandler((request, reply) => sendProblem(reply, notFoundError(request)));
   rejectCrossSiteRequests(server, options.access, secure !== null);
   addRoutes(server, options, secure);
   await addWebUi(server);
@@ -113,19 +113,15 @@ export async function startHttpServer(listen: ListenConfig, options: HttpServerO
   const unsubscribe = secure?.onChange((material) =>
     httpsServer?.setSecureContext(tlsServerOptions(material)),
   );
-  try {
-    const url = await server.listen({ host: listen.host, port: listen.port });
-    return {
-      address: new URL(url).host,
-      publicName: certificate?.name ?? null,
-      close: async () => {
-        unsubscribe?.();
-        await server.close();
-      },
-    };
-  } catch (thrown) {
+  const close = async (): Promise<void> => {
     unsubscribe?.();
     await server.close();
+  };
+  try {
+    const url = await server.listen({ host: listen.host, port: listen.port });
+    return { address: new URL(url).host, publicName: certificate?.name ?? null, close };
+  } catch (thrown) {
+    await close();
     const isInUse = hasCode(thrown, "EADDRINUSE");
     throw new ClusterduckError(
       "LISTEN_FAILED",

@@ -1,7 +1,7 @@
 import type { FastifyInstance } from "fastify";
 
 import type { Caller } from "../../../common/auth/roles.js";
-import { ClusterduckError } from "../../../common/errors.js";
+import { invalidArgument } from "../../../common/errors.js";
 import type { HttpAuth } from "../access/http-auth.js";
 import { assertKnownParameters } from "./events.js";
 import { assertJsonContentType } from "./json-body.js";
@@ -21,11 +21,12 @@ export function addSessionRoutes(server: FastifyInstance, auth: HttpAuth): void 
     { bodyLimit: BODY_BYTES_MAX, onRequest: async ({ raw }) => assertJsonContentType(raw) },
     async ({ raw, body }, reply) => {
       const { code } = (body ?? {}) as { readonly code?: unknown };
-      if (typeof code !== "string" || code === "") {
-        throw new ClusterduckError("INVALID_ARGUMENT", 'Invalid sign-in request: expected {"code": "…"}', {
-          hint: "Get a code with duckctl dashboard, or an access token with duckctl access create NAME",
-        });
-      }
+      if (typeof code !== "string" || code === "")
+        throw invalidArgument(
+          "sign-in request",
+          '{"code": "…"}',
+          "Get a code with duckctl dashboard, or an access token with duckctl access create NAME",
+        );
       const { caller, cookie } = await auth.signIn(raw, code);
       return reply.header("set-cookie", cookie).header("cache-control", "no-store").send(callerView(caller));
     },

@@ -2,13 +2,11 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { diffConfig } from "../../../common/config/diff.js";
 import type { ConfigChange } from "../../../common/config/diff.js";
 import type { JsonValue } from "../../../common/config/json.js";
-import type { ReplicatedConfig } from "../../../common/config/model.js";
 import { ConfigError } from "../../../common/config/problems/problem.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { FormerConfig } from "../../state/config/model.js";
 import type { StateView } from "../../state/model.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
-import { syncUnlessStale } from "../rpc/read-barrier.js";
 
 /** The control methods that list and compare configuration revisions. */
 export function configHistoryMethods(
@@ -18,13 +16,9 @@ export function configHistoryMethods(
   // Configurations are parsed one at a time. Comparisons queue here first, so that many cannot starve an apply.
   let queueTail: Promise<unknown> = Promise.resolve();
   return {
-    listConfigs: async (request) => {
-      await syncUnlessStale(replica, request);
-      return { revisions: configRevisions(replica.state).map(revisionView) };
-    },
+    listConfigs: async () => ({ revisions: configRevisions(replica.state).map(revisionView) }),
 
     compareConfigs: async (request, { signal }) => {
-      await syncUnlessStale(replica, request);
       const { state } = replica;
       const to = requireConfig(state, request.to);
       const from = request.from === undefined ? configBefore(state, to) : requireConfig(state, request.from);
@@ -42,10 +36,7 @@ export function configHistoryMethods(
 }
 
 /** The current and the retained earlier configurations, newest first. */
-export function configRevisions({
-  config,
-  formerConfigs,
-}: Pick<StateView, "config" | "formerConfigs">): readonly FormerConfig[] {
+export function configRevisions({ config, formerConfigs }: StateView): readonly FormerConfig[] {
   return config.revision === 0 ? [] : [config, ...formerConfigs.toReversed()];
 }
 
@@ -80,16 +71,17 @@ function configBefore(state: StateView, { revision }: FormerConfig): FormerConfi
 }
 
 /** Parses a revision, unless it is the current one. @throws ClusterduckError CONFIG_INVALID */
-async function loadRevision(
-  { replica, parseConfig }: ControlContext,
-  { revision, yaml }: FormerConfig,
-): Promise<ReplicatedConfig> {
-  const { config } = replica.state;
+async function loadRevision(context: ControlContext, { revision, yaml }: FormerConfig) {
+  const { config } = context.replica.state;
   if (revision === config.revision) return config.value;
-  const { replicated } = await parseConfig(yaml).catch((thrown: unknown) => {
-    throw thrown instanceof ConfigError ? thrown.withFileName(`revision ${revision}`) : thrown;
+  return (await parseNamedConfig(context, yaml, `revision ${revision}`)).replicated;
+}
+
+/** @throws ClusterduckError CONFIG_INVALID, with `fileName` as the place of its problems. */
+export function parseNamedConfig({ parseConfig }: ControlContext, yaml: string, fileName: string) {
+  return parseConfig(yaml).catch((thrown: unknown) => {
+    throw thrown instanceof ConfigError ? thrown.withFileName(fileName) : thrown;
   });
-  return replicated;
 }
 
 function revisionView({ revision, source, origin }: FormerConfig) {

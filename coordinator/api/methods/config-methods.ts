@@ -5,7 +5,7 @@ import { secretValuesField } from "../../../common/config/secrets/variables.js";
 import { configLossesOf } from "../../state/config/apply-config.js";
 import { assertNoNewConflicts } from "../../../common/config/proxies/balancer-conflicts.js";
 import { diffConfig } from "../../../common/config/diff.js";
-import { ConfigError, formatWarnings } from "../../../common/config/problems/problem.js";
+import { formatWarnings } from "../../../common/config/problems/problem.js";
 import type { FileConfig } from "../../../common/config/model.js";
 import { withoutPassphrase } from "../../../common/config/secrets/without-passphrase.js";
 import { ClusterduckError } from "../../../common/errors.js";
@@ -19,19 +19,22 @@ import type { Requester } from "../../state/requests.js";
 import { ensureTierSecret } from "../../members/tier-secret.js";
 import { validateModules } from "./validate-modules.js";
 import { balancerChanges } from "./balancer-changes.js";
-import { configChangeView, configRevisions, requireConfig } from "./config-history-methods.js";
+import {
+  configChangeView,
+  configRevisions,
+  requireConfig,
+  parseNamedConfig,
+} from "./config-history-methods.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireConfigFeatures, requireFeature } from "../rpc/feature-gate.js";
 import { requesterOf, oncePerRequest, proposeFor } from "../rpc/propose.js";
 import { readReason } from "../rpc/reason-and-expiry.js";
-import { syncUnlessStale } from "../rpc/read-barrier.js";
 
 /** The control methods that read and apply the replicated configuration. */
 export function configMethods(context: ControlContext): ControlHandlers<"getConfig" | "applyConfig"> {
   const { replica } = context;
   return {
     getConfig: async (request) => {
-      await syncUnlessStale(replica, request);
       const { yaml, revision, source } = requireConfig(replica.state, request.revision);
       return {
         yaml: maskSecrets(yaml, await ensureMaskKey(context, yaml)),
@@ -43,20 +46,21 @@ export function configMethods(context: ControlContext): ControlHandlers<"getConf
     applyConfig: async (request, call) => {
       const requester = requesterOf(request, call);
       await replica.readBarrier();
-      return oncePerRequest(
-        replica,
-        { ...requester, type: "applyConfig" },
-        async (): Promise<MessageInitShape<typeof ApplyConfigResponseSchema>> => {
+      return oncePerRequest(replica, requester, "applyConfig", {
+        execute: async (): Promise<MessageInitShape<typeof ApplyConfigResponseSchema>> => {
           const resolved = await resolveRequest(context, request);
           const fileName = resolved.fileName || "configuration";
-          const parsed = await context.parseConfig(resolved.yaml).catch((thrown: unknown) => {
-            throw thrown instanceof ConfigError ? thrown.withFileName(fileName) : thrown;
-          });
+          const parsed = await parseNamedConfig(context, resolved.yaml, fileName);
           const plan = await apply(context, requester, resolved, parsed);
           return { ...plan, warnings: formatWarnings(parsed, fileName) };
         },
-        ({ index }) => ({ changes: [], revision: BigInt(index), index: BigInt(index), isRepeated: true }),
-      );
+        replay: ({ index }) => ({
+          changes: [],
+          revision: BigInt(index),
+          index: BigInt(index),
+          isRepeated: true,
+        }),
+      });
     },
   };
 }

@@ -5,6 +5,7 @@ import { fakeReplica } from "../../../test/support/fake-replica.js";
 import type { CallContext } from "../../../common/grpc/service.js";
 import type { JoinTokenRecord } from "../../state/access/model.js";
 import type { ControlContext } from "../context.js";
+import { withReadBarriers } from "../rpc/read-barrier.js";
 import { coordinatorMethods } from "./coordinator-methods.js";
 
 const OPEN: JoinTokenRecord = {
@@ -51,7 +52,7 @@ function lagging() {
     log: { leadership: () => ({ leaderId, term: 1, isLeader: false }), status: () => ({ commitIndex: 1 }) },
     tier: { members: () => [] },
   } as unknown as ControlContext;
-  return { methods: coordinatorMethods(context) };
+  return { methods: withReadBarriers(context.replica, coordinatorMethods(context)) };
 }
 
 function request<Name extends string>(name: Name, { isStale }: { readonly isStale: boolean }) {

@@ -1,14 +1,18 @@
+import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
-import { ClusterduckError } from "../../../common/errors.js";
-import type { CreateJoinTokenRequest } from "../../../proto/gen/clusterduck/v1/control_pb.js";
+import { ClusterduckError, invalidArgument } from "../../../common/errors.js";
+import type {
+  CreateJoinTokenRequest,
+  JoinTokenSchema,
+} from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { assertCoordinatorId } from "../../members/identity.js";
+import type { JoinTokenRecord } from "../../state/access/model.js";
 import type { ControlContext, ControlHandlers, JoinTokenSubject, IssuedJoinToken } from "../context.js";
 import { requireFeature } from "../rpc/feature-gate.js";
 import { requesterOf, oncePerRequest } from "../rpc/propose.js";
-import { syncUnlessStale } from "../rpc/read-barrier.js";
 import { coordinatorViews } from "../views/coordinator.js";
-import { joinTokenView } from "../views/join-token.js";
+import { optionalTime } from "../views/optional-time.js";
 
 type CoordinatorMethods = ControlHandlers<
   | "listCoordinators"
@@ -32,8 +36,7 @@ const AGENT_NAME_PATTERN = /^[A-Za-z0-9_.:@*-]{1,128}$/;
 export function coordinatorMethods(context: ControlContext): CoordinatorMethods {
   const { tierControl, log, replica, clock } = context;
   return {
-    listCoordinators: async (request) => {
-      await syncUnlessStale(replica, request);
+    listCoordinators: async () => {
       const { leaderId, term } = log.leadership();
       return {
         coordinators: coordinatorViews(context),
@@ -50,34 +53,25 @@ export function coordinatorMethods(context: ControlContext): CoordinatorMethods 
       const requester = requesterOf(request, call);
       const subject = tokenSubjectOf(request);
       if ("agents" in subject) await requireFeature(context, "joinedAgents", "join tokens for agents");
-      if (!(validMs >= JOIN_TOKEN_MIN_MS && validMs <= JOIN_TOKEN_MAX_MS)) {
-        throw new ClusterduckError(
-          "INVALID_ARGUMENT",
-          `Invalid validity ${validMs} ms: expected 1 second to 7 days`,
-        );
-      }
+      if (!(validMs >= JOIN_TOKEN_MIN_MS && validMs <= JOIN_TOKEN_MAX_MS))
+        throw invalidArgument(`validity ${validMs} ms`, "1 second to 7 days");
       const respond = ({ token, id: tokenId, addresses, expiresAtMs }: IssuedJoinToken) => ({
         token,
         tokenId,
         addresses: [...addresses],
         expiresAt: timestampFromMs(expiresAtMs),
       });
-      return oncePerRequest(
-        replica,
-        { ...requester, type: "addJoinToken" },
-        async () => respond(await tierControl.createJoinToken(subject, validMs, requester)),
-        () => respond(tierControl.tokenOf(requester.requestId)),
-      );
+      return oncePerRequest(replica, requester, "addJoinToken", {
+        execute: async () => respond(await tierControl.createJoinToken(subject, validMs, requester)),
+        replay: () => respond(tierControl.tokenOf(requester.requestId)),
+      });
     },
 
-    listJoinTokens: async (request) => {
-      await syncUnlessStale(replica, request);
-      return {
-        tokens: [...replica.state.joinTokens.values()]
-          .sort((left, right) => right.madeAtMs - left.madeAtMs)
-          .map((each) => joinTokenView(each, clock.wallMs())),
-      };
-    },
+    listJoinTokens: async () => ({
+      tokens: [...replica.state.joinTokens.values()]
+        .sort((left, right) => right.madeAtMs - left.madeAtMs)
+        .map((each) => joinTokenView(each, clock.wallMs())),
+    }),
 
     // Revoking is idempotent, so it needs no deduplication.
     revokeJoinToken: async (request, call) => ({
@@ -87,12 +81,10 @@ export function coordinatorMethods(context: ControlContext): CoordinatorMethods 
     removeCoordinator: async (request, call) => {
       const requester = requesterOf(request, call);
       const respond = () => ({ leaderId: log.leadership().leaderId ?? "" });
-      return oncePerRequest(
-        replica,
-        { ...requester, type: "removeMember" },
-        () => tierControl.remove(request.id, requester).then(respond),
-        respond,
-      );
+      return oncePerRequest(replica, requester, "removeMember", {
+        execute: () => tierControl.remove(request.id, requester).then(respond),
+        replay: respond,
+      });
     },
 
     promoteCoordinator: async ({ id }) => {
@@ -126,4 +118,19 @@ function tokenSubjectOf({ id, agents }: CreateJoinTokenRequest): JoinTokenSubjec
 
 function invalid(problem: string): ClusterduckError {
   return new ClusterduckError("INVALID_ARGUMENT", `Invalid join token: ${problem}`);
+}
+
+/** Converts a join token's record to its API message. The state "open" means that it can still be used. */
+function joinTokenView(token: JoinTokenRecord, wallMs: number): MessageInitShape<typeof JoinTokenSchema> {
+  const { id, coordinatorId, agents, by, madeAtMs, expiresAtMs, end } = token;
+  return {
+    id,
+    coordinatorId,
+    state: end?.kind ?? (expiresAtMs <= wallMs ? "expired" : "open"),
+    madeAt: timestampFromMs(madeAtMs),
+    expiresAt: timestampFromMs(expiresAtMs),
+    madeBy: by,
+    agents,
+    endedAt: optionalTime(end?.atMs),
+  };
 }

@@ -1,5 +1,6 @@
 import { formatDuration } from "../../../common/text/duration.js";
 import { counted } from "../../../common/text/plural.js";
+import { formatUtcTime } from "../../../common/text/time-format.js";
 import { ballotToWire } from "../../../common/wire/ballot.js";
 import { MAX_DECISIONS_PER_NODE } from "../../state/bounds.js";
 import { previousPrimary } from "../../state/failover/failover-report.js";
@@ -7,17 +8,20 @@ import type { NodeRecord, StateView } from "../../state/model.js";
 import { allowedRemovals } from "../../state/nodes/removal-budget.js";
 import { protectedNodes } from "../../state/nodes/rotation.js";
 import { clusterNodes } from "../../state/state.js";
+import { scopedContext } from "../access/scoped-context.js";
 import { laggingProxyNames } from "../status/consequences.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
-import { readNodeRef, requireNode } from "../rpc/lookup.js";
+import { readNodeRef, requireNode, nodesInOrder, requireCluster } from "../rpc/lookup.js";
+import { heldProblems } from "../status/node-problems.js";
+import { poolServerTexts } from "../status/pool-text.js";
 import { balancerViews } from "../views/balancer.js";
-import { checkViews } from "../views/check.js";
-import { decisionView } from "../views/event.js";
+import { clusterViews } from "../views/cluster.js";
+import { decisionView, eventView } from "../views/event.js";
 import { failoverView } from "../views/failover.js";
-import { nodeView } from "../views/node.js";
+import { nodeView, checkViews } from "../views/node.js";
 import { runView } from "../views/run.js";
-import { syncUnlessStale } from "../rpc/read-barrier.js";
 
+const EVENTS_SHOWN = 10;
 const RUNS_SHOWN = 10;
 const FAILOVERS_SHOWN = 3;
 
@@ -25,13 +29,9 @@ const FAILOVERS_SHOWN = 3;
 export function explainMethod(context: ControlContext): ControlHandlers["explain"] {
   const { replica, knowledge } = context;
   return async (request) => {
-    await syncUnlessStale(replica, request);
     const { state } = replica;
     const node = requireNode(state, readNodeRef(request.node));
     const ballot = knowledge.ballotOf(node);
-    const balancerNames = Object.values(state.config.value.balancers)
-      .filter((balancer) => balancer.clusters.includes(node.cluster))
-      .map((balancer) => balancer.name);
     return {
       node: nodeView(node, context),
       ...(ballot === null ? {} : { current: ballotToWire(ballot) }),
@@ -44,9 +44,7 @@ export function explainMethod(context: ControlContext): ControlHandlers["explain
         )
         .slice(0, RUNS_SHOWN)
         .map((run) => runView(run, state)),
-      balancers: balancerViews(context, { withConfig: false }).filter((each) =>
-        balancerNames.includes(each.name ?? ""),
-      ),
+      balancers: balancerViews(context).filter(({ clusters }) => clusters?.includes(node.cluster)),
       rules: rulesOf(node, state),
       lateProxies: [...laggingProxyNames([node], context)],
       failovers: [...state.failovers.values()]
@@ -107,5 +105,38 @@ function rulesOf(node: NodeRecord, state: StateView): string[] {
     `Removal budget: ${removable} of ${counted(size, "node")} (${Math.round(policy.removalBudget * 100)} % of the cluster, minimum 1); conclusive failures do not count`,
     `Panic mode: when more than ${Math.round(policy.panicThreshold * 100)} % of the nodes are unhealthy`,
     `Flap damping: ${policy.isDampingEnabled ? "on" : "off"}`,
+  ];
+}
+
+/** Explains a cluster: its nodes, the safeguards in effect, its load balancers and its recent events. */
+export function explainClusterMethod(context: ControlContext): ControlHandlers["explainCluster"] {
+  const { replica } = context;
+  return async (request, { who }) => {
+    const { state } = replica;
+    const { name } = requireCluster(scopedContext(who, context).replica.state, request.name);
+    return {
+      cluster: clusterViews(state, context.clock.wallMs()).find((each) => each.name === name),
+      nodes: nodesInOrder(state, name).map((node) => nodeView(node, context)),
+      protections: safeguardTexts(name, context),
+      balancers: balancerViews(context).filter(({ clusters }) => clusters?.includes(name)),
+      events: state.events
+        .filter((event) => event.cluster === name)
+        .slice(-EVENTS_SHOWN)
+        .reverse()
+        .map((event) => eventView(event, state)),
+    };
+  };
+}
+
+function safeguardTexts(name: string, context: ControlContext): string[] {
+  const { replica, log, clock } = context;
+  const { state } = replica;
+  const hasLeader = log.leadership().leaderId !== null;
+  const panic = state.panics.get(name);
+  return [
+    ...(hasLeader ? [] : ["No leader is elected, so node states cannot change"]),
+    ...(panic === undefined ? [] : [`In panic mode since ${formatUtcTime(panic.sinceMs, clock.wallMs())}`]),
+    ...poolServerTexts(name, context),
+    ...heldProblems(clusterNodes(state, name), context).map(({ message }) => message ?? ""),
   ];
 }

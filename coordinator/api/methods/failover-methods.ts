@@ -1,17 +1,21 @@
 import { ClusterduckError } from "../../../common/errors.js";
 import { Wakeup } from "../../../common/async/wakeup.js";
+import { LEASE_MS } from "../../../common/model/lease.js";
+import { nodeKey } from "../../../common/model/node.js";
+import { optionalBigInt } from "../../../common/wire/values.js";
 import type { Replica } from "../../replica/replica.js";
 import type { FailoverRecord } from "../../state/failover/model.js";
+import { clusterNodes } from "../../state/state.js";
+import { scopedContext } from "../access/scoped-context.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireFeature } from "../rpc/feature-gate.js";
-import { clusterFilter, readNodeRef, requireNode } from "../rpc/lookup.js";
+import { clusterFilter, readNodeRef, requireNode, requireCluster } from "../rpc/lookup.js";
 import { requesterOf, oncePerRequest } from "../rpc/propose.js";
-import { syncUnlessStale } from "../rpc/read-barrier.js";
 import { failoverHistory, failoverView } from "../views/failover.js";
 
-type FailoverMethods = ControlHandlers<"promoteNode" | "resyncNode" | "listFailovers">;
+type FailoverMethods = ControlHandlers<"promoteNode" | "resyncNode" | "listFailovers" | "checkFailover">;
 
-/** The control methods that promote or resync a Redis node, and list past failovers. */
+/** The control methods that promote or resync a Redis node, list failovers, and check whether one would work. */
 export function failoverMethods(context: ControlContext): FailoverMethods {
   const { replica, failovers } = context;
   return {
@@ -24,19 +28,11 @@ export function failoverMethods(context: ControlContext): FailoverMethods {
         const change = await failovers.preview(node, request.isForced);
         if (change === null) return {};
         const { lostBytes, from, ...rest } = change;
-        return {
-          failover: {
-            ...rest,
-            from: from ?? "",
-            ...(lostBytes === undefined ? {} : { lostBytes: BigInt(lostBytes) }),
-          },
-        };
+        return { failover: { ...rest, from: from ?? "", lostBytes: optionalBigInt(lostBytes) } };
       }
       let firstError: Error | null = null;
-      return oncePerRequest(
-        replica,
-        { ...requester, type: "beginFailover" },
-        async () => {
+      return oncePerRequest(replica, requester, "beginFailover", {
+        execute: async () => {
           requireNode(replica.state, node);
           await requireFeature(context, "failovers", "failovers");
           const record = await failovers
@@ -47,7 +43,7 @@ export function failoverMethods(context: ControlContext): FailoverMethods {
             });
           return record === null ? {} : { failover: failoverView(record, context) };
         },
-        async ({ index }) => {
+        replay: async ({ index }) => {
           // A retry: the new leader may still be finishing the failover that the previous one started.
           const record = await waitForFailoverEnd(replica, String(index), call.signal);
           // The failover started, but was aborted.
@@ -60,25 +56,36 @@ export function failoverMethods(context: ControlContext): FailoverMethods {
             );
           return record === undefined ? {} : { failover: failoverView(record, context) };
         },
-      );
+      });
     },
 
     resyncNode: async (request, call) => {
       const node = readNodeRef(request.node);
       await replica.readBarrier();
       requireNode(replica.state, node);
-      const { keys, ...result } = await failovers.resync(
-        node,
-        requesterOf({ requestId: "" }, call),
-        request.isDryRun,
-      );
+      const requester = requesterOf({ requestId: "" }, call);
+      const { keys, ...result } = await failovers.resync(node, requester, request.isDryRun);
       return { ...result, keys: BigInt(keys) };
     },
 
     listFailovers: async (request) => {
-      await syncUnlessStale(replica, request);
       const matchesCluster = clusterFilter(replica.state, request.cluster);
       return { failovers: failoverHistory(context, matchesCluster) };
+    },
+
+    checkFailover: async (request, { who }) => {
+      await replica.readBarrier();
+      const cluster = requireCluster(scopedContext(who, context).replica.state, request.cluster);
+      const { primary, wouldPromote, items } = await context.readiness.check(cluster);
+      return {
+        cluster: cluster.name,
+        mode: cluster.failover ?? "manual",
+        isReady: items.every(({ result }) => result !== "failed"),
+        primary: primary ?? "",
+        wouldPromote: wouldPromote ?? "",
+        guardedNodes: guardedNodes(context, cluster.name),
+        items: items.map((item) => ({ ...item, nodes: [...item.nodes] })),
+      };
     },
   };
 }
@@ -101,4 +108,17 @@ async function waitForFailoverEnd(
   } finally {
     unsubscribe();
   }
+}
+
+/** An agent that fences nothing sends no lease requests. Its other messages distinguish it from a partitioned agent. */
+function guardedNodes({ fleet, replica }: ControlContext, cluster: string): string[] {
+  const guarded = new Set(
+    fleet
+      .sessions()
+      .filter(({ lastHeartbeatMs, guardsReportedMs = 0 }) => lastHeartbeatMs - guardsReportedMs < LEASE_MS)
+      .flatMap(({ guards }) => guards ?? []),
+  );
+  return clusterNodes(replica.state, cluster).flatMap((node) =>
+    guarded.has(nodeKey(node)) ? node.addr : [],
+  );
 }

@@ -5,7 +5,6 @@ import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireFeature } from "../rpc/feature-gate.js";
 import { requireCluster } from "../rpc/lookup.js";
 import { requesterOf, proposeOnce } from "../rpc/propose.js";
-import { syncUnlessStale } from "../rpc/read-barrier.js";
 import { incidentView } from "../views/incident.js";
 
 /** An acknowledgement that lasts longer than this has probably been forgotten. */
@@ -22,7 +21,6 @@ export function incidentMethods(
   };
   return {
     listIncidents: async (request, { who }) => {
-      await syncUnlessStale(replica, request);
       const { cluster } = request;
       if (cluster !== "") requireCluster(replica.state, cluster);
       const matching = [...replica.state.incidents.values()].filter(

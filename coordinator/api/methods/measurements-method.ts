@@ -92,11 +92,10 @@ function viewOf(
   const series = measurements.seriesOf(subject, nowMs);
   if (series === undefined) return subject;
   const period = periodEndingAt(nowMs, lengthMs);
-  const lagBytes = measurements.lagBytesOf(subject);
   const summary = {
     ...subject,
     ...percentilesIn(series, period),
-    ...(lagBytes === undefined ? {} : { lagBytes }),
+    lagBytes: measurements.lagBytesOf(subject),
   };
   if (!isDetailed) return summary;
   const monotonicToWallMs = nowMs - clock.monotonicMs();

@@ -4,9 +4,11 @@ import { validateTags } from "../../../common/config/schema/tags.js";
 import { tagsField } from "../../../common/model/tags.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef, Overlay, OverlayKind } from "../../../common/model/node.js";
+import type { SetNodeIntentRequest } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Command } from "../../state/commands.js";
 import type { NodeRecord, RequestRecord } from "../../state/model.js";
 import type { Requester } from "../../state/requests.js";
+import { clusterNodes } from "../../state/state.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { selectNodes, readNodeRef, requireCluster, requireNode } from "../rpc/lookup.js";
 import { nodeRemoval, removeAfterSwitchovers } from "./primary-removal.js";
@@ -14,7 +16,7 @@ import { requesterOf, oncePerRequest, proposeFor } from "../rpc/propose.js";
 import { readExpiry, readReason } from "../rpc/reason-and-expiry.js";
 import { requireFeature } from "../rpc/feature-gate.js";
 import { nodeView } from "../views/node.js";
-import { lookUpWithBarrier, syncUnlessStale } from "../rpc/read-barrier.js";
+import { lookUpWithBarrier } from "../rpc/read-barrier.js";
 
 type NodeMethods = ControlHandlers<"listNodes" | "addNode" | "removeNode" | "setNodeIntent">;
 
@@ -36,9 +38,12 @@ const NODES_MAX = 10_000;
 /** The control methods that list, add and remove nodes, and set their overrides (`Overlay`). */
 export function nodeMethods(context: ControlContext): NodeMethods {
   const { replica } = context;
+  const respond = ({ index, node }: NodeChangeResult) => ({
+    node: nodeView(node, context),
+    index: BigInt(index),
+  });
   return {
     listNodes: async (request) => {
-      await syncUnlessStale(replica, request);
       const nodes = selectNodes(replica.state, request);
       return { nodes: nodes.map((node) => nodeView(node, context)), index: BigInt(replica.state.index) };
     },
@@ -51,18 +56,14 @@ export function nodeMethods(context: ControlContext): NodeMethods {
       const tags = validateTags(request.tags);
       if (tags.length > 0) await requireFeature(context, "tags", "tags");
       const command = { type: "addNode", node, attributes, ...tagsField(tags), isIdempotent } as const;
-      const respond = ({ index, node: record }: NodeChangeResult) => ({
-        node: nodeView(record, context),
-        index: BigInt(index),
-        isUnchanged: record.epoch !== index,
+      const added = (result: NodeChangeResult) => ({
+        ...respond(result),
+        isUnchanged: result.node.epoch !== result.index,
       });
-      return oncePerRequest(
-        replica,
-        { ...requester, type: command.type },
-        async () => {
+      return oncePerRequest(replica, requester, command.type, {
+        execute: async () => {
           await lookUpWithBarrier(replica, () => requireCluster(replica.state, node.cluster));
-          const nodes = [...replica.state.nodes.values()];
-          const { length } = nodes.filter(({ cluster }) => cluster === node.cluster);
+          const { length } = clusterNodes(replica.state, node.cluster);
           if (length >= NODES_MAX)
             throw new ClusterduckError(
               "CONFLICT",
@@ -71,30 +72,25 @@ export function nodeMethods(context: ControlContext): NodeMethods {
                 hint: "Remove nodes with duckctl nodes remove, or list further nodes in the configuration file",
               },
             );
-          return respond(await proposeNodeChange(context, requester, command));
+          return added(await proposeNodeChange(context, requester, command));
         },
-        (first) => respond(recordedResult(context, node, first)),
-      );
+        replay: (first) => added(recordedResult(context, node, first)),
+      });
     },
 
     removeNode: async (request, call) => {
       const requester = requesterOf(request, call);
       const node = readNodeRef(request.node);
       const command = { type: "removeNode", node, reason: "removed by an operator" } as const;
-      return oncePerRequest(
-        replica,
-        { ...requester, type: command.type },
-        async () => {
+      return oncePerRequest(replica, requester, command.type, {
+        execute: async () => {
           await lookUpWithBarrier(replica, () => requireNode(replica.state, node));
-          return removeAfterSwitchovers(
-            context,
-            nodeRemoval(context, node),
-            { ...request, by: requester.by },
-            () => proposeFor(context, requester, command),
-          );
+          const remove = () => proposeFor(context, requester, command);
+          const removal = nodeRemoval(context, node);
+          return removeAfterSwitchovers(context, removal, { ...request, by: requester.by }, remove);
         },
-        ({ index }) => ({ index: BigInt(index) }),
-      );
+        replay: ({ index }) => ({ index: BigInt(index) }),
+      });
     },
 
     setNodeIntent: async (request, call) => {
@@ -102,14 +98,8 @@ export function nodeMethods(context: ControlContext): NodeMethods {
       const node = readNodeRef(request.node);
       // An "unchanged" response creates no log entry, so it must be based on the latest state.
       await replica.readBarrier();
-      const respond = ({ index, node: record }: NodeChangeResult) => ({
-        node: nodeView(record, context),
-        index: BigInt(index),
-      });
-      return oncePerRequest(
-        replica,
-        { ...requester, type: "setOverlay" },
-        async () => {
+      return oncePerRequest(replica, requester, "setOverlay", {
+        execute: async () => {
           const record = requireNode(replica.state, node);
           const overlay = overlayFor(request, record, context.clock.wallMs());
           if (isSameOverlay(overlay, record.overlay)) {
@@ -117,8 +107,8 @@ export function nodeMethods(context: ControlContext): NodeMethods {
           }
           return respond(await proposeNodeChange(context, requester, { type: "setOverlay", node, overlay }));
         },
-        (first) => respond(recordedResult(context, node, first)),
-      );
+        replay: (first) => respond(recordedResult(context, node, first)),
+      });
     },
   };
 }
@@ -164,11 +154,7 @@ function isSameOverlay(left: Overlay | null, right: Overlay | null): boolean {
   return left?.kind === right?.kind && left?.reason === right?.reason && left?.untilMs === right?.untilMs;
 }
 
-function overlayFor(
-  request: { readonly intent: string; readonly reason: string; readonly durationMs: number },
-  record: NodeRecord,
-  nowMs: number,
-): Overlay | null {
+function overlayFor(request: SetNodeIntentRequest, record: NodeRecord, nowMs: number): Overlay | null {
   const intent = Object.hasOwn(INTENTS, request.intent) ? INTENTS[request.intent] : undefined;
   if (intent === undefined) {
     throw new ClusterduckError(

@@ -3,6 +3,7 @@ import { managesRoles } from "../../../common/config/cluster-types.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
+import type { Switchover } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { isOutOfService } from "../../failover/drained-primaries.js";
 import { fencingAgentOf } from "../../state/agents/agents.js";
 import type { NodeRecord } from "../../state/model.js";
@@ -11,13 +12,8 @@ import { clusterConfig, clusterNodes } from "../../state/state.js";
 import type { ControlContext } from "../context.js";
 import { requireFeature } from "../rpc/feature-gate.js";
 
-export type Switchover = {
-  readonly cluster: string;
-  readonly from: string;
-  /** The replica to promote. Empty if none can take over; `problem` then gives the reason. */
-  readonly to: string;
-  readonly problem: string;
-};
+/** `to` is the replica to promote. It is empty if none can take over; `problem` then gives the reason. */
+type PlannedSwitchover = Omit<Switchover, "$typeName">;
 
 export type RemovalTarget = {
   /** For messages, such as `agent "a1"`. */
@@ -76,8 +72,8 @@ export async function removeAfterSwitchovers(
   removal: RemovalTarget,
   request: { readonly isForced: boolean; readonly needsConfirmation: boolean; readonly by: string },
   remove: () => Promise<number>,
-): Promise<{ index: bigint; switchovers: Switchover[]; isConfirmationNeeded: boolean }> {
-  const refuseUnlessForced = ({ cluster, from, problem }: Switchover): void => {
+): Promise<{ index: bigint; switchovers: PlannedSwitchover[]; isConfirmationNeeded: boolean }> {
+  const refuseUnlessForced = ({ cluster, from, problem }: PlannedSwitchover): void => {
     if (problem === "" || request.isForced) return;
     const message = `Cannot remove ${removal.subject}: ${from} is the primary of cluster "${cluster}" and cannot be replaced: ${problem}`;
     const hint = `duckctl failovers check ${cluster}; --force removes it anyway, and writes to the cluster may stop`;
@@ -89,7 +85,7 @@ export async function removeAfterSwitchovers(
   plan.forEach(refuseUnlessForced);
   if (request.needsConfirmation && plan.length > 0)
     return { index: 0n, switchovers: plan, isConfirmationNeeded: true };
-  const switchovers: Switchover[] = [];
+  const switchovers: PlannedSwitchover[] = [];
   for (const planned of plan) {
     const outcome = planned.to === "" ? planned : await switchOver(context, planned, request.by);
     refuseUnlessForced(outcome);
@@ -102,7 +98,7 @@ async function planSwitchover(
   { replica, failovers }: ControlContext,
   { affects }: RemovalTarget,
   { cluster, addr: from }: NodeRef,
-): Promise<Switchover> {
+): Promise<PlannedSwitchover> {
   const { wouldPromote, nodes } = await failovers.assess(cluster);
   const remaining = clusterNodes(replica.state, cluster).filter(
     (node) => !affects(node) && !isOutOfService(replica.state, nodeKey(node)),
@@ -119,7 +115,11 @@ async function planSwitchover(
   return { cluster, from, to: "", problem };
 }
 
-async function switchOver(context: ControlContext, planned: Switchover, by: string): Promise<Switchover> {
+async function switchOver(
+  context: ControlContext,
+  planned: PlannedSwitchover,
+  by: string,
+): Promise<PlannedSwitchover> {
   try {
     await requireFeature(context, "failovers", "failovers");
     // The request ID is reserved for the removal itself.

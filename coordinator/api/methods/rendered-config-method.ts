@@ -7,7 +7,6 @@ import { displayText } from "../../../common/model/file-texts.js";
 import type { RenderedGeneration } from "../../deliver/rendered-history.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireBalancer } from "../rpc/lookup.js";
-import { syncUnlessStale } from "../rpc/read-barrier.js";
 
 /** The most added and removed lines in a diff. Its cost grows with the square of their number. */
 const CHANGED_LINES_MAX = 1_000;
@@ -20,7 +19,6 @@ export function renderedConfigMethod({
 }: Pick<ControlContext, "replica" | "renderedHistory">): ControlHandlers["getRenderedConfig"] {
   return async (request, { who }) => {
     const { name } = request;
-    await syncUnlessStale(replica, request);
     const { balancers } = replica.state.config.value;
     const configured = Object.hasOwn(balancers, name) ? balancers[name] : undefined;
     const known = renderedHistory.generationsOf(name);

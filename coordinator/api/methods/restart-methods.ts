@@ -1,17 +1,18 @@
-import { ClusterduckError } from "../../../common/errors.js";
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { invalidArgument } from "../../../common/errors.js";
 import { DEFAULT_DRAIN_TIMEOUT_MS, RESTART_PARALLEL_MAX } from "../../../common/model/restart.js";
 import { DAY_MS, formatDuration } from "../../../common/text/duration.js";
-import type { StartRestartRequest } from "../../../proto/gen/clusterduck/v1/control_pb.js";
+import type { StartRestartRequest, RestartSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { RestartRecord, RestartSettings } from "../../state/restarts/model.js";
 import { newRestart, RESTART_ACTIONS } from "../../state/restarts/restarts.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireFeature } from "../rpc/feature-gate.js";
 import { clusterFilter, requireCluster } from "../rpc/lookup.js";
 import { oncePerRequest, proposeFor, proposeOnce, requesterOf } from "../rpc/propose.js";
-import { syncUnlessStale } from "../rpc/read-barrier.js";
 import { readReason } from "../rpc/reason-and-expiry.js";
 import { drainWarnings } from "../views/drain-status.js";
-import { restartView } from "../views/restart.js";
+import { optionalTime } from "../views/optional-time.js";
 
 const DEFAULT_HEALTH_TIMEOUT_MS = 300_000;
 
@@ -31,10 +32,8 @@ export function restartMethods(
       const requester = requesterOf(request, call);
       const settings = readSettings(request);
       await replica.readBarrier();
-      return oncePerRequest(
-        replica,
-        { ...requester, type: "startRestart" },
-        async () => {
+      return oncePerRequest(replica, requester, "startRestart", {
+        execute: async () => {
           requireCluster(replica.state, settings.cluster);
           await requireFeature(context, "restarts", "rolling restarts");
           const { command, remarks } = await restarts.prepare(settings);
@@ -43,8 +42,8 @@ export function restartMethods(
           const plan = newRestart(command, { index: 0, atMs: clock.wallMs(), by: requester.by });
           return { restart: { ...viewOf(plan, remarks), id: "", status: "planned" } };
         },
-        ({ index }) => respond(replica.state.restarts.get(String(index))),
-      );
+        replay: ({ index }) => respond(replica.state.restarts.get(String(index))),
+      });
     },
 
     controlRestart: async (request, call) => {
@@ -52,7 +51,10 @@ export function restartMethods(
       const { cluster } = request;
       const action = RESTART_ACTIONS.find((each) => each === request.action);
       if (action === undefined)
-        throw invalid(`action ${JSON.stringify(request.action)}`, `one of ${RESTART_ACTIONS.join(", ")}`);
+        throw invalidArgument(
+          `action ${JSON.stringify(request.action)}`,
+          `one of ${RESTART_ACTIONS.join(", ")}`,
+        );
       await replica.readBarrier();
       requireCluster(replica.state, cluster);
       await requireFeature(context, "restarts", "rolling restarts");
@@ -62,7 +64,6 @@ export function restartMethods(
     },
 
     listRestarts: async (request) => {
-      await syncUnlessStale(replica, request);
       const matchesCluster = clusterFilter(replica.state, request.cluster);
       const matching = [...replica.state.restarts.values()].filter(({ cluster }) => matchesCluster(cluster));
       return { restarts: matching.reverse().map((each) => viewOf(each)) };
@@ -74,28 +75,51 @@ export function restartMethods(
 function readSettings(request: StartRestartRequest): RestartSettings {
   const { cluster, command, parallel } = request;
   if (!/^[^\s\p{Cc}]{1,200}$/u.test(command))
-    throw invalid(
+    throw invalidArgument(
       `command ${JSON.stringify(command.slice(0, 200))}`,
       "the name of an entry in agent.commands",
     );
-  if (parallel > RESTART_PARALLEL_MAX) throw invalid(`parallel ${parallel}`, `1 to ${RESTART_PARALLEL_MAX}`);
+  if (parallel > RESTART_PARALLEL_MAX)
+    throw invalidArgument(`parallel ${parallel}`, `1 to ${RESTART_PARALLEL_MAX}`);
   return {
     cluster,
     command,
     parallel: Math.max(1, parallel),
     healthTimeoutMs: readTimeout("health timeout", request.healthTimeoutMs ?? DEFAULT_HEALTH_TIMEOUT_MS, 1),
-    drainTimeoutMs: readTimeout("drain timeout", request.drainTimeoutMs ?? DEFAULT_DRAIN_TIMEOUT_MS, 0),
+    drainTimeoutMs: readDrainTimeout(request),
     reason: readReason(request),
   };
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT */
-export function readTimeout(name: string, timeoutMs: number, minSeconds: number): number {
-  if (timeoutMs >= minSeconds * 1_000 && timeoutMs <= DAY_MS) return Math.round(timeoutMs);
-  const given = Number.isFinite(timeoutMs) ? formatDuration(timeoutMs) : timeoutMs;
-  throw invalid(`${name} ${given}`, `${minSeconds}s to 24h`);
+export function readDrainTimeout({ drainTimeoutMs }: Pick<StartRestartRequest, "drainTimeoutMs">): number {
+  return readTimeout("drain timeout", drainTimeoutMs ?? DEFAULT_DRAIN_TIMEOUT_MS, 0);
 }
 
-function invalid(what: string, expected: string): ClusterduckError {
-  return new ClusterduckError("INVALID_ARGUMENT", `Invalid ${what}: expected ${expected}`);
+function readTimeout(name: string, timeoutMs: number, minSeconds: number): number {
+  if (timeoutMs >= minSeconds * 1_000 && timeoutMs <= DAY_MS) return Math.round(timeoutMs);
+  const given = Number.isFinite(timeoutMs) ? formatDuration(timeoutMs) : timeoutMs;
+  throw invalidArgument(`${name} ${given}`, `${minSeconds}s to 24h`);
+}
+
+/** Converts the record of a rolling restart to its API message. `details` replace the notes, by the node's position. */
+function restartView(
+  { startedAtMs, endedAtMs, isReplicated: _isReplicated, by, nodes, ...restart }: RestartRecord,
+  details: ReadonlyMap<number, string>,
+): MessageInitShape<typeof RestartSchema> {
+  return {
+    ...restart,
+    by: by.replace(/^api:/, ""),
+    startedAt: timestampFromMs(startedAtMs),
+    endedAt: optionalTime(endedAtMs),
+    nodes: nodes.map(({ addr, formerAddr = "", agent, phase, sinceMs, note, outcome }, at) => ({
+      addr,
+      formerAddr,
+      agent,
+      phase,
+      since: timestampFromMs(sinceMs),
+      detail: details.get(at) ?? note,
+      outputTail: phase === "failed" ? (outcome?.outputTail ?? "") : "",
+    })),
+  };
 }

@@ -33,7 +33,7 @@ export function statusMethod(context: ControlContext): ControlHandlers["getStatu
       configRevision: BigInt(state.config.revision),
       clusters: clusterViews(state, context.clock.wallMs()),
       agents: agentViews(context),
-      balancers: balancerViews(context, { withConfig: false }),
+      balancers: balancerViews(context),
       problems,
       recentFailovers: recentFailoverViews(scoped),
       uptimeSeconds: (context.clock.monotonicMs() - context.startedAtMs) / 1000,

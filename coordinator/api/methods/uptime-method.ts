@@ -2,7 +2,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
-import { ClusterduckError } from "../../../common/errors.js";
+import { ClusterduckError, invalidArgument } from "../../../common/errors.js";
 import { canonicalAddress } from "../../../common/model/address.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
@@ -17,7 +17,6 @@ import { allAddrs } from "../../state/state.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireFeature } from "../rpc/feature-gate.js";
 import { selectedClusters } from "../rpc/lookup.js";
-import { syncUnlessStale } from "../rpc/read-barrier.js";
 
 const MAX_UPTIME_BUCKETS = 200;
 /** Rows times buckets. This many take about 6 MB as JSON. */
@@ -26,7 +25,6 @@ const MAX_RESPONSE_BUCKETS = 60_000;
 export function uptimeMethod(context: ControlContext): ControlHandlers["getUptime"] {
   const { replica, clock } = context;
   return async (request, { who }) => {
-    await syncUnlessStale(replica, request);
     await requireFeature(context, "availability", "the availability history");
     const { state } = replica;
     const nowMs = Math.round(clock.wallMs());
@@ -62,10 +60,7 @@ function selectedNodes(state: StateView, clusters: readonly string[], request: G
 
 function assertResponseSize(rows: number, buckets: number): void {
   if (buckets > MAX_UPTIME_BUCKETS)
-    throw new ClusterduckError(
-      "INVALID_ARGUMENT",
-      `Invalid buckets ${buckets}: expected at most ${MAX_UPTIME_BUCKETS}`,
-    );
+    throw invalidArgument(`buckets ${buckets}`, `at most ${MAX_UPTIME_BUCKETS}`);
   if (rows * buckets <= MAX_RESPONSE_BUCKETS) return;
   throw new ClusterduckError(
     "INVALID_ARGUMENT",

@@ -8,16 +8,16 @@ import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import { commaList } from "../../../common/text/name-list.js";
 import type { NodeRecord, StateView } from "../../state/model.js";
+import { clusterConfig, clusterNodes } from "../../state/state.js";
 
 const NAMES_SHOWN = 5;
 
 export function requireCluster(state: StateView, name: string): ClusterConfig {
-  const { clusters } = state.config.value;
-  const cluster = Object.hasOwn(clusters, name) ? clusters[name] : undefined;
+  const cluster = clusterConfig(state, name);
   if (cluster !== undefined) return cluster;
   throw new ClusterduckError(
     "NOT_FOUND",
-    `No cluster ${JSON.stringify(name)}: ${alternatives(name, Object.keys(clusters), "cluster")}`,
+    `No cluster ${JSON.stringify(name)}: ${alternatives(name, Object.keys(state.config.value.clusters), "cluster")}`,
     { hint: "duckctl clusters list" },
   );
 }
@@ -56,9 +56,7 @@ export function requireNode(state: StateView, node: NodeRef): NodeRecord {
   const found = state.nodes.get(nodeKey(node));
   if (found !== undefined) return found;
   requireCluster(state, node.cluster);
-  const addrs = [...state.nodes.values()]
-    .filter((each) => each.cluster === node.cluster)
-    .map((each) => each.addr);
+  const addrs = clusterNodes(state, node.cluster).map(({ addr }) => addr);
   throw new ClusterduckError(
     "NOT_FOUND",
     `No node ${JSON.stringify(node.addr)} in cluster "${node.cluster}": ${listNames(addrs, "it has no nodes", "it has")}`,

@@ -1,4 +1,4 @@
-import { ClusterduckError } from "../../../common/errors.js";
+import { invalidArgument } from "../../../common/errors.js";
 import type { Replica } from "../../replica/replica.js";
 import type { Command } from "../../state/commands.js";
 import { assertAccepted } from "../../state/context.js";
@@ -14,9 +14,9 @@ export function requesterOf(
   { caller }: { readonly caller: string },
 ): Requester {
   if (REQUEST_ID.test(requestId)) return { by: `api:${caller}`, requestId };
-  throw new ClusterduckError(
-    "INVALID_ARGUMENT",
-    `Invalid request ID ${JSON.stringify(requestId.slice(0, 200))}: expected up to 64 letters, digits, - or _, such as a ULID`,
+  throw invalidArgument(
+    `request ID ${JSON.stringify(requestId.slice(0, 200))}`,
+    "up to 64 letters, digits, - or _, such as a ULID",
   );
 }
 
@@ -39,14 +39,13 @@ export async function proposeFor(
  * after a failure, because the cause may be an earlier attempt of the same request.
  * @throws ClusterduckError from `execute`, or the error that rejected the first attempt.
  */
-export async function oncePerRequest<Result>(
+export async function oncePerRequest<Result, Replayed>(
   replica: Pick<Replica, "state">,
-  request: { readonly requestId: string; readonly type: Command["type"] },
-  execute: () => Promise<Result>,
-  replay: (first: RequestRecord) => Result | Promise<Result>,
-): Promise<Result> {
-  const { requestId, type } = request;
-  const replayIfRecorded = (): Result | Promise<Result> | null => {
+  { requestId }: Requester,
+  type: Command["type"],
+  { execute, replay }: { execute: () => Promise<Result>; replay: (first: RequestRecord) => Replayed },
+): Promise<Result | Replayed> {
+  const replayIfRecorded = (): Replayed | null => {
     const first = replica.state.requests.get(requestId);
     const result = resultOfDuplicate(replica.state, requestId, type);
     if (first === undefined || result === null) return null;
@@ -69,8 +68,10 @@ export function proposeOnce<Response>(
   context: { readonly replica: Replica },
   requester: Requester,
   command: Command,
-  respond: () => Response,
+  respond: (index: number) => Response,
 ): Promise<Response> {
-  const propose = () => proposeFor(context, requester, command).then(respond);
-  return oncePerRequest(context.replica, { ...requester, type: command.type }, propose, respond);
+  return oncePerRequest(context.replica, requester, command.type, {
+    execute: () => proposeFor(context, requester, command).then(respond),
+    replay: ({ index }) => respond(index),
+  });
 }

@@ -1,4 +1,4 @@
-import { ClusterduckError } from "../../../common/errors.js";
+import { invalidArgument } from "../../../common/errors.js";
 
 const DURATION_MAX_MS = 366 * 86_400_000;
 const REASON_MAX_CHARS = 500;
@@ -6,15 +6,12 @@ const REASON_MAX_CHARS = 500;
 /** Validates the operator's reason for a change. @throws ClusterduckError INVALID_ARGUMENT */
 export function readReason({ reason }: { readonly reason: string }): string {
   if (reason.length <= REASON_MAX_CHARS && !/\p{Cc}/u.test(reason)) return reason;
-  throw new ClusterduckError(
-    "INVALID_ARGUMENT",
-    `Invalid reason: expected one line of at most ${REASON_MAX_CHARS} characters`,
-  );
+  throw invalidArgument("reason", `one line of at most ${REASON_MAX_CHARS} characters`);
 }
 
 /** The expiry in Unix milliseconds, or null for a duration of 0. @throws ClusterduckError INVALID_ARGUMENT */
 export function readExpiry({ durationMs }: { readonly durationMs: number }, nowMs: number): number | null {
   if (durationMs >= 0 && durationMs <= DURATION_MAX_MS)
     return durationMs === 0 ? null : Math.round(nowMs + durationMs);
-  throw new ClusterduckError("INVALID_ARGUMENT", `Invalid duration ${durationMs} ms: expected 0 to 1 year`);
+  throw invalidArgument(`duration ${durationMs} ms`, "0 to 1 year");
 }

@@ -4,18 +4,17 @@ import type { ProxySyncStatus } from "../../deliver/sync-status.js";
 import type { NodeRecord, RunRecord } from "../../state/model.js";
 import { isActive } from "../../state/state.js";
 import type { ControlContext } from "../context.js";
-import { effectiveRotationOf, getsTraffic } from "./effective-rotation.js";
+import { effectiveRotationOf, getsTraffic, routedRole } from "./effective-rotation.js";
 import { rotationReasonText } from "./rotation-text.js";
-import { routedRole } from "./routed-role.js";
 
 /** A rotation change is sent to the proxies within this time. */
 const DELIVERY_DELAY_MS = 1_000;
 
+type SomeNodes = readonly [NodeRecord, ...NodeRecord[]];
+type ProxyContext = Pick<ControlContext, "replica" | "balancers" | "clock">;
+
 /** Describes the effects of unhealthy nodes: whether they still get traffic, and which triggers ran. */
-export function consequenceOfState(
-  nodes: readonly [NodeRecord, ...NodeRecord[]],
-  context: ControlContext,
-): string {
+export function consequenceOfState(nodes: SomeNodes, context: ControlContext): string {
   const [first] = nodes;
   const traffic = trafficText(nodes, context);
   if (nodes.some(isActive)) return traffic;
@@ -26,7 +25,7 @@ export function consequenceOfState(
 }
 
 /** Describes whether unhealthy nodes still get traffic. */
-export function trafficText(nodes: readonly [NodeRecord, ...NodeRecord[]], context: ControlContext): string {
+export function trafficText(nodes: SomeNodes, context: ControlContext): string {
   const [first] = nodes;
   const primary = nodes.find((node) => routedRole(context.replica.state, node) === "primary");
   if (primary !== undefined)
@@ -44,7 +43,7 @@ export function trafficText(nodes: readonly [NodeRecord, ...NodeRecord[]], conte
   return `${which} in rotation${reason === "" ? "" : `: ${reason}`}`;
 }
 
-function outOfRotationText(nodes: readonly [NodeRecord, ...NodeRecord[]], context: ControlContext): string {
+function outOfRotationText(nodes: SomeNodes, context: ControlContext): string {
   const them = nodes.length === 1 ? "it" : "them";
   const proxies = proxiesOf(nodes[0].cluster, context);
   if (proxies.length === 0) return nodes.length === 1 ? "It is out of rotation" : "They are out of rotation";
@@ -60,24 +59,20 @@ function outOfRotationText(nodes: readonly [NodeRecord, ...NodeRecord[]], contex
 
 type NamedProxy = { readonly name: string; readonly status: ProxySyncStatus };
 
-function proxiesOf(
-  cluster: string,
-  { replica, balancers }: Pick<ControlContext, "replica" | "balancers">,
-): readonly NamedProxy[] {
+/** The sync status of the load balancers that serve a cluster. */
+export function balancerStatusesOf(cluster: string, { replica, balancers }: ProxyContext) {
   const configs = replica.state.config.value.balancers;
-  return balancers
-    .balancers()
-    .filter(({ name }) => configs[name]?.clusters.includes(cluster) === true)
-    .flatMap(({ name, proxies }) =>
-      proxies.map((status) => ({ name: proxyName(name, status.target), status })),
-    );
+  return balancers.balancers().filter(({ name }) => configs[name]?.clusters.includes(cluster) === true);
+}
+
+function proxiesOf(cluster: string, context: ProxyContext): readonly NamedProxy[] {
+  return balancerStatusesOf(cluster, context).flatMap(({ name, proxies }) =>
+    proxies.map((status) => ({ name: proxyName(name, status.target), status })),
+  );
 }
 
 /** Display names of the proxies that may still send requests to these nodes although they are out of rotation. */
-export function laggingProxyNames(
-  nodes: readonly [NodeRecord, ...NodeRecord[]],
-  context: Pick<ControlContext, "replica" | "balancers" | "clock">,
-): readonly string[] {
+export function laggingProxyNames(nodes: SomeNodes, context: ProxyContext): readonly string[] {
   const nowMs = context.clock.wallMs();
   const lagging = proxiesOf(nodes[0].cluster, context).filter(({ status }) =>
     nodes.some((node) => maySendTo(node, status, nowMs)),
@@ -105,13 +100,8 @@ export function proxyName(balancer: string, target: string): string {
 }
 
 function runText({ trigger, outcome }: RunRecord): string {
-  const outcomeText = {
-    pending: "is pending",
-    started: "is running",
-    succeeded: "succeeded",
-    failed: "failed",
-  }[outcome];
-  return `Trigger "${trigger}" ${outcomeText}`;
+  const state = outcome === "pending" ? "is pending" : outcome === "started" ? "is running" : outcome;
+  return `Trigger "${trigger}" ${state}`;
 }
 
 /** Names the nodes out of rotation that a lagging proxy may still send requests to. */

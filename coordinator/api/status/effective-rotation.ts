@@ -1,10 +1,12 @@
 /** Where the proxies treat a node differently from its committed rotation, the status shows what the proxies do. */
 import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
-import type { Rotation } from "../../../common/model/node.js";
+import type { Rotation, NodeRole } from "../../../common/model/node.js";
 import { NO_VERDICT_GRACE_MS } from "../../deliver/first-round.js";
+import { lastResortReplicas } from "../../render/by-role.js";
+import { currentPrimary } from "../../state/failover/primary.js";
 import type { NodeRecord, StateView } from "../../state/model.js";
 import { nginxExclusionOf } from "../../state/nodes/accepts-traffic.js";
-import { clusterConfig, clusterNodes, isActive, isAssessed } from "../../state/state.js";
+import { clusterConfig, clusterNodes, isActive, isAssessed, heldStateOf } from "../../state/state.js";
 
 /** Without `rule`, the committed rule still applies. */
 type EffectiveRotation = {
@@ -67,4 +69,17 @@ function hasDecisions(cluster: string, state: StateView): boolean {
 
 function balancersOf({ cluster }: NodeRecord, { config }: StateView): readonly BalancerConfig[] {
   return Object.values(config.value.balancers).filter(({ clusters }) => clusters.includes(cluster));
+}
+
+/**
+ * The role for which a node gets traffic although it is out of rotation. Role frontends, Sentinel clients and service
+ * discovery use a degraded primary, because it has no substitute, and they read from standby replicas.
+ */
+export function routedRole(state: StateView, node: NodeRecord): NodeRole | null {
+  if (node.role === null || isActive(node)) return null;
+  const primary = currentPrimary(state, node.cluster);
+  if (primary?.node.addr === node.addr && primary.isServing) return "primary";
+  if (node.symptom === "unlinked" && lastResortReplicas(state, node.cluster).includes(node)) return "replica";
+  const isStandby = node.rotation.rule === "standby" && heldStateOf(node) === "healthy";
+  return node.role === "replica" && isStandby ? "replica" : null;
 }

@@ -33,7 +33,7 @@ export function nodesAtFormerAddresses(
 export function movedHostProblems(context: Context): Problem[] {
   const sessions = context.fleet.sessions();
   const found = nodesAtFormerAddresses(context, sessions);
-  return sessions.flatMap(({ id, addresses = [] }): Problem[] => {
+  return sessions.flatMap(({ id, addresses = [] }) => {
     const nodes = found.get(id);
     if (nodes === undefined) return [];
     const former = [...new Set(nodes.map(hostOf))].join(", ");
@@ -41,17 +41,15 @@ export function movedHostProblems(context: Context): Problem[] {
       addresses.length === 0
         ? `The host has lost its address ${former}`
         : `The host's address has changed from ${former} to ${addresses.join(", ")}`;
-    return [
-      {
-        severity: "warning",
-        subject: `agent ${id}`,
-        message: `${change}, but ${quoteList(nodes.map(nodeKey))} ${nodes.length === 1 ? "is" : "are"} still registered at the old address`,
-        consequence: "Health checks and traffic go to the old address",
-        hint: nodes.every(({ declaredBy }) => declaredBy === id)
-          ? "Change the address under agent.nodes in the agent's configuration file, then reload the agent"
-          : "Replace the nodes where they were added: in the configuration, or with duckctl nodes add and duckctl nodes remove",
-      },
-    ];
+    return {
+      severity: "warning",
+      subject: `agent ${id}`,
+      message: `${change}, but ${quoteList(nodes.map(nodeKey))} ${nodes.length === 1 ? "is" : "are"} still registered at the old address`,
+      consequence: "Health checks and traffic go to the old address",
+      hint: nodes.every(({ declaredBy }) => declaredBy === id)
+        ? "Change the address under agent.nodes in the agent's configuration file, then reload the agent"
+        : "Replace the nodes where they were added: in the configuration, or with duckctl nodes add and duckctl nodes remove",
+    };
   });
 }
 

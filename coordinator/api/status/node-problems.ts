@@ -13,9 +13,8 @@ import { checkedRoleProblems } from "./checked-role-problems.js";
 import { consequenceOfState } from "./consequences.js";
 import type { ControlContext, Problem } from "../context.js";
 import { failoverProblems, fenceProblems, replicaProblems } from "./role-problems.js";
-import { effectiveRotationOf, getsTraffic } from "./effective-rotation.js";
+import { effectiveRotationOf, getsTraffic, routedRole } from "./effective-rotation.js";
 import { rotationReasonText } from "./rotation-text.js";
-import { routedRole } from "./routed-role.js";
 import { isInSwitchoverGap } from "./switchover-gap.js";
 import { currentCauseOf } from "../views/node.js";
 

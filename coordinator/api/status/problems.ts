@@ -5,6 +5,7 @@ import { balancerConflicts } from "../../../common/config/proxies/balancer-confl
 import { floorToSecond } from "../../../common/text/time-format.js";
 import { majorityOf } from "../../../common/model/majority.js";
 import { ABSTAIN_LEVEL } from "../../../common/model/assignment.js";
+import { refusedWritesWarning } from "../../../common/model/refused-writes.js";
 import { counted } from "../../../common/text/plural.js";
 import { describeObstacle } from "../../fleet/declaration-rules.js";
 import { quorumStatusOf } from "../../members/tier-health.js";
@@ -14,14 +15,13 @@ import { runHostName, newestOfEachAction, openRuns } from "../../state/triggers/
 import { clusterConfig, quoteList } from "../../state/state.js";
 import { actionsOf, triggerOf } from "../../triggers/run-attempts.js";
 import type { BalancerSyncStatus, ProxySyncStatus } from "../../deliver/sync-status.js";
+import { kubernetesConditions } from "../../state/tier/conditions.js";
 import { consequenceOfLag } from "./consequences.js";
 import type { ControlContext, Problem } from "../context.js";
 import { certificateProblems } from "./certificate-problems.js";
-import { kubernetesProblems } from "./kubernetes-problems.js";
 import { movedHostProblems } from "./moved-hosts.js";
 import { nodeProblems } from "./node-problems.js";
 import { poolProblems } from "./pool-text.js";
-import { consulProblems } from "./consul-problems.js";
 import { sourceProblems } from "./source-problems.js";
 import { unavailableCoordinatorsOf } from "./headline-input.js";
 
@@ -168,104 +168,59 @@ function fileProblems({ fileTroubles, fleet, clock, replica }: ControlContext): 
       replica.state.config.revision === 0
         ? "No clusters or load balancers are configured until the file is fixed and reloaded"
         : "The previous configuration stays in effect";
-    return [
-      {
-        severity: "error",
-        subject,
-        message: `The configuration file was rejected: ${message}`,
-        hint,
-        consequence,
-        ...since,
-      },
-    ];
+    const rejected = `The configuration file was rejected: ${message}`;
+    return [{ severity: "error", subject, message: rejected, hint, consequence, ...since }];
   });
 }
 
-function balancerProblems(
-  {
-    name,
-    refusals,
-    omitted = [],
-    unknownProperties = [],
-    proxies,
-    unclaimed,
-    wantedGeneration,
-  }: BalancerSyncStatus,
-  context: ControlContext,
-): Problem[] {
-  const hint = `duckctl balancers list ${name}`;
-  const refused = refusals.map((refusal): Problem => ({
-    severity: "error",
-    subject: `balancer ${name}`,
-    message: `Cannot render the configuration: ${refusal}`,
-    hint,
-    consequence: "Its proxies keep their current configuration",
-  }));
-  const failed = proxies
-    .filter(({ state }) => state !== "converged" && state !== "pending")
-    .map((status): Problem => ({
-      severity: "error",
-      subject: `balancer ${name} at ${status.target}`,
-      message: lagText(status),
-      hint,
-      consequence: consequenceOfLag(name, status, context),
-      ...(status.lagMs === 0 ? {} : sinceField(context.clock.wallMs() - status.lagMs)),
-    }));
-  const unhealthy = proxies.flatMap(({ target, health }): Problem[] =>
-    health === null || health.problem === ""
-      ? []
-      : [
-          {
-            severity: "error",
-            subject: `balancer ${name} at ${target}`,
-            message: `The proxy is unhealthy: ${health.problem}`,
-            hint: `duckctl balancers stats ${name}`,
-          },
-        ],
-  );
-  const unreachableServers = proxies.flatMap(({ target, health }): Problem[] => {
-    const servers = health?.unanswered ?? [];
-    if (servers.length === 0) return [];
-    const message = `The proxy gets no response from ${quoteList(servers)}, although ${servers.length === 1 ? "it is" : "they are"} in rotation`;
-    const help =
-      "Test the connection from the proxy's host, as the proxy's user: a chroot, network namespace or firewall may block it";
-    return [{ severity: "error", subject: `balancer ${name} at ${target}`, message, hint: help }];
-  });
-  const faults = proxies.flatMap(({ target, health }) =>
-    (health?.faults ?? []).map((message): Problem => ({
-      severity: "error",
-      subject: `balancer ${name} at ${target}`,
-      message,
-      hint: `Fix the cause, then run duckctl balancers reload ${name}`,
-    })),
-  );
+function balancerProblems(status: BalancerSyncStatus, context: ControlContext): Problem[] {
+  const { name, refusals, omitted = [], unknownProperties = [], proxies, unclaimed } = status;
+  const subject = `balancer ${name}`;
+  const command = (verb: string): string => `duckctl balancers ${verb} ${name}`;
+  const problems: Problem[] = [];
+  const addError = (details: Omit<Problem, "severity" | "$typeName">, target?: string): void => {
+    problems.push({ severity: "error", subject: target ? `${subject} at ${target}` : subject, ...details });
+  };
+
+  for (const refusal of refusals) {
+    const message = `Cannot render the configuration: ${refusal}`;
+    addError({ message, hint: command("list"), consequence: "Its proxies keep their current configuration" });
+  }
+  for (const proxy of proxies) {
+    if (proxy.state === "converged" || proxy.state === "pending") continue;
+    const consequence = consequenceOfLag(name, proxy, context);
+    const since = sinceField(proxy.lagMs === 0 ? null : context.clock.wallMs() - proxy.lagMs);
+    addError({ message: lagText(proxy), hint: command("list"), consequence, ...since }, proxy.target);
+  }
+  for (const { target, health } of proxies)
+    if (health?.problem)
+      addError({ message: `The proxy is unhealthy: ${health.problem}`, hint: command("stats") }, target);
+  for (const { target, health } of proxies)
+    for (const message of health?.faults ?? [])
+      addError({ message, hint: `Fix the cause, then run ${command("reload")}` }, target);
   if (omitted.length > 0) {
     const message = `Its configuration omits ${counted(omitted.length, "node")} in rotation: ${quoteList(omitted)}`;
-    faults.push({
-      severity: "error",
-      subject: `balancer ${name}`,
-      message,
-      hint: `duckctl balancers get ${name}`,
-    });
+    addError({ message, hint: command("get") });
   }
+  for (const { target, health } of proxies) {
+    const servers = health?.unanswered ?? [];
+    if (servers.length === 0) continue;
+    const message = `The proxy gets no response from ${quoteList(servers)}, although ${servers.length === 1 ? "it is" : "they are"} in rotation`;
+    const hint =
+      "Test the connection from the proxy's host, as the proxy's user: a chroot, network namespace or firewall may block it";
+    addError({ message, hint }, target);
+  }
+
   for (const text of unknownProperties)
-    faults.push({
-      severity: "warning",
-      subject: `balancer ${name}`,
-      message: `In its ${text}`,
-      hint: `duckctl balancers config ${name}`,
-    });
-  const isIdle = unclaimed !== "" && wantedGeneration !== "";
-  const usesAds = context.replica.state.config.value.balancers[name]?.deliver === "ads";
-  const idle: Problem = {
-    severity: "warning",
-    subject: `balancer ${name}`,
-    message: unclaimed,
-    hint: usesAds
-      ? `duckctl balancers bootstrap ${name} prints a bootstrap file for Envoy`
-      : "Add the load balancer to `proxies` of the agent on the proxy's host, or change the labels",
-  };
-  return [...refused, ...failed, ...unhealthy, ...faults, ...unreachableServers, ...(isIdle ? [idle] : [])];
+    problems.push({ severity: "warning", subject, message: `In its ${text}`, hint: command("config") });
+  if (unclaimed !== "" && status.wantedGeneration !== "") {
+    const usesAds = context.replica.state.config.value.balancers[name]?.deliver === "ads";
+    const hint = usesAds
+      ? `${command("bootstrap")} prints a bootstrap file for Envoy`
+      : "Add the load balancer to `proxies` of the agent on the proxy's host, or change the labels";
+    problems.push({ severity: "warning", subject, message: unclaimed, hint });
+  }
+  return problems;
 }
 
 function lagText({ state, error }: ProxySyncStatus): string {
@@ -422,5 +377,27 @@ function overloadProblems({ fleet, schedule, coordinatorId }: ControlContext): P
         hint: "duckctl agents list",
         consequence: "It cannot detect nodes that hang; responses and refused connections still count",
       }))
+  );
+}
+
+/** Reports clients that try to register through an agent's Consul API. They may not report the refusal themselves. */
+function consulProblems({ fleet, clock }: ControlContext): Problem[] {
+  return fleet.sessions().flatMap(({ id, isConnected, refusedWrites = null }): Problem[] => {
+    const warning = isConnected ? refusedWritesWarning(refusedWrites, clock.monotonicMs()) : null;
+    return warning === null ? [] : [{ severity: "warning", subject: `agent ${id}`, ...warning }];
+  });
+}
+
+/** The Kubernetes objects that the leader cannot read or update. */
+function kubernetesProblems({ replica }: ControlContext): Problem[] {
+  return kubernetesConditions(replica.state).map(
+    ({ severity, object, message, consequence, hint, sinceMs }) => ({
+      severity,
+      subject: object,
+      message,
+      consequence,
+      hint,
+      since: timestampFromMs(sinceMs),
+    }),
   );
 }

@@ -117,17 +117,7 @@ function formatSize(bytes: number): string {
 }
 
 function replicaOfCommand(addr: string, primary: string): string {
-  return `${redisCli(addr)} REPLICAOF ${hostAndPort(primary)}`;
-}
-
-export function redisCli(addr: string): string {
-  const address = parseAddress(addr);
-  return address.kind === "tcp"
-    ? `redis-cli -h ${address.host} -p ${address.port}`
-    : `redis-cli -s ${address.path}`;
-}
-
-function hostAndPort(addr: string): string {
-  const address = parseAddress(addr);
-  return address.kind === "tcp" ? `${address.host} ${address.port}` : addr;
+  const [server, source] = [parseAddress(addr), parseAddress(primary)];
+  const options = server.kind === "tcp" ? `-h ${server.host} -p ${server.port}` : `-s ${server.path}`;
+  return `redis-cli ${options} REPLICAOF ${source.kind === "tcp" ? `${source.host} ${source.port}` : primary}`;
 }

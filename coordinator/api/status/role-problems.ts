@@ -1,5 +1,6 @@
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { FENCE_CAUSE_TEXTS } from "../../../common/display/fence-text.js";
+import { nodeKey } from "../../../common/model/node.js";
 import { FENCE_ADDR } from "../../../redis/status.js";
 import { openFenceOf } from "../../state/failover/open-fence.js";
 import { currentPrimary } from "../../state/failover/primary.js";
@@ -33,14 +34,7 @@ export function replicaProblems(nodes: readonly NodeRecord[], context: ControlCo
   return nodes.flatMap((node): Problem[] => {
     const anomaly = node.role === "replica" ? roleAnomalyOf(node, context) : null;
     if (anomaly === null || anomaly.remedy === "") return [];
-    const subject = `node ${node.cluster}/${node.addr}`;
-    return [
-      {
-        severity: "warning",
-        subject,
-        message: `Misconfigured: it is a replica ${anomaly.text}`,
-        hint: anomaly.remedy,
-      },
-    ];
+    const message = `Misconfigured: it is a replica ${anomaly.text}`;
+    return [{ severity: "warning", subject: `node ${nodeKey(node)}`, message, hint: anomaly.remedy }];
   });
 }

@@ -5,6 +5,7 @@ import type { AgentSchema } from "../../../proto/gen/clusterduck/v1/control_pb.j
 import type { ControlContext } from "../context.js";
 import { nodesAtFormerAddresses } from "../status/moved-hosts.js";
 import { hostDrainView } from "./host-drain.js";
+import { optionalTime } from "./optional-time.js";
 
 /** Combines each agent's committed record with its live session at this coordinator. */
 export function agentViews(context: ControlContext): MessageInitShape<typeof AgentSchema>[] {
@@ -21,7 +22,7 @@ export function agentViews(context: ControlContext): MessageInitShape<typeof Age
     // A lost agent's last reported overload is stale.
     const overload = agent.state === "lost" ? undefined : session?.selfDoubt;
     return {
-      ...(agent.drain === undefined ? {} : { drain: hostDrainView(agent.id, agent.drain, context) }),
+      drain: agent.drain && hostDrainView(agent.id, agent.drain, context),
       id: agent.id,
       host: agent.host,
       zone: agent.zone,
@@ -32,9 +33,7 @@ export function agentViews(context: ControlContext): MessageInitShape<typeof Age
       nodes: nodeCounts.get(agent.id) ?? 0,
       selfDoubt: overload?.level ?? 0,
       selfDoubtCause: overload?.cause ?? "",
-      ...(session?.isConnected !== true || session.certificate === undefined
-        ? {}
-        : { certificateEnds: timestampFromMs(session.certificate.notAfterMs) }),
+      certificateEnds: optionalTime(session?.isConnected === true ? session.certificate?.notAfterMs : null),
       servesSentinel: session?.isConnected === true && session.servesSentinel === true,
       proxies: [...agent.proxies],
       heartbeatAgeMs: session === undefined ? 0 : context.clock.monotonicMs() - session.lastHeartbeatMs,

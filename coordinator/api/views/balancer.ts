@@ -1,5 +1,4 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import { floorToSecond } from "../../../common/text/time-format.js";
 import { formatAddress } from "../../../common/model/address.js";
@@ -8,6 +7,7 @@ import { proxyHealthToWire } from "../../../common/wire/proxy-health.js";
 import type { ProxySyncStatus } from "../../deliver/sync-status.js";
 import type { RolloutRecord } from "../../state/proxies/model.js";
 import type { ControlContext } from "../context.js";
+import { optionalTime } from "./optional-time.js";
 
 const ROLLOUT_PHASES = {
   canary: "canary",
@@ -19,7 +19,7 @@ const ROLLOUT_PHASES = {
 /** Every configured load balancer, with the sync status of its proxies. */
 export function balancerViews(
   context: ControlContext,
-  options: { withConfig: boolean },
+  { withConfig = false } = {},
 ): MessageInitShape<typeof BalancerSchema>[] {
   const nowMs = context.clock.monotonicMs();
   const statuses = new Map(context.balancers.balancers().map((each) => [each.name, each]));
@@ -41,18 +41,16 @@ export function balancerViews(
         ageMs: proxy.ageMs,
         method: proxy.method,
         durationMs: proxy.durationMs,
-        ...(proxy.lagMs === 0
-          ? {}
-          : {
-              behindSince: timestampFromMs(floorToSecond(context.clock.wallMs() - proxy.lagMs)),
-            }),
+        behindSince: optionalTime(
+          proxy.lagMs === 0 ? null : floorToSecond(context.clock.wallMs() - proxy.lagMs),
+        ),
         ...(proxy.health === null ? {} : { health: proxyHealthToWire(config.name, proxy.health, nowMs) }),
       })),
-      config: options.withConfig ? (status?.config ?? "") : "",
+      config: withConfig ? (status?.config ?? "") : "",
       warnings: [...(status?.warnings ?? [])],
       deliver: config.deliver,
       admin: config.envoy?.admin == null ? "" : formatAddress({ kind: "tcp", ...config.envoy.admin }),
-      ...(rollout === undefined ? {} : { rollout: rolloutView(rollout) }),
+      rollout: rollout && rolloutView(rollout),
     };
   });
 }

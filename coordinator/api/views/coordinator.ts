@@ -1,6 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
+import { optionalBigInt } from "../../../common/wire/values.js";
 import type { CoordinatorSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { FEATURE_LEVEL } from "../../state/features.js";
 import { isImpaired } from "../../members/tier-health.js";
@@ -30,7 +31,7 @@ export function coordinatorViews(context: ControlContext): MessageInitShape<type
         .flatMap((each) => (each === undefined ? [] : [`${each.message}. ${each.hint}`]))
         .join(". "),
       ...(unheardMs === null ? {} : { lastHeardAt: timestampFromMs(Math.round(clock.wallMs() - unheardMs)) }),
-      ...(matchIndex === null ? {} : { matchIndex: BigInt(matchIndex) }),
+      matchIndex: optionalBigInt(matchIndex),
     };
   });
 }

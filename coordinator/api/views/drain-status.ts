@@ -3,14 +3,13 @@ import { shutdownTimeoutMsIn } from "../../../appliers/shutdown-timeout.js";
 import { parseAddress } from "../../../common/model/address.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { formatDuration } from "../../../common/text/duration.js";
-import type { BalancerSyncStatus } from "../../deliver/sync-status.js";
 import type { AgentSession } from "../../fleet/fleet.js";
 import { serverName } from "../../render/haproxy/server-line.js";
 import type { DrainStatus } from "../../restart/view.js";
 import type { NodeRecord } from "../../state/model.js";
 import { clusterConfig, clusterNodes } from "../../state/state.js";
 import type { ControlContext } from "../context.js";
-import { laggingProxyNames } from "../status/consequences.js";
+import { laggingProxyNames, balancerStatusesOf } from "../status/consequences.js";
 
 /** Reports reflect a drain only from this long after it began. It also covers Traefik's default delay of 2 s. */
 const SETTLED_MS = 3_000;
@@ -28,7 +27,7 @@ type DrainProgress = DrainStatus & {
 
 export function drainStatusOf(node: NodeRecord, context: DrainContext): DrainProgress {
   const { replica, clock } = context;
-  const balancers = balancersOf(node.cluster, context);
+  const balancers = balancerStatusesOf(node.cluster, context);
   const agents = agentsWithClients(node.cluster, context);
   const proxies = balancers.flatMap((each) => each.proxies);
   const counts = proxies.flatMap(({ health }) => health?.leaving ?? []);
@@ -62,7 +61,7 @@ export function drainStatusOf(node: NodeRecord, context: DrainContext): DrainPro
 export function drainWarnings(cluster: string, drainTimeoutMs: number, context: DrainContext): string[] {
   const { state } = context.replica;
   const mayMove = clusterNodes(state, cluster).some(({ source }) => source === "agent");
-  const ofBalancers = balancersOf(cluster, context).flatMap(({ name, config, proxies }) => {
+  const ofBalancers = balancerStatusesOf(cluster, context).flatMap(({ name, config, proxies }) => {
     const type = state.config.value.balancers[name]?.type;
     // HAProxy drains through its runtime API if it has one, but may reload for a node that returns at another address.
     const reloading = proxies.filter(({ health }) => mayMove || health?.leaving === undefined);
@@ -88,11 +87,6 @@ export function drainWarnings(cluster: string, drainTimeoutMs: number, context: 
         `Agent "${id}" is disconnected, so its discovery clients may keep sending requests to drained nodes`,
     );
   return [...ofBalancers, ...ofAgents];
-}
-
-function balancersOf(cluster: string, { replica, balancers }: DrainContext): readonly BalancerSyncStatus[] {
-  const configs = replica.state.config.value.balancers;
-  return balancers.balancers().filter(({ name }) => configs[name]?.clusters.includes(cluster) === true);
 }
 
 /** An agent that does not report its clients is assumed to have some if its Consul API is on. */

@@ -1,6 +1,5 @@
 /** Converts events and decisions (`Cut` in the proto files) to API messages. */
-import type { MessageInitShape } from "@bufbuild/protobuf";
-import type { JsonObject } from "@bufbuild/protobuf";
+import type { MessageInitShape, JsonObject } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import { ballotToWire, nodeStateToWire } from "../../../common/wire/ballot.js";
@@ -9,21 +8,11 @@ import type { CutSchema } from "../../../proto/gen/clusterduck/v1/model_pb.js";
 import type { DecisionRecord, EventRecord, StateView } from "../../state/model.js";
 
 export function eventView(
-  event: EventRecord,
+  { index, term, atMs, data, ...event }: EventRecord,
   { clusterId }: Pick<StateView, "clusterId">,
 ): MessageInitShape<typeof EventSchema> {
-  return {
-    index: BigInt(event.index),
-    term: BigInt(event.term),
-    type: event.type,
-    at: timestampFromMs(event.atMs),
-    cluster: event.cluster,
-    addr: event.addr,
-    message: event.message,
-    data: event.data as JsonObject,
-    ordinal: event.ordinal,
-    clusterId,
-  };
+  const position = { clusterId, index: BigInt(index), term: BigInt(term) };
+  return { ...event, ...position, at: timestampFromMs(atMs), data: data as JsonObject };
 }
 
 export function decisionView(decision: DecisionRecord): MessageInitShape<typeof CutSchema> {

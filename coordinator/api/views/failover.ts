@@ -2,11 +2,13 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import { failoverSummary, failoverText } from "../../../common/display/failover-text.js";
+import { optionalBigInt } from "../../../common/wire/values.js";
 import type { FailoverSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { failoverReport } from "../../state/failover/failover-report.js";
 import type { FailoverRecord, Prediction } from "../../state/failover/model.js";
 import { clusterConfig } from "../../state/state.js";
 import type { ControlContext } from "../context.js";
+import { optionalTime } from "./optional-time.js";
 import { predictionView } from "./prediction.js";
 
 type FailoverView = MessageInitShape<typeof FailoverSchema>;
@@ -22,27 +24,18 @@ export function failoverView(record: FailoverRecord, { replica, clock }: ViewCon
   const { pauseMs, lostBytes } = report;
   const nowMs = clock.wallMs();
   return {
-    id: report.id,
-    cluster: report.cluster,
-    kind: report.kind,
+    ...report,
     from: report.from ?? "",
-    to: report.to,
     by: record.by,
-    outcome: report.outcome,
-    reason: report.reason,
-    note: report.note,
     summary: failoverSummary(report, nowMs),
     text: failoverText(report, nowMs),
     began: timestampFromMs(record.beganAtMs),
-    ...(record.end === null ? {} : { ended: timestampFromMs(record.end.atMs) }),
-    ...(pauseMs === null ? {} : { pauseMs }),
-    ...(lostBytes === null ? {} : { lostBytes: BigInt(lostBytes) }),
+    ended: optionalTime(record.end?.atMs),
+    pauseMs: pauseMs ?? undefined,
+    lostBytes: optionalBigInt(lostBytes),
     steps: (record.steps ?? []).map(({ atMs, text }) => ({ at: timestampFromMs(atMs), text })),
-    backups: (record.backups ?? []).map(({ addr, coordinator, agent = "", path, keys, bytes, atMs }) => ({
-      addr,
-      coordinator,
-      agent,
-      path,
+    backups: (record.backups ?? []).map(({ keys, bytes, atMs, ...place }) => ({
+      ...place,
       keys: BigInt(keys),
       bytes: BigInt(bytes),
       at: timestampFromMs(atMs),

@@ -10,6 +10,7 @@ import type { DrainedNodeSchema, HostDrainSchema } from "../../../proto/gen/clus
 import type { HostDrain, NodeRecord } from "../../state/model.js";
 import type { ControlContext } from "../context.js";
 import { drainStatusOf } from "./drain-status.js";
+import { optionalTime } from "./optional-time.js";
 
 type DrainedNode = MessageInitShape<typeof DrainedNodeSchema>;
 
@@ -31,7 +32,7 @@ export function hostDrainView(
     by: by.replace(/^api:/, ""),
     reason,
     since: timestampFromMs(sinceMs),
-    ...(untilMs === null ? {} : { until: timestampFromMs(untilMs) }),
+    until: optionalTime(untilMs),
     nodes,
     isEmpty: nodes.every(({ state }) => state === "empty"),
   };
@@ -51,13 +52,10 @@ function drainProgressView(node: NodeRecord, drainTimeoutMs: number, context: Co
     ? `waiting ${formatDuration(drainTimeoutMs)} for requests that no proxy counts`
     : "";
   const problem = senders.length > 0 ? `${andList(senders)} may still send requests to it` : waiting;
+  const state = isCurrent && problem === "" && connections === 0 ? "empty" : "draining";
   return {
-    ...drainedNodeView(
-      node,
-      isCurrent && problem === "" && connections === 0 ? "empty" : "draining",
-      problem,
-    ),
-    ...(hasCounts ? { connections: toUint64(connections) } : {}),
+    ...drainedNodeView(node, state, problem),
+    ...(hasCounts && { connections: toUint64(connections) }),
   };
 }
 

@@ -7,6 +7,7 @@ import { affectedClusters } from "../../state/triggers/incidents.js";
 import type { StateView } from "../../state/model.js";
 import type { IncidentRecord } from "../../state/triggers/model.js";
 import { isInSwitchoverGap } from "../status/switchover-gap.js";
+import { optionalTime } from "./optional-time.js";
 
 /** An incident, limited to the caller's clusters; null if none is affected. The wire state "over" means closed. */
 export function incidentView(
@@ -43,14 +44,12 @@ export function incidentView(
     clusters: clusters.map(({ name }) => name),
     state: closedAtMs !== null ? "over" : wellSinceMs !== null ? "settling" : "open",
     began: timestampFromMs(openedAtMs),
-    ...(wellSinceMs === null ? {} : { ended: timestampFromMs(wellSinceMs) }),
+    ended: optionalTime(wellSinceMs),
     // A recovered incident is named by what went wrong, not by its resolution.
     title: affected === undefined ? incidentText({ ...summary, phase: "opened" }, nowMs).title : title,
     text,
-    ...(isAcknowledged ? { acknowledgedBy: callerName(acknowledged.by) } : {}),
-    ...(isAcknowledged && acknowledged.untilMs !== null
-      ? { acknowledgedUntil: timestampFromMs(acknowledged.untilMs) }
-      : {}),
+    acknowledgedBy: isAcknowledged ? callerName(acknowledged.by) : "",
+    acknowledgedUntil: optionalTime(isAcknowledged ? acknowledged.untilMs : null),
     news: news.map(({ atMs, phase, triggers }) => ({
       at: timestampFromMs(atMs),
       phase,

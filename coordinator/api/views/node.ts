@@ -2,16 +2,16 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import { effectiveTags, ownTags } from "../../../common/model/tags.js";
-import { nodeStateToWire } from "../../../common/wire/ballot.js";
-import type { NodeSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
+import { nodeStateToWire, evidenceToWire } from "../../../common/wire/ballot.js";
+import type { NodeSchema, CheckStatusSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { returnAtMs } from "../../state/nodes/damping.js";
 import { clusterConfig } from "../../state/state.js";
 import type { NodeRecord } from "../../state/model.js";
 import type { ControlContext } from "../context.js";
 import { roleAnomalyOf } from "../status/role-anomaly.js";
-import { effectiveRotationOf } from "../status/effective-rotation.js";
+import { effectiveRotationOf, routedRole } from "../status/effective-rotation.js";
 import { rotationReasonText } from "../status/rotation-text.js";
-import { routedRole } from "../status/routed-role.js";
+import { optionalTime } from "./optional-time.js";
 
 /** A node's committed record, with its latest observations. */
 export function nodeView(node: NodeRecord, context: ControlContext): MessageInitShape<typeof NodeSchema> {
@@ -19,6 +19,7 @@ export function nodeView(node: NodeRecord, context: ControlContext): MessageInit
   const latencies = evidence.filter((each) => each.outcome === "passed").map((each) => each.latencyMs);
   const effective = effectiveRotationOf(node, context.replica.state, context.clock.wallMs());
   const { place } = effective ?? node.rotation;
+  const cluster = clusterConfig(context.replica.state, node.cluster);
   return {
     cluster: node.cluster,
     addr: node.addr,
@@ -29,15 +30,10 @@ export function nodeView(node: NodeRecord, context: ControlContext): MessageInit
     active: place === "in",
     overlay: node.overlay?.kind ?? "",
     overlayReason: node.overlay?.reason ?? "",
-    ...(node.overlay?.untilMs == null ? {} : { overlayUntil: timestampFromMs(node.overlay.untilMs) }),
+    overlayUntil: optionalTime(node.overlay?.untilMs),
     source: node.source,
     attributes: { ...node.attributes },
-    tags: [
-      ...effectiveTags(clusterConfig(context.replica.state, node.cluster) ?? {}, {
-        tags: ownTags(node),
-        role: null,
-      }),
-    ],
+    tags: [...effectiveTags(cluster ?? {}, { tags: ownTags(node), role: null })],
     facts: { ...context.knowledge.factsOf(node) },
     warnings: [...context.knowledge.warningsOf(node)],
     latencyMs: latencies.length === 0 ? 0 : Math.min(...latencies),
@@ -56,4 +52,24 @@ export function nodeView(node: NodeRecord, context: ControlContext): MessageInit
 /** The cause of a node's state. For an unknown node, the rule behind this coordinator's verdict, if there is one. */
 export function currentCauseOf(node: NodeRecord, { knowledge }: Pick<ControlContext, "knowledge">): string {
   return node.state === "unknown" ? (knowledge.ballotOf(node)?.rule ?? node.cause) : node.cause;
+}
+
+/** Every check of a node, with each observer's latest observation. */
+export function checkViews(
+  node: NodeRecord,
+  context: ControlContext,
+): MessageInitShape<typeof CheckStatusSchema>[] {
+  const checks = context.replica.state.config.value.clusters[node.cluster]?.checks ?? [];
+  const evidence = context.knowledge.evidenceOf(node);
+  return checks.map((check) => ({
+    cluster: node.cluster,
+    addr: node.addr,
+    check: check.id,
+    type: check.type,
+    everyMs: check.everyMs,
+    timeoutMs: check.timeoutMs,
+    fall: check.fall,
+    rise: check.rise,
+    observers: evidence.filter((each) => each.check === check.id).map(evidenceToWire),
+  }));
 }

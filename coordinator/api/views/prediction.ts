@@ -6,6 +6,7 @@ import { formatOutage } from "../../../common/text/duration.js";
 import { formatUtcTime } from "../../../common/text/time-format.js";
 import type { FailoverSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Prediction } from "../../state/failover/model.js";
+import { optionalTime } from "./optional-time.js";
 
 const KINDS = { failover: "would fail over", fence: "would fence", wait: "would wait" };
 
@@ -36,7 +37,7 @@ export function predictionView(
     summary,
     text: `${summary}. Reason: ${reason}.${note === "" ? "" : ` What happened: ${note}.`}`,
     began: timestampFromMs(atMs),
-    ...(end === null ? {} : { ended: timestampFromMs(end.atMs) }),
+    ended: optionalTime(end?.atMs),
   };
 }
 

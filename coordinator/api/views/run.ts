@@ -9,6 +9,7 @@ import type { RunRecord, StateView } from "../../state/model.js";
 import { currentRuns } from "../../state/triggers/host-runs.js";
 import { runHostName } from "../../state/triggers/run-records.js";
 import { coordinatorOf } from "../../triggers/run-owners.js";
+import { optionalTime } from "./optional-time.js";
 
 /** Converts the record of a trigger run to its API message. */
 export function runView(
@@ -25,9 +26,9 @@ export function runView(
     eventIndex: BigInt(run.eventIndex),
     outcome: run.outcome,
     createdAt: timestampFromMs(run.createdAtMs),
-    ...(run.startedAtMs === null ? {} : { startedAt: timestampFromMs(run.startedAtMs) }),
-    ...(run.finishedAtMs === null ? {} : { finishedAt: timestampFromMs(run.finishedAtMs) }),
-    ...(run.exitCode === null ? {} : { exitCode: run.exitCode }),
+    startedAt: optionalTime(run.startedAtMs),
+    finishedAt: optionalTime(run.finishedAtMs),
+    exitCode: run.exitCode ?? undefined,
     signal: run.signal ?? "",
     outputTail: run.outputTail,
     error: isAgentLost
@@ -86,6 +87,6 @@ function triggerView(
     sendsMessages: trigger.actions.some(isMessageAction),
     runs: runs?.count ?? 0,
     lastOutcome: last?.outcome ?? "",
-    ...(last === undefined ? {} : { lastAt: timestampFromMs(last.finishedAtMs ?? last.createdAtMs) }),
+    lastAt: optionalTime(last?.finishedAtMs ?? last?.createdAtMs),
   };
 }

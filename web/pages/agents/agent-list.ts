@@ -1,4 +1,4 @@
-import { keyOf } from "../../live/model.js";
+import { nodeKey } from "../../../common/model/node.js";
 import type { AgentJson } from "../../live/model.js";
 
 /** The choices of the state filter. */
@@ -37,12 +37,12 @@ export function withMeasurements(streamed: readonly AgentJson[], polled: readonl
   return streamed.map((agent) => {
     const measured = byId.get(agent.id);
     if (measured === undefined || agent.state === "lost") return agent;
-    const open = new Map(measured.drain?.nodes.map((node) => [keyOf(node), node.connections]));
+    const open = new Map(measured.drain?.nodes.map((node) => [nodeKey(node), node.connections]));
     const drain = agent.drain && {
       ...agent.drain,
       nodes: agent.drain.nodes.map((node) =>
         node.state === "draining"
-          ? { ...node, connections: open.get(keyOf(node)) ?? node.connections }
+          ? { ...node, connections: open.get(nodeKey(node)) ?? node.connections }
           : node,
       ),
     };

@@ -1,15 +1,15 @@
 import { ABSTAIN_LEVEL } from "../../../common/model/assignment.js";
 import { formatRoughDuration } from "../../../common/text/duration.js";
 import { commaList } from "../../../common/text/name-list.js";
-import { DrainButton, UndrainButton } from "../../actions/drain-agent.js";
-import { RemoveAgentButton } from "../../actions/remove-agent.js";
+import { DialogButton } from "../../actions/dialogs.js";
+import { UndrainDialog, DrainDialog } from "../../actions/drain-agent.js";
+import { RemoveAgentDialog } from "../../actions/remove-agent.js";
 import { Badge } from "../../components/badge.js";
 import { DataTable } from "../../components/table.js";
 import type { TableColumn } from "../../components/table.js";
 import { Age } from "../../components/time.js";
 import type { AgentJson } from "../../live/model.js";
-import { hasRole } from "../../live/permissions.js";
-import { clockMs } from "../../live/store.js";
+import { clockMs, hasRole } from "../../live/store.js";
 import { labelsOf } from "./agent-list.js";
 import { DrainBadge } from "./drains.js";
 
@@ -89,23 +89,19 @@ const ACTIONS: TableColumn<AgentJson> = {
   kind: "actions",
   cell: (agent) => (
     <>
-      {agent.drain !== null && <UndrainButton agent={agent} />}
+      {agent.drain !== null && <DialogButton label="Undrain" dialog={<UndrainDialog agent={agent} />} />}
       {agent.state === "lost" ? (
-        <RemoveAgentButton agent={agent} />
+        <DialogButton label="Remove" dialog={<RemoveAgentDialog agent={agent} />} />
       ) : (
-        agent.drain === null && <DrainButton agent={agent} />
+        agent.drain === null && <DialogButton label="Drain" dialog={<DrainDialog agent={agent} />} />
       )}
     </>
   ),
 };
 
-export function AgentTable({
-  agents,
-  empty,
-}: {
-  readonly agents: readonly AgentJson[];
-  readonly empty: string;
-}) {
+type AgentTableProps = { readonly agents: readonly AgentJson[]; readonly empty: string };
+
+export function AgentTable({ agents, empty }: AgentTableProps) {
   const columns = COLUMNS.filter(({ isUsedBy }) => isUsedBy === undefined || agents.some(isUsedBy));
   return (
     <DataTable

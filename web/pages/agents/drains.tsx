@@ -1,11 +1,11 @@
 import { callerName } from "../../../common/display/incident-text.js";
+import { nodeKey } from "../../../common/model/node.js";
 import { counted } from "../../../common/text/plural.js";
 import { Badge } from "../../components/badge.js";
 import { Card } from "../../components/card.js";
 import { DataTable } from "../../components/table.js";
 import type { TableColumn } from "../../components/table.js";
 import { ClockTime } from "../../components/time.js";
-import { keyOf } from "../../live/model.js";
 import type { AgentJson } from "../../live/model.js";
 import { pathTo } from "../../route.js";
 
@@ -16,7 +16,7 @@ type DrainedNode = Drain["nodes"][number];
 const SHOWN_MAX = 5;
 
 const COLUMNS: readonly TableColumn<DrainedNode>[] = [
-  { title: "Node", cell: (node) => <a href={pathTo(node)}>{keyOf(node)}</a> },
+  { title: "Node", cell: (node) => <a href={pathTo(node)}>{nodeKey(node)}</a> },
   {
     title: "Progress",
     cell: ({ state }) =>
@@ -76,7 +76,7 @@ function DrainProgress({ id, drain }: { readonly id: string; readonly drain: Dra
         label={`Drained nodes of agent ${id}`}
         rows={[...nodes.filter(({ state }) => state !== "empty"), ...empty]}
         columns={COLUMNS}
-        keyOf={keyOf}
+        keyOf={nodeKey}
         pageSize={5}
         empty="The drain affects no nodes."
       />

@@ -2,7 +2,7 @@ import { useMemo } from "preact/hooks";
 
 import { shortGeneration, APPLY_METHOD_TEXT } from "../../../common/display/balancer-text.js";
 import { BalancerButtons } from "../../actions/balancer.js";
-import { Badge } from "../../components/badge.js";
+import { Badge, Warnings } from "../../components/badge.js";
 import { Card } from "../../components/card.js";
 import { CliCommand, duckctlCommand } from "../../components/cli-command.js";
 import { TextFilter } from "../../components/filters.js";
@@ -47,11 +47,7 @@ export function ProxiesCard({ balancer }: { readonly balancer: BalancerJson }) {
   );
   return (
     <Card title={`Proxies of ${name}`} aside={aside} problem={problem}>
-      {warnings.slice(0, WARNINGS_SHOWN).map((warning) => (
-        <p key={warning}>
-          <Badge tone="degraded">Warning</Badge> {warning}
-        </p>
-      ))}
+      <Warnings warnings={warnings.slice(0, WARNINGS_SHOWN)} />
       {warnings.length > WARNINGS_SHOWN && (
         <p class="quiet">The command below lists all {warnings.length} warnings.</p>
       )}

@@ -6,7 +6,7 @@ import { CliCommand, duckctlCommand } from "../../components/cli-command.js";
 import { CopyButton, Diff, NumberedText } from "../../components/code.js";
 import { NeedsRole } from "../../components/sign-in.js";
 import type { BalancerJson, RenderedConfigJson } from "../../live/model.js";
-import { hasRole } from "../../live/permissions.js";
+import { hasRole } from "../../live/store.js";
 import { apiPath, useApi } from "../../live/use-api.js";
 import { queryParameter } from "../../router.js";
 import { hunkLines } from "../../text/diff-lines.js";
@@ -41,10 +41,8 @@ function AllowedCards({ balancer }: Props) {
   useEffect(() => setLagging(data !== null && data.generation !== wantedGeneration), [data]);
   if (data === null || data.generation === "") {
     return (
-      <Card title="Rendered file" problem={problem}>
-        {problem === "" && (
-          <p class="empty">{data === null ? "Loading …" : "No file has been rendered yet."}</p>
-        )}
+      <Card title="Rendered file" problem={problem} isLoading={data === null}>
+        {problem === "" && data !== null && <p class="empty">No file has been rendered yet.</p>}
       </Card>
     );
   }

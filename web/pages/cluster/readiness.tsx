@@ -5,9 +5,8 @@ import { Card } from "../../components/card.js";
 import { CliCommand, duckctlCommand } from "../../components/cli-command.js";
 import { isCommand } from "../../components/problems.js";
 import { NeedsRole } from "../../components/sign-in.js";
-import type { Json } from "../../live/json.js";
-import type { ClusterJson } from "../../live/model.js";
-import { hasRole } from "../../live/permissions.js";
+import type { ClusterJson, Json } from "../../live/model.js";
+import { hasRole } from "../../live/store.js";
 import { useApi } from "../../live/use-api.js";
 
 type Readiness = Json<CheckFailoverResponse>;
@@ -44,15 +43,12 @@ export function ReadinessCard({ cluster }: { readonly cluster: ClusterJson }) {
 function Verdict({ isReady, wouldPromote, items }: Readiness) {
   const withResult = (result: string) => items.filter((item) => item.result === result);
   const [failed, warnings, passed] = [withResult("failed"), withResult("warning"), withResult("ok")];
+  const ready = warnings.length > 0 ? `Ready, ${counted(warnings.length, "warning")}` : "Ready";
   return (
     <>
       <p>
         <Badge tone={!isReady ? "down" : warnings.length > 0 ? "degraded" : "healthy"}>
-          {!isReady
-            ? "Not ready"
-            : warnings.length > 0
-              ? `Ready, ${counted(warnings.length, "warning")}`
-              : "Ready"}
+          {isReady ? ready : "Not ready"}
         </Badge>{" "}
         {wouldPromote === "" ? (
           "No replica can be promoted."

@@ -1,5 +1,5 @@
 import { lagText } from "../../charts/measurement-cards.js";
-import { Card } from "../../components/card.js";
+import { Card, DangerBanner } from "../../components/card.js";
 import { NodeBadge } from "../../components/node-badge.js";
 import { naturalOrder } from "../../components/table.js";
 import { ClockTime } from "../../components/time.js";
@@ -38,11 +38,7 @@ export function ReplicationCard({ cluster, replication, failovers }: Replication
   const warning = warningOf(topology);
   return (
     <Card title="Replication" aside={<LinkLegend />} problem={replication.problem}>
-      {warning !== "" && (
-        <div class="banner down">
-          <p>{warning}</p>
-        </div>
-      )}
+      {warning !== "" && <DangerBanner>{warning}</DangerBanner>}
       <ul class="topology" aria-label="Replication diagram">
         {primary === null && (
           <li>

@@ -62,12 +62,8 @@ export function TextCard({ revision }: { readonly revision: number }) {
     </>
   );
   return (
-    <Card title={`Text of revision ${revision}`} aside={aside} problem={problem}>
-      {data === null ? (
-        problem === "" && <p class="empty">Loading …</p>
-      ) : (
-        <NumberedText label={`YAML of revision ${revision}`} text={data.yaml} />
-      )}
+    <Card title={`Text of revision ${revision}`} aside={aside} problem={problem} isLoading={data === null}>
+      {data !== null && <NumberedText label={`YAML of revision ${revision}`} text={data.yaml} />}
       <CliCommand text={`duckctl config show --at ${revision}`} />
     </Card>
   );

@@ -6,8 +6,7 @@ import type { TableColumn } from "../../components/table.js";
 import { ClockTime } from "../../components/time.js";
 import { webUiUrl } from "../../layout/page.js";
 import type { CoordinatorJson, StatusJson } from "../../live/model.js";
-import { hasRole } from "../../live/permissions.js";
-import { liveClockMs } from "../../live/store.js";
+import { liveClockMs, hasRole } from "../../live/store.js";
 import { coordinatorText } from "../../text/coordinator-status.js";
 
 const STATES: Readonly<Record<string, readonly [Tone, string]>> = {
@@ -20,7 +19,7 @@ const STATES: Readonly<Record<string, readonly [Tone, string]>> = {
   "cannot-commit": ["down", "Cannot commit"],
 };
 
-type CoordinatorTableProps = {
+export type CoordinatorTableProps = {
   readonly current: StatusJson;
   /** The leader's latest list, for log positions and contact times. Empty if it is not available. */
   readonly progress: readonly CoordinatorJson[];
@@ -96,16 +95,12 @@ export function CoordinatorTable({ current, progress }: CoordinatorTableProps) {
 }
 
 function Addresses({ address, raftAddress, httpAddress }: CoordinatorJson) {
-  return (
-    <>
-      {Object.entries({ gRPC: address, Raft: raftAddress, HTTP: httpAddress }).map(
-        ([name, value]) =>
-          value !== "" && (
-            <p key={name}>
-              <span class="quiet">{name}</span> {value}
-            </p>
-          ),
-      )}
-    </>
-  );
+  const addresses = Object.entries({ gRPC: address, Raft: raftAddress, HTTP: httpAddress });
+  return addresses
+    .filter(([, value]) => value !== "")
+    .map(([name, value]) => (
+      <p key={name}>
+        <span class="quiet">{name}</span> {value}
+      </p>
+    ));
 }

@@ -5,12 +5,12 @@ import { CliCommand } from "../../components/cli-command.js";
 import { Log } from "../../components/log.js";
 import { Problems } from "../../components/problems.js";
 import { Page } from "../../layout/page.js";
-import type { CoordinatorJson, StatusJson } from "../../live/model.js";
-import { hasRole } from "../../live/permissions.js";
-import { appliedIndex, status } from "../../live/store.js";
+import type { CoordinatorJson } from "../../live/model.js";
+import { appliedIndex, status, hasRole } from "../../live/store.js";
 import { useApi } from "../../live/use-api.js";
 import { commitIndexOf, toleranceText } from "../../text/coordinator-status.js";
 import { CoordinatorTable } from "./coordinator-table.js";
+import type { CoordinatorTableProps } from "./coordinator-table.js";
 
 const REFRESH_MS = 2_000;
 
@@ -18,12 +18,8 @@ const REFRESH_MS = 2_000;
 export function CoordinatorsPage() {
   const hasLeader = (status.value?.leaderId ?? "") !== "";
   // The event stream does not report changes of log positions and contact times. Only the leader knows them.
-  const { data, problem } = useApi<readonly CoordinatorJson[]>(
-    hasLeader ? "coordinators?consistency=leader" : null,
-    {
-      everyMs: REFRESH_MS,
-    },
-  );
+  const path = hasLeader ? "coordinators?consistency=leader" : null;
+  const { data, problem } = useApi<readonly CoordinatorJson[]>(path, { everyMs: REFRESH_MS });
   if (status.value === null) return null;
   const { coordinators, coordinatorId, headline, problems } = status.value;
   const progress = hasLeader && problem === "" ? (data ?? []) : [];
@@ -45,13 +41,7 @@ export function CoordinatorsPage() {
   );
 }
 
-function Figures({
-  current,
-  progress,
-}: {
-  readonly current: StatusJson;
-  readonly progress: readonly CoordinatorJson[];
-}) {
+function Figures({ current, progress }: CoordinatorTableProps) {
   const { leaderId, coordinatorId, coordinators, term, commitIndex, featureLevel } = current;
   const { voters, healthy, quorum } = countVoters(coordinators);
   const supported = Math.max(...coordinators.map((each) => each.featureLevel));

@@ -3,16 +3,15 @@ import { useState } from "preact/hooks";
 import { counted } from "../../../common/text/plural.js";
 import type { AuditEntry } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { Badge } from "../../components/badge.js";
-import { Card } from "../../components/card.js";
+import { Card, LoadState } from "../../components/card.js";
 import { CliCommand } from "../../components/cli-command.js";
 import { SelectFilter, TextFilter } from "../../components/filters.js";
 import { NeedsRole } from "../../components/sign-in.js";
 import { DataTable } from "../../components/table.js";
 import type { TableColumn } from "../../components/table.js";
 import { ClockTime } from "../../components/time.js";
-import type { Json } from "../../live/json.js";
-import { hasRole } from "../../live/permissions.js";
-import { appliedIndex } from "../../live/store.js";
+import type { Json } from "../../live/model.js";
+import { appliedIndex, hasRole } from "../../live/store.js";
 import { apiPath, useApi } from "../../live/use-api.js";
 import { queryParameter } from "../../router.js";
 
@@ -91,8 +90,7 @@ function Entries({ isFull, onLoadAll }: { readonly isFull: boolean; readonly onL
   );
   return (
     <>
-      {problem !== "" && <p class="load-problem">{problem}</p>}
-      {data === null && problem === "" && <p class="empty">Loading …</p>}
+      <LoadState problem={problem} isLoading={data === null} />
       {!isFull && data?.length === LIVE_LIMIT && (
         <p class="tools">
           <span class="quiet">

@@ -3,19 +3,21 @@ import { useMemo } from "preact/hooks";
 
 import { counted } from "../../../common/text/plural.js";
 import { Badge } from "../../components/badge.js";
-import { Card } from "../../components/card.js";
-import { ClusterFilter } from "../../components/cluster-filter.js";
-import { SelectFilter, TextFilter } from "../../components/filters.js";
+import { Card, LoadState } from "../../components/card.js";
+import { Disclosure } from "../../components/disclosure.js";
+import { ValueList } from "../../components/facts.js";
+import { SelectFilter, TextFilter, ClusterFilter } from "../../components/filters.js";
 import { DataTable } from "../../components/table.js";
 import { ClockTime } from "../../components/time.js";
 import type { Event } from "../../live/model.js";
-import { appliedIndex, clockMs } from "../../live/store.js";
+import { appliedIndex, clockMs, clusterNames } from "../../live/store.js";
 import { apiPath, useApi } from "../../live/use-api.js";
-import { navigate, queryParameter, setQueryParameter } from "../../router.js";
-import { EVENT_KINDS } from "../../text/event-label.js";
-import { EVENT_COLUMNS } from "./columns.js";
+import { navigate, queryParameter, setQueryParameter, pagePath, urlWith } from "../../router.js";
+import { EVENT_KINDS, eventLabel, eventTone } from "../../text/event-label.js";
 import { PAGE_SIZE, pageOf, requestSize } from "./paging.js";
 import type { EventPage } from "./paging.js";
+import type { TableColumn } from "../../components/table.js";
+import { pathTo } from "../../route.js";
 
 const KINDS = Object.entries(EVENT_KINDS).sort(([, left], [, right]) => left.localeCompare(right));
 /** A search fetches many events, so it follows a burst of changes at most this often. */
@@ -49,11 +51,7 @@ export function EventLogCard() {
 }
 
 function EventList({ text }: { readonly text: string }) {
-  const [cluster, type, before] = [
-    queryParameter("cluster"),
-    queryParameter("kind"),
-    queryParameter("before"),
-  ];
+  const [cluster = "", type = "", before = ""] = ["cluster", "kind", "before"].map(queryParameter);
   const tick = useComputed(() => Math.floor(clockMs.value / SEARCH_REFRESH_MS));
   const sampledIndex = useComputed(() => (void tick.value, appliedIndex.peek()));
   const { data, problem } = useApi<readonly Event[]>(
@@ -67,8 +65,7 @@ function EventList({ text }: { readonly text: string }) {
   const isFiltered = cluster !== "" || type !== "" || text !== "";
   return (
     <>
-      {problem !== "" && <p class="load-problem">{problem}</p>}
-      {page === null && problem === "" && <p class="empty">Loading …</p>}
+      <LoadState problem={problem} isLoading={page === null} />
       {page !== null && (
         <div class="expandable stack">
           {text !== "" && <SearchExtent page={page} isFromNewest={before === ""} />}
@@ -113,9 +110,47 @@ function SearchExtent({ page, isFromNewest }: { readonly page: EventPage; readon
 
 /** Adds a history entry, so that the back button returns to the previous page. */
 function showBefore(id: string): void {
-  const url = new URL(location.href);
-  if (id === "") url.searchParams.delete("before");
-  else url.searchParams.set("before", id);
-  navigate(url.href);
+  navigate(urlWith("before", id).href);
   scrollTo(0, 0);
+}
+
+const EVENT_COLUMNS: readonly TableColumn<Event>[] = [
+  { title: "Time", cell: ({ time }) => <ClockTime at={time} /> },
+  { title: "Kind", cell: (event) => <Badge tone={eventTone(event)}>{eventLabel(event)}</Badge> },
+  { title: "Subject", cell: (event) => <Subject event={event} /> },
+  {
+    title: "Message",
+    kind: "text",
+    cell: (event) => (
+      <Disclosure summary={event.data.message}>
+        <EventFields event={event} />
+      </Disclosure>
+    ),
+  },
+];
+
+function Subject({ event }: { readonly event: Event }) {
+  const { subject } = event;
+  if (subject === undefined) return null;
+  const path = subjectPath(event, subject);
+  return path === null ? <>{subject}</> : <a href={path}>{subject}</a>;
+}
+
+/** Null if the subject has no page, such as a cluster that has been removed. */
+function subjectPath({ id, type, data }: Event, subject: string): string | null {
+  const { cluster, addr } = data;
+  if (cluster !== undefined) {
+    if (!clusterNames.value.has(cluster)) return null;
+    if (addr === undefined) return pathTo({ cluster });
+    // A state event has the log index of its decision.
+    return `${pathTo({ cluster, addr })}${type === "state" ? `?cut=${Number.parseInt(id, 10)}` : ""}`;
+  }
+  if (data["agent"] === subject) return pagePath("agents", { filter: subject });
+  return data["balancer"] === subject ? pagePath("balancers", { name: subject }) : pagePath("coordinators");
+}
+
+function EventFields({ event: { id, type, time, data } }: { readonly event: Event }) {
+  const { message: _message, ...rest } = data;
+  const fields = [["event ID", id], ["event type", type], ["time", time], ...Object.entries(rest)] as const;
+  return <ValueList entries={fields} />;
 }

@@ -81,11 +81,7 @@ export function LatestChecksCard({ node: { cluster, addr, cutIndex } }: { readon
   );
 }
 
-export function RecentChecksCard({
-  measurements: { data, problem },
-}: {
-  readonly measurements: Loaded<MeasurementsResponseJson>;
-}) {
+export function RecentChecksCard({ data, problem }: Loaded<MeasurementsResponseJson>) {
   return (
     <Card title="Recent checks" problem={problem}>
       <DataTable

@@ -1,11 +1,11 @@
-import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 
 import { formatCause, formatReason } from "../../../common/display/cause-text.js";
-import { Badge } from "../../components/badge.js";
+import { Badge, capitalized } from "../../components/badge.js";
 import { Card } from "../../components/card.js";
 import { CliCommand, duckctlCommand } from "../../components/cli-command.js";
 import { FactList } from "../../components/facts.js";
+import type { Fact } from "../../components/facts.js";
 import { ClockTime } from "../../components/time.js";
 import type { BalancerJson, ExplainJson, NodeJson } from "../../live/model.js";
 import { effectsIndex } from "../../live/store.js";
@@ -30,14 +30,8 @@ type DecisionCardProps = {
 };
 
 /** One decision with its health checks, votes and effects. Times are relative to the decision. */
-export function DecisionCard({
-  node,
-  decision,
-  isLatest,
-  missingIndex,
-  balancers,
-  problem,
-}: DecisionCardProps) {
+export function DecisionCard(props: DecisionCardProps) {
+  const { node, decision, isLatest, missingIndex, balancers, problem } = props;
   const { index, decidedAt, transitions } = decision;
   const [transition] = transitions;
   if (transition === undefined || decidedAt === null) return null;
@@ -86,13 +80,10 @@ export function DecisionCard({
 }
 
 export function StateBadge({ state }: { readonly state: string }) {
-  return <Badge tone={stateTone(state)}>{state.charAt(0).toUpperCase() + state.slice(1)}</Badge>;
+  return <Badge tone={stateTone(state)}>{capitalized(state)}</Badge>;
 }
 
-/** A time or a name, and its text. */
-type Line = readonly [string, ComponentChildren];
-
-function evidenceLine(evidence: Ballot["evidence"][number]): Line {
+function evidenceLine(evidence: Ballot["evidence"][number]): Fact {
   const { observer, outcome, reason, ageMs, isConclusive, isAbstaining } = evidence;
   return [
     timeOffset(-ageMs),
@@ -132,16 +123,10 @@ function Effects({ index, decidedAt, cluster, balancers }: EffectsProps) {
   return <Column title="Effects" none={none} lines={effects.map(({ ms, text }) => [timeOffset(ms), text])} />;
 }
 
+type ColumnProps = { readonly title: string; readonly none: string; readonly lines: readonly Fact[] };
+
 /** `none` is shown if there are no lines. */
-function Column({
-  title,
-  none,
-  lines,
-}: {
-  readonly title: string;
-  readonly none: string;
-  readonly lines: readonly Line[];
-}) {
+function Column({ title, none, lines }: ColumnProps) {
   return (
     <section>
       <h3>{title}</h3>

@@ -1,6 +1,8 @@
 import { useComputed } from "@preact/signals";
 
+import { nodeKey } from "../../../common/model/node.js";
 import { NodeActions } from "../../actions/node-actions.js";
+import { nodeActionPath } from "../../actions/node-request.js";
 import { AvailabilityCard } from "../../charts/availability-card.js";
 import { LagCard, LatencyCard } from "../../charts/measurement-cards.js";
 import { Card } from "../../components/card.js";
@@ -8,7 +10,6 @@ import { NodeBadge } from "../../components/node-badge.js";
 import { Page } from "../../layout/page.js";
 import { useFailovers } from "../../live/failovers.js";
 import { useMeasurements } from "../../live/history.js";
-import { keyOf } from "../../live/model.js";
 import type { ExplainJson, NodeJson } from "../../live/model.js";
 import { clusterOf, effectsIndex, nodes, nowMs, proxyStates } from "../../live/store.js";
 import { useApi } from "../../live/use-api.js";
@@ -27,9 +28,9 @@ type NodeRoute = { readonly cluster: string; readonly addr: string; readonly cut
 
 /** Explains a node's state, and shows its availability, latency and check results. */
 export function NodePage({ cluster, addr, cut }: NodeRoute) {
-  const node = nodes.value.get(keyOf({ cluster, addr }))?.value;
+  const node = nodes.value.get(nodeKey({ cluster, addr }))?.value;
   const headline = useComputed(() => {
-    const current = nodes.value.get(keyOf({ cluster, addr }))?.value;
+    const current = nodes.value.get(nodeKey({ cluster, addr }))?.value;
     return current === undefined ? "" : nodeHeadline(current, nowMs.value);
   }).value;
   const breadcrumb = (
@@ -58,14 +59,11 @@ export function NodePage({ cluster, addr, cut }: NodeRoute) {
 
 function NodeCards({ node, wantedIndex }: { readonly node: NodeJson; readonly wantedIndex: number | null }) {
   const { cluster, addr } = node;
-  const { data: explanation, problem } = useApi<ExplainJson>(
-    `nodes/${encodeURIComponent(cluster)}/${encodeURIComponent(addr)}/explain`,
-    {
-      // Loads again after each decision about the node, and when proxies or triggers react to one.
-      on: [node.cutIndex, node.rotation, node.overlay, effectsIndex.value, proxyStates.value],
-      everyMs: EXPLAIN_REFRESH_MS,
-    },
-  );
+  const { data: explanation, problem } = useApi<ExplainJson>(nodeActionPath(node, "explain"), {
+    // Loads again after each decision about the node, and when proxies or triggers react to one.
+    on: [node.cutIndex, node.rotation, node.overlay, effectsIndex.value, proxyStates.value],
+    everyMs: EXPLAIN_REFRESH_MS,
+  });
   const measurements = useMeasurements({ cluster, addrs: [addr] }, CHECKS_REFRESH_MS);
   const charts = { measurements, addrs: [addr], failovers: useFailovers(cluster).data };
   const measured = measurements.data?.nodes[0];
@@ -81,9 +79,8 @@ function NodeCards({ node, wantedIndex }: { readonly node: NodeJson; readonly wa
         <AvailabilityCard cluster={cluster} addr={addr} />
       </div>
       {decision === undefined ? (
-        <Card title="Latest decision" problem={problem}>
+        <Card title="Latest decision" problem={problem} isLoading={explanation === null}>
           {explanation !== null && <p class="empty">No decision about this node is on record.</p>}
-          {explanation === null && problem === "" && <p class="empty">Loading …</p>}
         </Card>
       ) : (
         <DecisionCard
@@ -102,7 +99,7 @@ function NodeCards({ node, wantedIndex }: { readonly node: NodeJson; readonly wa
       </div>
       <LatestChecksCard node={node} />
       <div class="columns">
-        <RecentChecksCard measurements={measurements} />
+        <RecentChecksCard {...measurements} />
         {explanation !== null && (
           <DecisionHistory node={node} explanation={explanation} shownIndex={decision?.index ?? null} />
         )}

@@ -1,6 +1,6 @@
 /** The cards with a node's current facts. */
 import { formatRole } from "../../../common/display/role-text.js";
-import { Badge } from "../../components/badge.js";
+import { Warnings } from "../../components/badge.js";
 import { Card } from "../../components/card.js";
 import { FactList, ValueList } from "../../components/facts.js";
 import type { ExplainJson, NodeJson } from "../../live/model.js";
@@ -14,13 +14,9 @@ const SOURCES: Readonly<Record<string, string>> = {
   agent: "Its agent",
 };
 
-export function Status({
-  node,
-  explanation,
-}: {
-  readonly node: NodeJson;
-  readonly explanation: ExplainJson | null;
-}) {
+type StatusProps = { readonly node: NodeJson; readonly explanation: ExplainJson | null };
+
+export function Status({ node, explanation }: StatusProps) {
   const { cluster, addr, rotationReason, overlayReason, agent, source } = node;
   const { warnings } = explanation?.node ?? node;
   const { lateProxies = [], hold = "" } = explanation ?? {};
@@ -42,11 +38,7 @@ export function Status({
           ["Added by", SOURCES[source] ?? source],
         ]}
       />
-      {warnings.map((warning) => (
-        <p key={warning}>
-          <Badge tone="degraded">Warning</Badge> {warning}
-        </p>
-      ))}
+      <Warnings warnings={warnings} />
     </Card>
   );
 }
@@ -61,7 +53,7 @@ export function Properties({ attributes, tags, facts }: Pick<NodeJson, "attribut
       </Card>
       {tags.length > 0 && (
         <Card title="Tags">
-          <ul class="node-tags">
+          <ul>
             {tags.map((tag) => (
               <li key={tag}>{tag}</li>
             ))}

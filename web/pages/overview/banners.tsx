@@ -56,13 +56,9 @@ export function Banners() {
   );
 }
 
-function IncidentBanner({
-  incident,
-  failover,
-}: {
-  readonly incident: IncidentJson;
-  readonly failover: FailoverJson | undefined;
-}) {
+type BannerProps = { readonly incident: IncidentJson; readonly failover: FailoverJson | undefined };
+
+function IncidentBanner({ incident, failover }: BannerProps) {
   const { id, title, text, clusters, acknowledgedBy } = incident;
   const isUnavailable = status.value?.clusters.some(
     (each) => clusters.includes(each.name) && each.status === "down",

@@ -32,11 +32,5 @@ export function OverviewPage() {
 
 function Restarts() {
   const unfinished = useRestarts().filter(isUnfinishedRestart);
-  return (
-    <>
-      {unfinished.map((restart) => (
-        <RestartBanner key={restart.id} restart={restart} />
-      ))}
-    </>
-  );
+  return unfinished.map((restart) => <RestartBanner key={restart.id} restart={restart} />);
 }

@@ -8,10 +8,11 @@ import { DataTable } from "../../components/table.js";
 import type { TableColumn } from "../../components/table.js";
 import { Age, ClockTime } from "../../components/time.js";
 import type { RunJson, TriggerJson } from "../../live/model.js";
-import { session } from "../../live/store.js";
+import { session, effectsIndex, status } from "../../live/store.js";
+import { apiPath, useApi } from "../../live/use-api.js";
+import type { Loaded } from "../../live/use-api.js";
 import { queryParameter, setQueryParameter } from "../../router.js";
 import { timeSpan } from "../../text/time.js";
-import { useRunData } from "./use-run-data.js";
 
 /** How many runs are loaded at first, and how many more on request. Each may have kilobytes of output. */
 const BATCH = 100;
@@ -145,12 +146,7 @@ export function Runs({ triggers, manualRuns }: RunsProps) {
             </button>
           </p>
         )}
-        <CliCommand
-          text={duckctlCommand(
-            "triggers runs",
-            [cluster, trigger].filter((each) => each !== ""),
-          )}
-        />
+        <CliCommand text={duckctlCommand("triggers runs", [cluster, trigger].filter(Boolean))} />
       </Card>
     </>
   );
@@ -196,4 +192,20 @@ function RunOutput({ error, outputTail, finishedAt }: RunJson) {
       )}
     </div>
   );
+}
+
+/** The event stream reports only the end of a run, so its start and its retries are polled. */
+const REFRESH_MS = 5_000;
+
+/** Keeps a list of triggers or runs up to date. `manualRuns` counts the runs that the user has started on this page. */
+export function useRunData<Body>(
+  path: string,
+  parameters: Readonly<Record<string, string | number>>,
+  manualRuns: number,
+): Loaded<Body> {
+  return useApi<Body>(apiPath(path, parameters), {
+    on: [effectsIndex.value, status.value?.configRevision, manualRuns],
+    everyMs: REFRESH_MS,
+    subject: `${parameters["cluster"]}/${parameters["trigger"]}`,
+  });
 }

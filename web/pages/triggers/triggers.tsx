@@ -10,12 +10,10 @@ import type { TableColumn } from "../../components/table.js";
 import { ClockTime } from "../../components/time.js";
 import { Page } from "../../layout/page.js";
 import type { TriggerJson } from "../../live/model.js";
-import { hasRole } from "../../live/permissions.js";
-import { session } from "../../live/store.js";
+import { session, hasRole } from "../../live/store.js";
 import { pathTo } from "../../route.js";
 import { pagePath, setQueryParameter } from "../../router.js";
-import { Runs } from "./runs.js";
-import { useRunData } from "./use-run-data.js";
+import { Runs, useRunData } from "./runs.js";
 
 /** The configured triggers, and their runs. */
 export function TriggersPage() {

@@ -1,5 +1,6 @@
 import { ClusterduckError } from "../../../common/errors.js";
 import { DEFAULT_DRAIN_TIMEOUT_MS } from "../../../common/model/restart.js";
+import { isRemovable } from "../../state/agents/agents.js";
 import { drainRefusalText, planDrain } from "../../state/agents/host-drains.js";
 import type { AgentRecord } from "../../state/model.js";
 import { quoteList } from "../../state/state.js";
@@ -7,29 +8,50 @@ import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireFeature } from "../rpc/feature-gate.js";
 import { requesterOf, oncePerRequest, proposeFor } from "../rpc/propose.js";
 import { readExpiry, readReason } from "../rpc/reason-and-expiry.js";
-import { drainedNodeView } from "../views/host-drain.js";
+import { agentViews } from "../views/agent.js";
 import { drainWarnings } from "../views/drain-status.js";
-import { readTimeout } from "./restart-methods.js";
+import { drainedNodeView } from "../views/host-drain.js";
+import { agentRemoval, removeAfterSwitchovers } from "./primary-removal.js";
+import { readDrainTimeout } from "./restart-methods.js";
 
-/** Drains all nodes on an agent's host before maintenance, and undrains them afterwards. */
-export function hostDrainMethods(context: ControlContext): ControlHandlers<"drainAgent" | "undrainAgent"> {
+type AgentMethods = ControlHandlers<"listAgents" | "removeAgent" | "drainAgent" | "undrainAgent">;
+
+/** The control methods that list and remove agents, and drain all nodes on an agent's host for maintenance. */
+export function agentMethods(context: ControlContext): AgentMethods {
   const { replica, clock } = context;
   return {
+    listAgents: async () => ({ agents: agentViews(context) }),
+
+    removeAgent: async (request, call) => {
+      const requester = requesterOf(request, call);
+      const command = {
+        type: "removeAgent",
+        agentId: request.id,
+        isForGood: true,
+        ...(request.isConnectedToo ? { isConnectedToo: true as const } : {}),
+      } as const;
+      return oncePerRequest(replica, requester, command.type, {
+        execute: async () => {
+          const remove = () => proposeFor(context, requester, command);
+          await replica.readBarrier();
+          // A removal that the state machine will refuse must not cause a switchover.
+          if (!isRemovable(replica.state, command)) return { index: BigInt(await remove()) };
+          const removal = agentRemoval(context, request.id);
+          return removeAfterSwitchovers(context, removal, { ...request, by: requester.by }, remove);
+        },
+        replay: ({ index }) => ({ index: BigInt(index) }),
+      });
+    },
+
     drainAgent: async (request, call) => {
       const requester = requesterOf(request, call);
       const reason = readReason(request);
       const untilMs = readExpiry(request, clock.wallMs());
-      const drainTimeoutMs = readTimeout(
-        "drain timeout",
-        request.drainTimeoutMs ?? DEFAULT_DRAIN_TIMEOUT_MS,
-        0,
-      );
+      const drainTimeoutMs = readDrainTimeout(request);
       const hasOwnTimeout = drainTimeoutMs !== DEFAULT_DRAIN_TIMEOUT_MS;
       await replica.readBarrier();
-      return oncePerRequest(
-        replica,
-        { ...requester, type: "drainAgent" },
-        async () => {
+      return oncePerRequest(replica, requester, "drainAgent", {
+        execute: async () => {
           await requireFeature(context, "hostDrains", "host drains");
           if (hasOwnTimeout) await requireFeature(context, "drainTimeouts", "drain timeouts for hosts");
           const { id: agentId } = requireAgent(context, request.id);
@@ -66,23 +88,15 @@ export function hostDrainMethods(context: ControlContext): ControlHandlers<"drai
           } as const;
           return { ...plan, losses: [], index: BigInt(await proposeFor(context, requester, command)) };
         },
-        ({ index }) => ({
-          id: requireAgent(context, request.id).id,
-          nodes: [],
-          losses: [],
-          warnings: [],
-          index: BigInt(index),
-        }),
-      );
+        replay: ({ index }) => ({ id: requireAgent(context, request.id).id, index: BigInt(index) }),
+      });
     },
 
     undrainAgent: async (request, call) => {
       const requester = requesterOf(request, call);
       await replica.readBarrier();
-      return oncePerRequest(
-        replica,
-        { ...requester, type: "undrainAgent" },
-        async () => {
+      return oncePerRequest(replica, requester, "undrainAgent", {
+        execute: async () => {
           const { id: agentId } = requireAgent(context, request.id);
           const nodes = [...replica.state.nodes.values()]
             .filter(({ overlay }) => overlay?.host === agentId)
@@ -90,8 +104,12 @@ export function hostDrainMethods(context: ControlContext): ControlHandlers<"drai
           const index = await proposeFor(context, requester, { type: "undrainAgent", agentId });
           return { id: agentId, nodes, index: BigInt(index) };
         },
-        ({ index }) => ({ id: requireAgent(context, request.id).id, nodes: [], index: BigInt(index) }),
-      );
+        replay: ({ index }) => ({
+          id: requireAgent(context, request.id).id,
+          nodes: [],
+          index: BigInt(index),
+        }),
+      });
     },
   };
 }

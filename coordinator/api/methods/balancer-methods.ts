@@ -3,15 +3,64 @@ import { ClusterduckError } from "../../../common/errors.js";
 import type { ProxyReload, ReloadBalancerRequest } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { LOCAL_TARGET, uniqueProxyName } from "../../deliver/sync-status.js";
 import type { ProxySyncStatus } from "../../deliver/sync-status.js";
-import type { ControlContext } from "../context.js";
+import type { RolloutStep } from "../../state/proxies/rollouts.js";
+import { scopedContext } from "../access/scoped-context.js";
+import type { ControlContext, ControlHandlers } from "../context.js";
+import { requireBalancer } from "../rpc/lookup.js";
+import { requesterOf, oncePerRequest, proposeFor } from "../rpc/propose.js";
+import { balancerViews } from "../views/balancer.js";
 
 const POLL_MS = 50;
+
+type BalancerMethods = ControlHandlers<"listBalancers" | "reloadBalancer" | "rollBackBalancer">;
+
+/** The control methods that list load balancers, reload their proxies, and roll back their settings. */
+export function balancerMethods(context: ControlContext): BalancerMethods {
+  const { replica } = context;
+  return {
+    listBalancers: async ({ name, withConfig }, { who }) => {
+      if (name !== "") requireBalancer(scopedContext(who, context).replica.state, name);
+      const balancers = balancerViews(context, { withConfig });
+      return { balancers: balancers.filter((each) => name === "" || each.name === name) };
+    },
+
+    reloadBalancer: async (request, { signal }) => {
+      await replica.readBarrier();
+      requireBalancer(replica.state, request.name);
+      return { proxies: await reloadProxies(context, request, signal) };
+    },
+
+    // `isUndone` cancels a rollback, without a canary phase.
+    rollBackBalancer: async (request, call) => {
+      const { name, isUndone } = request;
+      const requester = requesterOf(request, call);
+      const respond = (index: number, revision = 0) => ({ revision: BigInt(revision), index: BigInt(index) });
+      await replica.readBarrier();
+      return oncePerRequest(replica, requester, "moveRollout", {
+        execute: async () => {
+          requireBalancer(replica.state, name);
+          const revision = replica.state.rollouts.get(name)?.revision;
+          if (revision === undefined) {
+            const message = `Cannot roll back load balancer "${name}": its settings have not changed since its type, mode and clusters were set`;
+            throw new ClusterduckError("CONFLICT", message, { hint: "duckctl events --type config" });
+          }
+          const step: RolloutStep = isUndone
+            ? { kind: "settled" }
+            : { kind: "returned", proxy: null, reason: "" };
+          const command = { type: "moveRollout", balancer: name, revision, step } as const;
+          return respond(await proposeFor(context, requester, command), revision);
+        },
+        replay: ({ index }) => respond(index, replica.state.rollouts.get(name)?.revision),
+      });
+    },
+  };
+}
 
 /**
  * Reloads the proxies that this coordinator updates, and waits up to `waitMs` for their results. The proxies of other
  * coordinators are "unconfirmed" until `reloadEverywhere` adds their responses.
  */
-export async function reloadProxies(
+async function reloadProxies(
   { balancers, clock, coordinatorId, log, replica }: ControlContext,
   { name, waitMs }: ReloadBalancerRequest,
   signal: AbortSignal,

@@ -1,66 +1,84 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { ulid } from "ulid";
-
 import type { JsonObject } from "../../../common/config/json.js";
 import type { ActionConfig } from "../../../common/config/schema/action.js";
 import type { TriggerConfig } from "../../../common/config/schema/trigger.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { TriggerActionSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { describeAction, describeAgentCommand, isMessageAction } from "../../../triggers/describe-action.js";
-import { hostsOf } from "../../state/triggers/host-runs.js";
 import { previewCommand } from "../../state/machine.js";
 import type { RunRecord, StateView } from "../../state/model.js";
+import { hostsOf } from "../../state/triggers/host-runs.js";
 import { environmentOf, eventJson, eventVariables } from "../../triggers/environment.js";
 import { scopedContext } from "../access/scoped-context.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
-import { headlineOf } from "../status/headline.js";
 import { requireFeature } from "../rpc/feature-gate.js";
-import { requireCluster, requireTrigger } from "../rpc/lookup.js";
-import { statusProblemsOf } from "../status/problems.js";
-import { requesterOf, oncePerRequest, proposeFor } from "../rpc/propose.js";
+import { requireCluster, requireTrigger, clusterFilter } from "../rpc/lookup.js";
+import { requesterOf, proposeOnce } from "../rpc/propose.js";
 import { headlineInputOf } from "../status/headline-input.js";
+import { headlineOf } from "../status/headline.js";
+import { statusProblemsOf } from "../status/problems.js";
+import { triggerViews, runView } from "../views/run.js";
 
 /** Timeout of a test action. It is short, because an operator is waiting. A test is not retried. */
 const TEST_MAX_MS = 5_000;
 const TEST_MESSAGE = "This is a test, not a real event";
+const DEFAULT_RUNS_LIMIT = 50;
 
-/** Runs a trigger manually, previews the run, or sends test notifications. */
-export function runTriggerMethod(context: ControlContext): ControlHandlers["runTrigger"] {
+type TriggerMethods = ControlHandlers<"listTriggers" | "listRuns" | "runTrigger">;
+
+export function triggerMethods(context: ControlContext): TriggerMethods {
   const { replica } = context;
-  return async (request, call) => {
-    const requester = requesterOf(request, call);
-    await replica.readBarrier();
-    const trigger = requireConfiguredTrigger(replica.state, request);
-    const { cluster, id, actions, env, runOn } = trigger;
-    const commands = runOn?.kind === "agents" ? runOn.commands.map(describeAgentCommand) : [];
-    const command = { type: "runTrigger", cluster, trigger: id } as const;
-    const next = previewCommand(replica.state, command);
-    // If a run is already queued on a host, the event is merged into that run.
-    const run = [...next.runs.values()].findLast(({ eventIndex }) => eventIndex === next.index);
-    if (run !== undefined && request.isTest) {
-      const event = `${JSON.stringify({ test: TEST_MESSAGE, ...(JSON.parse(eventJson(run)) as JsonObject) })}\n`;
-      const tested = actions.map((action) => testAction(action, event, { context, signal: call.signal }));
-      return { actions: [...(await Promise.all(tested)), ...commands.map(skipped)], event };
-    }
-    if (run !== undefined && request.isDryRun) {
-      const scoped = scopedContext(call.who, context);
-      const headline = headlineOf(headlineInputOf(scoped, statusProblemsOf(scoped)));
-      const planned = actions.map((action) => ({
-        does: describeAction(action),
-        env: isMessageAction(action) ? {} : redactedEnvironment(run, { env }, action, headline),
+  return {
+    listTriggers: async ({ cluster }) => {
+      const { state } = replica;
+      const matchesCluster = clusterFilter(state, cluster);
+      const clusters = Object.values(state.config.value.clusters).filter(({ name }) => matchesCluster(name));
+      return { triggers: triggerViews(clusters, state) };
+    },
+
+    listRuns: async ({ cluster, trigger, limit }, { who }) => {
+      const matchesCluster = clusterFilter(replica.state, cluster);
+      if (trigger !== "") requireTrigger(scopedContext(who, context).replica.state, cluster, trigger);
+      const runs = [...replica.state.runs.values()].filter(
+        (run) => matchesCluster(run.cluster) && (trigger === "" || run.trigger === trigger),
+      );
+      const newest = runs.reverse().slice(0, limit || DEFAULT_RUNS_LIMIT);
+      return { runs: newest.map((run) => runView(run, replica.state)) };
+    },
+
+    // Runs a trigger manually, previews the run, or sends test notifications.
+    runTrigger: async (request, call) => {
+      const requester = requesterOf(request, call);
+      await replica.readBarrier();
+      const trigger = requireConfiguredTrigger(replica.state, request);
+      const { cluster, id, actions, env, runOn } = trigger;
+      const commands = runOn?.kind === "agents" ? runOn.commands.map(describeAgentCommand) : [];
+      const command = { type: "runTrigger", cluster, trigger: id } as const;
+      const next = previewCommand(replica.state, command);
+      // If a run is already queued on a host, the event is merged into that run.
+      const run = [...next.runs.values()].findLast(({ eventIndex }) => eventIndex === next.index);
+      if (run !== undefined && request.isTest) {
+        const event = `${JSON.stringify({ test: TEST_MESSAGE, ...(JSON.parse(eventJson(run)) as JsonObject) })}\n`;
+        const tested = actions.map((action) => testAction(action, event, { context, signal: call.signal }));
+        return { actions: [...(await Promise.all(tested)), ...commands.map(skipped)], event };
+      }
+      if (run !== undefined && request.isDryRun) {
+        const scoped = scopedContext(call.who, context);
+        const headline = headlineOf(headlineInputOf(scoped, statusProblemsOf(scoped)));
+        const planned = actions.map((action) => ({
+          does: describeAction(action),
+          env: isMessageAction(action) ? {} : redactedEnvironment(run, { env }, action, headline),
+        }));
+        const onAgents = commands.map((summary) => ({ does: summary, env: eventVariables(run, headline) }));
+        return { actions: [...planned, ...onAgents], event: eventJson(run) };
+      }
+      await requireFeature(context, "triggerActions", "manual trigger runs");
+      const hosts = hostsOf(replica.state, trigger);
+      return proposeOnce(context, requester, command, (index) => ({
+        run: hosts === null ? `${index}.0` : "",
       }));
-      const onAgents = commands.map((summary) => ({ does: summary, env: eventVariables(run, headline) }));
-      return { actions: [...planned, ...onAgents], event: eventJson(run) };
-    }
-    await requireFeature(context, "triggerActions", "manual trigger runs");
-    const hosts = hostsOf(replica.state, trigger);
-    const respond = (index: number) => ({ run: hosts === null ? `${index}.0` : "" });
-    return oncePerRequest(
-      replica,
-      { ...requester, type: command.type },
-      async () => respond(await proposeFor(context, requester, command)),
-      ({ index }) => respond(index),
-    );
+    },
   };
 }
 
