@@ -2,6 +2,7 @@ import { lookup } from "node:dns/promises";
 
 import { systemClock } from "../common/async/clock.js";
 import type { Clock } from "../common/async/clock.js";
+import { compareText } from "../common/text/compare-text.js";
 
 /** How long a DNS response is cached. */
 const TTL_MS = 5_000;
@@ -94,8 +95,6 @@ export class DnsCache {
 }
 
 function sortAddresses(answers: readonly { address: string; family: number }[]): readonly string[] {
-  const sorted = [...answers].sort(
-    (a, b) => a.family - b.family || (a.address < b.address ? -1 : a.address > b.address ? 1 : 0),
-  );
+  const sorted = [...answers].sort((a, b) => a.family - b.family || compareText(a.address, b.address));
   return [...new Set(sorted.map(({ address }) => address))];
 }

@@ -1,4 +1,5 @@
 import { mapValues } from "../map-values.js";
+import { compareText } from "../text/compare-text.js";
 import type { FileConfig } from "./model.js";
 import type { ReportProblem } from "./problems/yaml-problems.js";
 import { protocolOf } from "./proxies/protocol.js";
@@ -50,7 +51,7 @@ function toCluster(name: string, entry: ClusterEntry, receivers: Receivers): Clu
 function sharedTriggers(receivers: Receivers, selected: readonly string[] | undefined): TriggerConfig[] {
   return Object.entries(receivers)
     .filter(([id]) => selected?.includes(id) ?? true)
-    .sort(([left], [right]) => (left < right ? -1 : 1))
+    .sort(([left], [right]) => compareText(left, right))
     .map(([id, { escalateAfterMs, ...action }]) => ({
       id,
       on: ["incident"],

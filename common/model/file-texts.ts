@@ -1,3 +1,4 @@
+import { compareText } from "../text/compare-text.js";
 import type { RenderedFile } from "./delivery.js";
 
 /* A set of files is compared, validated, hashed and rolled back as one string. A single file is its own content. */
@@ -6,7 +7,7 @@ import type { RenderedFile } from "./delivery.js";
 export type FileTexts = Readonly<Record<string, string | null>>;
 
 export function joinTexts(texts: FileTexts): string {
-  return JSON.stringify(Object.fromEntries(Object.entries(texts).sort(([a], [b]) => (a < b ? -1 : 1))));
+  return JSON.stringify(Object.fromEntries(Object.entries(texts).sort(([a], [b]) => compareText(a, b))));
 }
 
 export function splitTexts(joined: string): FileTexts {

@@ -11,6 +11,7 @@ import { isSameCatalogNode } from "../model/catalog.js";
 import type { Catalog, CatalogCluster, CatalogNode } from "../model/catalog.js";
 import type { FencingToken } from "../model/delivery.js";
 import { isSameTags } from "../model/tags.js";
+import { compareText } from "../text/compare-text.js";
 import { hashOf } from "./services.js";
 import { fromName, fromUint64, toUint64 } from "./values.js";
 
@@ -107,7 +108,7 @@ export const catalogDigest = memoizeByObject((catalog: Catalog): string => {
 });
 
 const digestOfCluster = memoizeByObject((cluster: CatalogCluster): string => {
-  const sorted = (fields: object): unknown => Object.entries(fields).sort(([a], [b]) => (a < b ? -1 : 1));
+  const sorted = (fields: object): unknown => Object.entries(fields).sort(([a], [b]) => compareText(a, b));
   const lines = [...cluster.nodes.values()].map((node) =>
     JSON.stringify(sorted({ ...node, attributes: sorted(node.attributes) })),
   );

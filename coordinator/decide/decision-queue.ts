@@ -1,5 +1,6 @@
 /** Batches node state changes into decisions, and tracks those that are proposed but not yet committed. */
 import type { NodeKey, NodeRole, NodeState, NodeSymptom } from "../../common/model/node.js";
+import { compareText } from "../../common/text/compare-text.js";
 
 /** The desired state of a node. */
 export type NodeStateChange = {
@@ -75,7 +76,7 @@ export class DecisionQueue {
 
   /** Removes up to DECISION_SIZE_MAX changes, in deterministic order, and marks them as proposed. */
   take(): readonly (readonly [NodeKey, QueuedChange])[] {
-    const taken = [...this.#pending].sort(([a], [b]) => (a < b ? -1 : 1)).slice(0, DECISION_SIZE_MAX);
+    const taken = [...this.#pending].sort(([a], [b]) => compareText(a, b)).slice(0, DECISION_SIZE_MAX);
     for (const [key] of taken) {
       this.#pending.delete(key);
       this.#proposed.add(key);

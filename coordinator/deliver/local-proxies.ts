@@ -1,6 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import { isManagedElsewhere } from "../../appliers/file/file-owner.js";
+import { compareText } from "../../common/text/compare-text.js";
 import { proxyHealthsFromWire, proxyHealthToWire } from "../../common/wire/proxy-health.js";
 import type { LocalProxy, LocalProxySchema } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import type { ReportedProxies } from "../decide/loop/vote-receiver.js";
@@ -59,7 +60,7 @@ export function withProxiesOfPeers(
     const proxies = all
       .filter(({ boot, line: status }) => !isManagedElsewhere(status.error) || !hostsWithOwner.has(boot))
       .map(({ line: status }) => status)
-      .sort((left, right) => (left.target < right.target ? -1 : 1));
+      .sort((left, right) => compareText(left.target, right.target));
     const warnings = remote.flatMap(({ line: status }) =>
       status.warnings.map((each) => `${status.target}: ${each}`),
     );

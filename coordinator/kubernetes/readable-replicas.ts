@@ -1,4 +1,5 @@
 /** Decides which servers the replica Service routes to. Pure. */
+import { compareText } from "../../common/text/compare-text.js";
 import { summarizeReplication } from "../failover/replication-summary.js";
 import type { ClusterView, ServerView } from "../failover/view.js";
 import { heldStateOf } from "../state/state.js";
@@ -32,7 +33,7 @@ export function readableReplicas(
         ? [known]
         : [];
     })
-    .sort((left, right) => (left.addr < right.addr ? -1 : 1));
+    .sort((left, right) => compareText(left.addr, right.addr));
 }
 
 function isLeaving({ isOutOfService, status, agent }: ServerView): boolean {

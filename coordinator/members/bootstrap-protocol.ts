@@ -5,6 +5,7 @@
  */
 import { createHash } from "node:crypto";
 import { ClusterduckError } from "../../common/errors.js";
+import { compareText } from "../../common/text/compare-text.js";
 import { counted } from "../../common/text/plural.js";
 
 export type Founder = {
@@ -187,7 +188,7 @@ function uniqueByDisk(founders: readonly Founder[]): readonly Founder[] {
 }
 
 function sortedById(founders: readonly Founder[]): readonly Founder[] {
-  return [...founders].sort((left, right) => (left.id < right.id ? -1 : left.id > right.id ? 1 : 0));
+  return [...founders].sort((left, right) => compareText(left.id, right.id));
 }
 
 function canonicalList(founders: readonly Founder[]): string {

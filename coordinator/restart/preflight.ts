@@ -1,6 +1,7 @@
 /** Lists the nodes of a new rolling restart, and refuses one that could not finish. Pure. */
 import { hasRoleCheck, managesRoles } from "../../common/config/cluster-types.js";
 import { ClusterduckError } from "../../common/errors.js";
+import { compareText } from "../../common/text/compare-text.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { commaList } from "../../common/text/name-list.js";
 import type { ReplicationSummary } from "../failover/replication-summary.js";
@@ -59,7 +60,7 @@ export function prepareRestart(view: PreflightView, settings: RestartSettings): 
       const isPrimary = isReplicated && node.addr === replication.primary;
       return { node, agent, skip, isPrimary, rank: turnRank(node, isPrimary, skip !== null) };
     })
-    .sort((left, right) => left.rank - right.rank || (left.node.addr < right.node.addr ? -1 : 1));
+    .sort((left, right) => left.rank - right.rank || compareText(left.node.addr, right.node.addr));
   const restarted = turns.filter(({ skip }) => skip === null);
   assertFeasible(view, settings, isReplicated, restarted);
   const primaryRemark = managesRoles(config)

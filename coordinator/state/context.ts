@@ -2,6 +2,7 @@ import { ClusterduckError } from "../../common/errors.js";
 import type { EventData, EventType } from "../../common/events/catalogue.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef, NodeState } from "../../common/model/node.js";
+import { compareText } from "../../common/text/compare-text.js";
 import { keepLast, MAX_EVENTS } from "./bounds.js";
 import { soleClaimant } from "./failover/primary.js";
 import type { CommandResult, EventRecord, NodeRecord } from "./model.js";
@@ -65,7 +66,7 @@ export class ApplyContext {
 
   /** The clusters whose nodes or configuration this entry touched, sorted by name. */
   changes(): readonly (readonly [string, ClusterChange])[] {
-    return [...this.#changes].sort(([a], [b]) => (a < b ? -1 : 1));
+    return [...this.#changes].sort(([a], [b]) => compareText(a, b));
   }
 
   /** Call this before the first change to a cluster: it records how many spares were missing until then. */

@@ -1,3 +1,4 @@
+import { compareText } from "../../common/text/compare-text.js";
 import { counted } from "../../common/text/plural.js";
 import { describeDifference } from "./config/config-history.js";
 import type { ClusterChange, ApplyContext } from "./context.js";
@@ -67,7 +68,7 @@ function activateSpares(context: ApplyContext, cluster: string): void {
   const rank = (addr: string): number => (order.includes(addr) ? order.indexOf(addr) : order.length);
   const spares = nodes
     .filter((node) => node.overlay?.kind === "spare" && node.state === "healthy")
-    .sort((a, b) => rank(a.addr) - rank(b.addr) || (a.addr < b.addr ? -1 : 1))
+    .sort((a, b) => rank(a.addr) - rank(b.addr) || compareText(a.addr, b.addr))
     .slice(0, Math.max(0, deficit));
   for (const spare of spares) {
     setNodeOverlay(

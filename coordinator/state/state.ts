@@ -2,6 +2,7 @@ import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import type { NodeState } from "../../common/model/node.js";
 import { countNodes } from "../../common/display/node-counts.js";
 import type { NodeCounts } from "../../common/display/node-counts.js";
+import { compareText } from "../../common/text/compare-text.js";
 import { commaList } from "../../common/text/name-list.js";
 import type { NodeRecord, StateView } from "./model.js";
 import { NodeRecords } from "./nodes/node-records.js";
@@ -136,7 +137,7 @@ export function quoteList(names: readonly string[], limit = 8): string {
 export function stableJson(value: unknown): string {
   return JSON.stringify(value, (_key, each: unknown) =>
     typeof each === "object" && each !== null && !Array.isArray(each)
-      ? Object.fromEntries(Object.entries(each).sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0)))
+      ? Object.fromEntries(Object.entries(each).sort(([a], [b]) => compareText(a, b)))
       : each,
   );
 }

@@ -1,4 +1,5 @@
 import type { NodeAttributes } from "../../model/node.js";
+import { compareText } from "../../text/compare-text.js";
 import { isSecretAttribute } from "./patterns.js";
 
 type Texts = Readonly<Record<string, string>>;
@@ -15,7 +16,7 @@ export function publicAttributes(attributes: NodeAttributes): Texts {
   const entries = Object.entries(attributes)
     .filter(([name, value]) => name !== "tags" && !isSecretAttribute(name, value))
     .map(([name, value]) => [name, String(value)] as const)
-    .sort(([left], [right]) => (left < right ? -1 : 1));
+    .sort(([left], [right]) => compareText(left, right));
   const texts = Object.fromEntries(entries);
   cache.set(attributes, texts);
   return texts;

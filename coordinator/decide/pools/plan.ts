@@ -8,6 +8,7 @@ import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { formatDuration } from "../../../common/text/duration.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { PoolServerReport } from "../../../common/model/pool.js";
+import { compareText } from "../../../common/text/compare-text.js";
 import { counted } from "../../../common/text/plural.js";
 import { allows } from "../../state/features.js";
 import type { Command } from "../../state/commands.js";
@@ -203,7 +204,7 @@ function chooseAgent(cluster: string, pool: Pool, input: PoolInput): string | nu
         left.failures - right.failures ||
         left.servers - right.servers ||
         left.inZone - right.inZone ||
-        (left.id < right.id ? -1 : 1),
+        compareText(left.id, right.id),
     );
   return ranked[0]?.id ?? null;
 }

@@ -22,6 +22,7 @@ import type { ReplicatedLog } from "../../log/replicated-log.js";
 import type { Replica } from "../../replica/replica.js";
 import { XDS_KINDS, XDS_TYPES, TYPE_URL_PREFIX } from "../../../common/model/envoy-resources.js";
 import type { XdsKind } from "../../../common/model/envoy-resources.js";
+import { compareText } from "../../../common/text/compare-text.js";
 import { PROXY_EXPIRY_MS, NOT_CONNECTED } from "../../state/proxies/deliveries.js";
 import { committedStatus } from "../sync-status.js";
 import type { ProxySyncStatus } from "../sync-status.js";
@@ -168,7 +169,7 @@ export class EnvoyService {
     for (const stream of this.#streamsOf(balancer))
       if (!stream.isClient) statuses.set(stream.proxy, stream.status());
     return [...statuses.values()]
-      .sort((a, b) => (a.target < b.target ? -1 : 1))
+      .sort((a, b) => compareText(a.target, b.target))
       .map((status) => ({ ...status, health: this.#loadReports.healthOf(balancer, status.target) }));
   }
 

@@ -1,3 +1,4 @@
+import { compareText } from "../../../common/text/compare-text.js";
 import { coordinatorIdOf } from "../raft-id.js";
 import type { Leadership, ReplicatedLog } from "../replicated-log.js";
 
@@ -35,7 +36,7 @@ export function withCoordinatorIds(log: ReplicatedLog, ownRaftId: string): Repli
       const members = status.members
         .filter(({ id }) => !isFormerSelf(id))
         .map((each) => ({ ...each, id: coordinatorIdOf(each.id), raftId: each.id }))
-        .sort((left, right) => (left.id < right.id ? -1 : 1));
+        .sort((left, right) => compareText(left.id, right.id));
       return { ...status, members };
     },
     changeMembership: (change) =>

@@ -1,4 +1,5 @@
 /** The membership of the Raft group: single-server changes, and the encoding of membership entries. */
+import { compareText } from "../../../common/text/compare-text.js";
 import type { RaftEntry } from "./entry.js";
 import { invariant } from "./invariant.js";
 
@@ -90,7 +91,7 @@ function refused(reason: MembershipRefusal): ChangedMembership {
 
 /** Sorts by code unit, so that the order does not depend on a member's locale. */
 function sortMembers(members: Membership): Membership {
-  return [...members].sort((left, right) => (left.id < right.id ? -1 : 1));
+  return [...members].sort((left, right) => compareText(left.id, right.id));
 }
 
 /** The payload of a `members` entry. It is JSON so that it is readable in a log dump. */

@@ -1,4 +1,5 @@
 /** Decodes and validates the Raft messages that peers send. */
+import { compareText } from "../../../common/text/compare-text.js";
 import { fromName, fromUint64, invalidMessage } from "../../../common/wire/values.js";
 import { EntryKind, MemberRole, ProposalRefusal } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type {
@@ -213,7 +214,7 @@ function decodeMembers(wire: WireSnapshotMark["members"]): Membership {
     ids.add(id);
     return { id: fromName(id, "a member's ID"), role: decodedRole, address };
   });
-  return members.sort((left, right) => (left.id < right.id ? -1 : 1));
+  return members.sort((left, right) => compareText(left.id, right.id));
 }
 
 function assertValidMembership(payload: Uint8Array): void {

@@ -9,6 +9,7 @@ import type { LbSettings } from "./balance.js";
 import type { ClusterEndpoints } from "./endpoints.js";
 import { repeatableRoleCheck, roleHealthCheck } from "./role-check.js";
 import { packAny } from "../../../common/model/envoy-resources.js";
+import { compareText } from "../../../common/text/compare-text.js";
 
 /** The settings shared by a cluster's Envoy cluster, listeners and routes. */
 export type ClusterPlan = {
@@ -148,7 +149,7 @@ function socketsOf({ sockets }: ClusterEndpoints): JsonObject {
   if (sockets.size <= 1) return only == null ? {} : { transport_socket: only };
   return {
     transport_socket_matches: [...sockets]
-      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .sort(([a], [b]) => compareText(a, b))
       .map(([tag, socket]) => ({ name: tag, match: { tag }, transport_socket: socket ?? PLAIN })),
   };
 }

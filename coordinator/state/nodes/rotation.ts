@@ -6,6 +6,7 @@ import { hasRoleCheck, plansFailover } from "../../../common/config/cluster-type
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { Overlay, Rotation } from "../../../common/model/node.js";
+import { compareText } from "../../../common/text/compare-text.js";
 import { isDamped } from "./damping.js";
 import { allows } from "../features.js";
 import type { NodeRecord, StateView } from "../model.js";
@@ -185,5 +186,5 @@ function isFailing({ state }: NodeRecord): boolean {
 
 function worstFirst(a: NodeRecord, b: NodeRecord): number {
   const rank = ({ state }: NodeRecord): number => (state === "down" ? 0 : 1);
-  return rank(a) - rank(b) || (a.addr < b.addr ? -1 : 1);
+  return rank(a) - rank(b) || compareText(a.addr, b.addr);
 }

@@ -7,6 +7,7 @@ import type { IncidentReport } from "../../../common/model/incident.js";
 import type { CertificateReport } from "../../../common/model/node-certificate.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
+import { compareText } from "../../../common/text/compare-text.js";
 import { lostAgentReceivers } from "../agents/lost-agents.js";
 import { MAX_PENDING_TRIGGER_RUNS } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
@@ -89,7 +90,7 @@ export function runTrigger(
 /** Builds an event of a type that the trigger listens to. For a per-node trigger, it picks one node. */
 function manualFiring(state: State, cluster: string, { on }: TriggerConfig): Firing {
   const type = (["active", "nodes"] as const).find((each) => on.includes(each));
-  const nodes = [...clusterNodes(state, cluster)].sort((a, b) => (a.addr < b.addr ? -1 : 1));
+  const nodes = [...clusterNodes(state, cluster)].sort((a, b) => compareText(a.addr, b.addr));
   const [node] = nodes;
   if (type !== undefined || node === undefined) return { type: type ?? "active", cluster };
   const isPrimaryTrigger = on.includes("primary");
