@@ -24,12 +24,8 @@ export function withAddresses(history: AddressHistory, current: readonly string[
 
 /** Like `withAddresses`, with the addresses that the host has now. */
 export function withLocalAddresses(history: AddressHistory): AddressHistory {
-  try {
-    return withAddresses(history, localAddresses());
-  } catch {
-    // Reading them needs a free file descriptor. The next poll tries again.
-    return history;
-  }
+  // Reading them needs a free file descriptor. The next poll tries again.
+  return withAddresses(history, tryOr(localAddresses, history.current));
 }
 
 /** The host's addresses on the bridge networks of containers. Empty if they cannot be read. */

@@ -8,11 +8,11 @@ import { json } from "node:stream/consumers";
 import type { ScheduleStats, ObserverOverload } from "../checks/schedule.js";
 import { systemClock } from "../common/async/clock.js";
 import { withDeadline } from "../common/async/deadline.js";
-import { ClusterduckError, hasCode, messageOf } from "../common/errors.js";
+import { ClusterduckError, causedBy, hasCode, messageOf } from "../common/errors.js";
 import type { ErrorCode } from "../common/errors.js";
 import type { NodeRef } from "../common/model/node.js";
-import { closeHttpServer } from "../common/net/close-http-server.js";
 import { probeSocket } from "../common/net/dead-sockets.js";
+import { closeServer } from "../common/net/server-lifecycle.js";
 import type { StoredFence } from "./fence-log.js";
 import type { ProxyState } from "./proxies/bundle-dispatcher.js";
 import type { ServerNote } from "./servers/server-notes.js";
@@ -96,14 +96,9 @@ export async function serveStatus(
   } catch (cause) {
     await directory?.close();
     if (cause instanceof ClusterduckError) throw cause;
-    throw new ClusterduckError("LISTEN_FAILED", `Cannot listen on "${path}": ${messageOf(cause)}`, { cause });
+    throw causedBy(cause, "LISTEN_FAILED", `Cannot listen on "${path}"`);
   }
-  return {
-    close: async () => {
-      await closeHttpServer(server);
-      await directory.close();
-    },
-  };
+  return { close: () => closeServer(server).then(() => directory.close()) };
 }
 
 async function respondToPreStop(

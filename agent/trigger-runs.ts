@@ -4,6 +4,7 @@ import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import writeFileAtomic from "write-file-atomic";
 import type { Clock } from "../common/async/clock.js";
+import { serialQueue } from "../common/async/serial-queue.js";
 import type { ShellAction } from "../common/config/schema/action.js";
 import type { AgentCommandConfig } from "../common/config/schema/agent-commands.js";
 import { bootId } from "../common/process/processes.js";
@@ -69,7 +70,7 @@ export class TriggerRuns {
   readonly #closing = new AbortController();
   /** A command is never cancelled: it exits or times out. */
   readonly #neverAborted = new AbortController().signal;
-  #saving: Promise<void> = Promise.resolve();
+  readonly #enqueue = serialQueue();
 
   constructor(options: TriggerRunsOptions) {
     this.#options = options;
@@ -165,13 +166,10 @@ export class TriggerRuns {
 
   /** Serializes writes, so that an older one never overwrites a newer one. Rejects on a disk error. */
   #save(): Promise<void> {
-    const write = async (): Promise<void> => {
+    return this.#enqueue(async () => {
       const storedRuns = [...this.#latestRuns.values()].map(({ start, boot }) => ({ start, boot }));
       await this.#startedRuns.write(JSON.stringify(storedRuns));
-    };
-    const written = this.#saving.then(write);
-    this.#saving = written.catch(() => undefined);
-    return written;
+    });
   }
 }
 

@@ -49,6 +49,11 @@ export class ClusterduckError extends Error {
   }
 }
 
+/** An error whose message is `action`, such as "Cannot read the file", followed by the message of its cause. */
+export function causedBy(cause: unknown, code: ErrorCode, action: string, hint?: string): ClusterduckError {
+  return new ClusterduckError(code, `${action}: ${messageOf(cause)}`, { cause, hint });
+}
+
 /** The message of anything thrown, on one line. */
 export function messageOf(thrown: unknown): string {
   // Connecting to a host with several addresses fails with one error per address and an empty message.

@@ -1,7 +1,7 @@
 /** The commands that read and change the replication role of one Redis server. */
 import type { Clock } from "../common/async/clock.js";
 import type { CheckConfig } from "../common/config/checks/index.js";
-import { ClusterduckError, messageOf } from "../common/errors.js";
+import { ClusterduckError, causedBy, messageOf } from "../common/errors.js";
 import { parseAddress } from "../common/model/address.js";
 import { endpointLoader, isSameRedisUser } from "./endpoint.js";
 import { parseInfo } from "./info-text.js";
@@ -365,11 +365,8 @@ export class RedisDriver {
   #wrapError(cause: unknown, command: string): ClusterduckError {
     if (!(cause instanceof ReplyError))
       return new ClusterduckError("UNREACHABLE", `Cannot reach ${this.addr}: ${messageOf(cause)}`, { cause });
-    const hint = /^(NOPERM|NOAUTH|WRONGPASS)/.test(cause.message) ? { hint: ACL_HINT } : {};
-    return new ClusterduckError("CONFLICT", `${this.addr} rejected ${command}: ${cause.message}`, {
-      cause,
-      ...hint,
-    });
+    const hint = /^(NOPERM|NOAUTH|WRONGPASS)/.test(cause.message) ? ACL_HINT : undefined;
+    return causedBy(cause, "CONFLICT", `${this.addr} rejected ${command}`, hint);
   }
 }
 

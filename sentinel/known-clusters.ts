@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 
 import type { Clock } from "../common/async/clock.js";
+import { Listeners } from "../common/async/listeners.js";
 
 export type HostAndPort = { readonly host: string; readonly port: number };
 
@@ -74,7 +75,8 @@ type TrackedInstance = StateSince & { readonly instance: Instance };
 /** Holds the current view of the clusters, and notifies listeners when anything but `progress` changes. */
 export class KnownClusters {
   readonly #clock: Pick<Clock, "monotonicMs">;
-  readonly #listeners = new Set<(events: readonly SentinelEvent[]) => void>();
+  readonly #listeners = new Listeners<readonly SentinelEvent[]>();
+  readonly onChange = this.#listeners.add;
   #all: readonly MasterGroup[] = [];
   #tracked = new Map<string, TrackedInstance>();
 
@@ -106,12 +108,7 @@ export class KnownClusters {
     if (isDeepStrictEqual(withoutProgress(before), withoutProgress(this.#all))) return;
     const byName = new Map(before.map((each) => [each.name, each]));
     const events = this.#all.flatMap((each) => eventsOf(byName.get(each.name), each));
-    for (const listener of this.#listeners) listener(events);
-  }
-
-  onChange(listener: (events: readonly SentinelEvent[]) => void): () => void {
-    this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
+    this.#listeners.notify(events);
   }
 }
 

@@ -5,7 +5,7 @@ import { createServer as createTlsServer } from "node:tls";
 
 import type { Clock } from "../common/async/clock.js";
 import type { SentinelConfig } from "../common/config/schema/sentinel.js";
-import { ClusterduckError, messageOf } from "../common/errors.js";
+import { causedBy } from "../common/errors.js";
 
 /** How often the certificate files are reloaded, so that a renewal needs no restart. */
 const RELOAD_EVERY_MS = 60_000;
@@ -26,10 +26,8 @@ export async function createListener(
   try {
     server = createTlsServer({ ...certificate, handshakeTimeout: HANDSHAKE_TIMEOUT_MS }, onSocket);
   } catch (cause) {
-    throw new ClusterduckError("CONFIG_INVALID", `Cannot use sentinel.tls: ${messageOf(cause)}`, {
-      cause,
-      hint: "Set cert to a PEM file with the full certificate chain, and key to its private key",
-    });
+    const hint = "Set cert to a PEM file with the full certificate chain, and key to its private key";
+    throw causedBy(cause, "CONFIG_INVALID", "Cannot use sentinel.tls", hint);
   }
   server.on("tlsClientError", (_error, socket) => socket.destroy());
   let cancel: () => void;
@@ -50,9 +48,7 @@ async function readCertificate({ cert, key }: NonNullable<SentinelConfig["tls"]>
   try {
     return { cert: await readFile(cert), key: await readFile(key), minVersion: "TLSv1.2" } as const;
   } catch (cause) {
-    throw new ClusterduckError("CONFIG_UNREADABLE", `Cannot use sentinel.tls: ${messageOf(cause)}`, {
-      cause,
-      hint: "Check that the file exists, and that the user that runs clusterduck can read it",
-    });
+    const hint = "Check that the file exists, and that the user that runs clusterduck can read it";
+    throw causedBy(cause, "CONFIG_UNREADABLE", "Cannot use sentinel.tls", hint);
   }
 }

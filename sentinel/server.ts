@@ -3,9 +3,10 @@ import type { Socket } from "node:net";
 
 import type { Clock } from "../common/async/clock.js";
 import type { SentinelConfig } from "../common/config/schema/sentinel.js";
-import { ClusterduckError, messageOf } from "../common/errors.js";
+import { causedBy } from "../common/errors.js";
 import { limitConnections } from "../common/net/connection-limit.js";
 import { isLoopbackHost } from "../common/net/loopback.js";
+import { closeServer, listenOnPort } from "../common/net/server-lifecycle.js";
 import { announcementsOf, messagesFor } from "./announcements.js";
 import { encodeResp } from "./resp-value.js";
 import type { RespValue } from "./resp-value.js";
@@ -122,28 +123,24 @@ export async function startSentinel(options: SentinelOptions): Promise<SentinelS
   const { server, stop } = await createListener(config.tls, clock, serve);
   const isLoopback = isLoopbackHost(listen.host);
   limitConnections(server, { connectionsMax: CONNECTIONS_MAX, isLoopback });
-  await new Promise<void>((resolve, reject) => {
-    const endpoint = `${listen.host}:${listen.port}`;
-    server.once("error", (cause) =>
-      reject(
-        new ClusterduckError(
-          "LISTEN_FAILED",
-          `Cannot listen for Sentinel clients on ${endpoint}: ${messageOf(cause)}`,
-          { cause },
-        ),
-      ),
-    );
-    server.listen({ host: listen.host, port: listen.port }, resolve);
-  });
-  const address = server.address();
+  const port = await listenOnPort(server, { host: listen.host, port: listen.port }).catch(
+    (cause: unknown) => {
+      throw causedBy(
+        cause,
+        "LISTEN_FAILED",
+        `Cannot listen for Sentinel clients on ${listen.host}:${listen.port}`,
+      );
+    },
+  );
+  // A failed accept must not end the process.
+  server.on("error", () => undefined);
   return {
-    port: typeof address === "object" && address !== null ? address.port : listen.port,
+    port,
     close: async () => {
       unsubscribe();
       closing.abort();
       stop();
-      for (const socket of clients.keys()) socket.destroy();
-      await new Promise((resolve) => server.close(resolve));
+      await closeServer(server, clients.keys());
     },
   };
 }

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { mkdtemp, rename } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { resetFencingTokens } from "../../appliers/file/reset-tokens.js";
-import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { ClusterduckError, causedBy } from "../../common/errors.js";
 import { mapValues } from "../../common/map-values.js";
 import { isRunning } from "../../common/process/processes.js";
 import { backupRoot } from "../../redis/backup/backup-folder.js";
@@ -51,14 +51,8 @@ export async function setAsideState(stateDir: string): Promise<string> {
   try {
     return await leaveInstallation(stateDir, paths);
   } catch (cause) {
-    throw new ClusterduckError(
-      "DISK_FAILED",
-      `Cannot move the state of the former installation: ${messageOf(cause)}`,
-      {
-        cause,
-        hint: "Fix the cause, then run this command again; it needs no new token",
-      },
-    );
+    const hint = "Fix the cause, then run this command again; it needs no new token";
+    throw causedBy(cause, "DISK_FAILED", "Cannot move the state of the former installation", hint);
   }
 }
 

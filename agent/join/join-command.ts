@@ -17,6 +17,7 @@ import { canonicalAddress } from "../../common/model/address.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { sourceAddressFor } from "../../common/net/source-address.js";
 import { systemRandom } from "../../common/async/random.js";
+import { isRootUser } from "../../common/system/current-user.js";
 import { readPem, replaceFile } from "../../common/tls/files.js";
 import { requestAgentJoin, findMembership } from "./join-client.js";
 import { findFormerInstallation, setAsideState } from "./former-installation.js";
@@ -116,7 +117,7 @@ async function makeStateDir(stateDir: string): Promise<void> {
 /** Root may join for an agent that runs as another user, which must read and renew these files. */
 async function giveToOwnerOf(stateDir: string, paths: readonly string[]): Promise<void> {
   const { uid, gid } = await stat(stateDir);
-  if (process.getuid?.() === 0 && uid !== 0) for (const path of paths) await lchown(path, uid, gid);
+  if (isRootUser() && uid !== 0) for (const path of paths) await lchown(path, uid, gid);
 }
 
 async function requireToken(agentId: string, flags: TokenFlags): Promise<string> {

@@ -1,3 +1,4 @@
+import { serialQueue } from "../../common/async/serial-queue.js";
 import { isSelfSigned, parseCertificates, publicPem } from "../../common/tls/certificate.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { writeAuthorities } from "./own-certificate.js";
@@ -15,7 +16,7 @@ export class TrustedAuthorities {
   readonly #tls: TlsSource;
   /** PEM texts, by the connection that reported them. */
   readonly #reported = new Map<object, string>();
-  #lastWrite: Promise<unknown> = Promise.resolve();
+  readonly #enqueue = serialQueue();
 
   constructor(tls: TlsSource) {
     this.#tls = tls;
@@ -31,13 +32,11 @@ export class TrustedAuthorities {
     parseCertificates(authorities, "the coordinator's CA certificates");
     if (connection !== undefined) this.#reported.set(connection, authorities);
     const all = publicPem([authorities, ...this.#reported.values()].sort().join("\n"));
-    const written = this.#lastWrite.then(async () => {
+    await this.#enqueue(async () => {
       if (all === this.#tls.material.ca) return;
       await writeAuthorities(this.#tls.config.ca, all);
       await this.#tls.reload();
     });
-    this.#lastWrite = written.catch(() => undefined);
-    await written;
   }
 
   forget(connection: object): void {

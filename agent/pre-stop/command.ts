@@ -44,7 +44,7 @@ export function addPreStopCommand({ program, io, withCommonFlags }: DaemonComman
         throw new ClusterduckError("VERSION_UNSUPPORTED", "The running agent is too old for pre-stop", {
           hint: "Restart the agent, so that it runs this version",
         });
-      if (code !== undefined) throw new ClusterduckError(code, message, hint === undefined ? {} : { hint });
+      if (code !== undefined) throw new ClusterduckError(code, message, { hint });
       io.out(`${message}\n`);
     });
 }

@@ -3,9 +3,10 @@ import { once } from "node:events";
 import { chmod, lstat, rm } from "node:fs/promises";
 import { createServer } from "node:net";
 import type { Socket } from "node:net";
-import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { causedBy, messageOf } from "../../common/errors.js";
 import { limitConnections } from "../../common/net/connection-limit.js";
 import { probeSocket } from "../../common/net/dead-sockets.js";
+import { closeServer } from "../../common/net/server-lifecycle.js";
 import { createRequestReader } from "../../sentinel/request-reader.js";
 import { OK, encodeResp } from "../../sentinel/resp-value.js";
 import type { RespValue } from "../../sentinel/resp-value.js";
@@ -38,17 +39,11 @@ export async function servePreStopSocket(
     await chmod(path, 0o660);
   } catch (cause) {
     server.close();
-    throw new ClusterduckError("LISTEN_FAILED", `Cannot listen on "${path}": ${messageOf(cause)}`, {
-      cause,
-      hint: "Set agent.pre_stop_socket to an unused path in an existing directory that the agent can write to",
-    });
+    const hint =
+      "Set agent.pre_stop_socket to an unused path in an existing directory that the agent can write to";
+    throw causedBy(cause, "LISTEN_FAILED", `Cannot listen on "${path}"`, hint);
   }
-  return {
-    close: async () => {
-      for (const socket of sockets) socket.destroy();
-      await new Promise((resolve) => server.close(resolve));
-    },
-  };
+  return { close: () => closeServer(server, sockets) };
 }
 
 function serveClient(socket: Socket, onStop: StopHandler): void {

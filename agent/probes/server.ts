@@ -1,10 +1,9 @@
 /** Serves `agent.probes`: the liveness and readiness probes of a pod or container. */
-import { once } from "node:events";
 import { createServer } from "node:http";
 import type { ListenConfig } from "../../common/config/schema/values.js";
-import { ClusterduckError, messageOf } from "../../common/errors.js";
-import { closeHttpServer } from "../../common/net/close-http-server.js";
+import { causedBy } from "../../common/errors.js";
 import { limitConnections } from "../../common/net/connection-limit.js";
+import { closeServer, listenOnPort } from "../../common/net/server-lifecycle.js";
 import type { PodReadiness } from "./redis-readiness.js";
 
 const IDLE_TIMEOUT_MS = 10_000;
@@ -27,17 +26,9 @@ export async function serveProbes(
   });
   server.setTimeout(IDLE_TIMEOUT_MS);
   limitConnections(server);
-  try {
-    await once(server.listen({ host, port }), "listening");
-  } catch (cause) {
-    throw new ClusterduckError(
-      "LISTEN_FAILED",
-      `Cannot listen on ${host}:${port} for probes: ${messageOf(cause)}`,
-      {
-        cause,
-        hint: "Set another address with `agent: {probes: HOST:PORT}`",
-      },
-    );
-  }
-  return { close: () => closeHttpServer(server) };
+  await listenOnPort(server, { host, port }).catch((cause: unknown) => {
+    const hint = "Set another address with `agent: {probes: HOST:PORT}`";
+    throw causedBy(cause, "LISTEN_FAILED", `Cannot listen on ${host}:${port} for probes`, hint);
+  });
+  return { close: () => closeServer(server) };
 }

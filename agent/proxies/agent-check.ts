@@ -1,10 +1,10 @@
 /** Serves HAProxy's agent checks. Source: HAProxy's configuration manual, "agent-check". */
-import { once } from "node:events";
 import { createServer } from "node:net";
 import type { Socket } from "node:net";
 import { systemClock } from "../../common/async/clock.js";
 import type { ListenConfig } from "../../common/config/schema/values.js";
-import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { causedBy } from "../../common/errors.js";
+import { closeServer, listenOnPort } from "../../common/net/server-lifecycle.js";
 import type { LocalVerdict } from "./local-verdict.js";
 
 /** Longer than any node key. */
@@ -41,26 +41,12 @@ export async function serveAgentCheck(
     });
   });
   try {
-    server.listen({ host, port });
-    await once(server, "listening");
+    return { port: await listenOnPort(server, { host, port }), close: () => closeServer(server, sockets) };
   } catch (cause) {
-    throw new ClusterduckError(
-      "LISTEN_FAILED",
-      `Cannot listen on ${host}:${port} for HAProxy's agent checks: ${messageOf(cause)}`,
-      { cause, hint: "Set another address with `agent: {agent_check: HOST:PORT}`" },
-    );
+    const action = `Cannot listen on ${host}:${port} for HAProxy's agent checks`;
+    const hint = "Set another address with `agent: {agent_check: HOST:PORT}`";
+    throw causedBy(cause, "LISTEN_FAILED", action, hint);
   }
-  const address = server.address();
-  return {
-    port: typeof address === "object" && address !== null ? address.port : port,
-    close: async () => {
-      if (!server.listening) return;
-      const closed = once(server, "close");
-      server.close();
-      for (const socket of sockets) socket.destroy();
-      await closed;
-    },
-  };
 }
 
 /** Sends only up or down. "ready", "drain", "maint" or a weight would undo what coordinators or operators set. */

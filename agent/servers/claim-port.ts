@@ -1,8 +1,8 @@
-import { once } from "node:events";
 import { createServer } from "node:net";
 import type { PortRange } from "../../common/config/schema/values.js";
 import type { PidFile } from "../../common/daemon/pid-file.js";
 import { ClusterduckError } from "../../common/errors.js";
+import { listenOnPort } from "../../common/net/server-lifecycle.js";
 import type { ServerNotes } from "./server-notes.js";
 
 /**
@@ -30,13 +30,7 @@ export async function claimPort(
 /** Binds to all addresses, so that a listener on any one of them counts as a conflict. */
 async function isFree(port: number): Promise<boolean> {
   const server = createServer();
-  try {
-    server.listen({ port, exclusive: true });
-    await once(server, "listening");
-    return true;
-  } catch {
-    return false;
-  } finally {
-    server.close();
-  }
+  const bound = await listenOnPort(server, { port, exclusive: true }).catch(() => null);
+  server.close();
+  return bound !== null;
 }

@@ -13,7 +13,7 @@ import { isRunning, warnIfInit } from "../../common/process/processes.js";
 import { handleSignals } from "../../common/daemon/signals.js";
 import { createServiceManager } from "../../common/daemon/systemd.js";
 import { formatDuration, parseDuration } from "../../common/text/duration.js";
-import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { ClusterduckError, causedBy } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { tagsField } from "../../common/model/tags.js";
 import { readStatus } from "../status.js";
@@ -186,7 +186,7 @@ function readTimeout(flag: string, text: string | undefined): number | undefined
   try {
     return text === undefined ? undefined : parseDuration(text, TIMEOUT_RANGE);
   } catch (cause) {
-    throw new ClusterduckError("INVALID_ARGUMENT", `${flag}: ${messageOf(cause)}`, { cause });
+    throw causedBy(cause, "INVALID_ARGUMENT", `${flag}`);
   }
 }
 
@@ -201,10 +201,6 @@ function readPorts(text: string): PortRange {
 
 /** Whether the agent lists the server as a node. False if the agent is unreachable, so a drain does not wait. */
 async function isRegistered(stateDir: string, addr: string): Promise<boolean> {
-  try {
-    const { servers } = await readStatus(stateDir);
-    return servers.some((server) => server.addr === addr && server.isRegistered);
-  } catch {
-    return false;
-  }
+  const status = await readStatus(stateDir).catch(() => null);
+  return status?.servers?.some((server) => server.addr === addr && server.isRegistered) === true;
 }

@@ -1,12 +1,13 @@
 import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { readdir, rename, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { readProcessRecord, writeProcessRecord } from "../../common/process/process-records.js";
+import writeFileAtomic from "write-file-atomic";
 import { claimPidFile } from "../../common/daemon/pid-file.js";
 import type { PidFile } from "../../common/daemon/pid-file.js";
 import type { ProcessId } from "../../common/process/processes.js";
 import { ClusterduckError, tryOr } from "../../common/errors.js";
 import type { PoolOrder } from "../../common/model/pool.js";
+import { readJsonOrNull } from "../../common/system/read-or-empty.js";
 
 /** The record on disk of a supervised server. The agent declares the server as a node from it. */
 export type ServerNote = {
@@ -60,11 +61,12 @@ export class ServerNotes {
   }
 
   write(note: ServerNote): void {
-    writeProcessRecord(this.#pathOf(note.name), note);
+    // No fsync, because a host crash ends the server too.
+    writeFileAtomic.sync(this.#pathOf(note.name), JSON.stringify(note), { fsync: false, mode: 0o600 });
   }
 
   read(name: string): ServerNote | null {
-    return readProcessRecord<ServerNote>(this.#pathOf(name));
+    return readJsonOrNull<ServerNote>(this.#pathOf(name));
   }
 
   remove(name: string): void {

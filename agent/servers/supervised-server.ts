@@ -11,7 +11,7 @@ import { ancestorsOf, identifyProcess, isRunning, readProcess } from "../../comm
 import type { ProcessId } from "../../common/process/processes.js";
 import { withoutServiceManager } from "../../common/daemon/systemd.js";
 import { formatDuration } from "../../common/text/duration.js";
-import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { ClusterduckError, causedBy } from "../../common/errors.js";
 import { inheritedEnvironment } from "../../common/system/inherited-environment.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { formatAddress, parseAddress } from "../../common/model/address.js";
@@ -215,10 +215,8 @@ export class SupervisedServer {
     try {
       await once(child, "spawn");
     } catch (thrown) {
-      throw new ClusterduckError("COMMAND_FAILED", `Cannot start server "${name}": ${messageOf(thrown)}`, {
-        cause: thrown,
-        hint: `The command was: ${[file, ...args].join(" ")}`,
-      });
+      const hint = `The command was: ${[file, ...args].join(" ")}`;
+      throw causedBy(thrown, "COMMAND_FAILED", `Cannot start server "${name}"`, hint);
     }
     child.unref();
     this.#child = child;

@@ -4,7 +4,7 @@ import * as z from "zod";
 
 import type { ProxyType } from "../../common/config/proxies/proxy-rules.js";
 import type { ProxyTargetConfig } from "../../common/config/schema/proxy-target.js";
-import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { causedBy, tryOr } from "../../common/errors.js";
 import { readOrNull, stageFile } from "./replace-file.js";
 
 /** The state file of an applier, which survives restarts. The field names are stored on disk. */
@@ -87,11 +87,7 @@ export function applierStateStore(base: string, path: string): ApplierStateStore
 
 /** Parses and validates a JSON state file. Null if it is corrupt. */
 export function parseStateFile<Data>(schema: z.ZodType<Data>, text: string): Data | null {
-  try {
-    return schema.safeParse(JSON.parse(text)).data ?? null;
-  } catch {
-    return null;
-  }
+  return tryOr(() => schema.safeParse(JSON.parse(text)).data ?? null, null);
 }
 
 /** Atomically writes a private state file. @throws ClusterduckError DISK_FAILED. */
@@ -99,9 +95,7 @@ export async function writeStateFile(path: string, text: string): Promise<void> 
   try {
     await mkdir(dirname(path), { recursive: true, mode: 0o700 });
   } catch (thrown) {
-    throw new ClusterduckError("DISK_FAILED", `Cannot create "${dirname(path)}": ${messageOf(thrown)}`, {
-      cause: thrown,
-    });
+    throw causedBy(thrown, "DISK_FAILED", `Cannot create "${dirname(path)}"`);
   }
   const staged = await stageFile(path, text, 0o600, { isPrivate: true });
   await staged.commit();

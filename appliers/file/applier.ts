@@ -1,4 +1,5 @@
 import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { readOrEmpty } from "../../common/system/read-or-empty.js";
 import type { Applier, ApplierOptions, ApplyOutcome, Bundle } from "../applier.js";
 import { updateProxy } from "./update-proxy.js";
 import { composeFile } from "./desired-file.js";
@@ -6,7 +7,6 @@ import { canQuery } from "./driver.js";
 import type { ProxyDriver } from "./driver.js";
 import { createProxyHealthCheck } from "./health.js";
 import { createFaultCheck } from "./faults.js";
-import { readOrEmpty } from "./process-table.js";
 import { readKeptLines } from "./takeover.js";
 import { fileOwner } from "./file-owner.js";
 import { managedFiles, pathsOf, pathMismatchOf } from "./managed-files.js";

@@ -1,5 +1,6 @@
 import type { Clock } from "../../common/async/clock.js";
 import { withAnySignal } from "../../common/async/any-signal.js";
+import { serialQueue } from "../../common/async/serial-queue.js";
 import type { ApplyOutcome, Bundle, FencingToken } from "../applier.js";
 
 export type ApplyQueueOptions = {
@@ -35,17 +36,11 @@ type PendingUpdate = {
 export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQueueOptions): ApplyQueue {
   let waiting: PendingUpdate | null = null;
   let isRunning = false;
-  let lastTask: Promise<unknown> = Promise.resolve();
+  const exclusively = serialQueue();
   let debounceWakeup: AbortController | null = null;
   let preemption = new AbortController();
   /** The last update failed to apply a new primary, so no timer may delay the update that replaces it. */
   let isPrimaryPending = false;
-
-  function exclusively<Result>(work: () => Promise<Result>): Promise<Result> {
-    const result = lastTask.then(work);
-    lastTask = result.catch(() => undefined);
-    return result;
-  }
 
   async function drain(): Promise<void> {
     for (;;) {

@@ -1,6 +1,7 @@
 import { readlinkSync } from "node:fs";
-import { readdir, readFile, stat } from "node:fs/promises";
+import { readdir, stat } from "node:fs/promises";
 import { basename } from "node:path";
+import { readOrEmpty } from "../../common/system/read-or-empty.js";
 
 /**
  * Whether the file itself is bind-mounted somewhere, as is common with containers. Such a mount keeps showing the old
@@ -9,7 +10,7 @@ import { basename } from "node:path";
 export async function isBindMounted(path: string): Promise<boolean> {
   const file = await stat(path).catch(() => null);
   for (const pid of file === null ? [] : await pidPerMountNamespace()) {
-    for (const line of (await readFile(`/proc/${pid}/mountinfo`, "utf8").catch(() => "")).split("\n")) {
+    for (const line of (await readOrEmpty(`/proc/${pid}/mountinfo`)).split("\n")) {
       const [, , , source = "", mountPoint = ""] = line.split(" ").map(unescapeOctal);
       if (basename(source) !== basename(path) && mountPoint !== path) continue;
       const mounted = await stat(`/proc/${pid}/root${mountPoint}`).catch(() => null);

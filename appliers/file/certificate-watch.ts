@@ -1,9 +1,9 @@
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 
+import { readOrEmpty } from "../../common/system/read-or-empty.js";
 import type { ApplierOptions } from "../applier.js";
 import type { ProxyDriver } from "./driver.js";
-import { readOrEmpty } from "./process-table.js";
 
 /** The fix may be in a file that is not watched, so a failed validation is repeated. */
 const RECHECK_MS = 30_000;

@@ -1,11 +1,12 @@
 import { createHash } from "node:crypto";
-import { link, readFile, rename, stat, unlink, utimes, writeFile } from "node:fs/promises";
+import { link, rename, stat, unlink, utimes, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import * as z from "zod";
 
 import type { Clock } from "../../common/async/clock.js";
 import { identifyProcess, isRunning } from "../../common/process/processes.js";
 import { hasCode } from "../../common/errors.js";
+import { readOrEmpty } from "../../common/system/read-or-empty.js";
 import { parseStateFile } from "./applier-state.js";
 
 /** The content of a claim file: the process that manages a file, and its state directory. */
@@ -55,7 +56,7 @@ export function fileOwner(path: string, stateDir: string, clock: Pick<Clock, "wa
   };
   const claim = async (): Promise<string | null> => {
     if (ownClaim === null) return null;
-    const claimText = await readFile(claimPath, "utf8").catch(() => "");
+    const claimText = await readOrEmpty(claimPath);
     const owner = parseStateFile(ownerSchema, claimText);
     if (owner !== null && isOwn(owner)) {
       await touch();
@@ -83,7 +84,7 @@ export function fileOwner(path: string, stateDir: string, clock: Pick<Clock, "wa
   return {
     claim,
     renew: async () => {
-      const owner = parseStateFile(ownerSchema, await readFile(claimPath, "utf8").catch(() => ""));
+      const owner = parseStateFile(ownerSchema, await readOrEmpty(claimPath));
       if (owner !== null && isOwn(owner)) await touch();
     },
   };
@@ -98,7 +99,7 @@ async function removeStaleClaim(claim: string, text: string, pid: number): Promi
     // ENOENT: another process removed it first. Any other error also prevents writing a claim here.
     return !hasCode(thrown, "ENOENT");
   }
-  const isSame = (await readFile(movedPath, "utf8").catch(() => "")) === text;
+  const isSame = (await readOrEmpty(movedPath)) === text;
   if (!isSame) await link(movedPath, claim).catch(() => undefined);
   await unlink(movedPath).catch(() => undefined);
   return isSame;

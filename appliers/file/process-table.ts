@@ -1,7 +1,6 @@
-import { readFile } from "node:fs/promises";
-
 import { identifyProcess, readProcess } from "../../common/process/processes.js";
 import type { ProcessId, ProcessInfo } from "../../common/process/processes.js";
+import { readOrEmpty } from "../../common/system/read-or-empty.js";
 
 /* Reads /proc, to verify reloads of a proxy that cannot be queried. Results are empty without /proc. */
 
@@ -37,8 +36,4 @@ export async function areWorkersSuspended(master: number): Promise<boolean> {
 
 export async function childProcessesOf(pid: number): Promise<readonly ProcessInfo[]> {
   return (await childrenOf(pid)).flatMap((child) => readProcess(child) ?? []);
-}
-
-export function readOrEmpty(path: string): Promise<string> {
-  return readFile(path, "utf8").catch(() => "");
 }

@@ -1,5 +1,5 @@
+import { readOrEmpty } from "../../common/system/read-or-empty.js";
 import { commaList } from "../../common/text/name-list.js";
-import { readOrEmpty } from "../file/process-table.js";
 import type { RuntimeChannel } from "./cli.js";
 import { parseHaproxyConfig } from "./config-parser.js";
 import { serverKey } from "./runtime-state.js";

@@ -1,6 +1,7 @@
-import { readdir, readFile, readlink, realpath } from "node:fs/promises";
+import { readdir, readlink, realpath } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 
+import { readOrEmpty } from "../../common/system/read-or-empty.js";
 import { findMasterProcess, findWorkerProcess } from "./processes.js";
 
 type LaunchContext = {
@@ -28,10 +29,10 @@ export async function readLaunchContext(worker: string | null, path: string): Pr
   const found = (await findMasterProcess(worker)) ?? (await findWorkerProcess(worker));
   if (found === null) return { folder: dirname(path), environment: ownEnv, flags: [], files: [] };
   const [text, root, folder, command] = await Promise.all([
-    readFile(`/proc/${found.pid}/environ`, "utf8").catch(() => ""),
+    readOrEmpty(`/proc/${found.pid}/environ`),
     readlink(`/proc/${found.pid}/root`).catch(() => "/"),
     readlink(`/proc/${found.pid}/cwd`).catch(() => ""),
-    readFile(`/proc/${found.pid}/cmdline`, "utf8").catch(() => ""),
+    readOrEmpty(`/proc/${found.pid}/cmdline`),
   ]);
   const variables = Object.fromEntries(
     text.split("\0").flatMap((line) => {

@@ -2,8 +2,9 @@
 import type { ProxyTargetConfig, ReloadConfig } from "../../common/config/schema/proxy-target.js";
 import { identifyProcess } from "../../common/process/processes.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { readOrEmpty } from "../../common/system/read-or-empty.js";
 import type { OwnedServer, ProxyLink, RuntimeStatus } from "../file/driver.js";
-import { parsePidFile, readOrEmpty } from "../file/process-table.js";
+import { parsePidFile } from "../file/process-table.js";
 import { linkIntoChroot } from "./chroot.js";
 import { queryHaproxy, runtimeChannelOf, masterChannel } from "./cli.js";
 import type { RuntimeChannel } from "./cli.js";

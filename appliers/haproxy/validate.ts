@@ -1,11 +1,11 @@
 import { Stats } from "node:fs";
-import { readFile, realpath, stat } from "node:fs/promises";
+import { realpath, stat } from "node:fs/promises";
 import { resolve } from "node:path";
 
 import { runCommand } from "../../common/process/run-command.js";
 import { hasCode } from "../../common/errors.js";
+import { readOrEmpty } from "../../common/system/read-or-empty.js";
 import { haproxyWords } from "../../common/text/haproxy-quote.js";
-import { readOrEmpty } from "../file/process-table.js";
 import { invalid, type Validation } from "../file/driver.js";
 import { interruptedValidation, outputSuffix, validateTimeoutOf } from "../file/user-command.js";
 import type { RejectedServers } from "./rejected-servers.js";
@@ -81,7 +81,7 @@ export async function validateHaproxyConfig(options: {
 /** Returns an error if the chroot is missing. `haproxy -c` accepts that, but every worker would exit at startup. */
 async function chrootProblem(files: readonly string[], folder: string): Promise<string> {
   for (const file of files) {
-    const text = await readFile(file, "utf8").catch(() => "");
+    const text = await readOrEmpty(file);
     const [, chroot] = haproxyWords(/^[ \t]*chroot[ \t].*/m.exec(text)?.[0] ?? "");
     // Only HAProxy can evaluate variables and conditionals.
     if (chroot === undefined || chroot.includes("$") || /^[ \t]*\.if\s/m.test(text)) continue;

@@ -2,6 +2,7 @@ import { basename, dirname, join } from "node:path";
 
 import { directivesOf } from "../../common/config/proxies/nginx-directives.js";
 import type { ProxyTargetConfig } from "../../common/config/schema/proxy-target.js";
+import { isRootUser } from "../../common/system/current-user.js";
 import { nginxQuote } from "../../common/text/nginx-quote.js";
 import type { ProxyDriver } from "../file/driver.js";
 import { markKept, withoutKept } from "../file/takeover.js";
@@ -29,14 +30,13 @@ export function hostLines({
       if (!isNginxMainFile(rendered)) return rendered;
       const text = markKept(missingIn(rendered, kept, path)) + rendered;
       // nginx's compiled-in default paths are writable only by root.
-      const isRoot = process.getuid?.() === 0;
-      const pidFile = reload.kind === "pidFile" ? reload.path : isRoot ? null : `${path}.pid`;
+      const pidFile = reload.kind === "pidFile" ? reload.path : isRootUser() ? null : `${path}.pid`;
       const needsPid = pidFile !== null && !/^[ \t]*pid\s/m.test(text);
       const pid = needsPid ? `pid ${quoted(pidFile)}; ${HOST_MARK}\n` : "";
       const folder = quoted(join(dirname(path), `.${basename(path)}.temporary`));
       const folders = TEMP_PATH_PREFIXES.map((each) => `${each}_temp_path ${folder};`).join(" ");
       return (pid + applyIncludeOverrides(text, dirname(path))).replace(/^http \{\n/m, (line) =>
-        isRoot ? line : `${line}  ${folders} ${HOST_MARK}\n`,
+        isRootUser() ? line : `${line}  ${folders} ${HOST_MARK}\n`,
       );
     },
     asRendered: (text) => revertIncludeOverrides(withoutKept(text).replace(HOST_LINE, "")),

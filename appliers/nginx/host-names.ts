@@ -1,10 +1,10 @@
 import { lookup } from "node:dns/promises";
-import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
 
 import { systemClock } from "../../common/async/clock.js";
 import { raceDeadline } from "../../common/async/deadline.js";
 import { hasCode } from "../../common/errors.js";
+import { readOrEmpty } from "../../common/system/read-or-empty.js";
 
 /*
  * nginx rejects its whole configuration if one server's host name does not resolve. Such a line is commented out behind
@@ -47,7 +47,7 @@ export function restoreNames(text: string): string {
 
 /** An error that lists the commented-out servers of a file, or empty. */
 export async function readDnsError(path: string): Promise<string> {
-  const text = await readFile(path, "utf8").catch(() => "");
+  const text = await readOrEmpty(path);
   const servers = text.split(PLACED).slice(1);
   if (servers.length === 0) return "";
   const names = servers.slice(0, 3).map((rest) => /^server ([^ ;]+)/.exec(rest)?.[1]);

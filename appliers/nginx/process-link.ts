@@ -1,10 +1,11 @@
-import { readFile, readlink, realpath, stat } from "node:fs/promises";
+import { readlink, realpath, stat } from "node:fs/promises";
 import { resolve } from "node:path";
 
 import { directivesOf } from "../../common/config/proxies/nginx-directives.js";
 import { identifyProcess } from "../../common/process/processes.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { runCommand } from "../../common/process/run-command.js";
+import { readOrEmpty } from "../../common/system/read-or-empty.js";
 import type { ApplierOptions } from "../applier.js";
 import type { ProxyLink, RuntimeStatus } from "../file/driver.js";
 import {
@@ -88,14 +89,14 @@ export function notRunningError(pidFile: string): string {
 /** The process that the pid file names. Its `command` is empty if it does not exist. */
 async function findMaster(target: PidSource): Promise<{ pidFile: string; master: number; command: string }> {
   const pidFile = await findPidFile(target);
-  const master = parsePidFile(await readFile(pidFile, "utf8").catch(() => ""));
+  const master = parsePidFile(await readOrEmpty(pidFile));
   return { pidFile, master, command: await commandLineOf(master) };
 }
 
 /** The configured pid file, or else the one in nginx's main file, or else the default. */
 async function findPidFile({ reload, path, extraFiles }: PidSource): Promise<string> {
   if (reload.kind === "pidFile") return reload.path;
-  const text = await readFile(extraFiles[0] ?? path, "utf8").catch(() => "");
+  const text = await readOrEmpty(extraFiles[0] ?? path);
   const [directive] = directivesOf([/^[ \t]*pid\s[^;]*;.*/m.exec(text)?.[0] ?? ""]);
   return directive?.[1] ?? DEFAULT_PID_FILE;
 }

@@ -2,7 +2,7 @@ import { mkdirSync, readFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 
 import { ClusterduckError, messageOf } from "../../common/errors.js";
-import { homeDirectory } from "../../common/system/home-directory.js";
+import { homeDirectory } from "../../common/system/current-user.js";
 import type { CliIo } from "../io.js";
 
 /** Named connection settings (addresses and credentials), like a kubectl context. Paths are absolute. */

@@ -3,6 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { ensurePrivateFolder } from "../../common/net/local-socket.js";
+import { isRootUser } from "../../common/system/current-user.js";
 import type { CliIo } from "../io.js";
 import { printData } from "../output/print.js";
 import type { DuckctlCommand } from "./command.js";
@@ -24,7 +25,7 @@ export function defineDashboard(dashboard: DuckctlCommand): void {
 }
 
 function hasBrowser({ isTerminal, env }: CliIo): boolean {
-  if (!isTerminal || process.getuid?.() === 0) return false;
+  if (!isTerminal || isRootUser()) return false;
   return process.platform === "darwin" || (env["DISPLAY"] ?? env["WAYLAND_DISPLAY"] ?? "") !== "";
 }
 

@@ -2,7 +2,7 @@ import { hostname } from "node:os";
 import { dirname, isAbsolute, resolve } from "node:path";
 import { setFlagsFromString } from "node:v8";
 import type { Document } from "yaml";
-import { homeDirectory } from "../system/home-directory.js";
+import { homeDirectory } from "../system/current-user.js";
 import { preprocess, isExtensionKey, isObject } from "./yaml/preprocess.js";
 import { secretVariableValues, withSecretValues } from "./secrets/variables.js";
 import { crossCheck } from "./problems/cross-checks.js";

@@ -1,7 +1,7 @@
 import { open, stat } from "node:fs/promises";
 import type { FileHandle } from "node:fs/promises";
 import type { Clock } from "../async/clock.js";
-import { ClusterduckError, messageOf, hasCode } from "../errors.js";
+import { ClusterduckError, causedBy, hasCode } from "../errors.js";
 
 const POLL_INTERVAL_MS = 200;
 const CHUNK_BYTES = 65_536;
@@ -106,6 +106,6 @@ async function openIfExists(path: string): Promise<FileHandle | null> {
     return await open(path, "r");
   } catch (cause) {
     if (hasCode(cause, "ENOENT")) return null;
-    throw new ClusterduckError("NOT_FOUND", `Cannot read log "${path}": ${messageOf(cause)}`, { cause });
+    throw causedBy(cause, "NOT_FOUND", `Cannot read log "${path}"`);
   }
 }

@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import { text } from "node:stream/consumers";
 import type { Command } from "commander";
 import { Option } from "commander";
-import { ClusterduckError, messageOf } from "../errors.js";
+import { ClusterduckError, causedBy } from "../errors.js";
 
 export const JOIN_TOKEN_VARIABLE = "DUCK_JOIN_TOKEN";
 /** A real join token has a few hundred characters. */
@@ -38,11 +38,7 @@ export async function readTokenOption({ token, tokenFile }: TokenFlags): Promise
   try {
     content = tokenFile === "-" ? await text(process.stdin) : await readFile(tokenFile, "utf8");
   } catch (cause) {
-    throw new ClusterduckError(
-      "CONFIG_UNREADABLE",
-      `Cannot read the join token from ${origin}: ${messageOf(cause)}`,
-      { cause },
-    );
+    throw causedBy(cause, "CONFIG_UNREADABLE", `Cannot read the join token from ${origin}`);
   }
   const trimmed = content.trim();
   if (trimmed !== "" && trimmed.length <= TOKEN_CHARS_MAX && !/\s/.test(trimmed)) return trimmed;

@@ -1,7 +1,7 @@
 /** The files that receive the stdout and stderr of a background daemon. */
 import { closeSync, mkdirSync, openSync, readSync, fstatSync } from "node:fs";
 import { join } from "node:path";
-import { ClusterduckError, messageOf } from "../errors.js";
+import { causedBy } from "../errors.js";
 
 export type LogStream = "stdout" | "stderr";
 
@@ -38,10 +38,8 @@ export function openLogs(logDir: string, program: string): OpenLogs {
       },
     };
   } catch (cause) {
-    throw new ClusterduckError("DISK_FAILED", `Cannot open log files in "${logDir}": ${messageOf(cause)}`, {
-      cause,
-      hint: "Set log_dir to a directory that this user can write to",
-    });
+    const hint = "Set log_dir to a directory that this user can write to";
+    throw causedBy(cause, "DISK_FAILED", `Cannot open log files in "${logDir}"`, hint);
   }
 }
 

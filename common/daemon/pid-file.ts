@@ -1,6 +1,6 @@
 import { linkSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { ClusterduckError, messageOf, hasCode } from "../errors.js";
+import { ClusterduckError, causedBy, hasCode, tryOr } from "../errors.js";
 import { describeIrregularFile } from "../system/irregular-file.js";
 import { identifyProcess, isRunning } from "../process/processes.js";
 import type { ProcessId } from "../process/processes.js";
@@ -33,10 +33,8 @@ export function claimPidFile(path: string, program: string, pid: number = proces
     holder = claim(path, own);
   } catch (thrown) {
     if (thrown instanceof ClusterduckError) throw thrown;
-    throw new ClusterduckError("DISK_FAILED", `Cannot write pid file "${path}": ${messageOf(thrown)}`, {
-      cause: thrown,
-      hint: "Set pid_file to a path in a directory that this user can write to",
-    });
+    const hint = "Set pid_file to a path in a directory that this user can write to";
+    throw causedBy(thrown, "DISK_FAILED", `Cannot write pid file "${path}"`, hint);
   }
   if (holder !== null) throw alreadyRunning(program, path, holder.pid);
   return { path, remove: () => removeIfOwn(path, own) };
@@ -57,9 +55,7 @@ function readText(path: string): string | null {
     return readFileSync(path, "utf8");
   } catch (thrown) {
     if (hasCode(thrown, "ENOENT")) return null;
-    throw new ClusterduckError("DISK_FAILED", `Cannot read pid file "${path}": ${messageOf(thrown)}`, {
-      cause: thrown,
-    });
+    throw causedBy(thrown, "DISK_FAILED", `Cannot read pid file "${path}"`);
   }
 }
 
@@ -144,11 +140,7 @@ function removeIfOwn(path: string, own: ProcessId): void {
 
 /** Ignores all errors: `force` still throws if a path component is a file, which would hide the original error. */
 function removeQuietly(path: string): void {
-  try {
-    rmSync(path, { force: true });
-  } catch {
-    // There is no file to remove.
-  }
+  tryOr(() => rmSync(path, { force: true }), undefined);
 }
 
 function format({ pid, start, boot }: ProcessId): string {

@@ -1,12 +1,13 @@
 import { randomBytes } from "node:crypto";
-import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { systemClock } from "../async/clock.js";
 import { withDeadline } from "../async/deadline.js";
+import { readJsonOrNull } from "../system/read-or-empty.js";
 import { formatDuration } from "../text/duration.js";
 import type { ErrorCode } from "../errors.js";
-import { ClusterduckError, messageOf, tryOr } from "../errors.js";
+import { ClusterduckError, causedBy, tryOr } from "../errors.js";
 import { identifyProcess, isRunning } from "../process/processes.js";
 import type { ProcessId } from "../process/processes.js";
 
@@ -49,13 +50,13 @@ export async function requestReload(request: ReloadRequest): Promise<readonly st
     const content = { isAgreed: request.isAgreed, asker: identifyProcess(process.pid) };
     writeFileSync(requestFile, JSON.stringify(content), { mode: 0o644 });
   } catch (cause) {
-    throw new ClusterduckError(
+    const hint =
+      "Run this as root or as the user that started it. If you changed this directory in the configuration, restart the program instead";
+    throw causedBy(
+      cause,
       "COMMAND_FAILED",
-      `Cannot reload ${program}: cannot write the request to "${stateDir}": ${messageOf(cause)}`,
-      {
-        cause,
-        hint: "Run this as root or as the user that started it. If you changed this directory in the configuration, restart the program instead",
-      },
+      `Cannot reload ${program}: cannot write the request to "${stateDir}"`,
+      hint,
     );
   }
   try {
@@ -64,7 +65,7 @@ export async function requestReload(request: ReloadRequest): Promise<readonly st
       for (;;) {
         // Check this first: the daemon may respond just before it exits.
         const isAlive = isRunning(request.process);
-        const response = readJson(responseFile) as ReloadResponse | null;
+        const response = readJsonOrNull<ReloadResponse>(responseFile);
         if (response?.kind === "done") return response.remarks;
         if (response !== null) {
           const { code, message, hint } = response;
@@ -120,17 +121,11 @@ export async function handleReloadRequests(
 }
 
 function consumeRequests(stateDir: string): readonly (ReloadConsent & { readonly id: string })[] {
-  let names: readonly string[];
-  try {
-    names = readdirSync(stateDir);
-  } catch {
-    // The directory does not exist yet or was removed, so there are no requests.
-    return [];
-  }
-  return names.flatMap((name) => {
+  // The directory may not exist yet, or may have been removed.
+  return tryOr(() => readdirSync(stateDir), []).flatMap((name) => {
     const [, id] = REQUEST_FILE.exec(name) ?? [];
     if (id === undefined) return [];
-    const request = readJson(join(stateDir, name)) as { isAgreed?: unknown; asker?: ProcessId | null } | null;
+    const request = readJsonOrNull<{ isAgreed?: unknown; asker?: ProcessId | null }>(join(stateDir, name));
     rmSync(join(stateDir, name), { force: true });
     // `asker` is the requesting process. If it was killed, ignore its request: its --yes may be for an older file.
     const isRequesterRunning = request?.asker != null && isRunning(request.asker);
@@ -145,9 +140,4 @@ function writeResponse(path: string, result: ReloadResponse): void {
   } catch {
     // Probably a full disk. The command times out, and the log has the outcome.
   }
-}
-
-/** Parses a JSON file. Null if the file is missing or incomplete. */
-function readJson(path: string): unknown {
-  return tryOr<unknown>(() => JSON.parse(readFileSync(path, "utf8")), null);
 }

@@ -3,15 +3,16 @@ import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { ClusterduckError, messageOf } from "../errors.js";
+import { ClusterduckError, causedBy } from "../errors.js";
 import { packageRoot } from "../package-root.js";
+import { isRootUser } from "../system/current-user.js";
 import { replaceFile } from "../tls/files.js";
 
 const TIMEOUT_MS = 120_000;
 
 /** Whether the host was booted with systemd (see sd_booted(3)) and this process is root. */
 export function canUseSystemd(): boolean {
-  return existsSync("/run/systemd/system") && process.getuid?.() === 0;
+  return existsSync("/run/systemd/system") && isRootUser();
 }
 
 /**
@@ -28,14 +29,8 @@ export async function runWithSystemd(
     try {
       await promisify(execFile)("systemctl", [...args], { timeout: TIMEOUT_MS });
     } catch (cause) {
-      throw new ClusterduckError(
-        "COMMAND_FAILED",
-        `systemctl ${args.join(" ")} failed: ${messageOf(cause)}`,
-        {
-          cause,
-          hint: `See the log: journalctl -u ${unit}`,
-        },
-      );
+      const hint = `See the log: journalctl -u ${unit}`;
+      throw causedBy(cause, "COMMAND_FAILED", `systemctl ${args.join(" ")} failed`, hint);
     }
   };
   try {

@@ -1,7 +1,7 @@
 import { statSync } from "node:fs";
 import { systemClock as clock } from "../async/clock.js";
 import { formatDuration } from "../text/duration.js";
-import { ClusterduckError, messageOf, hasCode } from "../errors.js";
+import { ClusterduckError, causedBy, hasCode } from "../errors.js";
 import { readPidFile, removeStalePidFile } from "./pid-file.js";
 import { waitForExit } from "../process/process-group.js";
 import { identifyProcess, isRunning, uidOf } from "../process/processes.js";
@@ -99,13 +99,7 @@ export function signalDaemon(program: string, pid: number, name: "SIGTERM" | "SI
   } catch (cause) {
     // The process has exited since it was checked.
     if (hasCode(cause, "ESRCH")) return;
-    throw new ClusterduckError(
-      "COMMAND_FAILED",
-      `Cannot send ${name} to ${program}, process ${pid}: ${messageOf(cause)}`,
-      {
-        cause,
-        hint: "Run this as root or as the user that started it",
-      },
-    );
+    const hint = "Run this as root or as the user that started it";
+    throw causedBy(cause, "COMMAND_FAILED", `Cannot send ${name} to ${program}, process ${pid}`, hint);
   }
 }

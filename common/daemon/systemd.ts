@@ -1,4 +1,5 @@
 import { execFile } from "node:child_process";
+import { repeatEvery } from "../async/repeat.js";
 import type { ProcessEnvironment } from "../system/inherited-environment.js";
 import type { Clock } from "../async/clock.js";
 import { systemClock } from "../async/clock.js";
@@ -45,15 +46,10 @@ export function createServiceManager(options: ServiceManagerOptions): ServiceMan
       logger.warn("systemd.notify_failed", { assignments: assignments.join(" "), error });
     }
   };
-  let cancelBeat = () => {};
   const beatMs = isEnabled ? heartbeatMs(env, pid) : null;
-  if (beatMs !== null) {
-    const beat = () => {
-      cancelBeat = clock.after(beatMs, beat);
-      void notify("WATCHDOG=1");
-    };
-    beat();
-  }
+  const beat = (): void => void notify("WATCHDOG=1");
+  const cancelBeat = beatMs === null ? null : repeatEvery(clock, beatMs, beat);
+  if (beatMs !== null) beat();
   return {
     ready: (status) => notify("READY=1", ...(status === undefined ? [] : [statusLine(status)])),
     reloading: () => notify("RELOADING=1"),
@@ -63,7 +59,7 @@ export function createServiceManager(options: ServiceManagerOptions): ServiceMan
         ...(withinMs === undefined ? [] : [`EXTEND_TIMEOUT_USEC=${Math.ceil(withinMs * 1_000)}`]),
       ),
     status: (text) => notify(statusLine(text)),
-    close: () => cancelBeat(),
+    close: () => cancelBeat?.(),
   };
 }
 

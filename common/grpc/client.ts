@@ -12,7 +12,7 @@ import { ClusterduckError } from "../errors.js";
 import type { Address } from "../model/address.js";
 import type { TlsSource } from "../tls/source.js";
 import { HOLDER_KEY, USER_KEY } from "./caller.js";
-import { invokingUser } from "../net/user-name.js";
+import { invokingUser } from "../system/current-user.js";
 import { GrpcConnection } from "./connection.js";
 import type { CallOptions, ServiceClient } from "./service.js";
 import { methodPath } from "./service.js";

@@ -6,7 +6,7 @@ import type { Server as NetServer, Socket } from "node:net";
 import { dirname } from "node:path";
 import { ServerCredentials } from "@grpc/grpc-js";
 import type { Server } from "@grpc/grpc-js";
-import { ClusterduckError, messageOf } from "../errors.js";
+import { ClusterduckError, hasCode, messageOf } from "../errors.js";
 import { probeSocket, removeDeadSockets } from "../net/dead-sockets.js";
 import { fileIdentity, markNamespace, unmarkNamespace } from "../net/socket-namespace.js";
 
@@ -126,7 +126,7 @@ async function listenAtFirstFree(acceptor: NetServer, paths: readonly string[]):
       return path;
     } catch (thrown) {
       // A process in another network namespace bound it first.
-      if ((thrown as NodeJS.ErrnoException).code !== "EADDRINUSE") throw thrown;
+      if (!hasCode(thrown, "EADDRINUSE")) throw thrown;
     }
   }
   throw new Error("another coordinator is listening there");

@@ -39,3 +39,19 @@ export class FailureLogThrottle {
     return { failedForMs: this.#clock.monotonicMs() - atMs, attempts };
   }
 }
+
+/** Like `FailureLogThrottle` without reminders: a failure is logged only if it differs from the previous one. */
+export class RepeatFilter {
+  #last: string | null = null;
+
+  isNew(message: string): boolean {
+    const isNew = message !== this.#last;
+    this.#last = message;
+    return isNew;
+  }
+
+  /** After a success, the same failure is new again. */
+  reset(): void {
+    this.#last = null;
+  }
+}

@@ -1,3 +1,5 @@
+import { tryOr } from "../errors.js";
+
 /** A JSON log line prepared for display in a terminal or the web UI. */
 export type ParsedLogLine = {
   readonly time: string;
@@ -8,15 +10,15 @@ export type ParsedLogLine = {
   readonly fields: readonly (readonly [name: string, value: unknown])[];
 };
 
-/** Keys that are not listed as fields. */
-const STANDARD_KEYS = new Set(["level", "time", "program", "part", "event"]);
+/** The logger's own keys. A field with one of these names gets a trailing underscore. */
+export const STANDARD_KEYS = new Set(["level", "time", "program", "part", "event"]);
 /** Hashes are shortened to this many digits. */
 const HASH_DIGITS = 12;
 
 /** Parses a JSON log line for display. Null if it is not a JSON object. */
 export function parseLogLine(json: string): ParsedLogLine | null {
-  const line = parse(json);
-  if (line === null) return null;
+  const line = tryOr(() => JSON.parse(json) as Record<string, unknown> | null, null);
+  if (typeof line !== "object" || line === null) return null;
   const { level, time, event } = line;
   return {
     time: String(time),
@@ -47,13 +49,4 @@ export function formatLogField(value: unknown): string {
 /** Three significant digits, but never fewer than the integer part has: `1250`, `12.3`, `0.00457`. */
 export function roundedNumber(value: number): string {
   return String(Math.abs(value) >= 100 ? Math.round(value) : Number(value.toPrecision(3)));
-}
-
-function parse(json: string): Record<string, unknown> | null {
-  try {
-    const value: unknown = JSON.parse(json);
-    return typeof value === "object" && value !== null ? (value as Record<string, unknown>) : null;
-  } catch {
-    return null;
-  }
 }

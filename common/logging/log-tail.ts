@@ -1,3 +1,4 @@
+import { Listeners } from "../async/listeners.js";
 import { Wakeup } from "../async/wakeup.js";
 
 /** The limit for all lines together, in characters. A line that lists thousands of nodes is long. */
@@ -8,7 +9,9 @@ const LINES_MAX = 500;
 export class LogTail {
   #lines: string[] = [];
   #size = 0;
-  readonly #subscribers = new Set<(line: string) => void>();
+  readonly #subscribers = new Listeners<string>();
+  /** Subscribes to new lines. The returned function unsubscribes. */
+  readonly follow = this.#subscribers.add;
 
   /** Buffers a line and passes it to the subscribers. @param line JSON, with or without its newline. */
   add(line: string): void {
@@ -17,7 +20,7 @@ export class LogTail {
     this.#size += text.length;
     while (this.#lines.length > LINES_MAX || this.#size > SIZE_MAX)
       this.#size -= this.#lines.shift()?.length ?? 0;
-    for (const listener of this.#subscribers) listener(text);
+    this.#subscribers.notify(text);
   }
 
   get lines(): readonly string[] {
@@ -41,11 +44,5 @@ export class LogTail {
     } finally {
       unsubscribe();
     }
-  }
-
-  /** Subscribes to new lines. The returned function unsubscribes. */
-  follow(listener: (line: string) => void): () => void {
-    this.#subscribers.add(listener);
-    return () => void this.#subscribers.delete(listener);
   }
 }

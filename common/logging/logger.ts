@@ -1,4 +1,6 @@
 import pino from "pino";
+import { mapValues } from "../map-values.js";
+import { STANDARD_KEYS } from "./log-format.js";
 import { formatLogLine } from "./log-line.js";
 import { LogTail } from "./log-tail.js";
 import { truncate } from "../text/truncate.js";
@@ -42,8 +44,6 @@ export type LoggerOptions = {
 
 /** The limit for each string field. */
 const TEXT_MAX_CHARS = 10_000;
-/** The logger's own keys. A field with one of these names gets a trailing underscore. */
-const RESERVED = new Set(["level", "time", "program", "part", "event"]);
 
 /**
  * Creates a program's root logger. It writes synchronously, so that a crash loses no line.
@@ -111,7 +111,7 @@ function wrap(target: pino.Logger, name: string, settings: SharedSettings): Logg
   function lineOf(event: string, fields: LogFields | undefined): Record<string, unknown> {
     const line: Record<string, unknown> = name === "" ? { event } : { part: name, event };
     for (const [key, value] of Object.entries(fields ?? {})) {
-      line[RESERVED.has(key) ? `${key}_` : key] = toLogValue(value);
+      line[STANDARD_KEYS.has(key) ? `${key}_` : key] = toLogValue(value);
     }
     return line;
   }
@@ -165,11 +165,7 @@ export function forwardingLogger(
   const at =
     (level: LogLevel) =>
     (event: string, fields: LogFields = {}): void =>
-      forward(
-        level,
-        event,
-        Object.fromEntries(Object.entries(fields).map(([key, value]) => [key, toLogValue(value)])),
-      );
+      forward(level, event, mapValues(fields, toLogValue));
   const logger: Logger = {
     ...silentLogger,
     info: at("info"),

@@ -64,6 +64,16 @@ export function formatAddress(address: Address): string {
   return address.host.includes(":") ? `[${address.host}]:${address.port}` : `${address.host}:${address.port}`;
 }
 
+/** The address with `ip` in place of its host, if the IP address is known. */
+export function resolvedAddressOf({ ip }: { readonly ip?: string | undefined }, address: Address): Address {
+  return ip === undefined || address.kind === "unix" ? address : { ...address, host: ip };
+}
+
+/** A node's address with its IP in place of a host name, as Redis lists its replicas. */
+export function numericAddrOf(node: { readonly addr: string; readonly ip?: string }): string {
+  return node.ip === undefined ? node.addr : formatAddress(resolvedAddressOf(node, parseAddress(node.addr)));
+}
+
 /** The options for `net.connect` and `tls.connect` that select an address. */
 export function connectOptionsOf(address: Address): { host: string; port: number } | { path: string } {
   return address.kind === "tcp" ? { host: address.host, port: address.port } : { path: address.path };

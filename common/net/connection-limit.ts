@@ -1,6 +1,5 @@
-import { readFileSync } from "node:fs";
 import type { Server, Socket } from "node:net";
-import { tryOr } from "../errors.js";
+import { readProcFile } from "../system/read-or-empty.js";
 import { counted } from "../text/plural.js";
 
 /** The assumed open file limit if /proc is unavailable. */
@@ -68,6 +67,6 @@ export function limitConnections(
 }
 
 export function openFilesMax(): number {
-  const limits = tryOr(() => readFileSync("/proc/self/limits", "utf8"), "");
+  const limits = readProcFile("self/limits");
   return Number(/^Max open files\s+(\d+)/m.exec(limits)?.[1] ?? DEFAULT_OPEN_FILES_MAX);
 }

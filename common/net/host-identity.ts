@@ -28,14 +28,8 @@ export function localAddresses(): readonly string[] {
 
 /** The system's machine ID. Empty if it has none: the host name then distinguishes machines. */
 function machineId(): string {
-  for (const path of MACHINE_ID_FILES) {
-    try {
-      return readFileSync(path, "utf8").trim();
-    } catch {
-      continue;
-    }
-  }
-  return "";
+  const ids = MACHINE_ID_FILES.map((path) => tryOr(() => readFileSync(path, "utf8").trim(), null));
+  return ids.find((id) => id !== null) ?? "";
 }
 
 /** "net:[4026531840]" on Linux; empty elsewhere. */

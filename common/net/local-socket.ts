@@ -2,14 +2,15 @@
  * Control socket paths. Without TLS a port cannot identify its callers, so privileged calls use a Unix socket, which
  * has file permissions. A client that is given `127.0.0.1:7400` uses that port's socket if it can open it.
  */
-import { accessSync, chmodSync, constants, lstatSync, mkdirSync, readFileSync, statSync } from "node:fs";
+import { accessSync, chmodSync, constants, lstatSync, mkdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { ClusterduckError, messageOf, tryOr } from "../errors.js";
+import { ClusterduckError, messageOf } from "../errors.js";
 import { formatAddress } from "../model/address.js";
 import type { Address } from "../model/address.js";
+import { isRootUser, processUserName } from "../system/current-user.js";
+import { readProcFile } from "../system/read-or-empty.js";
 import { isLoopbackHost } from "./loopback.js";
 import { isOfOtherNamespace, namespaceNumber } from "./socket-namespace.js";
-import { processUserName } from "./user-name.js";
 
 /** The socket directory of programs that root or systemd starts. */
 const SYSTEM_FOLDER = process.platform === "darwin" ? "/var/run/clusterduck" : "/run/clusterduck";
@@ -27,7 +28,7 @@ export function socketHint(): string {
 
 /** Creates the socket directory and returns a port's candidate paths. @throws ClusterduckError LISTEN_FAILED */
 export function socketPathsFor(listen: { readonly host: string; readonly port: number }): readonly string[] {
-  if (process.getuid?.() === 0) makeFolder(SYSTEM_FOLDER, 0o755);
+  if (isRootUser()) makeFolder(SYSTEM_FOLDER, 0o755);
   const folder = isPrivate(SYSTEM_FOLDER) ? SYSTEM_FOLDER : ensurePrivateFolder();
   return socketNames(listen).map((name) => join(folder, name));
 }
@@ -63,14 +64,12 @@ export function findControlSocket(address: Address): string | null {
  * socket with that name and intercept requests.
  */
 function otherUsersFolders(port: number, names: readonly string[]): readonly string[] {
-  const sockets = readProcTable("/proc/self/net/unix");
+  const sockets = readProcFile("self/net/unix");
   const users = [...sockets.matchAll(/ \/tmp\/clusterduck-(\d+)\/(\S+)$/gm)]
     .filter(([, , name = ""]) => names.includes(name))
     .map(([, user]) => Number(user));
   if (users.length === 0) return [];
-  const listeners = [
-    ...`${readProcTable("/proc/net/tcp")}${readProcTable("/proc/net/tcp6")}`.matchAll(LISTENER),
-  ]
+  const listeners = [...`${readProcFile("net/tcp")}${readProcFile("net/tcp6")}`.matchAll(LISTENER)]
     .filter(([, local = ""]) => Number.parseInt(local, 16) === port)
     .map(([, , user]) => Number(user));
   return users
@@ -127,15 +126,10 @@ function mayOpen(path: string): boolean {
  * connecting shows whether the socket is stale.
  */
 function isListening(path: string): boolean {
-  const sockets = readProcTable("/proc/self/net/unix");
+  const sockets = readProcFile("self/net/unix");
   const isListener = (row: string): boolean =>
     row.endsWith(` ${path}`) && row.split(" ")[3] === LISTENING_FLAGS;
   return sockets === "" || sockets.split("\n").some(isListener);
 }
 
 const LISTENING_FLAGS = "00010000";
-
-/** Reads a table under /proc. Empty if the system has no such file. */
-function readProcTable(table: string): string {
-  return tryOr(() => readFileSync(table, "latin1"), "");
-}

@@ -1,7 +1,8 @@
-import { readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { readdirSync, readlinkSync } from "node:fs";
 import { basename } from "node:path";
 import { hasCode, tryOr } from "../errors.js";
 import type { Logger } from "../logging/logger.js";
+import { readProcFile } from "../system/read-or-empty.js";
 
 /** Identifies a process despite pid reuse, by its start time and boot id. Both are empty without /proc. */
 export type ProcessId = {
@@ -39,7 +40,7 @@ export function identifyProcess(pid: number): ProcessId | null {
 
 /** Reads a process's row from /proc. Null if there is no such process, or no /proc. */
 export function readProcess(pid: number): ProcessInfo | null {
-  const stat = readText(`/proc/${pid}/stat`);
+  const stat = readProcFile(`${pid}/stat`);
   if (stat === "") return null;
   // The name is in parentheses and may contain any character, including parentheses.
   const nameEnd = stat.lastIndexOf(")");
@@ -75,7 +76,7 @@ export function ancestorsOf(pid: number): readonly ProcessInfo[] {
 
 /** Whether the process was started with this environment variable. False if we may not read its environment. */
 export function hasEnvVariable(pid: number, name: string, value: string): boolean {
-  return readText(`/proc/${pid}/environ`).split("\0").includes(`${name}=${value}`);
+  return readProcFile(`${pid}/environ`).split("\0").includes(`${name}=${value}`);
 }
 
 /** The file name of the executable; for a script, of its interpreter. */
@@ -99,7 +100,7 @@ export function warnIfInit(logger: Logger): void {
 
 /** Changes whenever the host boots. Empty without /proc. */
 export function bootId(): string {
-  boot ||= readText("/proc/sys/kernel/random/boot_id").trim();
+  boot ||= readProcFile("sys/kernel/random/boot_id").trim();
   return boot;
 }
 
@@ -119,7 +120,7 @@ export function sessionLeaderIn(folder: string): ProcessId | null {
 
 /** A process's uid. Null if there is no such process, or no /proc. */
 export function uidOf(pid: number): number | null {
-  const uid = /^Uid:\t(\d+)/m.exec(readText(`/proc/${pid}/status`))?.[1];
+  const uid = /^Uid:\t(\d+)/m.exec(readProcFile(`${pid}/status`))?.[1];
   return uid === undefined ? null : Number(uid);
 }
 
@@ -135,9 +136,4 @@ function exists(pid: number): boolean {
 
 function readLink(path: string): string {
   return tryOr(() => readlinkSync(path), "");
-}
-
-/** Synchronous, because /proc files never block. Empty if the file is missing. */
-function readText(path: string): string {
-  return tryOr(() => readFileSync(path, "utf8"), "");
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { syncBuiltinESMExports } from "node:module";
 import os from "node:os";
 import { test } from "node:test";
-import { homeDirectory } from "./home-directory.js";
+import { homeDirectory } from "./current-user.js";
 
 test("a user without HOME and without a passwd entry has the root directory", (t) => {
   const { mock } = t.mock.method(os, "homedir", () => {

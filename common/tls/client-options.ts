@@ -2,7 +2,7 @@ import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
 import type { ConnectionOptions, PeerCertificate } from "node:tls";
 import type { TlsOption } from "../config/checks/common-options.js";
-import { ClusterduckError, messageOf } from "../errors.js";
+import { causedBy } from "../errors.js";
 import { publicHost } from "../model/address.js";
 import type { Address } from "../model/address.js";
 
@@ -45,9 +45,7 @@ export async function readOptionFile(path: string | undefined, option: string): 
   try {
     return await readFile(path, "utf8");
   } catch (cause) {
-    throw new ClusterduckError("CONFIG_UNREADABLE", `Cannot read ${option} "${path}": ${messageOf(cause)}`, {
-      cause,
-    });
+    throw causedBy(cause, "CONFIG_UNREADABLE", `Cannot read ${option} "${path}"`);
   }
 }
 

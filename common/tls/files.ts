@@ -16,8 +16,9 @@ import {
 } from "node:fs/promises";
 import { hostname } from "node:os";
 import { dirname, join } from "node:path";
-import { ClusterduckError, messageOf } from "../errors.js";
+import { ClusterduckError, causedBy, hasCode, messageOf } from "../errors.js";
 import { localAddresses } from "../net/host-identity.js";
+import { isRootUser } from "../system/current-user.js";
 import { installationOfCa, signingAuthority } from "./authority.js";
 import { parseCertificates } from "./certificate.js";
 import type { Certificate } from "./certificate.js";
@@ -81,7 +82,7 @@ export async function replaceFile(file: string, text: string, mode: number): Pro
     const existing = await statOrNull(file);
     if (existing !== null) {
       await chmod(temporary, existing.mode & 0o777);
-      if (process.getuid?.() === 0) await chown(temporary, existing.uid, existing.gid);
+      if (isRootUser()) await chown(temporary, existing.uid, existing.gid);
       else await chown(temporary, -1, existing.gid).catch(() => undefined);
     }
     await rename(temporary, file);
@@ -98,7 +99,7 @@ export async function writeForCaOwner(
 ): Promise<void> {
   const created = [files.key, files.cert].filter((file) => !existsSync(file));
   await write();
-  if (role !== "member" || process.getuid?.() !== 0) return;
+  if (role !== "member" || !isRootUser()) return;
   const { uid, gid } = await stat(caKey);
   for (const file of created) await lchown(file, uid, gid);
 }
@@ -107,7 +108,7 @@ async function statOrNull(file: string): Promise<Stats | null> {
   try {
     return await stat(file);
   } catch (thrown) {
-    if ((thrown as NodeJS.ErrnoException).code === "ENOENT") return null;
+    if (hasCode(thrown, "ENOENT")) return null;
     throw thrown;
   }
 }
@@ -153,10 +154,8 @@ export async function listCertificates(folder: string): Promise<readonly Certifi
   try {
     names = await readdir(folder);
   } catch (cause) {
-    throw new ClusterduckError("NOT_FOUND", `Cannot read directory "${folder}": ${messageOf(cause)}`, {
-      cause,
-      hint: "Create certificates with `duckctl tls init`, or select their directory with --dir",
-    });
+    const hint = "Create certificates with `duckctl tls init`, or select their directory with --dir";
+    throw causedBy(cause, "NOT_FOUND", `Cannot read directory "${folder}"`, hint);
   }
   const files = names.filter((name) => name.endsWith(".crt")).sort();
   const found = await Promise.all(files.map((name) => readCertificateFile(join(folder, name))));
@@ -177,8 +176,8 @@ export async function readPem(file: string): Promise<string | null> {
   try {
     return await readFile(file, "utf8");
   } catch (cause) {
-    if ((cause as NodeJS.ErrnoException).code === "ENOENT") return null;
-    throw new ClusterduckError("CONFIG_UNREADABLE", `Cannot read "${file}": ${messageOf(cause)}`, { cause });
+    if (hasCode(cause, "ENOENT")) return null;
+    throw causedBy(cause, "CONFIG_UNREADABLE", `Cannot read "${file}"`);
   }
 }
 
@@ -201,7 +200,7 @@ async function createFile(
     try {
       await link(temporary, file);
     } catch (cause) {
-      if ((cause as NodeJS.ErrnoException).code !== "EEXIST") throw cause;
+      if (!hasCode(cause, "EEXIST")) throw cause;
       throw new ClusterduckError("CONFLICT", `Cannot create ${conflict.what}: "${file}" already exists`, {
         hint: conflict.hint,
       });

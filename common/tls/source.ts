@@ -1,5 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../async/clock.js";
+import { Listeners } from "../async/listeners.js";
+import { serialQueue } from "../async/serial-queue.js";
 import type { TlsConfig } from "../config/schema/tls.js";
 import { messageOf } from "../errors.js";
 import type { Logger } from "../logging/logger.js";
@@ -67,12 +69,13 @@ function readStored(
 class FileTlsSource implements TlsSource {
   readonly config: TlsConfig;
   readonly #options: TlsSourceOptions;
-  readonly #listeners = new Set<(material: TlsMaterial) => void>();
+  readonly #listeners = new Listeners<TlsMaterial>();
+  readonly onChange = this.#listeners.add;
   /** The last valid content of the files. */
   #stored: TlsMaterial;
   #material: TlsMaterial;
   /** Serializes reloads, so that a slow one cannot bring back older files. */
-  #lastReload: Promise<unknown> = Promise.resolve();
+  readonly #enqueue = serialQueue();
   #cancelTimer: () => void = () => undefined;
   #isClosed = false;
   /** The last poll's error. Logged only if it repeats, because certificate and key mismatch while being replaced. */
@@ -97,15 +100,8 @@ class FileTlsSource implements TlsSource {
     return this.#options.clock.wallMs();
   }
 
-  onChange(listener: (material: TlsMaterial) => void): () => void {
-    this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
-  }
-
   reload(): Promise<boolean> {
-    const reloaded = this.#lastReload.then(() => this.#read());
-    this.#lastReload = reloaded.catch(() => undefined);
-    return reloaded;
+    return this.#enqueue(() => this.#read());
   }
 
   async #read(): Promise<boolean> {
@@ -132,7 +128,7 @@ class FileTlsSource implements TlsSource {
       not_after: new Date(next.own.notAfterMs).toISOString(),
     });
     this.#warnOfExpiry();
-    for (const listener of this.#listeners) listener(next);
+    this.#listeners.notify(next);
     return true;
   }
 

@@ -1,4 +1,5 @@
 import type { Clock } from "../../common/async/clock.js";
+import { Listeners } from "../../common/async/listeners.js";
 import type { Environment } from "../../common/config/yaml/expand.js";
 import { secretValuesOf } from "./private-attributes.js";
 import { reuseUnchanged } from "../../common/model/catalog.js";
@@ -29,7 +30,8 @@ const GRACE_POLL_MS = 1_000;
 /** The services and the catalog, for the agents' service discovery. Computed lazily, per cluster. */
 export class ServiceCatalog implements ServicesSource {
   readonly #options: Options;
-  readonly #listeners = new Set<() => void>();
+  readonly #listeners = new Listeners();
+  readonly onChange = this.#listeners.add;
   readonly #subscriptions: readonly (() => void)[];
   #services: Services = NO_SERVICES;
   /** Clusters that the next `current()` recomputes. */
@@ -54,7 +56,7 @@ export class ServiceCatalog implements ServicesSource {
         this.#loadAgentNetworks();
         this.#invalidate("all");
       }),
-      log.onLeadership(() => this.#notify()),
+      log.onLeadership(() => this.#listeners.notify()),
     ];
   }
 
@@ -87,11 +89,6 @@ export class ServiceCatalog implements ServicesSource {
     this.#staleInCatalog.clear();
     this.#catalog = reuseUnchanged(this.#catalog, catalog);
     return this.#catalog;
-  }
-
-  onChange(listener: () => void): () => void {
-    this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
   }
 
   close(): void {
@@ -151,10 +148,6 @@ export class ServiceCatalog implements ServicesSource {
     if (clusters !== "all" && clusters.size === 0) return;
     if (clusters === "all" || this.#stale === "all") this.#stale = "all";
     else for (const cluster of clusters) this.#stale.add(cluster);
-    this.#notify();
-  }
-
-  #notify(): void {
-    for (const listener of this.#listeners) listener();
+    this.#listeners.notify();
   }
 }

@@ -246,7 +246,8 @@ function clustersOf(command: Command): readonly string[] {
 function cannotPromote(addr: string): (thrown: unknown) => never {
   return (thrown) => {
     if (!(thrown instanceof ClusterduckError) || thrown.code !== "CONFLICT") throw thrown;
-    const hint = thrown.hint === undefined ? {} : { hint: thrown.hint };
-    throw new ClusterduckError("CONFLICT", `Cannot promote ${addr}: ${thrown.message}`, hint);
+    throw new ClusterduckError("CONFLICT", `Cannot promote ${addr}: ${thrown.message}`, {
+      hint: thrown.hint,
+    });
   };
 }

@@ -2,6 +2,7 @@
 import { plansFailover } from "../../common/config/cluster-types.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { Wakeup } from "../../common/async/wakeup.js";
+import { RepeatFilter } from "../../common/logging/failure-log-throttle.js";
 import { failoverInProgress } from "../state/failover/failovers.js";
 import type { FailoverRecord } from "../state/failover/model.js";
 import { isObserved, primaryRecord } from "../state/failover/primary.js";
@@ -63,7 +64,7 @@ export class Reconciler {
   readonly #inspections: PromiseResolvers<ClusterView>[] = [];
   readonly #running: Promise<void>;
   #problems: readonly FailoverProblem[] = [];
-  #lastError = "";
+  readonly #failures = new RepeatFilter();
   #lastView: ClusterView | null = null;
 
   constructor(options: ReconcilerOptions) {
@@ -117,10 +118,12 @@ export class Reconciler {
   }
 
   async #run(signal: AbortSignal): Promise<void> {
-    const { cluster, clock, leases } = this.#options;
+    const { cluster, clock, leases, logger } = this.#options;
     while (!signal.aborted) {
       const sleepMs = await this.#cycle().catch(async (thrown: unknown) => {
-        if (!signal.aborted) this.#logOnce(thrown);
+        const message = messageOf(thrown);
+        if (!signal.aborted && this.#failures.isNew(message))
+          logger.error("failover.failed", { cluster, message });
         await clock.sleep(RETRY_MS, signal);
         return 0;
       });
@@ -177,7 +180,7 @@ export class Reconciler {
         throw thrown;
       return this.#rejectRequest(thrown);
     }
-    this.#lastError = "";
+    this.#failures.reset();
     if (
       pending !== undefined &&
       view.request !== null &&
@@ -255,13 +258,6 @@ export class Reconciler {
       return false;
     const mode = clusterConfig(state, cluster)?.failover;
     return mode === "off" || (!plansFailover(mode) && primaryRecord(state, cluster) === undefined);
-  }
-
-  #logOnce(thrown: unknown): void {
-    const { cluster, logger } = this.#options;
-    const message = messageOf(thrown);
-    if (message !== this.#lastError) logger.error("failover.failed", { cluster, message });
-    this.#lastError = message;
   }
 }
 

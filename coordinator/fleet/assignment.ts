@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
 import { checksForNode } from "../../common/config/node-checks.js";
 import type { ScheduledNode } from "../../checks/schedule.js";
-import { GroupedMap } from "../state/grouped-map.js";
 import { memoizeByObject } from "../../common/memoize.js";
-import { formatAddress, parseAddress } from "../../common/model/address.js";
+import { GroupedMap } from "../state/grouped-map.js";
+import { numericAddrOf, parseAddress } from "../../common/model/address.js";
 import { plansFailover } from "../../common/config/cluster-types.js";
 import type { FencingPolicy } from "../../common/model/assignment.js";
 import { nodeKey } from "../../common/model/node.js";
@@ -225,12 +225,6 @@ function fencingPolicyOf(state: PlanState, record: NodeRecord): FencingPolicy | 
     ...routing,
     ...(hasNames ? { peers: others.map(({ addr }) => addr) } : {}),
   };
-}
-
-/** The node's address with its IP in place of a host name, as Redis lists its replicas. */
-export function numericAddrOf({ addr, ip }: NodeRecord): string {
-  const address = parseAddress(addr);
-  return ip === undefined || address.kind === "unix" ? addr : formatAddress({ ...address, host: ip });
 }
 
 /** The identity of the network in which a node's address is valid. Empty if it is valid everywhere, null if unknown. */

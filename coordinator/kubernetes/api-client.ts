@@ -4,7 +4,7 @@ import { Agent, request } from "node:https";
 import { text } from "node:stream/consumers";
 import * as z from "zod";
 import type { Clock } from "../../common/async/clock.js";
-import { messageOf } from "../../common/errors.js";
+import { messageOf, tryOr } from "../../common/errors.js";
 import { VERSION } from "../../common/version.js";
 import { API_SERVER_HINT, KubernetesError } from "./api-error.js";
 import type { ApiResource } from "./objects.js";
@@ -164,9 +164,5 @@ function connectionError(server: string, thrown: unknown): KubernetesError {
 
 /** Undefined if the text is not JSON of that shape. */
 export function parseJsonAs<Value>(schema: z.ZodType<Value>, json: string): Value | undefined {
-  try {
-    return schema.parse(JSON.parse(json));
-  } catch {
-    return undefined;
-  }
+  return tryOr(() => schema.parse(JSON.parse(json)), undefined);
 }

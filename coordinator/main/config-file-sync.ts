@@ -2,6 +2,8 @@ import { join } from "node:path";
 import { readFile } from "node:fs/promises";
 import writeFileAtomic from "write-file-atomic";
 import type { Clock } from "../../common/async/clock.js";
+import { serialQueue } from "../../common/async/serial-queue.js";
+import { RepeatFilter } from "../../common/logging/failure-log-throttle.js";
 import { allows } from "../state/features.js";
 import { secretValuesField } from "../../common/config/secrets/variables.js";
 import { isExtensionKey } from "../../common/config/yaml/preprocess.js";
@@ -69,7 +71,7 @@ const ATTEMPTS_MAX = 10;
 export class ConfigFileSync {
   readonly #options: ConfigFileSyncOptions;
   readonly #problemTracker: FileTroubleTracker;
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #enqueue = serialQueue();
   /** The last file that was handled without an error. */
   #accepted: ConfigFile | null = null;
   /** The hash and text of `#accepted`, if it is in a ConfigMap. */
@@ -111,7 +113,7 @@ export class ConfigFileSync {
   /** `isCurrent` keeps a retry from undoing a newer file. */
   async #applyWhile(file: ConfigFile, isCurrent: () => boolean): Promise<void> {
     const { clock, logger, signal } = this.#options;
-    let lastLogged = "";
+    const failures = new RepeatFilter();
     while (!signal.aborted) {
       try {
         await this.#enqueue(async () => isCurrent() && this.#applyNow(file, false));
@@ -119,8 +121,7 @@ export class ConfigFileSync {
       } catch (thrown) {
         if (signal.aborted) return;
         const message = messageOf(thrown);
-        if (message !== lastLogged) logger.warn("config.not_taken", { message });
-        lastLogged = message;
+        if (failures.isNew(message)) logger.warn("config.not_taken", { message });
         // A refused file is a permanent error. Other errors, such as a missing leader, are temporary.
         if (thrown instanceof FileRefused) {
           this.recordRejection(thrown);
@@ -141,12 +142,6 @@ export class ConfigFileSync {
     const hasChanged = await this.#enqueue(() => this.#applyNow(file, isAgreed));
     this.#problemTracker.clear();
     return hasChanged;
-  }
-
-  #enqueue(task: () => Promise<boolean>): Promise<boolean> {
-    const result = this.#queue.then(task);
-    this.#queue = result.catch(() => undefined);
-    return result;
   }
 
   async #applyNow(file: ConfigFile, isAgreed: boolean): Promise<boolean> {
@@ -283,11 +278,7 @@ export class ConfigFileSync {
       await validateModules(this.#options, next.config.replicated);
     } catch (thrown) {
       if (!(thrown instanceof ClusterduckError) || thrown.code !== "CONFIG_INVALID") throw thrown;
-      throw new FileRefused(
-        thrown.code,
-        thrown.message,
-        thrown.hint === undefined ? {} : { hint: thrown.hint },
-      );
+      throw new FileRefused(thrown.code, thrown.message, { hint: thrown.hint });
     }
     const projected = projectedFileField(replica.state, file, clock.wallMs());
     const { result } = await replica.propose(

@@ -9,6 +9,7 @@ import type { Clock } from "../../common/async/clock.js";
 import type { CoordinatorConfig } from "../../common/config/schema/coordinator.js";
 import type { DaemonTlsConfig } from "../../common/config/schema/tls.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { RepeatFilter } from "../../common/logging/failure-log-throttle.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { installationOfCa, isKeyOf, signingAuthority } from "../../common/tls/authority.js";
 import { describeCertificate, isSelfSigned, isSignedBy, validityAt } from "../../common/tls/certificate.js";
@@ -56,7 +57,7 @@ class Renewer {
   readonly #settings: RenewerSettings;
   /** Used for as long as the file has the text `replaces`. */
   #renewed: { readonly replaces: string; readonly material: TlsMaterial } | null = null;
-  #lastProblem: string | null = null;
+  readonly #failures = new RepeatFilter();
 
   constructor(settings: RenewerSettings) {
     this.#settings = settings;
@@ -84,9 +85,8 @@ class Renewer {
     } catch (thrown) {
       problem = messageOf(thrown);
     }
-    if (problem !== null && problem !== this.#lastProblem)
-      logger.warn("tls.renewal_failed", { message: problem });
-    this.#lastProblem = problem;
+    if (problem === null) this.#failures.reset();
+    else if (this.#failures.isNew(problem)) logger.warn("tls.renewal_failed", { message: problem });
     return { ...current, renewal: { problem } };
   }
 

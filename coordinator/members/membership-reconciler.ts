@@ -1,7 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../common/async/clock.js";
 import { repeatEvery } from "../../common/async/repeat.js";
+import { serialQueue } from "../../common/async/serial-queue.js";
 import { messageOf } from "../../common/errors.js";
+import { RepeatFilter } from "../../common/logging/failure-log-throttle.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { RAFT_DEFAULTS } from "../log/raft/config.js";
 import { raiseFeatureLevel } from "../replica/log-replica.js";
@@ -45,11 +47,9 @@ export class MembershipReconciler {
   readonly #caughtUpRounds = new Map<string, number>();
   readonly #orphanedSinceMs = new Map<string, number>();
   readonly #cancel: () => void;
-  #lastAdmission: Promise<unknown> = Promise.resolve();
   #isBusy = false;
   #isClosed = false;
-  /** Avoids logging the same error repeatedly. */
-  #lastError = "";
+  readonly #failures = new RepeatFilter();
 
   constructor(options: MembershipReconcilerOptions) {
     this.#options = options;
@@ -93,11 +93,7 @@ export class MembershipReconciler {
   }
 
   /** Runs admissions one at a time, so that two coordinators with one ID cannot interleave their steps. */
-  inTurn<Result>(admit: () => Promise<Result>): Promise<Result> {
-    const result = this.#lastAdmission.then(admit);
-    this.#lastAdmission = result.catch(() => undefined);
-    return result;
-  }
+  readonly inTurn = serialQueue();
 
   /** Updates a member's Raft address in the log. @throws the same as `ReplicatedLog.changeMembership`. */
   async updateAddress({ id, raftAddress }: Pick<TierMember, "id" | "raftAddress">): Promise<void> {
@@ -120,11 +116,10 @@ export class MembershipReconciler {
     this.#isBusy = true;
     try {
       await this.#reconcile();
-      this.#lastError = "";
+      this.#failures.reset();
     } catch (thrown) {
       const message = messageOf(thrown);
-      if (message !== this.#lastError && !this.#isClosed) logger.warn("tier.members_not_kept", { message });
-      this.#lastError = message;
+      if (this.#failures.isNew(message) && !this.#isClosed) logger.warn("tier.members_not_kept", { message });
     } finally {
       this.#isBusy = false;
     }

@@ -2,7 +2,7 @@ import { randomBytes, randomUUID } from "node:crypto";
 import { mkdir, open, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import writeFileAtomic from "write-file-atomic";
-import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { ClusterduckError, causedBy, hasCode, messageOf } from "../../common/errors.js";
 import { coordinatorIdOf, raftIdOf } from "../log/raft-id.js";
 import { realDisk } from "../log/storage/disk.js";
 import { newestMembers, readDirectory, readMembersOf } from "../log/storage/read-directory.js";
@@ -107,10 +107,8 @@ export async function readTierFile(directory: string): Promise<TierFile | null> 
   try {
     text = await readFile(path, "utf8");
   } catch (thrown) {
-    if ((thrown as NodeJS.ErrnoException).code === "ENOENT") return null;
-    throw new ClusterduckError("DISK_FAILED", `Cannot read "${path}": ${messageOf(thrown)}`, {
-      cause: thrown,
-    });
+    if (hasCode(thrown, "ENOENT")) return null;
+    throw causedBy(thrown, "DISK_FAILED", `Cannot read "${path}"`);
   }
   return parse(text, path);
 }
@@ -130,9 +128,7 @@ export async function writeTierFile(directory: string, file: TierFile): Promise<
       await handle.close();
     }
   } catch (thrown) {
-    throw new ClusterduckError("DISK_FAILED", `Cannot write "${path}": ${messageOf(thrown)}`, {
-      cause: thrown,
-    });
+    throw causedBy(thrown, "DISK_FAILED", `Cannot write "${path}"`);
   }
 }
 

@@ -1,4 +1,5 @@
 import type { Clock } from "../../common/async/clock.js";
+import { serialQueue } from "../../common/async/serial-queue.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { failoverPolicyOf } from "../state/failover/primary.js";
@@ -41,7 +42,7 @@ export class ClusterMonitor {
   #isRunning = false;
   #timer: { readonly dueMs: number; readonly cancel: () => void } | null = null;
   /** Evaluations run one at a time. */
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #enqueue = serialQueue();
   #inspection: Inspection | undefined;
   #inspectAtMs = 0;
   /** The IDs and states of the coordinators at the last evaluation. A change causes an inspection. */
@@ -85,7 +86,7 @@ export class ClusterMonitor {
 
   /** Inspects the servers and evaluates immediately. @throws ClusterduckError NOT_FOUND for a removed cluster. */
   checkNow(): Promise<Checklist> {
-    return this.#enqueue(true);
+    return this.#enqueue(() => this.#evaluate(true));
   }
 
   #schedule(delayMs: number): void {
@@ -95,19 +96,13 @@ export class ClusterMonitor {
     this.#timer?.cancel();
     const cancel = clock.after(delayMs, () => {
       this.#timer = null;
-      this.#enqueue(false).catch((thrown: unknown) => {
+      this.#enqueue(() => this.#evaluate(false)).catch((thrown: unknown) => {
         if (this.#isRunning)
           logger.warn("readiness.check_failed", { cluster: this.#cluster, message: messageOf(thrown) });
         this.#schedule(INSPECT_MS.healthy);
       });
     });
     this.#timer = { dueMs, cancel };
-  }
-
-  #enqueue(isForced: boolean): Promise<Checklist> {
-    const done = this.#queue.then(() => this.#evaluate(isForced));
-    this.#queue = done.catch(() => undefined);
-    return done;
   }
 
   async #evaluate(isForced: boolean): Promise<Checklist> {

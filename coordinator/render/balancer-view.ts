@@ -3,7 +3,6 @@ import type { CheckConfig } from "../../common/config/checks/index.js";
 import type { BalancerConfig } from "../../common/config/schema/balancer.js";
 import type { ClusterConfig, ClusterType } from "../../common/config/schema/cluster.js";
 import { routedClustersOf } from "../../common/config/proxies/route-table.js";
-import type { Address } from "../../common/model/address.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import type { NodeAttributes, NodeRole, Rotation } from "../../common/model/node.js";
 import { nodeKey } from "../../common/model/node.js";
@@ -215,11 +214,6 @@ function clustersWithDecisions({ nodes }: StateView): ReadonlySet<string> {
 function networksOf({ members, agents }: StateView): ReadonlySet<string | undefined> {
   const present = [...members.values()].filter(({ removedAtMs }) => removedAtMs === null);
   return new Set([...present, ...agents.values()].map(({ networkIdentity }) => networkIdentity));
-}
-
-/** The address that a proxy connects to: the IP address that the checks resolved, if it is known. */
-export function resolvedAddressOf({ ip }: NodeSlice, address: Address): Address {
-  return ip === undefined || address.kind === "unix" ? address : { ...address, host: ip };
 }
 
 function checkableRoleOf({ type, checks }: ClusterConfig): NodeRole | null {

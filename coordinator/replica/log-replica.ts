@@ -1,6 +1,7 @@
 import { gunzipSync, gzipSync } from "node:zlib";
 import { ulid } from "ulid";
 import type { Clock } from "../../common/async/clock.js";
+import { Listeners } from "../../common/async/listeners.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { nextTurn } from "../../common/async/next-turn.js";
@@ -90,8 +91,10 @@ class LogReplica implements OpenReplica {
   readonly #options: ReplicaOptions;
   readonly #machine: StateMachine;
   readonly #snapshotter: Snapshotter;
-  readonly #listeners = new Set<(applied: AppliedEntry) => void>();
-  readonly #replacedListeners = new Set<() => void>();
+  readonly #listeners = new Listeners<AppliedEntry>();
+  readonly #replacedListeners = new Listeners();
+  readonly onApplied = this.#listeners.add;
+  readonly onReplaced = this.#replacedListeners.add;
   readonly #abort = new AbortController();
   /** Results by index. An entry can be applied before its proposer learns the index. */
   readonly #results = new Map<number, CommandResult>();
@@ -150,16 +153,6 @@ class LogReplica implements OpenReplica {
     }
   }
 
-  onApplied(callback: (applied: AppliedEntry) => void): () => void {
-    this.#listeners.add(callback);
-    return () => this.#listeners.delete(callback);
-  }
-
-  onReplaced(callback: () => void): () => void {
-    this.#replacedListeners.add(callback);
-    return () => this.#replacedListeners.delete(callback);
-  }
-
   async readBarrier(): Promise<void> {
     this.#throwIfStopped();
     await this.#waitUntilApplied(await this.#options.log.readBarrier());
@@ -213,19 +206,14 @@ class LogReplica implements OpenReplica {
   #publish(applied: AppliedEntry, bytes: number): void {
     const { index } = applied.position;
     if (this.#pendingProposals > 0) this.#storeResult(index, applied.result);
-    for (const listener of this.#listeners) this.#notify(() => listener(applied));
+    this.#listeners.notify(applied, this.#onListenerError);
     this.#wake(index);
     this.#snapshotter.onApplied(bytes);
   }
 
-  #notify(listener: () => void): void {
-    try {
-      listener();
-    } catch (thrown) {
-      // A listener that throws must not block other listeners or later entries.
-      this.#options.logger.error("replica.listener_failed", { index: this.state.index, error: thrown });
-    }
-  }
+  /** A listener that throws must not block other listeners or later entries. */
+  readonly #onListenerError = (error: unknown): void =>
+    this.#options.logger.error("replica.listener_failed", { index: this.state.index, error });
 
   #storeResult(index: number, result: CommandResult): void {
     this.#results.set(index, result);
@@ -241,7 +229,7 @@ class LogReplica implements OpenReplica {
     if (snapshot === null || snapshot.last.index <= this.state.index) throw reason;
     await this.#machine.load(snapshot.data);
     this.#options.logger.info("replica.snapshot_loaded", { index: snapshot.last.index });
-    for (const listener of this.#replacedListeners) this.#notify(listener);
+    this.#replacedListeners.notify(undefined, this.#onListenerError);
     this.#wake(snapshot.last.index);
   }
 

@@ -5,7 +5,7 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import writeFileAtomic from "write-file-atomic";
-import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { ClusterduckError, causedBy, hasCode } from "../../common/errors.js";
 import { realDisk } from "../log/storage/disk.js";
 import { readDirectory } from "../log/storage/read-directory.js";
 import type { LogEntry, LogPosition } from "../log/replicated-log.js";
@@ -18,10 +18,8 @@ export async function readSkippedEntries(directory: string): Promise<readonly Lo
   try {
     return JSON.parse(await readFile(path, "utf8")) as readonly LogPosition[];
   } catch (thrown) {
-    if ((thrown as NodeJS.ErrnoException).code === "ENOENT") return [];
-    throw new ClusterduckError("DISK_FAILED", `Cannot read "${path}": ${messageOf(thrown)}`, {
-      cause: thrown,
-    });
+    if (hasCode(thrown, "ENOENT")) return [];
+    throw causedBy(thrown, "DISK_FAILED", `Cannot read "${path}"`);
   }
 }
 
@@ -32,9 +30,7 @@ export async function skipEntry(directory: string, { index, term }: LogPosition)
   try {
     await writeFileAtomic(path, `${JSON.stringify([...others, { index, term }])}\n`, { mode: 0o600 });
   } catch (thrown) {
-    throw new ClusterduckError("DISK_FAILED", `Cannot write "${path}": ${messageOf(thrown)}`, {
-      cause: thrown,
-    });
+    throw causedBy(thrown, "DISK_FAILED", `Cannot write "${path}"`);
   }
 }
 
@@ -61,8 +57,6 @@ export function cannotApplyError(index: number, thrown: unknown): ClusterduckErr
       cause: thrown,
       hint: `${thrown.hint}. ${skipHint}`,
     });
-  return new ClusterduckError("LOG_CORRUPT", `Cannot apply log entry ${index}: ${messageOf(thrown)}`, {
-    cause: thrown,
-    hint: `Start the version of clusterduck that wrote the entry. ${skipHint}`,
-  });
+  const hint = `Start the version of clusterduck that wrote the entry. ${skipHint}`;
+  return causedBy(thrown, "LOG_CORRUPT", `Cannot apply log entry ${index}`, hint);
 }

@@ -2,6 +2,7 @@
 import type { Clock } from "../../common/async/clock.js";
 import { hasRoles } from "../../common/config/cluster-types.js";
 import { messageOf } from "../../common/errors.js";
+import { RepeatFilter } from "../../common/logging/failure-log-throttle.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { BY_ROLLING_RESTART } from "../../common/model/failover.js";
 import type { FailoverManager } from "../failover/failover-manager.js";
@@ -120,15 +121,14 @@ export class RestartLoop {
   async #run(id: string, controller: Controller): Promise<void> {
     const { clock, logger } = this.#options;
     const { signal } = controller.stopping;
-    let lastError = "";
+    const failures = new RepeatFilter();
     for (let hasAdvanced = false; ;) {
       if (!hasAdvanced) await clock.sleep(POLL_MS, signal);
       if (signal.aborted) return;
       hasAdvanced = await this.#cycle(id, controller).catch((thrown: unknown) => {
         const message = messageOf(thrown);
-        if (message !== lastError && !signal.aborted)
+        if (failures.isNew(message) && !signal.aborted)
           logger.warn("restart.step_failed", { restart: id, message });
-        lastError = message;
         return false;
       });
     }

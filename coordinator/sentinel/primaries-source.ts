@@ -1,4 +1,5 @@
 import type { Clock } from "../../common/async/clock.js";
+import { repeatEvery } from "../../common/async/repeat.js";
 import { majorityOf } from "../../common/model/majority.js";
 import { encodePrimaries } from "../../sentinel/wire.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
@@ -38,13 +39,8 @@ export function primariesSource({
         clock.monotonicMs(),
       ),
     onChange: (listener) => {
-      const sendProgress = (): void => {
-        cancel = clock.after(PROGRESS_EVERY_MS, sendProgress);
-        listener();
-      };
-      let cancel = clock.after(PROGRESS_EVERY_MS, sendProgress);
       const cleanups = [
-        () => cancel(),
+        repeatEvery(clock, PROGRESS_EVERY_MS, listener),
         clusters.known.onChange(listener),
         log.onLeadership(listener),
         replica.onApplied(({ command }) => {

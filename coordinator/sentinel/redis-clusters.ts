@@ -1,4 +1,5 @@
 import type { Clock } from "../../common/async/clock.js";
+import { repeatEvery } from "../../common/async/repeat.js";
 import { CLUSTER_TYPES } from "../../common/config/cluster-types.js";
 import { nodeKey } from "../../common/model/node.js";
 import { KnownClusters } from "../../sentinel/known-clusters.js";
@@ -27,7 +28,6 @@ export class RedisClusters {
   #known: KnownClusters | null = null;
   #reports: ReadonlyMap<string, ServerReport> = new Map();
   #unsubscribe: readonly (() => void)[] = [];
-  #cancelRefresh: (() => void) | null = null;
 
   constructor(options: Options) {
     this.#options = options;
@@ -38,7 +38,6 @@ export class RedisClusters {
   }
 
   close(): void {
-    this.#cancelRefresh?.();
     for (const unsubscribe of this.#unsubscribe) unsubscribe();
   }
 
@@ -49,10 +48,10 @@ export class RedisClusters {
     const refresh = (): void => {
       this.#reports = this.#collectReports();
       update();
-      this.#cancelRefresh = clock.after(REFRESH_EVERY_MS, refresh);
     };
     refresh();
-    this.#unsubscribe = [replica.onApplied(update), replica.onReplaced(update)];
+    const cancelRefresh = repeatEvery(clock, REFRESH_EVERY_MS, refresh);
+    this.#unsubscribe = [cancelRefresh, replica.onApplied(update), replica.onReplaced(update)];
     return known;
   }
 

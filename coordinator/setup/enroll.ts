@@ -45,7 +45,7 @@ export class EnrollRefusal extends ClusterduckError {}
 export function classifyFailure(thrown: unknown, attempt: number): unknown {
   if (attempt > 0 || !(thrown instanceof ClusterduckError) || !REFUSAL_CODES.has(thrown.code)) return thrown;
   const { code, message, hint } = thrown;
-  return new EnrollRefusal(code, message, { cause: thrown, ...(hint === undefined ? {} : { hint }) });
+  return new EnrollRefusal(code, message, { cause: thrown, hint });
 }
 
 function isTransient(thrown: unknown): boolean {

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { chmod, lchown, mkdir, open, rm, rmdir } from "node:fs/promises";
 import { dirname } from "node:path";
-import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { ClusterduckError, causedBy } from "../../common/errors.js";
 import { readPem, replaceFile } from "../../common/tls/files.js";
 import type { ServiceUser } from "./service-user.js";
 
@@ -72,6 +72,6 @@ async function wrapWriteErrors(path: string, write: () => Promise<void>): Promis
     await write();
   } catch (cause) {
     if (cause instanceof ClusterduckError) throw cause;
-    throw new ClusterduckError("DISK_FAILED", `Cannot write "${path}": ${messageOf(cause)}`, { cause });
+    throw causedBy(cause, "DISK_FAILED", `Cannot write "${path}"`);
   }
 }

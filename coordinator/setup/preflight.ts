@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import { parse } from "yaml";
 import { parseConfigText } from "../../common/config/load.js";
 import { isWritable } from "../../common/config/files/state-dir.js";
-import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { ClusterduckError, causedBy, messageOf, tryOr } from "../../common/errors.js";
 import { assertCanListen } from "../../common/grpc/server.js";
 import { packageRoot } from "../../common/package-root.js";
 import { parseCertificates } from "../../common/tls/certificate.js";
@@ -28,11 +28,7 @@ export async function readCustomConfig(file: string): Promise<string | null> {
 
 /** Whether the file configures an agent and nothing else. */
 export function isAgentOnly(text: string): boolean {
-  try {
-    return Object.keys(parse(text) as object).join() === "agent";
-  } catch {
-    return false;
-  }
+  return tryOr(() => Object.keys(parse(text) as object).join() === "agent", false);
 }
 
 /**
@@ -108,7 +104,7 @@ function assertWritable(folder: string): void {
 async function assertEmpty(folder: string, what: string, allowed: readonly string[]): Promise<void> {
   const names = await readdir(folder).catch((cause: NodeJS.ErrnoException) => {
     if (cause.code === "ENOENT") return [];
-    throw new ClusterduckError("DISK_FAILED", `Cannot read "${folder}": ${messageOf(cause)}`, { cause });
+    throw causedBy(cause, "DISK_FAILED", `Cannot read "${folder}"`);
   });
   if (names.every((name) => name === "lost+found" || allowed.includes(name))) return;
   throw new ClusterduckError("CONFLICT", `Cannot set up a coordinator: ${what} "${folder}" is not empty`, {

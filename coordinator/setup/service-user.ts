@@ -2,7 +2,7 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { canUseSystemd } from "../../common/daemon/run-with-systemd.js";
-import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { causedBy } from "../../common/errors.js";
 import { packageRoot } from "../../common/package-root.js";
 
 export type ServiceUser = { readonly uid: number; readonly gid: number };
@@ -23,10 +23,8 @@ export async function ensureServiceUser(): Promise<ServiceUser | null> {
   try {
     await run("systemd-sysusers", [join(packageRoot(), "deploy", "systemd", `${USER}.sysusers`)]);
   } catch (cause) {
-    throw new ClusterduckError("COMMAND_FAILED", `Cannot create the user "${USER}": ${messageOf(cause)}`, {
-      cause,
-      hint: `Create it, then run this command again: useradd --system --user-group ${USER}`,
-    });
+    const hint = `Create it, then run this command again: useradd --system --user-group ${USER}`;
+    throw causedBy(cause, "COMMAND_FAILED", `Cannot create the user "${USER}"`, hint);
   }
   return findServiceUser();
 }

@@ -8,6 +8,7 @@ import type { DaemonCommands } from "../../common/daemon/command-line.js";
 import { JOIN_TOKEN_VARIABLE, readTokenOption } from "../../common/daemon/join-token-options.js";
 import type { TokenFlags } from "../../common/daemon/join-token-options.js";
 import { supervisorOf } from "../../common/daemon/external-supervisor.js";
+import { isRootUser } from "../../common/system/current-user.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { decodeJoinToken } from "../../common/auth/join-token.js";
@@ -172,8 +173,7 @@ function renderValidConfig(plan: HostPlan, agentText: string | null): string {
 
 /** Creates the directories, then runs `write`. If that fails, everything is removed again. */
 async function changeHost(plan: HostPlan, write: (changes: HostChanges) => Promise<void>): Promise<void> {
-  const isRoot = process.getuid?.() === 0;
-  const changes = new HostChanges(plan.isSystemWide && isRoot ? await ensureServiceUser() : null);
+  const changes = new HostChanges(plan.isSystemWide && isRootUser() ? await ensureServiceUser() : null);
   try {
     await changes.ensureDirectory(dirname(plan.configFile), { mode: 0o755 });
     await changes.ensureDirectory(plan.dataDir, { mode: 0o750, service: "owns" });

@@ -1,4 +1,4 @@
-import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { ClusterduckError, causedBy } from "../../common/errors.js";
 import { counted } from "../../common/text/plural.js";
 import { allows, assertLevelSupported } from "./features.js";
 import { asStored, migrateConfig, migrateRecord } from "./migrate.js";
@@ -116,10 +116,8 @@ export class StateDecoder {
 }
 
 function unreadable(cause: unknown): ClusterduckError {
-  return new ClusterduckError("LOG_CORRUPT", `Cannot read the state in the snapshot: ${messageOf(cause)}`, {
-    cause,
-    hint: "Use another snapshot: duck-coordinator snapshot restore FILE",
-  });
+  const hint = "Use another snapshot: duck-coordinator snapshot restore FILE";
+  return causedBy(cause, "LOG_CORRUPT", "Cannot read the state in the snapshot", hint);
 }
 
 function unsupported(problem: string): ClusterduckError {

@@ -1,9 +1,9 @@
 /** The name in EHLO: the host's fully qualified name, or else an address literal (RFC 5321, section 4.1.4). */
 import { execFile } from "node:child_process";
-import { readFile } from "node:fs/promises";
 import { isIPv6 } from "node:net";
 import { hostname } from "node:os";
 import { promisify } from "node:util";
+import { readOrEmpty } from "../../common/system/read-or-empty.js";
 
 /** A notification must not wait long for a resolver, which may be part of the outage. */
 const RESOLVE_TIMEOUT_MS = 2_000;
@@ -18,7 +18,7 @@ export function heloName(ownName: string, localAddress: string): string {
 export async function resolveOwnName(): Promise<string | undefined> {
   const name = hostname();
   if (identifiesHost(name)) return undefined;
-  const listed = namesInHostsFile(name, await readFile("/etc/hosts", "utf8").catch(() => ""));
+  const listed = namesInHostsFile(name, await readOrEmpty("/etc/hosts"));
   if (listed.length > 0) return listed.find(identifiesHost);
   // Node.js has no call that returns the resolver's canonical name.
   return promisify(execFile)("hostname", ["-f"], { timeout: RESOLVE_TIMEOUT_MS }).then(

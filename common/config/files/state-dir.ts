@@ -1,6 +1,6 @@
 import { accessSync, constants } from "node:fs";
 import { isAbsolute, join } from "node:path";
-import { homeDirectory } from "../../system/home-directory.js";
+import { homeDirectory, isRootUser } from "../../system/current-user.js";
 import type { Environment } from "../yaml/expand.js";
 
 /**
@@ -8,7 +8,7 @@ import type { Environment } from "../yaml/expand.js";
  * systemd's StateDirectory), otherwise a directory in the user's home.
  */
 export function defaultStateDir(systemDir: string, name: string, env: Environment): string {
-  return process.getuid?.() === 0 || isWritable(systemDir) ? systemDir : userStateDir(name, env);
+  return isRootUser() || isWritable(systemDir) ? systemDir : userStateDir(name, env);
 }
 
 /** Follows the XDG Base Directory specification, which ignores a relative `XDG_STATE_HOME`. */

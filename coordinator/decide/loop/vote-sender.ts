@@ -1,6 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { Outbox } from "../../../common/async/outbox.js";
 import type { FileTrouble } from "../../../common/config/files/file-trouble.js";
+import { RepeatFilter } from "../../../common/logging/failure-log-throttle.js";
 import { encodeFileTrouble } from "../../../common/wire/file-trouble.js";
 import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
@@ -52,8 +53,7 @@ export class VoteSender {
   readonly #unsubscribe: () => void;
   #stream: VoteStream | null = null;
   #cancelRetry: () => void = () => undefined;
-  /** Suppresses repeated log messages for the same failure. */
-  #lastFailure = "";
+  readonly #failures = new RepeatFilter();
 
   constructor(options: VoteSenderOptions) {
     this.#options = options;
@@ -100,15 +100,14 @@ export class VoteSender {
           void this.#run(leaderId, term, stream);
         if (message.case !== "welcome") continue;
         endReplaced();
-        this.#lastFailure = "";
+        this.#failures.reset();
         stream.onWelcome();
       }
     } catch (thrown) {
       if (stream !== this.#stream) return;
       const message = messageOf(thrown);
-      if (message !== this.#lastFailure)
+      if (this.#failures.isNew(message))
         logger.warn("tier.report_failed", { leader: leaderId, term, message });
-      this.#lastFailure = message;
     } finally {
       endReplaced();
       stream.end(new ClusterduckError("STOPPING", "The stream has ended"));

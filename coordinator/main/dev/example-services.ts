@@ -1,14 +1,16 @@
 /** Starts the demo's server processes, and finds programs and free ports for them. */
 import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
-import { once } from "node:events";
 import { existsSync } from "node:fs";
-import { createConnection, createServer } from "node:net";
+import { createServer } from "node:net";
 import type { Server } from "node:net";
 import { delimiter, join } from "node:path";
 
+import { canConnect } from "../../../agent/servers/server-connections.js";
 import { ClusterduckError } from "../../../common/errors.js";
+import { listenOnPort } from "../../../common/net/server-lifecycle.js";
 import { exitOf } from "../../../common/process/child.js";
+import { isRootUser } from "../../../common/system/current-user.js";
 
 /** A server process that the demo has started. */
 export type ExampleService = {
@@ -34,7 +36,7 @@ export function installCommand(packages: readonly string[]): string {
   if (findProgram("apt-get", process.env["PATH"]) === null)
     return `install ${names} with your package manager`;
   const install = `apt-get install -y --no-install-recommends ${names}`;
-  return process.getuid?.() === 0 ? install : `sudo ${install}`;
+  return isRootUser() ? install : `sudo ${install}`;
 }
 
 /** Returns `preferred` if it is free, or else any free port. */
@@ -43,23 +45,17 @@ export async function choosePort(preferred: number): Promise<number> {
 }
 
 async function tryPort(port: number): Promise<number | null> {
-  const server = await occupyPort(port);
-  if (server === null) return null;
-  const address = server.address();
+  const server = createServer((connection) => connection.destroy());
+  const bound = await listenOnPort(server, { host: "127.0.0.1", port }).catch(() => null);
   server.close();
-  return typeof address === "object" && address !== null ? address.port : null;
+  return bound;
 }
 
 /** Holds a port until the returned server is closed. Null if the port is in use. */
 export async function occupyPort(port: number): Promise<Server | null> {
   const server = createServer((connection) => connection.destroy());
-  try {
-    server.listen(port, "127.0.0.1");
-    await once(server, "listening");
-    return server;
-  } catch {
-    return null;
-  }
+  const bound = await listenOnPort(server, { host: "127.0.0.1", port }).catch(() => null);
+  return bound === null ? null : server;
 }
 
 /**
@@ -94,20 +90,8 @@ export async function startExampleService(
 async function untilListening(port: number): Promise<string | null> {
   const deadlineMs = performance.now() + START_TIMEOUT_MS;
   while (performance.now() < deadlineMs) {
-    if (await acceptsConnections(port)) return null;
+    if (await canConnect(`127.0.0.1:${port}`)) return null;
     await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
   return `it is not listening on 127.0.0.1:${port} after ${START_TIMEOUT_MS / 1000} s`;
-}
-
-function acceptsConnections(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = createConnection({ host: "127.0.0.1", port });
-    const settle = (isConnected: boolean): void => {
-      socket.destroy();
-      resolve(isConnected);
-    };
-    socket.once("connect", () => settle(true));
-    socket.once("error", () => settle(false));
-  });
 }

@@ -7,7 +7,7 @@ import { parseDocument } from "yaml";
 
 import { parseConfigText } from "../../../common/config/load.js";
 import { isWritable, userStateDir } from "../../../common/config/files/state-dir.js";
-import { ClusterduckError, messageOf } from "../../../common/errors.js";
+import { ClusterduckError, causedBy, messageOf } from "../../../common/errors.js";
 import { exitOf } from "../../../common/process/child.js";
 import type { ConfigFile } from "../file-config.js";
 import { findProgram, choosePort, occupyPort, startExampleService } from "./example-services.js";
@@ -99,10 +99,8 @@ function ensureExampleFolder(root: string, env: Environment): string {
   try {
     mkdirSync(folder, { recursive: true });
   } catch (cause) {
-    throw new ClusterduckError("DISK_FAILED", `Cannot create the demo's directory: ${messageOf(cause)}`, {
-      cause,
-      hint: "Set XDG_STATE_HOME to a directory that this user can write to",
-    });
+    const hint = "Set XDG_STATE_HOME to a directory that this user can write to";
+    throw causedBy(cause, "DISK_FAILED", "Cannot create the demo's directory", hint);
   }
   return folder;
 }

@@ -1,10 +1,9 @@
 import { createHash } from "node:crypto";
 
-import { formatAddress, publicHost } from "../../../common/model/address.js";
+import { formatAddress, publicHost, resolvedAddressOf } from "../../../common/model/address.js";
 import type { Address } from "../../../common/model/address.js";
 import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
 import type { Protocol } from "../../../common/config/proxies/protocol.js";
-import { resolvedAddressOf } from "../balancer-view.js";
 import type { NodeSlice } from "../balancer-view.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { commentOf, integerOf, warnInvalid, type Warn } from "../attribute-values.js";

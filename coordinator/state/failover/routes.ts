@@ -1,5 +1,5 @@
 /** `failover_policy.connect_by: ip`: DNS may return a replaced pod's old address, but its agent knows the new one. */
-import { formatAddress, parseAddress } from "../../../common/model/address.js";
+import { numericAddrOf, parseAddress } from "../../../common/model/address.js";
 import { isLoopbackHost } from "../../../common/net/loopback.js";
 import type { FailoverPolicy } from "../../../common/config/schema/failover-policy.js";
 import type { NodeRecord } from "../model.js";
@@ -14,12 +14,8 @@ export function ipRoutesOf(
   policy: FailoverPolicy,
   nodes: readonly NodeRecord[],
 ): Readonly<Record<string, string>> {
-  return Object.fromEntries(
-    nodes.flatMap((node) => {
-      const host = routedIpOf(policy, node);
-      if (host === undefined) return [];
-      const address = parseAddress(node.addr);
-      return address.kind === "unix" ? [] : [[node.addr, formatAddress({ ...address, host })]];
-    }),
+  const routed = nodes.filter(
+    (node) => routedIpOf(policy, node) !== undefined && parseAddress(node.addr).kind === "tcp",
   );
+  return Object.fromEntries(routed.map((node) => [node.addr, numericAddrOf(node)]));
 }
