@@ -166,3 +166,23 @@ test("the operator's masterauth stays while a server that the node may replicate
   await other.admin.call("ACL", "SETUSER", "duck", "<own");
   assert.equal(await driver.setMasterAuth(driver, [other.driver]), true);
 });
+
+test("concurrent checks of masterauth share a login, and a later check logs in again", async (t) => {
+  const server = await startRedis();
+  atEnd(t, () => server.stop());
+  const admin = new Redis(server.port, "127.0.0.1");
+  atEnd(t, () => admin.disconnect());
+  await admin.call("CONFIG", "SET", "requirepass", "new", "masterauth", "new");
+  const yaml = "clusters: {cache: {type: redis, health_checks: [{type: info, password: [new, old]}]}}";
+  const checks = parseConfigText(yaml, "test.yaml", {}).replicated.clusters.cache?.checks ?? [];
+  const driver = new RedisDriver({ addr: server.addr, checks, clock: systemClock, timeoutMs: null });
+  atEnd(t, () => driver.close());
+  const connections = async () => Number((await driver.info()).get("total_connections_received"));
+  const before = await connections();
+
+  await Promise.all([1, 2, 3].map(() => driver.setMasterAuth(driver)));
+  assert.equal(await connections(), before + 1);
+
+  await driver.setMasterAuth(driver);
+  assert.equal(await connections(), before + 2);
+});

@@ -58,6 +58,8 @@ export class RedisDriver {
   /** ACLs written for Sentinel allow only SLAVEOF, so the driver switches to it if REPLICAOF is denied. */
   #roleCommand: "REPLICAOF" | "SLAVEOF" = "REPLICAOF";
   #isClosed = false;
+  /** The logins in flight, by their credentials. */
+  readonly #logins = new Map<string, Promise<string | undefined>>();
 
   constructor(options: DriverOptions) {
     this.addr = options.addr;
@@ -272,10 +274,18 @@ export class RedisDriver {
 
   /**
    * The first of the passwords that the server accepts now. Undefined if it needs none or rejects all. An open
-   * connection stays authenticated when the password changes, so this takes a new one.
+   * connection stays authenticated when the password changes, so this takes a new one. Concurrent callers share it.
    */
   async #findAcceptedPassword(user: string, passwords: readonly string[]): Promise<string | undefined> {
     if (passwords.every((each) => each === this.#connection?.password)) return passwords[0];
+    const key = JSON.stringify([user, passwords]);
+    const login =
+      this.#logins.get(key) ?? this.#logIn(user, passwords).finally(() => this.#logins.delete(key));
+    this.#logins.set(key, login);
+    return login;
+  }
+
+  async #logIn(user: string, passwords: readonly string[]): Promise<string | undefined> {
     const load = this.#endpointLoader();
     const login = { username: user || undefined, passwords, database: 0, isBrief: true };
     const fresh = new RedisDriver(this.#options);

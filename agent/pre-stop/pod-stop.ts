@@ -3,13 +3,11 @@
  * so it withdraws them from switchovers and keeps trying until the timeout.
  */
 import type { ScheduledNode } from "../../checks/schedule.js";
-import { withAnySignal } from "../../common/async/any-signal.js";
 import { backoffMs } from "../../common/async/backoff.js";
-import { withDeadline } from "../../common/async/deadline.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { formatDuration } from "../../common/text/duration.js";
 import type { Fencers } from "../fencing/fencers.js";
-import { requestFromLeader } from "./prepare-stop.js";
+import { requestFromLeader, withinStopTimeout } from "./prepare-stop.js";
 import type { StopAttempt } from "./prepare-stop.js";
 import { observeRedis, redisNodesOf } from "./select-server.js";
 
@@ -25,14 +23,12 @@ const EXIT_EXPECTED_MS = 60_000;
 
 /** Resolves to a message once the servers can stop without losing a write. @throws ClusterduckError */
 export function preparePodStop(stop: PodStop): Promise<string> {
-  return withDeadline(stop.clock, stop.timeoutMs, (expired) =>
-    withAnySignal([expired, stop.signal], async (signal) => {
-      const releases = redisNodesOf(stop.nodes).map((each) => release(each, { ...stop, signal }));
-      // One server's failure must not cut the switchover of another short.
-      await Promise.allSettled(releases);
-      return (await Promise.all(releases)).join("\n") || "This agent has no Redis server";
-    }),
-  );
+  return withinStopTimeout(stop, async (limited) => {
+    const releases = redisNodesOf(stop.nodes).map((each) => release(each, limited));
+    // One server's failure must not cut the switchover of another short.
+    await Promise.allSettled(releases);
+    return (await Promise.all(releases)).join("\n") || "This agent has no Redis server";
+  });
 }
 
 async function release(assigned: ScheduledNode, stop: PodStop): Promise<string> {

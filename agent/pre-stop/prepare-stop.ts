@@ -37,19 +37,26 @@ const NOTHING_TO_DO: Partial<Record<ObservedRedis["state"], string>> = {
 /** Resolves to a message for the operator once the server can stop without losing a write. @throws ClusterduckError */
 export async function prepareStop(query: URLSearchParams, context: StopContext): Promise<string> {
   const { selector, timeoutMs } = parsePreStopQuery(query);
-  return withDeadline(context.clock, timeoutMs, (expired) =>
-    withAnySignal([expired, context.signal], async (signal) => {
-      const attempt = { ...context, signal, timeoutMs };
-      const servers = await selectServer(context.nodes, selector, attempt);
-      const reason = NOTHING_TO_DO[servers[0].state];
-      // The leader changes nothing for a replica, but learns not to switch over to it.
-      if (servers[0].state === "replica")
-        for (const each of context.coordinators())
-          if (each?.isSupported === true) each.request(servers[0].assigned.node, () => undefined);
-      return reason === undefined
-        ? switchOverFrom(servers, attempt)
-        : `${servers[0].assigned.node.addr} ${reason}; no switchover is needed`;
-    }),
+  return withinStopTimeout({ ...context, timeoutMs }, async (attempt) => {
+    const servers = await selectServer(context.nodes, selector, attempt);
+    const reason = NOTHING_TO_DO[servers[0].state];
+    // The leader changes nothing for a replica, but learns not to switch over to it.
+    if (servers[0].state === "replica")
+      for (const each of context.coordinators())
+        if (each?.isSupported === true) each.request(servers[0].assigned.node, () => undefined);
+    return reason === undefined
+      ? switchOverFrom(servers, attempt)
+      : `${servers[0].assigned.node.addr} ${reason}; no switchover is needed`;
+  });
+}
+
+/** Runs `work` with a copy of `attempt` whose signal also aborts at the timeout. */
+export function withinStopTimeout<Attempt extends StopAttempt>(
+  attempt: Attempt,
+  work: (limited: Attempt) => Promise<string>,
+): Promise<string> {
+  return withDeadline(attempt.clock, attempt.timeoutMs, (expired) =>
+    withAnySignal([expired, attempt.signal], (signal) => work({ ...attempt, signal })),
   );
 }
 

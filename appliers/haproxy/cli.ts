@@ -2,7 +2,7 @@
 import { connect } from "node:net";
 
 import { systemClock } from "../../common/async/clock.js";
-import { withDeadline } from "../../common/async/deadline.js";
+import { Deadline, withDeadline } from "../../common/async/deadline.js";
 import type { ProxyTargetConfig } from "../../common/config/schema/proxy-target.js";
 import { ClusterduckError } from "../../common/errors.js";
 
@@ -82,13 +82,11 @@ function queryOnce(socketPath: string, line: string): Promise<string | null> {
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = [];
     const socket = connect(socketPath);
-    const expire = (): void => void socket.destroy(timeoutOf(socketPath));
-    let cancel = systemClock.deadline(TIMEOUT_MS, expire);
+    const deadline = new Deadline(systemClock, TIMEOUT_MS, () => socket.destroy(timeoutOf(socketPath)));
     socket.on("connect", () => socket.end(`${line}\n`));
     socket.on("data", (chunk) => {
       chunks.push(chunk);
-      cancel();
-      cancel = systemClock.deadline(TIMEOUT_MS, expire);
+      deadline.restart();
     });
     socket.on("error", (error: NodeJS.ErrnoException) => {
       if (error instanceof ClusterduckError) reject(error);
@@ -99,7 +97,7 @@ function queryOnce(socketPath: string, line: string): Promise<string | null> {
       }
     });
     socket.on("close", () => {
-      cancel();
+      deadline.cancel();
       resolve(Buffer.concat(chunks).toString("utf8"));
     });
   });

@@ -137,3 +137,21 @@ test("a blocked event loop extends a deadline, and one that is blocked in every 
 
   assert.ok(turns <= 5 + 2, `${turns} turns, for five steps and two turns of input`);
 });
+
+test("a restart grants the full duration, even from the last pending input, but not after a cancellation", async () => {
+  const clock = new VirtualClock({ startMs: 0, turns: 0 });
+  const expiredMs: number[] = [];
+  const afterInput = (callback: () => void): void => {
+    if (clock.monotonicMs() === 150) deadline.restart();
+    callback();
+  };
+  const deadline = new Deadline(clock, 100, () => expiredMs.push(clock.monotonicMs()), { afterInput });
+
+  await clock.advance(50);
+  deadline.restart();
+  await clock.advance(1_000);
+  deadline.cancel();
+  deadline.restart();
+
+  assert.deepEqual([expiredMs, clock.pendingTimers], [[250], 0]);
+});

@@ -53,10 +53,11 @@ export class Deadline {
   readonly #timers: DeadlineTimers;
   readonly #onExpired: () => void;
   readonly #afterInput: (callback: () => void) => void;
+  readonly #durationMs: number;
   readonly #stepMs: number;
   /** The time that was left at the start of the current step. */
-  #remainingMs: number;
-  #extensionLeftMs: number;
+  #remainingMs = 0;
+  #extensionLeftMs = 0;
   #step = { startMs: 0, plannedMs: 0 };
   #cancelTimer: () => void;
   #isCancelled = false;
@@ -71,9 +72,8 @@ export class Deadline {
     this.#onExpired = onExpired;
     this.#afterInput = afterInput;
     this.#stepMs = Math.max(STEP_MIN_MS, Math.ceil(durationMs / steps));
-    this.#remainingMs = Math.max(0, durationMs);
-    this.#extensionLeftMs = EXTENSION_FACTOR_MAX * durationMs;
-    this.#cancelTimer = this.#startStep(timers.monotonicMs());
+    this.#durationMs = durationMs;
+    this.#cancelTimer = this.#start();
   }
 
   get remainingMs(): number {
@@ -84,6 +84,18 @@ export class Deadline {
     this.#isCancelled = true;
     this.#cancelTimer();
   };
+
+  /** Grants the full duration again, because the peer has made progress. Does nothing after `cancel`. */
+  restart(): void {
+    this.#cancelTimer();
+    if (!this.#isCancelled) this.#cancelTimer = this.#start();
+  }
+
+  #start(): () => void {
+    this.#remainingMs = Math.max(0, this.#durationMs);
+    this.#extensionLeftMs = EXTENSION_FACTOR_MAX * this.#durationMs;
+    return this.#startStep(this.#timers.monotonicMs());
+  }
 
   #startStep(startMs: number): () => void {
     this.#step = { startMs, plannedMs: Math.min(this.#stepMs, this.#remainingMs) };
@@ -97,7 +109,8 @@ export class Deadline {
     if (this.#remainingMs > ROUNDING_MS) this.#cancelTimer = this.#startStep(nowMs);
     else
       this.#afterInput(() => {
-        if (!this.#isCancelled) this.#onExpired();
+        const isRestarted = this.#remainingMs > ROUNDING_MS;
+        if (!this.#isCancelled && !isRestarted) this.#onExpired();
       });
   }
 

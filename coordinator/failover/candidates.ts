@@ -1,7 +1,7 @@
 /** Which replicas automatic failover may promote, and in which order, given the `ReplicationEvidence`. */
 import { formatDuration } from "../../common/text/duration.js";
 import type { ServerStatus } from "../../redis/status.js";
-import { NO_BACKLOG_ID, positionIn } from "./replication-history.js";
+import { NO_BACKLOG_ID, hasEpoch, hasUnrecordedPromotion, positionIn } from "./replication-history.js";
 import { isLive } from "./view.js";
 import type { ClusterView, LiveServer, ServerView } from "./view.js";
 
@@ -123,13 +123,11 @@ export function wasPromotedByUs(
   { inProgress, evidence }: ClusterView,
   { addr, status }: ServerView,
 ): boolean {
-  if (inProgress?.to !== addr || status === null || status.previous === null || status.role === "replica")
-    return false;
+  if (inProgress?.to !== addr || status === null || status.role === "replica") return false;
   const history = evidence?.history ?? [];
-  if (history.some(({ id }) => id === status.replicationId)) return false;
-  const { previous } = status;
+  if (!hasUnrecordedPromotion(history, status)) return false;
   return (
-    history.some(({ id }) => id === previous.id) ||
+    hasEpoch(history, status.previous?.id) ||
     evidence?.replicas[addr]?.runId === status.runId ||
     evidence === undefined
   );

@@ -5,7 +5,7 @@ import type { Replica } from "../replica/replica.js";
 import type { ReplicationEpoch } from "../state/failover/model.js";
 import type { Journal } from "./journal.js";
 import { recordsOf } from "./records.js";
-import { divergedBytes, mayOverwrite, positionIn } from "./replication-history.js";
+import { divergedBytes, hasEpoch, mayOverwrite, positionIn } from "./replication-history.js";
 import { isLive } from "./view.js";
 import type { ClusterView, LiveServer } from "./view.js";
 
@@ -43,7 +43,7 @@ export function lostBytesOf(
   }
   // Only the snapshot's offset counts, because loading adds expired keys. A snapshot may lack the last writes, so it
   // never proves that nothing was lost.
-  const hasKeptId = history.some(({ id }) => id === status.replicationId);
+  const hasKeptId = hasEpoch(history, status.replicationId);
   const bytes = (hasKeptId ? status.offset : (status.previous?.endOffset ?? position)) - position;
   return provesWrites(bytes) ? bytes : null;
 }

@@ -3,7 +3,13 @@ import { isDeepStrictEqual } from "node:util";
 import type { FailoverPolicy } from "../../common/config/schema/failover-policy.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { ReplicaEvidence, ReplicationEpoch, ReplicationEvidence } from "../state/failover/model.js";
-import { divergedBytes, epochsOf, positionIn } from "./replication-history.js";
+import {
+  divergedBytes,
+  epochsOf,
+  hasEpoch,
+  hasUnrecordedPromotion,
+  positionIn,
+} from "./replication-history.js";
 import type { ServerView } from "./view.js";
 
 type Sample = { readonly atMs: number; readonly offset: number };
@@ -155,8 +161,7 @@ function mayHoldOwnWrites(
 ): boolean {
   if (status.role === "primary") return true;
   if (status.replicationId === known?.releasedId) return false;
-  const wasPromoted = status.previous !== null && !history.some(({ id }) => id === status.replicationId);
-  return wasPromoted || (divergedBytes(history, status) ?? 0) > 0;
+  return hasUnrecordedPromotion(history, status) || (divergedBytes(history, status) ?? 0) > 0;
 }
 
 /**
@@ -173,8 +178,8 @@ export function evidenceAfterPromotion(
   // Redis keeps only one previous ID. After an unrecorded promotion, only the candidate's status links to the record.
   const wasPromoted =
     candidate.role === "fenced" &&
-    !recorded.some(({ id }) => id === candidate.replicationId) &&
-    recorded.some(({ id }) => id === candidate.previous?.id);
+    hasUnrecordedPromotion(recorded, candidate) &&
+    hasEpoch(recorded, candidate.previous?.id);
   const earlier = wasPromoted ? epochsOf(candidate, recorded, isSameProcess) : recorded;
   return {
     runId: primary.runId,

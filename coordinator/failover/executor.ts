@@ -25,7 +25,7 @@ import type { ClusterObserver } from "./observer.js";
 import { hasRestarted } from "./primary-health.js";
 import { withRoleChange } from "./role-changes.js";
 import { switchOver } from "./switchover.js";
-import { serverAt } from "./view.js";
+import { isLive, serverAt } from "./view.js";
 import type { FailoverAction, PrimaryChoice, ClusterView, LiveServer, FailoverProblem } from "./view.js";
 
 export type ExecutorOptions = {
@@ -92,22 +92,28 @@ export class Executor {
         return this.#runWithBackoff(view, action.addr, (server) =>
           this.#attach(view, server, action.isConfirmed ? caller : null),
         );
-      case "authenticate": {
-        const primary = observer.driverOf(view.record?.to ?? "");
-        observer.noteAttempt(action.addr, { authenticatedMs: view.nowMs });
-        const replica = observer.driverOf(action.addr);
-        const live = view.servers.filter(({ status }) => status !== null);
-        const source = live.find(({ addr }) => addr === action.addr)?.status?.source;
-        const driversOf = (servers: typeof live) => servers.map(({ addr }) => observer.driverOf(addr));
-        // A replica may replicate from another replica. After a failover, the primary may replicate from any node.
-        if (await replica.setMasterAuth(primary, driversOf(live.filter(({ addr }) => addr === source))))
-          await replica.persistConfig();
-        if (await primary.setMasterAuth(primary, driversOf(live))) await primary.persistConfig();
-        return;
-      }
+      case "authenticate":
+        return this.#authenticate(view, action.addrs);
       default:
         return assertNever(action);
     }
+  }
+
+  /** Checks `masterauth` on the replicas and the primary concurrently, so that they share one login to the primary. */
+  async #authenticate(view: ClusterView, replicas: readonly string[]): Promise<void> {
+    const { observer } = this.#options;
+    const primary = view.record?.to ?? "";
+    const live = view.servers.filter(isLive).map(({ addr }) => observer.driverOf(addr));
+    for (const addr of replicas) observer.noteAttempt(addr, { authenticatedMs: view.nowMs });
+    const check = async (addr: string): Promise<void> => {
+      const driver = observer.driverOf(addr);
+      // A replica may replicate from another replica. After a failover, the primary may replicate from any node.
+      const sources = live.filter(
+        (each) => addr === primary || each.addr === serverAt(view, addr)?.status?.source,
+      );
+      if (await driver.setMasterAuth(observer.driverOf(primary), sources)) await driver.persistConfig();
+    };
+    await Promise.all([...replicas, primary].map(check));
   }
 
   async #expireLeases(

@@ -4,12 +4,12 @@ import { chooseFirstPrimary, missingServers } from "./bootstrap.js";
 import { compareData } from "./replication-history.js";
 import { planCommitOrPromote } from "./plan-promotion.js";
 import { isServing, mayBeSlow } from "./primary-health.js";
-import { operatorDecision } from "./problems.js";
+import { waitForOperator } from "./problems.js";
 import { isLive, serverAt, wait } from "./view.js";
 import type { FailoverAction, ClusterView, ServerView } from "./view.js";
 
 export function planBootstrap(view: ClusterView): FailoverAction {
-  if (view.servers.length === 0) return wait();
+  if (view.servers.length === 0) return wait("settled");
   if (view.servers.some((server) => mayBeSlow(view, server))) return { kind: "probeAgain" };
   const inServiceFirst = view.servers.toSorted(
     (left, right) => Number(left.isOutOfService) - Number(right.isOutOfService),
@@ -28,13 +28,13 @@ export function planBootstrap(view: ClusterView): FailoverAction {
   // Without its primary a cluster has fenced replicas of any age, which the rules for a new cluster cannot compare.
   const isFoundRunning = choice.kind === "chosen" && serverAt(view, choice.addr)?.status?.role === "primary";
   if (view.record !== undefined && !isFoundRunning && view.servers.some(({ status }) => status?.keys !== 0))
-    return wait(operatorDecision(view, `The primary ${view.record.to} was removed from the cluster`));
+    return waitForOperator(view, `The primary ${view.record.to} was removed from the cluster`);
   const missing =
     view.record === undefined ? missingServers(view.servers, view.policy.bootstrapExpect ?? 0) : null;
-  if (missing !== null) return wait(missing);
-  if (choice.kind === "undecided") return wait(choice.problem);
+  if (missing !== null) return wait("blocked", missing);
+  if (choice.kind === "undecided") return wait("blocked", choice.problem);
   const { problem, retryAtMs = 0 } = serverAt(view, choice.addr)?.attempts ?? {};
-  if (view.nowMs < retryAtMs) return problem == null ? wait() : wait(problem);
+  if (view.nowMs < retryAtMs) return wait("backingOff", problem);
   return planCommitOrPromote(view, { addr: choice.addr, by: BY_INITIAL_PRIMARY, reason: choice.reason });
 }
 
@@ -81,11 +81,9 @@ function planAfterRestore(view: ClusterView, primary: ServerView): FailoverActio
     ? live.find(({ status }) => !status.isLinkUp && compareData([], status, candidate.status) > 0)
     : undefined;
   if (newer !== undefined && !live.some(({ status }) => status.isLinkUp && status.source === candidate.addr))
-    return wait(
-      operatorDecision(
-        view,
-        `The coordinators were restored from a backup, and ${newer.addr} may hold newer data than ${candidate.addr}`,
-      ),
+    return waitForOperator(
+      view,
+      `The coordinators were restored from a backup, and ${newer.addr} may hold newer data than ${candidate.addr}`,
     );
   return candidate === primary
     ? null

@@ -2,7 +2,7 @@
 import type { DatasetComparison, DatasetOrder } from "../../common/model/backup.js";
 import { datasetId } from "../../redis/backup/dataset-id.js";
 import { ipRoutesOf } from "../state/failover/routes.js";
-import { divergedBytes } from "./replication-history.js";
+import { divergedBytes, hasEpoch } from "./replication-history.js";
 import { isLive } from "./view.js";
 import type { ClusterView, LiveServer } from "./view.js";
 
@@ -33,7 +33,7 @@ export function planComparison(
   { status }: LiveServer,
 ): DatasetComparison | null {
   const history = evidence?.history ?? [];
-  if (!isLive(primary) || history.some(({ id }) => id === status.replicationId)) return null;
+  if (!isLive(primary) || hasEpoch(history, status.replicationId)) return null;
   // An offset that grew after a restart counts either expired keys, or writes that exceed max_discard.
   const discardBytesMax = divergedBytes(history, status) === null ? policy.maxDiscardBytes : 0;
   const addr = ipRoutesOf(policy, [primary.node])[primary.addr] ?? primary.addr;

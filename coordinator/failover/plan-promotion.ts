@@ -26,7 +26,7 @@ export function planPromotion(view: ClusterView, choice: PrimaryChoice, isForced
   if (writer !== undefined) {
     const { problem, retryAtMs } = writer.attempts;
     if (nowMs >= retryAtMs) return { kind: "fence", addr: writer.addr };
-    if (!isForced) return wait(problem ?? unfencedWriter(view, writer, choice.addr));
+    if (!isForced) return wait("blocked", problem ?? unfencedWriter(view, writer, choice.addr));
   }
   // 2. Wait until the agents of unreachable servers have fenced them.
   const possibleWriters = others.filter(
@@ -73,16 +73,16 @@ function planExpiry(
   const expiring = writers.filter((server) => hasAgent(server) && yieldsTo(view, server, next));
   const blocker = writers.find((server) => !expiring.includes(server));
   if (blocker !== undefined && !isForced) {
-    if (hasAgent(blocker)) return wait(unwatchedTarget(view, blocker, next));
+    if (hasAgent(blocker)) return wait("blocked", unwatchedTarget(view, blocker, next));
     const untilMs = presumedDeadAtMs(view, blocker);
-    return { kind: "wait", problems: [unfencedWriter(view, blocker, next, untilMs)], untilMs };
+    return wait("blocked", unfencedWriter(view, blocker, next, untilMs), untilMs);
   }
   const untilMs = Math.max(...expiring.map((server) => fencedAtMs(view, server, next)));
   if (expiring.length === 0 || (withheldSinceMs !== null && nowMs >= untilMs)) return null;
   const unbounded = expiring.find((server) => fencedAtMs(view, server, next) === Infinity);
   const detach = unbounded === undefined ? null : replicaToDetach(view, unbounded, next);
   const { problem = null, retryAtMs = 0 } = serverAt(view, detach ?? "")?.attempts ?? {};
-  if (problem !== null && nowMs < retryAtMs) return { kind: "wait", problems: [problem], untilMs: retryAtMs };
+  if (problem !== null && nowMs < retryAtMs) return wait("backingOff", problem, retryAtMs);
   // A silent agent may only be stalled. If it returns with a working primary, the failover is cancelled.
   const revoke = expiring.filter((server) => hasFreshReport(view, server)).map(({ addr }) => addr);
   return { kind: "expireLeases", next, reason, revoke, detach, untilMs };

@@ -24,7 +24,7 @@ import {
   isSeenServing,
   mayBeSlow,
 } from "./primary-health.js";
-import { operatorDecision } from "./problems.js";
+import { waitForOperator } from "./problems.js";
 import { nextRoleChangeMs } from "./role-changes.js";
 import { isLive, wait } from "./view.js";
 import type { FailoverAction, ClusterView, LiveServer, ServerView } from "./view.js";
@@ -36,7 +36,8 @@ const REFENCED_MS = 15_000;
 
 export function planRecovery(view: ClusterView, primary: ServerView): FailoverAction {
   // An operator has taken the primary out of service, for example to restart it.
-  if (primary.node.overlay !== null && (!isLive(primary) || primary.status.isLoading)) return wait();
+  if (primary.node.overlay !== null && (!isLive(primary) || primary.status.isLoading))
+    return wait("notManaged");
   if (!isLive(primary)) return planForSilentPrimary(view, primary);
   const { addr, status } = primary;
   if (status.isLoading) return planFailover(view, `${addr} restarted and is loading its data`);
@@ -58,14 +59,7 @@ function planForSilentPrimary(view: ClusterView, primary: ServerView): FailoverA
       : planFailover(view, diagnosis.reason);
   }
   if (view.inProgress !== undefined && view.inProgress.to !== primary.addr) return planFailover(view, "");
-  const { untilMs } = diagnosis;
-  return (
-    planReattach(view, primary) ?? {
-      kind: "wait",
-      problems: [],
-      ...(untilMs === undefined ? {} : { untilMs }),
-    }
-  );
+  return planReattach(view, primary) ?? wait("primaryMayRespond", null, diagnosis.untilMs);
 }
 
 /** Returns a replica that was detached as a precaution to a primary that only the leader cannot reach. */
@@ -93,10 +87,11 @@ function planForResponsivePrimary(view: ClusterView, primary: LiveServer): Failo
   )
     return planFailover(view, message);
   if (isRefenced)
-    return wait({ message, hint: "Check the agent's connection on that host: duck-agent status" });
+    return wait("blocked", { message, hint: "Check the agent's connection on that host: duck-agent status" });
   if (hasRestarted(view, status) || status.role === "replica") return planAfterRestart(view, primary);
   const untilMs = Math.max(nextRoleChangeMs(view, primary), agentExpectedUntilMs(primary));
-  if (view.nowMs < untilMs && view.inProgress === undefined) return { kind: "wait", problems: [], untilMs };
+  if (view.nowMs < untilMs && view.inProgress === undefined)
+    return wait(view.nowMs < agentExpectedUntilMs(primary) ? "awaitingAgent" : "backingOff", null, untilMs);
   return planAutoPromotion(view, primary, `${addr} was fenced, and no other node has accepted writes`);
 }
 
@@ -114,8 +109,9 @@ function planStallFailover(view: ClusterView, reason: string): FailoverAction {
   const { cooldownUntilMs, wallMs, inProgress } = view;
   if (inProgress === undefined && wallMs < cooldownUntilMs) {
     const until = formatUtcTime(cooldownUntilMs, wallMs);
-    return wait(
-      operatorDecision(view, `${reason}. The previous primary stalled too, so failover waits until ${until}`),
+    return waitForOperator(
+      view,
+      `${reason}. The previous primary stalled too, so failover waits until ${until}`,
     );
   }
   const action = planFailover(view, reason);
@@ -143,7 +139,7 @@ function planFailover(view: ClusterView, reason: string): FailoverAction {
       : undefined;
   const best = alternative ?? usable[0] ?? eligible[0];
   if (best === undefined)
-    return wait(operatorDecision(view, `${reason}, and no replica is eligible for automatic failover`));
+    return waitForOperator(view, `${reason}, and no replica is eligible for automatic failover`);
   // A primary that returns loses nothing, which is better than promoting a replica that lacks writes.
   const isHostLost = primary?.failure?.kind === "silent" && !isKnownBehind(view, best);
   const waitMs =
@@ -155,11 +151,9 @@ function planFailover(view: ClusterView, reason: string): FailoverAction {
       primary?.status?.isLoading === true
         ? ""
         : ` until ${formatUtcTime(view.wallMs + untilMs - nowMs, view.wallMs)}`;
-    return wait(
-      operatorDecision(
-        view,
-        `${reason}. ${best.addr} may lack writes, so failover waits for the primary${until}`,
-      ),
+    return waitForOperator(
+      view,
+      `${reason}. ${best.addr} may lack writes, so failover waits for the primary${until}`,
     );
   }
   return planAutoPromotion(view, best, reason);
@@ -188,11 +182,9 @@ function planAfterRestart(view: ClusterView, primary: LiveServer): FailoverActio
     status.keys > upToDate.status.keys &&
     !areComparable(view, upToDate, primary)
   )
-    return wait(
-      operatorDecision(
-        view,
-        `${event} and accepted writes before it could be fenced, so it and ${upToDate.addr} may each hold data that the other lacks`,
-      ),
+    return waitForOperator(
+      view,
+      `${event} and accepted writes before it could be fenced, so it and ${upToDate.addr} may each hold data that the other lacks`,
     );
   // Unless an up-to-date replica is reachable, any unreachable server may hold the newest writes.
   const hasLostKeys = hasFewerKeys(view, status);
@@ -203,7 +195,7 @@ function planAfterRestart(view: ClusterView, primary: LiveServer): FailoverActio
   );
   if (upToDate === undefined && unavailable.length > 0 && !isIntact(view, primary)) {
     const names = unavailable.map((server) => server.addr).join(" or ");
-    return wait(operatorDecision(view, `${event} and may have lost data that ${names} still holds`));
+    return waitForOperator(view, `${event} and may have lost data that ${names} still holds`);
   }
   const [best] = newer;
   if (best === undefined)
@@ -212,7 +204,7 @@ function planAfterRestart(view: ClusterView, primary: LiveServer): FailoverActio
   const isProvenNewer = areComparable(view, best, primary) && best.status.priority > 0 && canHoldLease(best);
   return isProvenNewer || ineligibility(view, best) === null
     ? planAutoPromotion(view, best, reason)
-    : wait(operatorDecision(view, `${reason}, which is not eligible for automatic failover`));
+    : waitForOperator(view, `${reason}, which is not eligible for automatic failover`);
 }
 
 function hasNewerData(view: ClusterView, server: LiveServer, primary: LiveServer): boolean {
@@ -267,8 +259,7 @@ export function planRejectingPrimary(view: ClusterView, primary: LiveServer): Fa
 function planAutoPromotion(view: ClusterView, server: ServerView, reason: string): FailoverAction {
   const { nowMs } = view;
   const { problem, retryAtMs } = server.attempts;
-  if (nowMs < retryAtMs)
-    return { kind: "wait", problems: problem === null ? [] : [problem], untilMs: retryAtMs };
+  if (nowMs < retryAtMs) return wait("backingOff", problem, retryAtMs);
   return planPromotion(view, { addr: server.addr, by: BY_AUTO_FAILOVER, reason });
 }
 

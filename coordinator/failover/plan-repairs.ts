@@ -15,16 +15,20 @@ export function planRepairs(view: ClusterView, primary: LiveServer): FailoverAct
     .filter((server) => server !== primary)
     .map((server) => planServer(view, server, primary));
   const action = actions.find(({ kind }) => kind === "fence") ?? actions.find(({ kind }) => kind !== "wait");
-  return action ?? wait(...actions.flatMap((each) => (each.kind === "wait" ? each.problems : [])));
+  if (action?.kind === "authenticate")
+    return { ...action, addrs: actions.flatMap((each) => (each.kind === "authenticate" ? each.addrs : [])) };
+  const waits = actions.filter((each) => each.kind === "wait");
+  const reason = waits.find((each) => each.reason !== "settled")?.reason ?? "settled";
+  return action ?? { kind: "wait", reason, problems: waits.flatMap(({ problems }) => problems) };
 }
 
 function planServer(view: ClusterView, server: LiveServer, primary: LiveServer): FailoverAction {
   const { addr, status, attempts } = server;
-  if (status.isLoading || status.role === "other") return wait();
-  if (attempts.isBackingUp && status.role === "fenced")
-    return attempts.problem === null ? wait() : wait(attempts.problem);
+  if (status.isLoading) return wait("loading");
+  if (status.role === "other") return wait("notManaged");
+  if (attempts.isBackingUp && status.role === "fenced") return wait("backingUp", attempts.problem);
   if (server.isForeign && status.role === "primary" && status.keys > 0)
-    return wait(foreignDataset(view, server, primary));
+    return wait("blocked", foreignDataset(view, server, primary));
   const isAttached = status.role === "replica" && !isMisconfigured(view, server, primary);
   // A link to the primary's previous process can be reported as up for a minute.
   const isInSync =
@@ -32,18 +36,19 @@ function planServer(view: ClusterView, server: LiveServer, primary: LiveServer):
     (status.source !== primary.addr || status.replicationId === primary.status.replicationId);
   if (isAttached && (isInSync || !needsBackup(view, server) || wasFoundSyncing(view, server))) {
     const everyMs = status.isLinkUp ? AUTHENTICATE_EVERY_MS.linkUp : AUTHENTICATE_EVERY_MS.linkDown;
-    return view.nowMs - attempts.authenticatedMs >= everyMs ? { kind: "authenticate", addr } : wait();
+    const isDue = view.nowMs - attempts.authenticatedMs >= everyMs;
+    return isDue ? { kind: "authenticate", addrs: [addr] } : wait("settled");
   }
-  if (view.nowMs < attempts.retryAtMs) return attempts.problem === null ? wait() : wait(attempts.problem);
+  if (view.nowMs < attempts.retryAtMs) return wait("backingOff", attempts.problem);
   // The dataset has to stop changing before it can be compared or saved.
   if (status.role === "primary") return { kind: "fence", addr };
-  if (view.nowMs < nextRoleChangeMs(view, server)) return wait();
-  if (mayOverwrite(view, server) && awaitsComparisons(view, primary)) return wait();
+  if (view.nowMs < nextRoleChangeMs(view, server)) return wait("backingOff");
+  if (mayOverwrite(view, server) && awaitsComparisons(view, primary)) return wait("backingUp");
   if (!needsBackup(view, server)) return { kind: "attach", addr, isConfirmed: false };
   if (status.role !== "fenced") return { kind: "detach", addr };
   const limit = backupLimitReason(view);
   if (limit === null || planComparison(view, server) !== null) return { kind: "backUp", addr };
-  return wait(divergedDataset(view, server, limit));
+  return wait("blocked", divergedDataset(view, server, limit));
 }
 
 /** With min-replicas-to-write, the first replica lets writes in, and the other datasets would then differ. */

@@ -17,7 +17,7 @@ export function planRequest(view: ClusterView, request: OperatorRequest): Failov
   if (server === undefined)
     return refuse(`${request.addr} is not a node of ${view.name}`, `duckctl nodes list ${view.name}`);
   const isCommitted = view.mode === "auto" && view.primary !== undefined;
-  if (request.kind === "switchOverFrom" && isCommitted && server !== view.primary) return wait();
+  if (request.kind === "switchOverFrom" && isCommitted && server !== view.primary) return wait("settled");
   if (mayBeSlow(view, server)) return { kind: "probeAgain" };
   if (!isLive(server))
     return refuse(`${server.addr} does not respond: ${server.failure?.message}`, unreachableHint(view));
@@ -46,7 +46,7 @@ function planPromote(view: ClusterView, target: LiveServer, isForced: boolean): 
   const primaries = workingPrimaries(view);
   const from = primaries.find((server) => server !== target);
   const isRecorded = (view.primary ?? target) === target && view.inProgress === undefined;
-  if (from === undefined && primaries.length === 1 && isRecorded) return wait();
+  if (from === undefined && primaries.length === 1 && isRecorded) return wait("settled");
   if (from !== undefined && primaries.length === 1) {
     return status.isLinkUp
       ? { kind: "switchover", from: from.addr, choice }
@@ -87,7 +87,7 @@ function planSwitchOverFrom(view: ClusterView, from: LiveServer): FailoverAction
   if (!workingPrimaries(view).includes(from)) {
     return view.mode === "auto" && from === view.primary
       ? refuse(`${from.addr} is the primary, but accepts no writes at the moment`, "duckctl status")
-      : wait();
+      : wait("settled");
   }
   const isSuitable = (server: LiveServer): boolean =>
     server.status.isLinkUp &&
@@ -137,7 +137,7 @@ function planResync(view: ClusterView, { addr, status }: LiveServer): FailoverAc
       "Specify the node whose data you want to discard",
     );
   const isAttached = status.source === primary.addr;
-  return isAttached ? wait() : { kind: "attach", addr, isConfirmed: true };
+  return isAttached ? wait("settled") : { kind: "attach", addr, isConfirmed: true };
 }
 
 /** The servers that work as primaries, except a committed primary that has restarted and may have lost data. */

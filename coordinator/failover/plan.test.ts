@@ -32,6 +32,8 @@ function planned(servers: readonly ServerView[], changes: Partial<ClusterView> =
       return `${action.kind} ${action.choice.addr}`;
     case "expireLeases":
       return `expireLeases detach=${action.detach} revoke=${action.revoke.join()}`;
+    case "authenticate":
+      return `authenticate ${action.addrs.join()}`;
     case "abort":
     case "probeAgain":
       return action.kind;
@@ -604,5 +606,33 @@ test("when the primary is silent, the leader plans again as soon as the agent's 
     aView([aServer("a:1", null, { agent, respondedMs: NOW_MS - 800 }), aServer("b:1", {})]),
   );
 
-  assert.deepEqual(action, { kind: "wait", problems: [], untilMs: NOW_MS + 100 });
+  assert.deepEqual(action, {
+    kind: "wait",
+    reason: "primaryMayRespond",
+    problems: [],
+    untilMs: NOW_MS + 100,
+  });
+});
+
+test("one action checks masterauth on all replicas that are due, and on no other", () => {
+  const linked = (addr: string, authenticatedMs: number): ServerView => {
+    const server = aServer(addr, { isLinkUp: true });
+    return { ...server, attempts: { ...server.attempts, authenticatedMs } };
+  };
+  const replicas = [linked("b:1", -Infinity), linked("c:1", NOW_MS), linked("d:1", -Infinity)];
+
+  assert.equal(planned([healthy, ...replicas]), "authenticate b:1,d:1");
+});
+
+test("a wait names its reason", () => {
+  const reasonOf = (servers: readonly ServerView[], changes: Partial<ClusterView> = {}) => {
+    const action = plan(aView(servers, changes));
+    return action.kind === "wait" ? action.reason : action.kind;
+  };
+  const linked = aServer("b:1", { isLinkUp: true });
+
+  assert.equal(reasonOf([healthy, linked]), "settled");
+  assert.equal(reasonOf([healthy, linked, aServer("c:1", { isLoading: true })]), "loading");
+  assert.equal(reasonOf([exited()]), "blocked");
+  assert.equal(reasonOf([exited()], { mode: "manual" }), "notManaged");
 });

@@ -22,7 +22,7 @@ export function plan(view: ClusterView): FailoverAction {
 
 function desiredAction(view: ClusterView): FailoverAction {
   const { mode, primary, request, inProgress } = view;
-  if (leavesRolesAlone(mode)) return wait();
+  if (leavesRolesAlone(mode)) return wait("notManaged");
   // 1. Finish or abandon a switchover that was interrupted.
   if (inProgress !== undefined && inProgress.from !== null)
     return planInterruptedSwitchover(view, inProgress.from, inProgress.to);
@@ -32,7 +32,7 @@ function desiredAction(view: ClusterView): FailoverAction {
   if (request !== null && (inProgress === undefined || inProgress.to === request.addr))
     return planRequest(view, request);
   // 3. Choose the first primary.
-  if (primary === undefined) return mode === "auto" ? planBootstrap(view) : wait();
+  if (primary === undefined) return mode === "auto" ? planBootstrap(view) : wait("notManaged");
   // 4. If roles were changed without the coordinators, record the live topology.
   const adoption = planAdoption(view, primary);
   if (adoption !== null) return adoption;
@@ -41,7 +41,9 @@ function desiredAction(view: ClusterView): FailoverAction {
   // 6. Replace or resume a primary that does not work.
   if (mode === "auto") return planRecovery(view, primary);
   const hasNoWriter = view.servers.every(({ status }) => status?.role !== "primary");
-  return primary.status?.role === "fenced" && hasNoWriter ? wait(fencedWhilePaused(view, primary)) : wait();
+  return primary.status?.role === "fenced" && hasNoWriter
+    ? wait("blocked", fencedWhilePaused(view, primary))
+    : wait("notManaged");
 }
 
 /** A switchover demotes the old primary before it promotes the new one, so the roles show how far it got. */

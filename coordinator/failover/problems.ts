@@ -5,11 +5,11 @@ import type { BackupProgress } from "../../common/model/backup.js";
 import { formatBytes } from "../../common/text/format-bytes.js";
 import { ineligibility, rankCandidates } from "./candidates.js";
 import { divergedBytes, positionIn } from "./replication-history.js";
-import { isLive } from "./view.js";
-import type { ClusterView, LiveServer, FailoverProblem, ServerView } from "./view.js";
+import { isLive, wait } from "./view.js";
+import type { ClusterView, FailoverProblem, FailoverWait, LiveServer, ServerView } from "./view.js";
 
-/** The problem that asks the operator to choose a primary. It lists each candidate and the data it would lose. */
-export function operatorDecision(view: ClusterView, situation: string): FailoverProblem {
+/** Asks the operator to choose a primary. The problem lists each candidate and the data it would lose. */
+export function waitForOperator(view: ClusterView, situation: string): FailoverWait {
   const { name, primary } = view;
   const options = rankCandidates(view, view.servers.filter(isLive)).filter(({ status }) => !status.isLoading);
   const described = options.map((server) => {
@@ -20,7 +20,7 @@ export function operatorDecision(view: ClusterView, situation: string): Failover
     options.length === 0
       ? `Start the Redis servers of ${name}`
       : `Restart the missing server, which recovers what it had saved to disk. Or choose a node and accept its loss: duckctl nodes promote ${name} ADDR`;
-  return { message: [situation, ...described].join(". "), hint };
+  return wait("blocked", { message: [situation, ...described].join(". "), hint });
 }
 
 function describeLoss({ evidence }: ClusterView, { status }: LiveServer): string {

@@ -22,7 +22,8 @@ import type { ObserverOptions } from "./observer.js";
 import { plan } from "./plan.js";
 import { isServing } from "./primary-health.js";
 import { roleChangeProblems } from "./role-changes.js";
-import type { FailoverAction, ClusterView, FailoverProblem, OperatorRequest } from "./view.js";
+import type { ClusterView, FailoverProblem, FailoverWait, OperatorRequest } from "./view.js";
+import { wait } from "./view.js";
 
 export type ReconcilerOptions = Omit<
   ExecutorOptions,
@@ -160,7 +161,7 @@ export class Reconciler {
     for (const { resolve } of inspections) resolve(view);
     if (view.mode === "observe" && view.inProgress === undefined) {
       const problems = await this.#observation.record(view);
-      return problems === null ? 0 : this.#onIdle(view, { kind: "wait", problems }, pending);
+      return problems === null ? 0 : this.#onIdle(view, { ...wait("notManaged"), problems }, pending);
     }
     this.#backups.observe(view);
     this.#losses.observe(view);
@@ -197,10 +198,12 @@ export class Reconciler {
   /** Runs when no action is needed: commits deferred steps and evidence, and resolves the pending request. */
   async #onIdle(
     view: ClusterView,
-    action: Extract<FailoverAction, { kind: "wait" }>,
+    action: FailoverWait,
     pending: PendingRequest | undefined,
   ): Promise<number> {
     const { leases, logger, clock } = this.#options;
+    if (action.reason !== "settled")
+      logger.debug("failover.waiting", { cluster: view.name, reason: action.reason });
     leases.endTransfer(view.name);
     await this.#journal.flush();
     const replication = this.#observer.evidenceToCommit(view);

@@ -33,6 +33,15 @@ export function epochsOf(primary: ServerStatus, earlier: History, isSameProcess:
   return [{ id, endOffset: null }, ...inherited].slice(0, EPOCHS_MAX);
 }
 
+export function hasEpoch(history: History, replicationId: string | undefined): boolean {
+  return history.some(({ id }) => id === replicationId);
+}
+
+/** Whether the server's dataset went through a promotion that `history` does not record. */
+export function hasUnrecordedPromotion(history: History, server: ServerStatus): boolean {
+  return server.previous !== null && !hasEpoch(history, server.replicationId);
+}
+
 /** The offset up to which a server holds the writes of `history`. Null if unknown. */
 export function positionIn(history: History, server: ServerStatus): number | null {
   for (const own of [{ id: server.replicationId, endOffset: server.offset }, server.previous]) {
@@ -45,7 +54,7 @@ export function positionIn(history: History, server: ServerStatus): number | nul
 /** Bytes of the replication stream that a server holds beyond `history`. Null if unknown. */
 export function divergedBytes(history: History, server: ServerStatus): number | null {
   const position = positionIn(history, server);
-  const isCounted = server.hasBacklog || history.some(({ id }) => id === server.replicationId);
+  const isCounted = server.hasBacklog || hasEpoch(history, server.replicationId);
   return position === null || !isCounted ? null : server.offset - position;
 }
 

@@ -137,9 +137,28 @@ export type PrimaryChoice = {
   readonly isForStall?: true;
 };
 
+/** Why `plan()` takes no action. */
+export type WaitReason =
+  /** The servers are as the configuration or the request wants them. */
+  | "settled"
+  /** The failover mode or an operator's override leaves the server alone. */
+  | "notManaged"
+  /** `problems` says what is missing. */
+  | "blocked"
+  | "backingOff"
+  | "loading"
+  | "backingUp"
+  | "awaitingAgent"
+  | "primaryMayRespond";
+
 export type FailoverAction =
   /** There is nothing to do until something changes, or until `untilMs`. */
-  | { readonly kind: "wait"; readonly problems: readonly FailoverProblem[]; readonly untilMs?: number }
+  | {
+      readonly kind: "wait";
+      readonly reason: WaitReason;
+      readonly problems: readonly FailoverProblem[];
+      readonly untilMs?: number;
+    }
   /** A relevant server has not responded yet. A failover in progress continues. */
   | { readonly kind: "probeAgain" }
   | { readonly kind: "refuse"; readonly problem: FailoverProblem }
@@ -161,7 +180,7 @@ export type FailoverAction =
   | { readonly kind: "switchover"; readonly from: string; readonly choice: PrimaryChoice }
   | { readonly kind: "backUp"; readonly addr: string }
   | { readonly kind: "attach"; readonly addr: string; readonly isConfirmed: boolean }
-  | { readonly kind: "authenticate"; readonly addr: string };
+  | { readonly kind: "authenticate"; readonly addrs: readonly string[] };
 
 /** A server that responded. */
 export type LiveServer = ServerView & { readonly status: ServerStatus };
@@ -174,6 +193,13 @@ export function serverAt({ servers }: Pick<ClusterView, "servers">, addr: string
   return servers.find((server) => server.addr === addr);
 }
 
-export function wait(...problems: readonly FailoverProblem[]): FailoverAction {
-  return { kind: "wait", problems };
+export type FailoverWait = Extract<FailoverAction, { kind: "wait" }>;
+
+export function wait(
+  reason: WaitReason,
+  problem: FailoverProblem | null = null,
+  untilMs?: number,
+): FailoverWait {
+  const problems = problem === null ? [] : [problem];
+  return { kind: "wait", reason, problems, ...(untilMs === undefined ? {} : { untilMs }) };
 }

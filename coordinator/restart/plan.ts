@@ -20,8 +20,9 @@ import type { RestartStep } from "../state/restarts/steps.js";
 import { clusterConfig, heldStateOf, isActive } from "../state/state.js";
 import type { RestartAction, RestartView } from "./view.js";
 
-/** A step, or what the node waits for. */
-type Next = RestartStep | string;
+/** `reason` is shown beside the node's phase. It is empty if the phase says it all. */
+type Wait = { readonly kind: "wait"; readonly reason: string };
+type Next = RestartStep | Wait;
 
 /** However short the health timeout is, agents and proxies need time to reconnect after a leader change. */
 const BLOCKED_MIN_MS = 30_000;
@@ -34,8 +35,8 @@ export function planRestart(view: RestartView): RestartAction {
   for (const [at, entry] of restart.nodes.entries()) {
     if (!isBeingRestarted(entry)) continue;
     const next = planNodeInProgress(view, entry);
-    if (typeof next !== "string") return { kind: "step", at, step: next };
-    reasons.set(at, next);
+    if (next.kind !== "wait") return { kind: "step", at, step: next };
+    reasons.set(at, next.reason);
   }
   const hasFailure = restart.nodes.some(({ outcome }) => (outcome?.error ?? "") !== "");
   if (restart.status !== "running" || hasFailure || reasons.size >= restart.parallel)
@@ -45,12 +46,16 @@ export function planRestart(view: RestartView): RestartAction {
   if (turn === undefined) return { kind: "wait", reasons };
   const { at, entry } = turn;
   const next = planPending(view, entry, reasons.size === 0);
-  if (next === null) return { kind: "switchOver", at };
-  if (typeof next !== "string") return { kind: "step", at, step: next };
+  if (next.kind === "switchOver") return { kind: "switchOver", at };
+  if (next.kind !== "wait") return { kind: "step", at, step: next };
   // 3. Stop if the next node is blocked for too long.
   if (reasons.size === 0 && view.idleMs >= blockedLimitMs(restart))
-    return { kind: "step", at, step: { kind: "stop", note: next } };
-  return { kind: "wait", reasons: reasons.set(at, next) };
+    return { kind: "step", at, step: { kind: "stop", note: next.reason } };
+  return { kind: "wait", reasons: reasons.set(at, next.reason) };
+}
+
+function waitBecause(reason: string): Wait {
+  return { kind: "wait", reason };
 }
 
 function blockedLimitMs({ healthTimeoutMs }: RestartRecord): number {
@@ -74,8 +79,7 @@ function nextTurn({ state, restart, replication }: RestartView) {
   return turns.toSorted((left, right) => left.rank - right.rank)[0];
 }
 
-/** Null means a switchover. */
-function planPending(view: RestartView, entry: RestartNode, isAlone: boolean): Next | null {
+function planPending(view: RestartView, entry: RestartNode, isAlone: boolean): Next | { kind: "switchOver" } {
   const { state, restart, replication } = view;
   const node = restartedNode(state, restart, entry);
   if (node === undefined) return REMOVED;
@@ -83,9 +87,11 @@ function planPending(view: RestartView, entry: RestartNode, isAlone: boolean): N
   if (skip !== null) return { kind: "skip", note: skip };
   const { agent, agentProblem } = view.observe(entry);
   const obstacle = agentProblem ?? relapse(view);
-  if (obstacle !== null) return obstacle;
-  if (replication?.primary !== node.addr)
-    return riskOf(view, node, node.overlay?.kind === "spare") ?? { kind: "drain", agent };
+  if (obstacle !== null) return waitBecause(obstacle);
+  if (replication?.primary !== node.addr) {
+    const risk = riskOf(view, node, node.overlay?.kind === "spare");
+    return risk === null ? { kind: "drain", agent } : waitBecause(risk);
+  }
   const config = clusterConfig(state, restart.cluster);
   if (!managesRoles(config)) {
     const reason = hasRoleCheck(config)
@@ -93,12 +99,12 @@ function planPending(view: RestartView, entry: RestartNode, isAlone: boolean): N
       : `the cluster has failover: ${config?.failover ?? "off"}`;
     return { kind: "stop", note: `it is the primary, and ${reason}; promote a replica, then resume` };
   }
-  if (!isAlone) return "the replicas go first";
-  return (
+  if (!isAlone) return waitBecause("the replicas go first");
+  const problem =
     minActiveShortfall(state, restart.cluster, otherHealthyNodes(state, node).length) ??
     lastUsableRisk(state, node) ??
-    view.switchoverProblem
-  );
+    view.switchoverProblem;
+  return problem === null ? { kind: "switchOver" } : waitBecause(problem);
 }
 
 /** A restarted node that is unhealthy again. The release may be at fault, so no further node gets it. */
@@ -147,13 +153,13 @@ function planDraining(view: RestartView, entry: RestartNode): Next {
     return { kind: "requeue" };
   if (drain.unconfirmed.length > 0) {
     const note = `${andList(drain.unconfirmed)} may still send requests to it`;
-    return drain.unconfirmedMs >= blockedLimitMs(restart) ? { kind: "stop", note } : note;
+    return drain.unconfirmedMs >= blockedLimitMs(restart) ? { kind: "stop", note } : waitBecause(note);
   }
   if (drain.isCached === true && restart.drainTimeoutMs > 0)
-    return "discovery clients may still send requests to it";
+    return waitBecause("discovery clients may still send requests to it");
   if (drain.isSettled && drain.isCounted && drain.connections === 0) return { kind: "run", note: "" };
   const open = drain.connections === 0 ? "" : `${counted(drain.connections, "connection")} open`;
-  if (!drain.isSettled || drain.confirmedMs < restart.drainTimeoutMs) return open;
+  if (!drain.isSettled || drain.confirmedMs < restart.drainTimeoutMs) return waitBecause(open);
   return { kind: "run", note: open === "" ? "" : `${open} after ${formatDuration(restart.drainTimeoutMs)}` };
 }
 
@@ -161,9 +167,9 @@ function planDraining(view: RestartView, entry: RestartNode): Next {
 function planRestarting({ restart, observe }: RestartView, entry: RestartNode): Next {
   const { outcome, agentAbsentMs } = observe(entry);
   if (outcome !== null) return { kind: "ran", ...outcome };
-  if (agentAbsentMs === 0) return entry.note;
+  if (agentAbsentMs === 0) return waitBecause(entry.note);
   const absence = `agent "${entry.agent}" is disconnected`;
-  if (agentAbsentMs < blockedLimitMs(restart)) return absence;
+  if (agentAbsentMs < blockedLimitMs(restart)) return waitBecause(absence);
   return { kind: "fail", note: `${absence}, so the result of the command is unknown` };
 }
 
@@ -176,7 +182,7 @@ function planRecovering(view: RestartView, entry: RestartNode): Next {
   if (error !== "") {
     // The override stays until the checks show what the command left behind. A dead node must get no traffic.
     const isKnown = node?.state !== "healthy" || hasFreshPasses;
-    return isKnown || isOverdue ? { kind: "fail", note: error } : error;
+    return isKnown || isOverdue ? { kind: "fail", note: error } : waitBecause(error);
   }
   if (node === undefined && !entry.isDeclared) return REMOVED;
   const problem =
@@ -184,7 +190,7 @@ function planRecovering(view: RestartView, entry: RestartNode): Next {
       ? `is not declared by agent "${entry.agent}"`
       : (healthProblem(view, node) ?? (hasFreshPasses ? null : "has not passed enough health checks"));
   if (problem === null) return { kind: "finish", ifHealthy: allows(state, "verifiedRestartFinish") };
-  if (!isOverdue) return `it ${problem}`;
+  if (!isOverdue) return waitBecause(`it ${problem}`);
   return {
     kind: "fail",
     note: `${formatDuration(restart.healthTimeoutMs)} after the command, it ${problem}`,
