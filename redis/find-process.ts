@@ -1,9 +1,10 @@
 /** Finds the process of a local Redis server in /proc. Source: proc(5). */
 import { readdirSync } from "node:fs";
 import { tryOr } from "../common/errors.js";
+import { readProcFile } from "../common/system/read-or-empty.js";
 import { numberOf } from "./info-text.js";
 import type { InfoFields } from "./info-text.js";
-import { readMainThread, readProcFile, watchRedisProcess } from "./process-activity.js";
+import { readMainThread, watchRedisProcess } from "./process-activity.js";
 import type { RedisProcess } from "./process-activity.js";
 import { mayOwnSocket } from "./process-sockets.js";
 

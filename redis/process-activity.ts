@@ -1,6 +1,6 @@
 /** Reports why a local Redis process may not be responding. Source: proc(5). */
-import { existsSync, readFileSync } from "node:fs";
-import { tryOr } from "../common/errors.js";
+import { existsSync } from "node:fs";
+import { readProcFile } from "../common/system/read-or-empty.js";
 
 /** `busy`: the main thread is running or waiting for a CPU. `stuck`: it is blocked, asleep or gone. */
 export type ProcessActivity = "busy" | "stopped" | "stuck";
@@ -58,9 +58,4 @@ export function readMainThread(pid: number): Stat | null {
     cpuTicks: Number(fields[11]) + Number(fields[12]),
     startTicks: Number(fields[19]),
   };
-}
-
-/** Reads a file below /proc. Empty if it is missing or hidden. */
-export function readProcFile(path: string): string {
-  return tryOr(() => readFileSync(`/proc/${path}`, "latin1"), "");
 }

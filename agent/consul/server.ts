@@ -9,10 +9,10 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { FailureLogThrottle } from "../../common/logging/failure-log-throttle.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { formatAddress } from "../../common/model/address.js";
-import { closeHttpServer } from "../../common/net/close-http-server.js";
 import { limitConnections, openFilesMax } from "../../common/net/connection-limit.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { admitPipelined } from "../../common/net/pipelining.js";
+import { closeServer } from "../../common/net/server-lifecycle.js";
 import type { KnownCatalog } from "../discovery/known-catalog.js";
 import { ConsulHandler } from "./handler.js";
 import { QueryResults } from "./query-results.js";
@@ -99,7 +99,7 @@ export async function serveConsulApi(options: ConsulApiOptions): Promise<{ close
   return {
     close: async () => {
       unsubscribe();
-      await closeHttpServer(server);
+      await closeServer(server);
     },
   };
 }

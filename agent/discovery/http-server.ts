@@ -4,9 +4,9 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { Clock } from "../../common/async/clock.js";
 import type { ListenConfig } from "../../common/config/schema/values.js";
+import { closeServer } from "../../common/net/server-lifecycle.js";
 import { parseDuration } from "../../common/text/duration.js";
 import { ClusterduckError, messageOf, tryOr } from "../../common/errors.js";
-import { closeHttpServer } from "../../common/net/close-http-server.js";
 import { limitConnections } from "../../common/net/connection-limit.js";
 import { isLoopbackHost, isRebindSafeHost } from "../../common/net/loopback.js";
 import { admitPipelined } from "../../common/net/pipelining.js";
@@ -41,7 +41,7 @@ export async function serveDiscoveryHttp(
   limitConnections(server, { isLoopback: isLoopbackHost(host) });
   server.listen({ host, port });
   await once(server, "listening");
-  return { close: () => closeHttpServer(server) };
+  return { close: () => closeServer(server) };
 }
 
 /** Builds the response, after waiting if it is a blocking query. Returns null if the client has disconnected. */
