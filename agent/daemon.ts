@@ -15,7 +15,7 @@ export const agentDaemon: DaemonProgram = {
   name: PROGRAM,
   description:
     "Runs health checks on this host, reports the results to the coordinators, and updates local load balancers",
-  paths: ({ agent }) => ({ pidFile: agent.pidFile, logDir: agent.logDir, stateDir: agent.stateDir }),
+  paths: ({ agent }) => agent,
   summary: ({ agent }) => ({
     line:
       `agent "${agent.id}", ${counted(agent.coordinators.length, "coordinator")}, ${counted(agent.nodes.length, "node")}, ` +
@@ -50,10 +50,7 @@ export const agentDaemon: DaemonProgram = {
       new Option("--drain <time>", "time for clients to finish before the server is stopped; default: 10s"),
       new Option("--stop-timeout <time>", "time from SIGTERM until the server is killed; default: 30s"),
     ],
-    run: async (command, { file, logger, options }) => {
-      const { runServer } = await import("./servers/run-server.js");
-      await runServer(command, { file, logger, options });
-    },
+    run: async (command, request) => (await import("./servers/run-server.js")).runServer(command, request),
   },
   addCommands: (context) => {
     addAgentStatusCommand(context);

@@ -1,12 +1,12 @@
 /** Finds the process of a local Redis server in /proc. Source: proc(5). */
 import { readdirSync } from "node:fs";
+import { readFile, readdir, readlink } from "node:fs/promises";
 import { tryOr } from "../common/errors.js";
 import { readProcFile } from "../common/system/read-or-empty.js";
 import { numberOf } from "./info-text.js";
 import type { InfoFields } from "./info-text.js";
 import { readMainThread, watchRedisProcess } from "./process-activity.js";
 import type { RedisProcess } from "./process-activity.js";
-import { mayOwnSocket } from "./process-sockets.js";
 
 /** USER_HZ, the unit of times in /proc. It is 100 on every architecture that Node supports. */
 const TICKS_PER_SECOND = 100;
@@ -128,4 +128,36 @@ function numberedEntries(directory: string): readonly number[] {
   return tryOr(() => readdirSync(directory), [])
     .map(Number)
     .filter(Number.isInteger);
+}
+
+/**
+ * Whether a process has a TCP socket with these ports. A listening socket has the remote port 0. If the process belongs
+ * to another user, its file descriptors are hidden, and any socket in its network namespace counts.
+ * Source: proc_net_tcp in the Linux documentation.
+ */
+async function mayOwnSocket(
+  pid: number,
+  ports: { readonly local: number; readonly remote: number },
+): Promise<boolean> {
+  const tables = await Promise.all(
+    ["tcp", "tcp6"].map((name) => readFile(`/proc/${pid}/net/${name}`, "latin1").catch(() => "")),
+  );
+  const row = new RegExp(`:${hex(ports.local)} \\w+:${hex(ports.remote)} (?:01|0A) (.*)`, "g");
+  const sockets = [...tables.join("").matchAll(row)].map(
+    ([, rest = ""]) => `socket:[${rest.split(/ +/)[5]}]`,
+  );
+  if (sockets.length === 0) return false;
+  const descriptors = await readdir(`/proc/${pid}/fd`).catch(() => []);
+  let isHidden = true;
+  // One at a time, so that a server with many clients does not fill the thread pool.
+  for (const descriptor of descriptors.map(Number).sort((left, right) => left - right)) {
+    const target = await readlink(`/proc/${pid}/fd/${descriptor}`).catch(() => "");
+    if (sockets.includes(target)) return true;
+    if (target !== "") isHidden = false;
+  }
+  return isHidden;
+}
+
+function hex(port: number): string {
+  return port.toString(16).toUpperCase().padStart(4, "0");
 }

@@ -103,3 +103,8 @@ function roleOf(fields: InfoFields, source: string): ServerStatus["role"] {
   if (source !== "") return source === FENCE_ADDR ? "fenced" : "replica";
   return fields.get("role") === "master" ? "primary" : "other";
 }
+
+/** Identifies the dataset of a fenced server: it changes with a restart, a promotion or a sync. */
+export function datasetId({ runId, replicationId, offset }: ServerStatus): string {
+  return `${runId}/${replicationId}/${offset}`;
+}

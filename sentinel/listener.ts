@@ -4,6 +4,7 @@ import type { Server, Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
 
 import type { Clock } from "../common/async/clock.js";
+import { repeatEvery } from "../common/async/repeat.js";
 import type { SentinelConfig } from "../common/config/schema/sentinel.js";
 import { causedBy } from "../common/errors.js";
 
@@ -30,18 +31,13 @@ export async function createListener(
     throw causedBy(cause, "CONFIG_INVALID", "Cannot use sentinel.tls", hint);
   }
   server.on("tlsClientError", (_error, socket) => socket.destroy());
-  let cancel: () => void;
-  const scheduleReload = (): void => {
-    cancel = clock.after(RELOAD_EVERY_MS, () => {
-      // The certificate and key may not match while they are being replaced. The old pair then stays in use.
-      readCertificate(tls)
-        .then((next) => server.setSecureContext(next))
-        .catch(() => undefined);
-      scheduleReload();
-    });
-  };
-  scheduleReload();
-  return { server, stop: () => cancel() };
+  const stop = repeatEvery(clock, RELOAD_EVERY_MS, () => {
+    // The certificate and key may not match while they are being replaced. The old pair then stays in use.
+    readCertificate(tls)
+      .then((next) => server.setSecureContext(next))
+      .catch(() => undefined);
+  });
+  return { server, stop };
 }
 
 async function readCertificate({ cert, key }: NonNullable<SentinelConfig["tls"]>) {

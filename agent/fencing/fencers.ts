@@ -15,10 +15,9 @@ import { RedisDriver } from "../../redis/driver.js";
 import { Failsafe } from "./failsafe.js";
 import { FencerRunner } from "./fencer-runner.js";
 import type { FenceChange } from "./fencer-runner.js";
-import { LocalRedis } from "./local-redis.js";
+import { DryRunRedis, LocalRedis } from "./local-redis.js";
 import type { LocalRedisOptions } from "./local-redis.js";
 import type { FencingMemory, FencingMemoryStore } from "./memory.js";
-import { DryRunRedis } from "./dry-run-redis.js";
 import { UpstreamWatch } from "./upstream-watch.js";
 
 export type FencersOptions = Pick<LocalRedisOptions, "connect" | "findProcess"> & {

@@ -21,6 +21,8 @@ export type ProxyState = {
   readonly error: string;
 };
 
+const UNOBSERVED = { appliedGeneration: "", observedGeneration: "", error: "" };
+
 export type DispatcherOptions = {
   /** The proxies in `agent.proxies`, by load balancer name. */
   readonly proxies: ReadonlyMap<string, DeclaredProxy>;
@@ -110,14 +112,7 @@ export class BundleDispatcher {
 
   states(): readonly ProxyState[] {
     return [...this.#proxies].map(
-      ([balancer, { kind }]) =>
-        this.#states.get(balancer) ?? {
-          balancer,
-          kind,
-          appliedGeneration: "",
-          observedGeneration: "",
-          error: "",
-        },
+      ([balancer, { kind }]) => this.#states.get(balancer) ?? { balancer, kind, ...UNOBSERVED },
     );
   }
 
@@ -169,13 +164,14 @@ export class BundleDispatcher {
     this.#inFlight.set(balancer, (this.#inFlight.get(balancer) ?? 0) + 1);
     try {
       const outcome = await applier.apply(bundle, signal);
-      this.#logOutcome(balancer, outcome.error, outcome);
+      const { appliedGeneration, observedGeneration, error } = outcome;
+      this.#logOutcome(balancer, error, outcome);
       this.#states.set(balancer, {
         balancer,
         kind: bundle.kind,
-        appliedGeneration: outcome.appliedGeneration,
-        observedGeneration: outcome.observedGeneration,
-        error: outcome.error,
+        appliedGeneration,
+        observedGeneration,
+        error,
       });
       this.#options.onOutcome(outcome);
     } catch (thrown) {
@@ -210,12 +206,12 @@ export class BundleDispatcher {
   }
 
   #reportRefusal({ balancer, generation, fencing }: BundleHeader, error: string): void {
-    const state = this.#states.get(balancer);
+    const { appliedGeneration, observedGeneration } = this.#states.get(balancer) ?? UNOBSERVED;
     this.#options.onOutcome({
       balancer,
       wantedGeneration: generation,
-      appliedGeneration: state?.appliedGeneration ?? "",
-      observedGeneration: state?.observedGeneration ?? "",
+      appliedGeneration,
+      observedGeneration,
       error,
       warnings: [],
       method: "refused",

@@ -1,6 +1,9 @@
+import type { Clock } from "../../common/async/clock.js";
 import { PROCESS_CHECK } from "../../common/model/assignment.js";
 import type { NodeRef } from "../../common/model/node.js";
+import { nodeKey } from "../../common/model/node.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
+import type { ListedNode } from "../sources/source.js";
 
 const RUNNING: Observation = { outcome: "passed", latencyMs: 0 };
 const EXITED: Observation = {
@@ -27,4 +30,23 @@ export function processReport(
     isDoubt: false,
     takenAtMs,
   };
+}
+
+/** Keeps reporting whether containers run, so that a crashed one is down even in a cluster without health checks. */
+export async function reportProcesses(
+  nodes: () => readonly ListedNode[],
+  onReports: (reports: readonly ObservationReport[]) => void,
+  { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
+): Promise<void> {
+  let reports: readonly ObservationReport[] = [];
+  while (!signal.aborted) {
+    const before = new Map(reports.map((report) => [nodeKey(report.node), report]));
+    reports = nodes().flatMap((node) =>
+      node.isRunning === undefined
+        ? []
+        : processReport(node, !node.isRunning, before.get(nodeKey(node)), clock.monotonicMs()),
+    );
+    if (reports.length > 0) onReports(reports);
+    await clock.sleep(PROCESS_CHECK.everyMs, signal);
+  }
 }

@@ -1,16 +1,20 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { backoffMs } from "../../common/async/backoff.js";
 import { withAnySignal } from "../../common/async/any-signal.js";
 import type { Clock } from "../../common/async/clock.js";
+import { validateNodeAttributes } from "../../common/config/node-attributes.js";
 import type { SourceConfig } from "../../common/config/schema/sources.js";
+import { tagList } from "../../common/config/schema/tags.js";
+import { name, nodeAddr } from "../../common/config/schema/values.js";
 import { sourceName } from "../../common/config/source-name.js";
+import { tryOr } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { formatDuration } from "../../common/text/duration.js";
 import type { SourceListing } from "./declaration.js";
 import { watchContainers } from "./docker.js";
 import { watchTargetFile } from "./file.js";
-import { readSavedLists, writeSavedLists } from "./saved-lists.js";
-import type { SavedLists } from "./saved-lists.js";
 import { sourceFailure, withoutProcessState } from "./source.js";
 import type { ListedNode, SourceContext, WatchSource } from "./source.js";
 
@@ -155,4 +159,39 @@ export class NodeSources {
 function watcherOf(config: SourceConfig): WatchSource {
   return (context) =>
     config.type === "docker" ? watchContainers(config, context) : watchTargetFile(config, context);
+}
+
+import writeFileAtomic from "write-file-atomic";
+import * as z from "zod";
+
+/** The last list of each source, by the source's name. */
+type SavedLists = Readonly<Record<string, readonly ListedNode[]>>;
+
+const FILE = "sources.json";
+
+const attributes = z.record(z.string(), z.unknown()).transform(validateNodeAttributes);
+const savedLists = z.record(
+  z.string(),
+  z.array(
+    z.object({
+      cluster: name,
+      addr: nodeAddr,
+      attributes,
+      tags: tagList.exactOptional(),
+      isStopped: z.literal(true).exactOptional(),
+    }),
+  ),
+);
+
+/** An unusable file counts as missing: the coordinators then keep the agent's nodes until its sources respond. */
+export function readSavedLists(stateDir: string): SavedLists {
+  return tryOr<SavedLists>(
+    () => savedLists.parse(JSON.parse(readFileSync(join(stateDir, FILE), "utf8"))),
+    {},
+  );
+}
+
+/** Concurrent writes take effect in the order of their calls. */
+export function writeSavedLists(stateDir: string, lists: SavedLists): Promise<void> {
+  return writeFileAtomic(join(stateDir, FILE), `${JSON.stringify(lists)}\n`, { mode: 0o640 });
 }

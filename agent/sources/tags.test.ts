@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { ownTags } from "../../common/model/tags.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { buildDeclaration, isSameDeclaration } from "./declaration.js";
+import { readSavedLists, writeSavedLists } from "./node-sources.js";
 import { parseTargetFile } from "./target-nodes.js";
-import { readSavedLists, writeSavedLists } from "./saved-lists.js";
 
 const RULE = "traefik.http.routers.web.rule";
 

@@ -1,7 +1,11 @@
 import type { Clock } from "./clock.js";
 
 /** Like `setInterval`, on an injected clock. The returned function cancels. */
-export function repeatEvery(clock: Clock, intervalMs: number, callback: () => void): () => void {
+export function repeatEvery(
+  clock: Pick<Clock, "after">,
+  intervalMs: number,
+  callback: () => void,
+): () => void {
   const onTimer = (): void => {
     cancel = clock.after(intervalMs, onTimer);
     callback();

@@ -24,7 +24,7 @@ import type { LogStream } from "./log-files.js";
 import type { ProcessId } from "../process/processes.js";
 import { requestReload } from "./reload.js";
 import { findRunningDaemon, signalDaemon, stopDaemon } from "./stop.js";
-import { supervisorOf } from "./external-supervisor.js";
+import { supervisorOf } from "./systemd.js";
 
 export type DaemonIo = {
   readonly out: (text: string) => void;
@@ -190,9 +190,8 @@ export function buildDaemonCommands(
               hint: "Omit -d, and start the command from a service manager such as systemd",
             },
           );
-        const options = flags as unknown as Readonly<Record<string, unknown>>;
         const logger = createLogger({ program: daemon.name });
-        return runServer.run(argv, { file: flags.config, logger, options });
+        return runServer.run(argv, { file: flags.config, logger, options: flags });
       });
   }
 
@@ -265,8 +264,7 @@ async function runOrLaunch(
   args: readonly string[],
   io: DaemonIo,
 ): Promise<void> {
-  const options = flags as unknown as Readonly<Record<string, unknown>>;
-  const needsFile = daemon.needsNoFile?.(options) !== true;
+  const needsFile = daemon.needsNoFile?.(flags) !== true;
   const start = needsFile ? readStartFile(flags.config, (each) => daemon.paths(each).stateDir) : null;
   const config = start?.config ?? null;
   // Under systemd or as a container's init process, detaching would hide the daemon from its supervisor.
@@ -278,7 +276,7 @@ async function runOrLaunch(
     for (const message of formatWarnings(config ?? {}, flags.config))
       logger.warn("config.warning", { message });
     const pidFile = flags.pidFile ?? (config === null ? null : daemon.paths(config).pidFile);
-    await daemon.run({ file: flags.config, start, pidFile, logger, options });
+    await daemon.run({ file: flags.config, start, pidFile, logger, options: flags });
     return;
   }
   if (config === null) {
@@ -362,13 +360,8 @@ async function stop(program: string, pidFile: string, flags: StopFlags, io: Daem
 }
 
 async function printLog(path: string, flags: { follow?: true; lines: number }, io: DaemonIo): Promise<void> {
-  const chunks = followFile({
-    path,
-    lines: flags.lines,
-    isFollowing: flags.follow === true,
-    signal: io.signal,
-    clock: systemClock,
-  });
+  const { lines, follow: isFollowing = false } = flags;
+  const chunks = followFile({ path, lines, isFollowing, signal: io.signal, clock: systemClock });
   const decoder = new TextDecoder();
   for await (const chunk of chunks) io.out(decoder.decode(chunk, { stream: true }));
 }

@@ -78,7 +78,7 @@ function spawnWatchdog(request: LaunchRequest, logs: OpenLogs): ChildProcess {
 
 function untilReady(watchdog: ChildProcess, request: LaunchRequest, logs: OpenLogs): Promise<void> {
   const { program, readyTimeoutMs } = request;
-  const stderrLog = logFilePath(request.logDir, program, "stderr");
+  const hint = `See the log: ${logFilePath(request.logDir, program, "stderr")}`;
   return new Promise((resolve, reject) => {
     const settle = (error: Error | null) => {
       cancel();
@@ -90,19 +90,12 @@ function untilReady(watchdog: ChildProcess, request: LaunchRequest, logs: OpenLo
     const fail = (text: string, exitCode: number) => {
       const output = logs.tail(ERROR_BYTES).trim();
       const message = `Cannot start ${program}: ${text}${output === "" ? "" : `\n${output}`}`;
-      settle(new LaunchFailed(message, exitCode, `See the log: ${stderrLog}`));
+      settle(new LaunchFailed(message, exitCode, hint));
     };
     const cancel = systemClock.deadline(readyTimeoutMs, () => {
       watchdog.kill("SIGTERM");
-      settle(
-        new ClusterduckError(
-          "TIMED_OUT",
-          `Cannot start ${program}: it was not ready within ${formatDuration(readyTimeoutMs)}`,
-          {
-            hint: `See the log: ${stderrLog}`,
-          },
-        ),
-      );
+      const message = `Cannot start ${program}: it was not ready within ${formatDuration(readyTimeoutMs)}`;
+      settle(new ClusterduckError("TIMED_OUT", message, { hint }));
       if (watchdog.connected) watchdog.disconnect();
       watchdog.unref();
     });

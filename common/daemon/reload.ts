@@ -108,14 +108,9 @@ export async function handleReloadRequests(
   try {
     result = { kind: "done", remarks: await reload({ isAgreed }) };
   } catch (thrown) {
-    const error = thrown instanceof ClusterduckError ? thrown : null;
+    const { code = "COMMAND_FAILED", hint = "" } = thrown instanceof ClusterduckError ? thrown : {};
     const message = thrown instanceof Error ? thrown.message : String(thrown);
-    result = {
-      kind: "refused",
-      code: error?.code ?? "COMMAND_FAILED",
-      message,
-      hint: error?.hint ?? "",
-    };
+    result = { kind: "refused", code, message, hint };
   }
   for (const { id } of requests) writeResponse(join(stateDir, `reload-${id}.answer`), result);
 }

@@ -1,9 +1,9 @@
 import { execFile } from "node:child_process";
+import { promisify } from "node:util";
 import { repeatEvery } from "../async/repeat.js";
 import type { ProcessEnvironment } from "../system/inherited-environment.js";
 import type { Clock } from "../async/clock.js";
 import { systemClock } from "../async/clock.js";
-import { messageOf } from "../errors.js";
 import type { Logger } from "../logging/logger.js";
 
 const NOTIFY_TIMEOUT_MS = 5_000;
@@ -79,11 +79,17 @@ function statusLine(text: string): string {
   return `STATUS=${text.replaceAll(/\s+/g, " ")}`;
 }
 
-function systemdNotify(assignments: readonly string[]): Promise<void> {
-  return new Promise((resolve, reject) => {
-    execFile("systemd-notify", [...assignments], { timeout: NOTIFY_TIMEOUT_MS }, (error) => {
-      if (error === null) resolve();
-      else reject(new Error(messageOf(error), { cause: error }));
-    });
-  });
+async function systemdNotify(assignments: readonly string[]): Promise<void> {
+  await promisify(execFile)("systemd-notify", assignments, { timeout: NOTIFY_TIMEOUT_MS });
+}
+
+/** A supervisor that restarts this process, which makes starting a watchdog unnecessary. */
+type ExternalSupervisor = "systemd" | "container" | "watchdog";
+
+/** Detects the supervisor, or returns null. INVOCATION_ID alone is not enough: login shells can inherit it. */
+export function supervisorOf(env: ProcessEnvironment, pid: number): ExternalSupervisor | null {
+  if (env["CLUSTERDUCK_DAEMON"] !== undefined) return "watchdog";
+  if (env["NOTIFY_SOCKET"] !== undefined) return "systemd";
+  if (env["INVOCATION_ID"] !== undefined && env["SYSTEMD_EXEC_PID"] === String(pid)) return "systemd";
+  return pid === 1 ? "container" : null;
 }

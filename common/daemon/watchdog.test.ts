@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Supervisor } from "../process/supervisor.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { parseDaemonMessage, readDaemonRole } from "./messages.js";
-import { supervisorOf } from "./external-supervisor.js";
+import { supervisorOf } from "./systemd.js";
 import { WATCHDOG_RESTARTS } from "./watchdog.js";
 
 test("the watchdog's restart delay doubles up to 30 s, and is reset after a minute of uptime", async () => {

@@ -3,9 +3,8 @@ import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { testProgram } from "../../test/support/test-program.js";
 import { longTest } from "../../test/support/effort.js";
-import { debugSelector } from "./debug-names.js";
 import { ClusterduckError } from "../errors.js";
-import { createLogger } from "./logger.js";
+import { createLogger, debugSelector } from "./logger.js";
 import type { LoggerOptions } from "./logger.js";
 
 function record(options: Partial<LoggerOptions> = {}) {

@@ -1,6 +1,5 @@
 import { hasRoles } from "../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../common/config/schema/cluster.js";
-import { dnsTagsOf } from "../../common/model/dns-tags.js";
 import type { ServiceNode, ServiceNodes } from "../../common/model/services.js";
 import { ownTags } from "../../common/model/tags.js";
 import { NO_VERDICT_GRACE_MS } from "../deliver/first-round.js";
@@ -79,4 +78,16 @@ function dnsTagsOfNode(record: NodeRecord, cluster: ClusterConfig): readonly str
   const tags = dnsTagsOf([...own, ...(cluster.tags ?? [])]);
   tagCache.set(record, { cluster, tags });
   return tags;
+}
+
+/** Every agent that serves DNS gets these tags for every node, in one message. Listed in docs/reference/limits.md. */
+const CHARS_MAX = 512;
+
+/** The tags that can be part of a DNS name, in lower case. Those beyond the limit are left out. */
+function dnsTagsOf(tags: readonly string[]): readonly string[] {
+  const names = tags.filter((tag) => tag.split(".").every((label) => /^[\w:-]{1,63}$/.test(label)));
+  let chars = 0;
+  return [...new Set(names.map((tag) => tag.toLowerCase()))].filter(
+    (tag) => (chars += tag.length) <= CHARS_MAX,
+  );
 }

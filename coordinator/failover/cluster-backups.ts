@@ -8,7 +8,7 @@ import { backupHostName } from "../../common/display/failover-text.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { formatBytes } from "../../common/text/format-bytes.js";
-import { datasetId } from "../../redis/backup/dataset-id.js";
+import { datasetId } from "../../redis/status.js";
 import type { Replica } from "../replica/replica.js";
 import { allows } from "../state/features.js";
 import type { BackupRequest, SaveDataset } from "./backups.js";

@@ -9,7 +9,7 @@ import type { ServerStatus } from "../../redis/status.js";
 import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { allows } from "../state/features.js";
-import type { FailoverEnd, FailoverRecord, ReplicationEvidence } from "../state/failover/model.js";
+import type { FailoverRecord, ReplicationEvidence } from "../state/failover/model.js";
 import type { Requester } from "../state/requests.js";
 import type { ClusterBackups } from "./cluster-backups.js";
 import { provesWrites } from "./data-loss.js";
@@ -218,19 +218,12 @@ export class Executor {
       throw new ClusterduckError("UNREACHABLE", `${to} restarted during its promotion`);
     journal.step(`${to} is the primary`);
     const note = by === BY_INITIAL_PRIMARY || by === BY_ADOPTION ? reason : "";
-    const end: Omit<FailoverEnd, "atMs"> = {
-      isDone: true,
-      note,
-      pauseMs,
-      ...(status === null ? {} : { run: status.runId }),
-    };
-    await journal.end(
-      record,
-      end,
-      before === null || status === null
-        ? undefined
-        : this.#firstEvidence(view, record, { candidate: before, primary: status }),
-    );
+    const end = { isDone: true, note, pauseMs };
+    if (before === null || status === null) await journal.end(record, end);
+    else {
+      const evidence = this.#firstEvidence(view, record, { candidate: before, primary: status });
+      await journal.end(record, { ...end, run: status.runId }, evidence);
+    }
     leases.endTransfer(view.name);
     checkNow(view.servers.map(({ node }) => node));
     if (from !== null && serverAt(view, from)?.status != null) {

@@ -9,7 +9,7 @@ import { FencesSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { SCRIPT_START_MS, ScriptedState } from "../../test/support/scripted-state.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
 import type { FleetListener } from "../fleet/fleet.js";
-import { openFenceOf } from "../state/failover/open-fence.js";
+import { openFenceOf } from "../state/failover/primary.js";
 import { FEATURE_LEVEL, SINCE } from "../state/features.js";
 import { FenceRecorder } from "./fence-recorder.js";
 

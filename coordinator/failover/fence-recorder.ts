@@ -9,8 +9,7 @@ import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import type { Fleet } from "../fleet/fleet.js";
 import type { Replica } from "../replica/replica.js";
 import { failoverInProgress } from "../state/failover/failovers.js";
-import { isOpenFence } from "../state/failover/open-fence.js";
-import { currentPrimary } from "../state/failover/primary.js";
+import { currentPrimary, isOpenFence } from "../state/failover/primary.js";
 import { allows } from "../state/features.js";
 
 type FenceRecorderOptions = {

@@ -8,8 +8,9 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { LEASE_MS } from "../../common/model/lease.js";
-import type { CommittedTerms } from "../../common/model/lease.js";
+import type { CommittedTerms, GuardedNode } from "../../common/model/lease.js";
 import type { ServerStatus } from "../../redis/status.js";
+import type { PrimaryRecord } from "../state/failover/primary.js";
 import { isOldAgent } from "./identity.js";
 import type { ClusterView, ServerView } from "./view.js";
 
@@ -89,4 +90,19 @@ function wantedTerms(
     .filter((server) => server.addr !== primary && isWatched(server))
     .map(({ addr, status }) => [addr, status?.runId ?? known?.[addr] ?? ""] as const);
   return { leaseMs: Math.max(policy.downAfterMs, LEASE_MS), watched: Object.fromEntries(watched) };
+}
+
+/** For an agent's readiness probe: why a replica could not take over now, as a phrase after its address, or null. */
+export function takeoverObjection(
+  record: PrimaryRecord | undefined,
+  { node: { addr }, runId }: Pick<GuardedNode, "node" | "runId">,
+): string | null {
+  if (record?.replication === undefined || record.to === addr) return null;
+  const { replicas, terms } = record.replication;
+  const replica = replicas[addr];
+  if (replica?.exclusion !== null || replica.runId !== runId || replica.behindSinceMs !== null)
+    return "has not caught up with the primary";
+  if (terms === undefined) return null;
+  if (terms.watched[addr] === undefined) return "is out of service, or has replica-priority 0";
+  return terms.promotable.includes(addr) ? null : "is not promotable until the primary's agent confirms it";
 }

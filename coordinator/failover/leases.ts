@@ -19,7 +19,7 @@ import { fencingAgentOf, knownAgentOf } from "../state/agents/agents.js";
 import { failoverInProgress } from "../state/failover/failovers.js";
 import { allows } from "../state/features.js";
 import { isObserved, primaryRecord } from "../state/failover/primary.js";
-import { takeoverObjection } from "./objections.js";
+import { takeoverObjection } from "./lease-terms.js";
 import { mayPredateRestore } from "./records.js";
 import type { AgentView } from "./view.js";
 

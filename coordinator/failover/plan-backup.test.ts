@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
-import { datasetId } from "../../redis/backup/dataset-id.js";
+import { datasetId } from "../../redis/status.js";
 import { aServer, aView } from "../../test/support/failover-views.js";
 import type { FailoverRecord } from "../state/failover/model.js";
 import { planBackup } from "./plan-backup.js";

@@ -1,6 +1,6 @@
 /** Decides how the dataset of a fenced server is protected before its resync. Pure. */
 import type { DatasetComparison, DatasetOrder } from "../../common/model/backup.js";
-import { datasetId } from "../../redis/backup/dataset-id.js";
+import { datasetId } from "../../redis/status.js";
 import { ipRoutesOf } from "../state/failover/routes.js";
 import { divergedBytes, hasEpoch } from "./replication-history.js";
 import { isLive } from "./view.js";

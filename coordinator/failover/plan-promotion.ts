@@ -11,16 +11,14 @@ import {
 } from "./old-primary.js";
 import { hasRestarted, hasFreshReport } from "./primary-health.js";
 import { unfencedWriter, unwatchedTarget } from "./problems.js";
-import { isLive, serverAt, wait } from "./view.js";
+import { isForeignPrimary, isLive, serverAt, wait } from "./view.js";
 import type { FailoverAction, PrimaryChoice, ClusterView, ServerView } from "./view.js";
 
 /** @param isForced The operator guarantees that servers without a working agent accept no writes. */
 export function planPromotion(view: ClusterView, choice: PrimaryChoice, isForced = false): FailoverAction {
   const { nowMs } = view;
   const target = serverAt(view, choice.addr);
-  const others = view.servers.filter(
-    (server) => server !== target && !(server.isForeign && server.status?.role === "primary"),
-  );
+  const others = view.servers.filter((server) => server !== target && !isForeignPrimary(server));
   // 1. Fence servers that respond as primaries. One that is loading rejects the command, and is fenced afterwards.
   const writer = others.find(({ status }) => status?.role === "primary" && !status.isLoading);
   if (writer !== undefined) {

@@ -3,7 +3,7 @@ import { divergedBytes, mayOverwrite } from "./replication-history.js";
 import { backupLimitReason, planComparison } from "./plan-backup.js";
 import { divergedDataset, foreignDataset } from "./problems.js";
 import { nextRoleChangeMs } from "./role-changes.js";
-import { isLive, serverAt, wait } from "./view.js";
+import { isForeignPrimary, isLive, serverAt, wait } from "./view.js";
 import type { FailoverAction, ClusterView, LiveServer } from "./view.js";
 
 /** A changed password shows only when a replica reconnects, so `masterauth` is also checked while the link is up. */
@@ -27,7 +27,7 @@ function planServer(view: ClusterView, server: LiveServer, primary: LiveServer):
   if (status.isLoading) return wait("loading");
   if (status.role === "other") return wait("notManaged");
   if (attempts.isBackingUp && status.role === "fenced") return wait("backingUp", attempts.problem);
-  if (server.isForeign && status.role === "primary" && status.keys > 0)
+  if (isForeignPrimary(server) && status.keys > 0)
     return wait("blocked", foreignDataset(view, server, primary));
   const isAttached = status.role === "replica" && !isMisconfigured(view, server, primary);
   // A link to the primary's previous process can be reported as up for a minute.

@@ -5,7 +5,7 @@ import { canHoldLease, rankCandidates, wasPromotedByUs } from "./candidates.js";
 import { compareData } from "./replication-history.js";
 import { planPromotion } from "./plan-promotion.js";
 import { isServing, mayBeSlow } from "./primary-health.js";
-import { isLive, serverAt, wait } from "./view.js";
+import { isForeignPrimary, isLive, serverAt, wait } from "./view.js";
 import type { FailoverAction, ClusterView, LiveServer, OperatorRequest } from "./view.js";
 
 /** A server whose stop was announced is the last choice for a switchover for this long. */
@@ -36,7 +36,7 @@ function planPromote(view: ClusterView, target: LiveServer, isForced: boolean): 
   const choice = { addr, by: null, reason: reasonFor(view) };
   if (status.role === "other") return refuse(`${addr} is not a standalone Redis server`, "Promote a replica");
   if (status.isLoading) return refuse(`${addr} is loading its data`, "Wait until it has finished loading");
-  if (target.isForeign && status.role === "primary")
+  if (isForeignPrimary(target))
     return refuse(`${addr} has never replicated from the primary of ${view.name}`, "Promote a replica");
   if (!canHoldLease(target))
     return refuse(
@@ -61,9 +61,7 @@ function planPromote(view: ClusterView, target: LiveServer, isForced: boolean): 
       `To keep the data of ${addr}, repeat the command with --force. The other datasets are backed up first`,
     );
   }
-  const others = view.servers.filter(
-    (server) => server !== target && !(server.isForeign && server.status?.role === "primary"),
-  );
+  const others = view.servers.filter((server) => server !== target && !isForeignPrimary(server));
   if (others.some((server) => mayBeSlow(view, server) && server.node.state !== "down"))
     return { kind: "probeAgain" };
   const history = view.evidence?.history ?? [];

@@ -14,7 +14,7 @@ import {
 import { nodeRecord } from "../../test/support/fake-replica.js";
 import { ipRoutesOf } from "../state/failover/routes.js";
 import { unguardedIdentityFailure } from "./identity.js";
-import { takeoverObjection } from "./objections.js";
+import { takeoverObjection } from "./lease-terms.js";
 import { plan } from "./plan.js";
 import type { ClusterView, ServerView } from "./view.js";
 

@@ -2,8 +2,8 @@
  * Compares datasets by replication ID and offset. Two servers with the same ID hold the same writes up to the smaller
  * offset. Source: https://redis.io/docs/latest/operate/oss_and_stack/management/replication/
  */
-import { datasetId } from "../../redis/backup/dataset-id.js";
 import type { ServerStatus } from "../../redis/status.js";
+import { datasetId } from "../../redis/status.js";
 import type { ReplicationEpoch } from "../state/failover/model.js";
 import type { ClusterView, LiveServer } from "./view.js";
 

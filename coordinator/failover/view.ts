@@ -189,6 +189,11 @@ export function isLive(server: ServerView | undefined): server is LiveServer {
   return server !== undefined && server.status !== null;
 }
 
+/** The server is a primary that has never joined the cluster's replication, so its data is unrelated. */
+export function isForeignPrimary({ isForeign, status }: ServerView): boolean {
+  return isForeign && status?.role === "primary";
+}
+
 export function serverAt({ servers }: Pick<ClusterView, "servers">, addr: string): ServerView | undefined {
   return servers.find((server) => server.addr === addr);
 }

@@ -79,12 +79,8 @@ export class KubernetesApi {
     const waitMs = this.#notBeforeMs - this.#clock.monotonicMs();
     if (waitMs > 0) await this.#clock.sleep(waitMs, signal);
     const account = readServiceAccount(this.#settings, this.#env);
-    const { response, body } = await this.#send(
-      account,
-      resource.path(account.namespace, name),
-      patch,
-      signal,
-    ).catch((thrown: unknown) => {
+    const path = resource.path(account.namespace, name);
+    const { response, body } = await this.#send(account, path, patch, signal).catch((thrown: unknown) => {
       // Idle connections probably lead to the same failed server.
       for (const socket of Object.values(this.#agent.freeSockets).flat()) socket?.destroy();
       throw connectionError(account.server, thrown);

@@ -20,11 +20,7 @@ export const coordinatorDaemon: DaemonProgram = {
   name: PROGRAM,
   description:
     "The clusterduck coordinator: stores the replicated state, decides node health, runs Redis failovers and updates load balancers",
-  paths: ({ coordinator }) => ({
-    pidFile: coordinator.pidFile,
-    logDir: coordinator.logDir,
-    stateDir: coordinator.dataDir,
-  }),
+  paths: ({ coordinator }) => ({ ...coordinator, stateDir: coordinator.dataDir }),
   summary: ({ coordinator, replicated }) => {
     assertNoNewConflicts(replicated);
     const clusters = Object.values(replicated.clusters);

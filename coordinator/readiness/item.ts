@@ -1,4 +1,5 @@
 /** One line of the failover checklist, and helpers that the checks share. */
+import { groupBy } from "../../common/group-by.js";
 
 /** Stable names: they appear in JSON output. */
 export type CheckName =
@@ -61,22 +62,15 @@ export function checkEach<Node extends { readonly addr: string }>(
   okMessage: string,
   find: (node: Node) => CheckFinding | readonly CheckFinding[],
 ): ReadinessItem[] {
-  const groups = new Map<string, { readonly finding: CheckFinding; readonly addrs: string[] }>();
-  for (const node of nodes) {
-    for (const finding of [find(node)].flat()) {
-      const key = JSON.stringify(finding);
-      const group = groups.get(key) ?? { finding, addrs: [] };
-      group.addrs.push(node.addr);
-      groups.set(key, group);
-    }
-  }
+  const found = nodes.flatMap((node) => [find(node)].flat().map((finding) => ({ finding, addr: node.addr })));
+  const groups = groupBy(found, ({ finding }) => JSON.stringify(finding));
   if (groups.size === 0) return nodes.length === 0 ? [] : [passed(check, okMessage)];
-  return [...groups.values()].map(({ finding, addrs }) => ({
-    ...finding,
-    check,
-    message: finding.message.replace(AFFECTED, () => addrs.join(", ")),
-    nodes: addrs,
-  }));
+  return [...groups.values()].map((group) => {
+    const [{ finding }] = group;
+    const addrs = group.map(({ addr }) => addr);
+    const message = finding.message.replace(AFFECTED, () => addrs.join(", "));
+    return { ...finding, check, message, nodes: addrs };
+  });
 }
 
 export function passed(check: CheckName, message: string): ReadinessItem {

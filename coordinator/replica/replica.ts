@@ -1,14 +1,9 @@
 import type { Command } from "../state/commands.js";
-import type { CommandResult, EventRecord, StateView } from "../state/model.js";
+import type { ApplyResult } from "../state/machine.js";
+import type { CommandResult, StateView } from "../state/model.js";
 import type { LogPosition } from "../log/replicated-log.js";
 
-export type AppliedEntry = {
-  readonly position: LogPosition;
-  readonly command: Command | null;
-  readonly result: CommandResult;
-  /** The events that applying the entry produced, in order. */
-  readonly events: readonly EventRecord[];
-};
+export type AppliedEntry = ApplyResult;
 
 /** This coordinator's copy of the replicated state machine (not a Redis replica). All commands go through it. */
 export interface Replica {

@@ -1,7 +1,6 @@
 /** Which servers are withheld from Sentinel clients. A fenced server responds to reads, so its checks may pass. */
 import type { Instance, MasterGroup } from "../../sentinel/known-clusters.js";
-import { openFenceOf } from "../state/failover/open-fence.js";
-import { currentPrimary, primaryRecord } from "../state/failover/primary.js";
+import { currentPrimary, openFenceOf, primaryRecord } from "../state/failover/primary.js";
 import type { StateView } from "../state/model.js";
 import { clusterConfig } from "../state/state.js";
 import type { ServerReport } from "./server-reports.js";

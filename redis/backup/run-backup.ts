@@ -11,12 +11,11 @@ import type {
 } from "../../common/model/backup.js";
 import { numberOf } from "../info-text.js";
 import { isHangUp } from "../resp/connection-error.js";
-import { parseStatus } from "../status.js";
+import { datasetId, parseStatus } from "../status.js";
 import { BackupFile } from "./backup-file.js";
 import { findBackup, publishBackup, syncBackupFolder } from "./backup-folder.js";
 import { BinaryConnection } from "./binary-connection.js";
 import { measureDifference } from "./compare-datasets.js";
-import { datasetId } from "./dataset-id.js";
 import { exportDataset } from "./export-dataset.js";
 
 export type BackupTask = {

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 
 import { createAppliers } from "../../appliers/registry.js";
-import { droppedPrivileges } from "../../appliers/template/dropped-privileges.js";
+import { droppedPrivileges } from "../../appliers/template/applier.js";
 import { systemClock } from "../../common/async/clock.js";
 import type { ProxyType } from "../../common/config/proxies/proxy-rules.js";
 import type { BalancerConfig } from "../../common/config/schema/balancer.js";

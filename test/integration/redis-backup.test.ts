@@ -9,10 +9,9 @@ import { Redis } from "ioredis";
 
 import type { DatasetOrder } from "../../common/model/backup.js";
 import { runBackupProcess } from "../../redis/backup/backup-process.js";
-import { datasetId } from "../../redis/backup/dataset-id.js";
 import { runBackup } from "../../redis/backup/run-backup.js";
 import { parseInfo } from "../../redis/info-text.js";
-import { parseStatus } from "../../redis/status.js";
+import { datasetId, parseStatus } from "../../redis/status.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { aBackupOrder } from "../support/backup-order.js";
 import { backupProcessesOf } from "../support/backup-processes.js";

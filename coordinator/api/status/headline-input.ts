@@ -1,7 +1,7 @@
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import type { EventType } from "../../../common/events/catalogue.js";
 import type { ProxySyncStatus } from "../../deliver/sync-status.js";
-import { openFenceOf } from "../../state/failover/open-fence.js";
+import { openFenceOf } from "../../state/failover/primary.js";
 import type { NodeRecord } from "../../state/model.js";
 import { heldStateOf, isAssessed, clusterNodes, nodeCounts } from "../../state/state.js";
 import { floorToSecond } from "../../../common/text/time-format.js";

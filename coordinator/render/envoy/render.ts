@@ -5,11 +5,11 @@ import { frontendOf } from "../balancer-view.js";
 import type { BalancerView } from "../balancer-view.js";
 import { renderErrorsOf } from "../problems.js";
 import type { Rendering } from "../rendering.js";
+import { uniqueNames } from "../unique-names.js";
 import { renderCluster, clusterPlanOf } from "./clusters.js";
 import { toEnvoyAddress, renderEndpoints } from "./endpoints.js";
 import { renderApiListener, renderListeners } from "./listeners.js";
-import { envoyNamesOf } from "./names.js";
-import { formatEnvoyJson } from "../../../common/model/envoy-resources.js";
+import { COORDINATORS_CLUSTER, formatEnvoyJson } from "../../../common/model/envoy-resources.js";
 import { renderRoutes } from "./routes.js";
 import { renderSecret } from "./tls.js";
 
@@ -82,4 +82,18 @@ export function renderEnvoy(view: BalancerView): Rendering {
   const generation = generationOf(text);
   const files = [{ role: "config", text }] as const;
   return { kind: "rendered", balancer: balancer.name, generation, files, routable, warnings };
+}
+
+/**
+ * Maps each cluster's name to a unique name in Envoy. With ADS, the bootstrap file reserves one for the coordinators.
+ * With files, names must also differ in Envoy's statistics, which write ":" as "_" and drop a final ".".
+ */
+function envoyNamesOf({ balancer, clusters, hasLegacySettings }: BalancerView): ReadonlyMap<string, string> {
+  if (hasLegacySettings) return new Map();
+  const wanted = clusters.map(({ name }) => name).sort();
+  const names =
+    balancer.deliver === "ads"
+      ? uniqueNames(wanted, [COORDINATORS_CLUSTER])
+      : uniqueNames(wanted, [], (name) => name.replace(/\.$/, "").replaceAll(":", "_"));
+  return new Map(wanted.map((name, at) => [name, names[at] ?? name]));
 }

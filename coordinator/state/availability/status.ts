@@ -1,8 +1,7 @@
 /** How the committed state of a node or cluster counts for availability. See docs/explanation/availability.md. */
 import { hasRoleCheck } from "../../../common/config/cluster-types.js";
 import { failoverInProgress } from "../failover/failovers.js";
-import { openFenceOf } from "../failover/open-fence.js";
-import { currentPrimary, primaryRecord } from "../failover/primary.js";
+import { currentPrimary, openFenceOf, primaryRecord } from "../failover/primary.js";
 import type { NodeRecord, StateView } from "../model.js";
 import { isRestartSwitchingOver } from "../restarts/switchover.js";
 import { clusterConfig, clusterNodes, isActive } from "../state.js";

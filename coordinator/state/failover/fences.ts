@@ -13,8 +13,8 @@ import type { CommandResult, StateView } from "../model.js";
 import { createFenceRuns } from "../triggers/create-runs.js";
 import { isNotifiedChange } from "./failover-events.js";
 import { failoverReport } from "./failover-report.js";
-import { isOpenFence } from "./open-fence.js";
 import type { PrimaryRecord } from "./primary.js";
+import { isOpenFence } from "./primary.js";
 
 /** An agent's report. `sinceMs` is on the leader's clock. */
 type NoteFenceCommand = { readonly type: "noteFence"; readonly fence: LoggedFence };
