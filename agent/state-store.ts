@@ -16,6 +16,7 @@ import type { StoredFence } from "./fence-log.js";
 import type { FencingMemory } from "./fencing/memory.js";
 import { NO_PRIMARIES } from "./primaries-cache.js";
 import type { StoredPrimaries } from "./primaries-cache.js";
+import { withSharedChecks } from "./stream/assignments.js";
 
 /** What the agent needs to resume work after a restart while no coordinator is reachable. */
 export type AgentState = {
@@ -220,7 +221,7 @@ export class StateStore {
     const saved = await this.#read(STATE_FILE, stateSchema);
     return {
       clusterId: saved?.clusterId ?? "",
-      nodes: saved?.nodes ?? [],
+      nodes: withSharedChecks(saved?.nodes ?? []),
       coordinators: saved?.coordinators ?? [],
       fencing: Object.fromEntries(
         Object.entries(saved?.runs ?? {}).map(([key, runId]) => [key, { ...saved?.fencing[key], runId }]),

@@ -1,246 +1,158 @@
 /**
- * Measures the agent's CPU, memory and scheduling lateness, compared with HAProxy's built-in checks of the same
- * services.
- * Run `npm run build`, then: node --import tsx bench/agent.ts [--redis 1000] [--http 1000] [--seconds 30]
- * [--rounds 3] [--alone 1] [--first 1] [--json]
- * `--alone 1` reserves the first CPU for the measured process; start the benchmark with `taskset -c 1`.
- * `--first 1` gives the measured process real-time priority instead, for a busy machine. Both need root.
+ * Measures the agent's CPU, memory and scheduling lateness. HAProxy's built-in checks and a minimal Node program check the
+ * same services at the same time.
+ * Run `npm run build`, then: node --import tsx bench/agent.ts [--redis 1000] [--http 1000] [--warm 15] [--seconds 30]
+ * [--rounds 5] [--together 1] [--alone 1] [--first 1] [--baseline CHECKOUT] [--json]
+ * `--together 1` runs the rounds side by side, for an idle agent: `--redis 2 --http 2 --together 1`.
+ * `--seconds` should be a multiple of 30, because every 30th check also opens a new connection.
+ * `--alone 1` reserves the first CPU for the measured processes; start the benchmark with `taskset -c 1`.
+ * `--first 1` gives them real-time priority instead, for a busy machine. Both need root.
  */
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { readStatus } from "../agent/status.js";
 import { startCheckTargets } from "./support/check-targets.js";
-import { median, readOptions, rounded, textTable } from "./support/figures.js";
-import { familyOf, loadAverage, usageOf, usageOfAll } from "./support/process-usage.js";
-import { ALONE_ON_CPU, startProgram } from "./support/program.js";
-import { startBenchTier } from "./support/tier.js";
-import type { BenchTier } from "./support/tier.js";
+import { startAgentChecker, startHaproxyChecker, startMinimalChecker } from "./support/checkers.js";
+import type { Checker } from "./support/checkers.js";
+import { median, readComparison, rounded, textTable } from "./support/figures.js";
+import { exactCpuMs, loadAverage, usageOf } from "./support/process-usage.js";
+import { ALONE_ON_CPU } from "./support/program.js";
 
-const { numbers, isJson } = readOptions(process.argv.slice(2), {
+// With this variable set, every Node process holds a certificate file in memory.
+delete process.env["NODE_EXTRA_CA_CERTS"];
+
+const { numbers, isJson, builds } = readComparison(process.argv.slice(2), {
   redis: 1_000,
   http: 1_000,
+  warm: 15,
   seconds: 30,
-  rounds: 3,
+  rounds: 5,
+  together: 0,
   alone: 0,
   first: 0,
 });
-/** Applied to the agent and to HAProxy, but not to the checked services or the coordinator. */
 const REAL_TIME_PRIORITY = ["chrt", "-r", "5"] as const;
 const prefix = numbers.alone === 1 ? ALONE_ON_CPU : numbers.first === 1 ? REAL_TIME_PRIORITY : [];
 
-/** Keeps connection setup and JIT compilation out of the measurement. */
-const AGENT_WARM_UP_MS = 10_000;
 /** An agent that starts on a busy machine reports observer overload and checks less often until it recovers. */
-const OVERLOAD_TIMEOUT_MS = 60_000;
-const HAPROXY_WARM_UP_MS = 5_000;
+const OVERLOAD_TIMEOUT_S = 20;
 
-type Figures = {
-  readonly agentCpuMsPer1000: number;
-  readonly agentRssMb: number;
-  readonly latenessP50Ms: number;
-  readonly latenessP99Ms: number;
-  readonly checksPerSecond: number;
-  readonly coordinatorCpuMsPer1000: number;
-  readonly coordinatorRssMb: number;
-  readonly haproxyCpuMsPer1000: number;
-  readonly haproxyRssMb: number;
-  readonly loadBefore: number;
-};
+const LABELS = {
+  cpuMsPer1000: "CPU ms per 1,000 checks",
+  cpuRatio: "times HAProxy's",
+  cpuPercent: "CPU, % of a core",
+  rssMb: "RSS, MB",
+  rssMaxMb: "highest RSS, MB",
+  checksPerSecond: "checks per second",
+  latenessP50Ms: "lateness p50, ms",
+  latenessP99Ms: "lateness p99, ms",
+  coordinatorCpuMsPer1000: "coordinator CPU ms per 1,000",
+  coordinatorRssMb: "coordinator RSS, MB",
+} as const;
+type Figure = keyof typeof LABELS;
+type Sample = { readonly name: string; readonly cpuMsPer1000: number } & Partial<Record<Figure, number>>;
 
+const loadBefore = loadAverage();
 const redis = await startCheckTargets("redis", numbers.redis);
 const http = await startCheckTargets("http", numbers.http);
 try {
-  const rounds: Figures[] = [];
-  for (let round = 0; round < numbers.rounds; round++) {
-    const ours = await measureAgent();
-    rounds.push({ ...ours, ...(await measureHaproxy()) });
-    process.stderr.write(`${JSON.stringify(rounds.at(-1))}\n`);
-  }
-  report(rounds);
+  const samples: Sample[] = [];
+  if (numbers.together === 1) samples.push(...(await runRounds(numbers.rounds)));
+  else for (let round = 0; round < numbers.rounds; round++) samples.push(...(await runRounds(1)));
+  report(samples);
 } finally {
   await redis.program.stop();
   await http.program.stop();
 }
 
-async function measureAgent(): Promise<
-  Omit<Figures, "haproxyCpuMsPer1000" | "haproxyRssMb"> & { readonly loadBefore: number }
-> {
-  const loadBefore = loadAverage();
-  const tier = await startBenchTier(clustersYaml());
+/** Starts each program `count` times, and measures all of them during the same seconds. */
+async function runRounds(count: number): Promise<readonly Sample[]> {
+  const options = { redis: redis.ports, http: http.ports, prefix };
+  const checkers: Checker[] = [];
   try {
-    const agent = await tier.startAgent(prefix);
-    await untilChecking(tier);
-    await sleep(AGENT_WARM_UP_MS);
-    await untilNotOverloaded(tier);
-    const [before, coordinatorBefore, statusBefore] = [
-      usageOf(agent.pid),
-      usageOf(tier.coordinator.pid),
-      await agentStatus(tier),
-    ];
-    const latenesses: { readonly p50: number; readonly p99: number }[] = [];
-    const startedMs = performance.now();
-    // The agent reports lateness over a window of ten seconds.
-    while (performance.now() - startedMs < numbers.seconds * 1_000) {
-      await sleep(Math.min(10_000, numbers.seconds * 1_000));
-      const { checks } = await agentStatus(tier);
-      latenesses.push({ p50: checks.latenessP50Ms, p99: checks.latenessP99Ms });
+    for (let round = 0; round < count; round++) {
+      for (const build of builds) checkers.push(await startAgentChecker(build, options));
+      checkers.push(await startMinimalChecker(options));
+      checkers.push(await startHaproxyChecker(options));
     }
-    const after = usageOf(agent.pid);
-    const coordinatorAfter = usageOf(tier.coordinator.pid);
-    const status = await agentStatus(tier);
-    const elapsedMs = performance.now() - startedMs;
-    const runs = status.checks.runs - statusBefore.checks.runs;
-    return {
-      agentCpuMsPer1000: ((after.cpuMs - before.cpuMs) / runs) * 1_000,
-      agentRssMb: after.rssMb,
-      latenessP50Ms: median(latenesses.map(({ p50 }) => p50)),
-      latenessP99Ms: Math.max(...latenesses.map(({ p99 }) => p99)),
+    // Keeps connection setup and JIT compilation out of the measurement.
+    await sleep(numbers.warm * 1_000);
+    await Promise.all(checkers.map(untilNotOverloaded));
+    const samples = await Promise.all(checkers.map(measure));
+    process.stderr.write(`${JSON.stringify(samples)}\n`);
+    const haproxyMs = medianOf(samples, "HAProxy", "cpuMsPer1000");
+    return samples.map((sample) => ({ ...sample, cpuRatio: sample.cpuMsPer1000 / haproxyMs }));
+  } finally {
+    for (const checker of checkers) await checker.stop();
+  }
+}
+
+async function untilNotOverloaded({ status }: Checker): Promise<void> {
+  if (status === undefined) return;
+  for (let second = 0; second < OVERLOAD_TIMEOUT_S && (await status()).selfDoubt.level > 0; second++)
+    await sleep(1_000);
+}
+
+async function measure({ name, pid, coordinatorPid = pid, status }: Checker): Promise<Sample> {
+  const runsBefore = (await status?.())?.checks.runs ?? 0;
+  const [startedMs, cpuBeforeMs, coordinatorBeforeMs] = [
+    performance.now(),
+    exactCpuMs(pid),
+    usageOf(coordinatorPid).cpuMs,
+  ];
+  // Memory rises and falls between garbage collections, so it is sampled every second.
+  const rss: number[] = [];
+  for (let second = 1; second <= numbers.seconds; second++) {
+    await sleep(Math.max(0, startedMs + second * 1_000 - performance.now()));
+    rss.push(usageOf(pid).rssMb);
+  }
+  const [elapsedMs, cpuMs] = [performance.now() - startedMs, exactCpuMs(pid) - cpuBeforeMs];
+  const coordinator = usageOf(coordinatorPid);
+  const checks = (await status?.())?.checks;
+  const runs =
+    checks === undefined ? ((numbers.redis + numbers.http) * elapsedMs) / 1_000 : checks.runs - runsBefore;
+  return {
+    name,
+    cpuMsPer1000: (cpuMs / runs) * 1_000,
+    cpuPercent: (cpuMs / elapsedMs) * 100,
+    rssMb: median(rss),
+    rssMaxMb: Math.max(...rss),
+    ...(checks && {
       checksPerSecond: (runs / elapsedMs) * 1_000,
-      coordinatorCpuMsPer1000: ((coordinatorAfter.cpuMs - coordinatorBefore.cpuMs) / runs) * 1_000,
-      coordinatorRssMb: coordinatorAfter.rssMb,
-      loadBefore,
-    };
-  } finally {
-    await tier.stop();
-  }
-}
-
-async function measureHaproxy(): Promise<Pick<Figures, "haproxyCpuMsPer1000" | "haproxyRssMb">> {
-  const folder = await mkdtemp(join(tmpdir(), "duck-bench-"));
-  try {
-    const file = join(folder, "haproxy.cfg");
-    await writeFile(file, haproxyConfig(join(folder, "stats.sock")));
-    const [command = "haproxy", ...args] = [...prefix, "haproxy", "-db", "-f", file];
-    const haproxy = await startProgram({
-      command,
-      args,
-      readyWhen: null,
-    });
-    try {
-      await sleep(HAPROXY_WARM_UP_MS);
-      if (haproxy.child.exitCode !== null) throw new Error(`haproxy exited:\n${haproxy.output()}`);
-      const pids = familyOf(haproxy.pid);
-      const before = usageOfAll(pids);
-      await sleep(numbers.seconds * 1_000);
-      const after = usageOfAll(pids);
-      const checks = (numbers.redis + numbers.http) * numbers.seconds;
-      return {
-        haproxyCpuMsPer1000: ((after.cpuMs - before.cpuMs) / checks) * 1_000,
-        haproxyRssMb: after.rssMb,
-      };
-    } finally {
-      await haproxy.stop();
-    }
-  } finally {
-    await rm(folder, { recursive: true, force: true });
-  }
-}
-
-async function untilChecking(tier: BenchTier): Promise<void> {
-  const wanted = numbers.redis + numbers.http;
-  while ((await agentStatus(tier)).checks.checks < wanted) await sleep(100);
-}
-
-async function untilNotOverloaded(tier: BenchTier): Promise<void> {
-  const deadlineMs = performance.now() + OVERLOAD_TIMEOUT_MS;
-  while ((await agentStatus(tier)).selfDoubt.level > 0 && performance.now() < deadlineMs) await sleep(250);
-  // Let the overloaded period leave the agent's ten-second lateness window.
-  await sleep(AGENT_WARM_UP_MS);
-}
-
-function agentStatus(tier: BenchTier): ReturnType<typeof readStatus> {
-  return readStatus(`${tier.folder}/agent`);
-}
-
-function clustersYaml(): string {
-  const nodes = (ports: readonly number[]): string =>
-    ports.map((port) => `{addr: "127.0.0.1:${port}"}`).join(", ");
-  return `clusters:
-  redis:
-    type: redis
-    nodes: [${nodes(redis.ports)}]
-    health_checks: [{type: basic, every: 1s, timeout: 1s, commands: [["PING"]]}]
-  web:
-    type: http
-    nodes: [${nodes(http.ports)}]
-    health_checks: [{type: http, url: /health, every: 1s, timeout: 1s}]
-`;
-}
-
-function haproxyConfig(statsSocket: string): string {
-  const servers = (name: string, ports: readonly number[]): string =>
-    ports
-      .map((port, at) => `  server ${name}${at} 127.0.0.1:${port} check inter 1s fall 3 rise 2\n`)
-      .join("");
-  return `global
-  stats socket ${statsSocket}
-  maxconn 2000
-  spread-checks 10
-defaults
-  timeout connect 1s
-  timeout client 5s
-  timeout server 5s
-  timeout check 1s
-backend redis
-  mode tcp
-  option redis-check
-${servers("r", redis.ports)}
-backend web
-  mode http
-  option httpchk GET /health
-${servers("w", http.ports)}`;
-}
-
-function report(rounds: readonly Figures[]): void {
-  const medianOf = (name: keyof Figures, digits?: number): number =>
-    rounded(median(rounds.map((figures) => figures[name])), digits);
-  const ratio = rounded(medianOf("agentCpuMsPer1000", 3) / medianOf("haproxyCpuMsPer1000", 3), 2);
-  const summary = {
-    checks: { redis: numbers.redis, http: numbers.http },
-    seconds: numbers.seconds,
-    rounds: numbers.rounds,
-    medians: {
-      checksPerSecond: medianOf("checksPerSecond", 0),
-      agentCpuMsPer1000: medianOf("agentCpuMsPer1000"),
-      haproxyCpuMsPer1000: medianOf("haproxyCpuMsPer1000"),
-      cpuRatio: ratio,
-      agentRssMb: medianOf("agentRssMb"),
-      haproxyRssMb: medianOf("haproxyRssMb"),
-      coordinatorCpuMsPer1000: medianOf("coordinatorCpuMsPer1000"),
-      coordinatorRssMb: medianOf("coordinatorRssMb"),
-      latenessP50Ms: medianOf("latenessP50Ms", 2),
-      latenessP99Ms: medianOf("latenessP99Ms", 2),
-      loadBefore: medianOf("loadBefore"),
-    },
-    each: rounds,
+      // Of the last ten seconds.
+      latenessP50Ms: checks.latenessP50Ms,
+      latenessP99Ms: checks.latenessP99Ms,
+      coordinatorCpuMsPer1000: ((coordinator.cpuMs - coordinatorBeforeMs) / runs) * 1_000,
+      coordinatorRssMb: coordinator.rssMb,
+    }),
   };
+}
+
+/** NaN if the program has no such figure. */
+function medianOf(samples: readonly Sample[], name: string, figure: Figure): number {
+  return rounded(
+    median(samples.flatMap((sample) => (sample.name === name ? (sample[figure] ?? []) : []))),
+    2,
+  );
+}
+
+function report(samples: readonly Sample[]): void {
+  const names = [...new Set(samples.map(({ name }) => name))];
+  const rows = (Object.keys(LABELS) as Figure[]).map(
+    (figure) => [figure, names.map((name) => medianOf(samples, name, figure))] as const,
+  );
   if (isJson) {
+    const summary = { ...numbers, loadBefore, names, medians: Object.fromEntries(rows), each: samples };
     process.stdout.write(`${JSON.stringify(summary, null, 2)}\n`);
     return;
   }
-  const { medians } = summary;
+  const cell = (value: number): string => (Number.isNaN(value) ? "" : String(value));
   process.stdout.write(
     textTable(
-      ["", "duck-agent", "HAProxy's own checks", "ratio"],
-      [
-        [
-          "CPU ms per 1,000 checks",
-          String(medians.agentCpuMsPer1000),
-          String(medians.haproxyCpuMsPer1000),
-          String(ratio),
-        ],
-        ["RSS, MB", String(medians.agentRssMb), String(medians.haproxyRssMb), ""],
-        ["lateness p50 / p99, ms", `${medians.latenessP50Ms} / ${medians.latenessP99Ms}`, "", ""],
-        ["checks per second", String(medians.checksPerSecond), "", ""],
-        ["coordinator CPU ms per 1,000", String(medians.coordinatorCpuMsPer1000), "", ""],
-        ["coordinator RSS, MB", String(medians.coordinatorRssMb), "", ""],
-      ],
+      ["", ...names],
+      rows.map(([figure, values]) => [LABELS[figure], ...values.map(cell)]),
     ),
   );
   process.stdout.write(
-    `${numbers.redis} Redis and ${numbers.http} HTTP services each second, ${numbers.seconds} s, medians of ${numbers.rounds}; load before ${medians.loadBefore}\n`,
+    `${numbers.redis} Redis and ${numbers.http} HTTP services each second, ${numbers.seconds} s, medians of ${numbers.rounds}; load before ${loadBefore}\n`,
   );
 }

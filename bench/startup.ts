@@ -3,13 +3,13 @@
  * Run `npm run build`, then: node --import tsx bench/startup.ts [--rounds 11] [--idle 30] [--json] [OTHER_CHECKOUT ...]
  * Other built checkouts are measured in the same rounds.
  */
-import { readdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
 import { median, readOptions, rounded, textTable } from "./support/figures.js";
-import { loadAverage, usageOf } from "./support/process-usage.js";
+import { exactCpuMs, loadAverage, usageOf } from "./support/process-usage.js";
 import { timeNode } from "./support/time-node.js";
 import { startBenchTier } from "./support/tier.js";
 
@@ -94,12 +94,4 @@ async function measureIdle(checkout: string): Promise<Record<string, number>> {
   } finally {
     await tier.stop();
   }
-}
-
-/** CPU time of all threads from the kernel scheduler, which is more precise than the 10 ms ticks of `usageOf`. */
-function exactCpuMs(pid: number): number {
-  const nanoseconds = readdirSync(`/proc/${pid}/task`).map((thread) =>
-    Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "utf8")),
-  );
-  return nanoseconds.reduce((sum, each) => sum + each, 0) / 1e6;
 }

@@ -1,15 +1,16 @@
+/// <reference lib="es2024.arraybuffer" />
 /**
  * Runs a program from its bundle in dist/bundles/, with the V8 code cache beside it if that cache is valid.
  * This folder is CommonJS because Node's ES module loader adds 10 ms and 2 MB to every start.
  */
 "use strict";
-const { readFileSync, statSync } = require("node:fs");
+const { closeSync, fstatSync, openSync, readSync, statSync } = require("node:fs");
 const path = require("node:path");
-const { Script } = require("node:vm");
 const { crc32 } = require("node:zlib");
 
+const { compileBundle, createCache, isCacheValid, runBundle } = require("./bundle-format.js");
+
 const DIST = path.join(__dirname, "..", "dist");
-const CHECKSUM_BYTES = 4;
 
 /** @param {string} program */
 function start(program) {
@@ -33,23 +34,41 @@ function start(program) {
  */
 function compile(program, dist = DIST) {
   const cacheFile = path.join(dist, "bundles", `${program}.cache`);
-  const source = readFileSync(path.join(dist, "bundles", `${program}.js`));
+  const source = readOutsideHeap(path.join(dist, "bundles", `${program}.js`));
   const seed = fingerprint(source);
-  const cachedData = readCache(cacheFile, seed);
-  // Bundles are ASCII, so V8 stores one byte per character. The name has no folder because it is stored in the cache.
-  const script = new Script(source.toString("latin1"), { filename: `${program}.js`, cachedData });
-  const serialize = () => {
-    const data = script.createCachedData();
-    const checksum = Buffer.alloc(CHECKSUM_BYTES);
-    checksum.writeUInt32LE(crc32(data, seed));
-    return Buffer.concat([data, checksum]);
-  };
+  const cache = readCache(cacheFile, seed);
+  const script = compileBundle(program, source, cache);
+  // V8 has copied both.
+  source.buffer.resize(0);
+  cache?.buffer.resize(0);
+  const serialize = () => createCache(script, seed);
   return { script, isCached: script.cachedDataRejected === false, cacheFile, serialize };
 }
 
-/** @param {Script} script */
+/** @param {import("node:vm").Script} script */
 function run(script, dist = DIST) {
-  script.runInThisContext()(require, dist, (/** @type {string} */ url) => import(url));
+  runBundle(script, { require, dist, importModule: (url) => import(url) });
+}
+
+/**
+ * Reads a file into a resizable buffer, which does not come from `malloc`. After glibc has freed a block of megabytes, it
+ * lets every thread keep twice as much unused memory (mallopt(3), M_MMAP_THRESHOLD).
+ * @param {string} file
+ */
+function readOutsideHeap(file) {
+  const fd = openSync(file, "r");
+  try {
+    const { size } = fstatSync(fd);
+    const content = Buffer.from(new ArrayBuffer(size, { maxByteLength: size }), 0, size);
+    for (let at = 0; at < size;) {
+      const length = readSync(fd, content, at, size - at, at);
+      if (length === 0) throw new Error(`${file} was truncated while it was read`);
+      at += length;
+    }
+    return content;
+  } finally {
+    closeSync(fd);
+  }
 }
 
 /**
@@ -68,17 +87,15 @@ function fingerprint(source) {
 }
 
 /**
- * A cache file is V8's data followed by a checksum of the fingerprint and that data.
  * @param {string} file
  * @param {number | undefined} seed
- * @returns The data, or undefined if the file is missing, stale or damaged.
+ * @returns The content, or undefined if the file is missing, stale or damaged.
  */
 function readCache(file, seed) {
   if (seed === undefined) return undefined;
   try {
-    const content = readFileSync(file);
-    const data = content.subarray(0, -CHECKSUM_BYTES);
-    return content.readUInt32LE(data.length) === crc32(data, seed) ? data : undefined;
+    const cache = readOutsideHeap(file);
+    return isCacheValid(cache, seed) ? cache : undefined;
   } catch {
     return undefined;
   }

@@ -10,7 +10,7 @@ export interface HealthCheck {
   /**
    * Runs the check once. A failure of the service is returned as an observation, never thrown. Must settle soon after
    * `signal` aborts; the caller then counts it as timed out. Calls may overlap: when a response is overdue, the next
-   * call uses a second connection. A signal that did not abort may be reused later, so each call must remove its
+   * call uses a second connection. A signal that did not abort may be reused by any check, so each call must remove its
    * listeners before it settles.
    */
   run(signal: AbortSignal): Promise<Observation>;

@@ -1,12 +1,13 @@
 /**
  * Bundles each program into one script that V8 can cache. Node 20 cannot cache ES modules.
- * A bundle evaluates to a function `(require, distFolder, importModule)`, which bin/start.js or the single executable calls.
+ * A bundle evaluates to a function `(require, distFolder, importModule)`, which bin/bundle-format.js calls.
  */
 import { build, transform } from "esbuild";
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
 import { defineCommit } from "./commit.mjs";
+import { packPackages } from "./pack-packages.mjs";
 
 /** Programs find each other, the web UI and examples/ relative to `import.meta.url`, which points into dist/. */
 const PROLOGUE = `(function (require, __dirname, __import) { "use strict";
@@ -22,26 +23,32 @@ const exports = {}, module = { exports };`;
  */
 export async function bundlePrograms({ root, programs, outdir, plugins }) {
   const mainFiles = Object.values(programs).map((source) => join(root, source));
-  const result = await build({
+  /** @type {import("esbuild").BuildOptions} */
+  const options = {
     absWorkingDir: root,
-    entryPoints: programs,
-    outdir,
     bundle: true,
     platform: "node",
     format: "cjs",
     target: "node20.19",
-    define: { ...defineCommit(root), "import.meta.url": "__url" },
-    banner: { js: PROLOGUE },
-    footer: { js: "})" },
     // The source stays in memory. Names are kept, and lines are short enough for readable stack traces.
     minifySyntax: true,
     minifyWhitespace: true,
     lineLimit: 160,
     legalComments: "none",
     logLevel: "warning",
+  };
+  const result = await build({
+    ...options,
+    entryPoints: programs,
+    outdir,
+    define: { ...defineCommit(root), "import.meta.url": "__url" },
+    // grpc-js loads it only for its channelz and ORCA services, whose .proto files are not in a bundle either.
+    external: ["@grpc/proto-loader"],
+    banner: { js: PROLOGUE },
+    footer: { js: "})" },
     metafile: true,
     write: false,
-    plugins: [...plugins, topLevelAwait(mainFiles)],
+    plugins: [...plugins, packPackages(options), topLevelAwait(mainFiles)],
   });
   for (const { path, text } of result.outputFiles) {
     await mkdir(dirname(path), { recursive: true });

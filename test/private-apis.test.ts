@@ -18,6 +18,7 @@ import type { TestContext } from "node:test";
 import { createServer as createTlsServer } from "node:tls";
 import { fileURLToPath } from "node:url";
 import { Client, credentials, Server, ServerCredentials, ServerInterceptingCall } from "@grpc/grpc-js";
+import { tuningFor } from "../common/daemon/tune-v8.js";
 import { createGrpcCheck } from "../checks/grpc.js";
 import type { JsonObject } from "../common/config/json.js";
 import { assertCanListen } from "../common/grpc/server.js";
@@ -203,13 +204,13 @@ describe("options that are ignored when unknown", () => {
       .filter((text) => text.includes("setFlagsFromString"))
       .join("");
     const permanent = [...source.matchAll(/setFlagsFromString\(["`]--(?:no-)?([a-z-]+)/g)];
-    const atStart = [...source.matchAll(/name: "([a-z-]+)".*lastV8: (\d+)/g)];
-    const applied = atStart.filter(([, , lastV8]) => Number.parseInt(process.versions.v8) <= Number(lastV8));
+    const tuning = [tuningFor("memory"), tuningFor("speed")].flatMap((each) => Object.values(each).flat());
+    const applied = [...tuning.join(" ").matchAll(/--(?:no-)?([a-z-]+)/g)];
     const known = execFileSync(process.execPath, ["--v8-options"], { encoding: "utf8" });
 
     const unknown = [...permanent, ...applied].filter(([, name]) => !known.includes(`  --${name} (`));
 
-    assert.ok(permanent.length > 0 && atStart.length > 0);
+    assert.ok(permanent.length > 0 && applied.length > 0);
     assert.deepEqual(unknown, []);
   });
 });

@@ -4,7 +4,7 @@ import { create } from "@bufbuild/protobuf";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { AssignmentSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { ReceivedAssignment } from "./assignments.js";
-import { NO_ASSIGNMENT, applyAssignment, mergeAssignments } from "./assignments.js";
+import { NO_ASSIGNMENT, applyAssignment, mergeAssignments, withSharedChecks } from "./assignments.js";
 
 const node = (addr: string, epoch = 1n) => ({
   node: { cluster: "web", addr },
@@ -68,4 +68,20 @@ test("the last assignments apply while all coordinators are disconnected, and no
   assert.equal(mergeAssignments([{ isConnected: false, assignment: assignmentOf(3, "a:1") }])?.length, 1);
   assert.equal(mergeAssignments([{ isConnected: true, assignment: NO_ASSIGNMENT }]), null);
   assert.deepEqual(mergeAssignments([{ isConnected: true, assignment: assignmentOf(4) }]), []);
+});
+
+test("nodes share their checks only if all settings are equal", () => {
+  const nodes = ["/a", "/b", "/a"].map((url, at) => ({
+    node: { cluster: "web", addr: `127.0.0.1:${8_000 + at}` },
+    epoch: 1,
+    clusterType: "http" as const,
+    checks: [
+      { id: "c", type: "http" as const, options: { url }, everyMs: 1, timeoutMs: 1, fall: 1, rise: 1 },
+    ],
+  }));
+
+  const shared = withSharedChecks(nodes);
+
+  assert.deepEqual(shared, nodes);
+  assert.equal(shared[2]?.checks, shared[0]?.checks);
 });

@@ -19,11 +19,20 @@ export function applyAssignment(assignment: ReceivedAssignment, wire: Assignment
   if (!wire.isFull && base !== assignment.revision) return null;
   const nodes = new Map(wire.isFull ? [] : assignment.nodes);
   for (const removed of wire.removed) nodes.delete(nodeKey(fromNodeRef(removed)));
-  for (const added of wire.nodes) {
-    const node = decodeScheduledNode(added);
+  for (const node of withSharedChecks(wire.nodes.map(decodeScheduledNode)))
     nodes.set(nodeKey(node.node), node);
-  }
   return { revision, nodes };
+}
+
+/** Makes equal lists of checks one object, so that the nodes of a cluster also share their parsed options. */
+export function withSharedChecks(nodes: readonly ScheduledNode[]): readonly ScheduledNode[] {
+  const known = new Map<string, ScheduledNode["checks"]>();
+  return nodes.map((node) => {
+    const text = JSON.stringify(node.checks);
+    const checks = known.get(text) ?? node.checks;
+    known.set(text, checks);
+    return { ...node, checks };
+  });
 }
 
 export type CoordinatorAssignment = {

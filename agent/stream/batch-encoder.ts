@@ -1,7 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import { ObservationBatchSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { ObservationBatch } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import { nodeKey } from "../../common/model/node.js";
 import type { Facts, Observation, ObservationReport } from "../../common/model/observation.js";
 import { encodeObservationReport } from "../../common/wire/observation.js";
 import { toUint32, toUint64 } from "../../common/wire/values.js";
@@ -17,6 +16,8 @@ type Repeats = {
 
 /** The last report of one check that was sent in full on this stream. */
 type CheckSlot = {
+  readonly cluster: string;
+  readonly check: string;
   /** Identifies the check in repeats. */
   readonly number: number;
   report: ObservationReport | null;
@@ -34,9 +35,12 @@ const SLOT_IDLE_MS = 600_000;
  * repeat: the check's number on this stream, the latency, the age and the streak length.
  */
 export class BatchEncoder {
-  /** By node and check, least recently used first. */
-  readonly #slots = new Map<string, CheckSlot>();
+  /** By the node's address. Building a key of cluster, address and check would cost more than the rest of a repeat. */
+  readonly #slots = new Map<string, readonly CheckSlot[]>();
   readonly #freeNumbers: number[] = [];
+  #highestNumber = 0;
+  /** No slot was last used before this time. */
+  #oldestUseMs = -Infinity;
 
   /** @param nowMs the moment of sending, on the same monotonic clock as the reports. */
   encode(batch: BufferedBatch, dropped: number, nowMs: number): ObservationBatch {
@@ -65,25 +69,30 @@ export class BatchEncoder {
     });
   }
 
-  #touchSlot({ node, check }: ObservationReport, nowMs: number): CheckSlot {
-    const key = `${nodeKey(node)}#${check}`;
-    const known = this.#slots.get(key);
-    const slot = known ?? { number: this.#allocateNumber(), report: null, sequence: 0, atMs: nowMs };
+  #touchSlot({ node: { cluster, addr }, check }: ObservationReport, nowMs: number): CheckSlot {
+    const slots = this.#slots.get(addr) ?? [];
+    let slot = slots.find((each) => each.cluster === cluster && each.check === check);
+    if (slot === undefined) {
+      const number = this.#freeNumbers.pop() ?? ++this.#highestNumber;
+      slot = { cluster, check, number, report: null, sequence: 0, atMs: nowMs };
+      this.#slots.set(addr, slots.concat(slot));
+    }
     slot.atMs = nowMs;
-    this.#slots.delete(key);
-    this.#slots.set(key, slot);
     return slot;
   }
 
-  #allocateNumber(): number {
-    return this.#freeNumbers.pop() ?? this.#slots.size + 1;
-  }
-
   #evictIdle(nowMs: number): void {
-    for (const [key, { atMs, number }] of this.#slots) {
-      if (nowMs - atMs < SLOT_IDLE_MS) return;
-      this.#slots.delete(key);
-      this.#freeNumbers.push(number);
+    if (nowMs - this.#oldestUseMs < SLOT_IDLE_MS) return;
+    this.#oldestUseMs = nowMs;
+    const isIdle = ({ atMs }: CheckSlot): boolean => nowMs - atMs >= SLOT_IDLE_MS;
+    for (const [addr, slots] of this.#slots) {
+      for (const slot of slots) {
+        if (isIdle(slot)) this.#freeNumbers.push(slot.number);
+        else this.#oldestUseMs = Math.min(this.#oldestUseMs, slot.atMs);
+      }
+      const used = slots.filter((slot) => !isIdle(slot));
+      if (used.length === 0) this.#slots.delete(addr);
+      else if (used.length < slots.length) this.#slots.set(addr, used);
     }
   }
 }

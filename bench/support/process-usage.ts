@@ -42,6 +42,14 @@ export function familyOf(pid: number): readonly number[] {
   return [pid, ...children.map(Number)];
 }
 
+/** CPU time of all threads from the kernel scheduler, which is more precise than the 10 ms ticks of `usageOf`. */
+export function exactCpuMs(pid: number): number {
+  const nanoseconds = readdirSync(`/proc/${pid}/task`).map((thread) =>
+    Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "utf8")),
+  );
+  return nanoseconds.reduce((sum, each) => sum + each, 0) / 1e6;
+}
+
 /** The one-minute load average. */
 export function loadAverage(): number {
   return Number(readFileSync("/proc/loadavg", "utf8").split(" ")[0]);

@@ -7,7 +7,7 @@ const IDLE_MAX = 2;
 
 /** The connection pool of one HTTP check. */
 export class HttpConnectionPool {
-  readonly #options: Omit<ConnectionOptions, "onLost">;
+  readonly #options: ConnectionOptions;
   readonly #onLost: () => void;
   readonly #open = new Set<HttpConnection>();
   #idle: HttpConnection[] = [];
@@ -16,7 +16,7 @@ export class HttpConnectionPool {
   #hasKeepAlive = false;
 
   constructor(options: Omit<ConnectionOptions, "onLost">, onLost: () => void) {
-    this.#options = options;
+    this.#options = { onLost: (responseCount) => this.#handleLoss(responseCount), ...options };
     this.#onLost = onLost;
   }
 
@@ -26,10 +26,7 @@ export class HttpConnectionPool {
   }
 
   create(): HttpConnection {
-    const connection = openConnection({
-      ...this.#options,
-      onLost: (responseCount) => this.#handleLoss(responseCount),
-    });
+    const connection = openConnection(this.#options);
     this.#open.add(connection);
     if (this.#isClosed) connection.close();
     return connection;

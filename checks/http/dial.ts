@@ -36,7 +36,7 @@ export async function dial(
   const { address, target } = options;
   const endpoint = connectOptionsOf(address);
   if (!target.isTls) {
-    const socket = connectPlain(onBytes === null ? endpoint : { ...endpoint, onread: sharedReads(onBytes) });
+    const socket = connectPlain(onBytes === null ? endpoint : { onread: sharedReads(onBytes), ...endpoint });
     socket.setNoDelay(true);
     await waitForConnect(socket, "connect", signal);
     return { socket, certificateEndMs: null };

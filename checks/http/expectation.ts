@@ -178,7 +178,7 @@ export function toHttpObservation(
   const { latencyMs, slowMs, warnings, degradation } = findings;
   const facts = findings.facts === undefined ? {} : { facts: findings.facts };
   if (evaluation.outcome === "failed" || evaluation.outcome === "inconclusive")
-    return { ...evaluation, latencyMs, ...facts };
+    return { latencyMs, ...evaluation, ...facts };
   const extra = warnings.length === 0 ? { latencyMs, ...facts } : { latencyMs, ...facts, warnings };
   if (evaluation.outcome === "degraded") return { ...evaluation, ...extra };
   if (degradation !== null) return { outcome: "degraded", ...degradation, ...extra };

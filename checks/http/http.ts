@@ -2,6 +2,7 @@ import { httpOptions } from "../../common/config/checks/http.js";
 import type { HttpOptions } from "../../common/config/checks/http.js";
 import { systemClock } from "../../common/async/clock.js";
 import type { Clock } from "../../common/async/clock.js";
+import { memoizeByObject } from "../../common/memoize.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { Facts, Observation, ReportedRole } from "../../common/model/observation.js";
 import { counted } from "../../common/text/plural.js";
@@ -39,6 +40,8 @@ export function createHttpCheck(context: CheckContext, clock: Clock = systemCloc
   return new HttpCheck(context, parseOptions(httpOptions, context.config), clock);
 }
 
+const sharedExpectation = memoizeByObject<HttpOptions, HttpExpectation>(compileExpectation);
+
 type RunDetails = {
   readonly fresh: FreshProbeResult;
   readonly role: ReportedRole | null;
@@ -70,7 +73,7 @@ class HttpCheck implements HealthCheck {
     const target = httpTargetOf(url, options.tls, withPort(address, options.port));
     const connectAddress = withPort(connectAddressOf(url, context.reach), options.port);
     this.#target = target;
-    this.#expectation = compileExpectation(options);
+    this.#expectation = sharedExpectation(options);
     this.#authorization = createAuthorization(options, clock);
     const headers = headersOf(options, target);
     this.#request = { method: options.method, path: target.path, headers, body: options.body ?? null };
@@ -97,7 +100,8 @@ class HttpCheck implements HealthCheck {
     // With a new connection for every run, fresh probes are unnecessary.
     if (every === 1 || blocksOtherClients(this.#capacity)) return this.#checkWithoutKeepAlive(signal);
     const { probe, isDue } = countRun(this.#freshProbe, every);
-    this.#freshProbe = probe;
+    // In place, so that no new object lives until the next run.
+    Object.assign(this.#freshProbe, probe);
     if (this.#certificate.claimReconnect()) this.#pool.dropIdle();
     const connection = this.#pool.acquire();
     const connectsBefore = connection.connectCount;

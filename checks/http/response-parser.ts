@@ -114,7 +114,8 @@ export class HttpResponseParser {
   }
 
   #parseHead(text: string): void {
-    const [statusLine = "", ...lines] = text.trimEnd().replaceAll(FOLDED_LINE, " ").split("\n");
+    const lines = text.trimEnd().replace(FOLDED_LINE, " ").split("\n");
+    const statusLine = lines.shift() ?? "";
     const match = STATUS_LINE.exec(statusLine);
     if (match === null)
       throw new ProtocolError(`invalid HTTP status line: ${JSON.stringify(statusLine.slice(0, 60))}`);
@@ -182,7 +183,8 @@ export class HttpResponseParser {
 
 /** The offset after the empty line that ends the headers, or -1 if it has not arrived. */
 function endOfHead(bytes: Buffer, from: number): number {
-  for (let at = bytes.indexOf(LF, from); at !== -1; at = bytes.indexOf(LF, at + 1)) {
+  for (let at = from; at < bytes.length; at++) {
+    if (bytes[at] !== LF) continue;
     if (bytes[at + 1] === LF) return at + 2;
     if (bytes[at + 1] === CR && bytes[at + 2] === LF) return at + 3;
   }
@@ -210,7 +212,8 @@ function fieldsOf(lines: readonly string[], isHttp11: boolean): HeaderFields {
 function applyHeader(fields: HeaderFields, name: string, value: string): void {
   switch (name) {
     case "content-length":
-      for (const part of value.split(",")) fields.length = parseContentLength(part, fields.length);
+      for (const part of value.includes(",") ? value.split(",") : [value])
+        fields.length = parseContentLength(part, fields.length);
       return;
     case "transfer-encoding":
       for (const coding of value.toLowerCase().split(/[\s,]+/)) {

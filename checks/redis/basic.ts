@@ -14,6 +14,7 @@ import { findingOfError, isClusterRedirect, isCommandRejected, type RedisFinding
 import { ReplyError } from "../../redis/resp/reply-reader.js";
 import { RedisSession } from "./session.js";
 import type { Facts } from "../../common/model/observation.js";
+import { memoizeByObject } from "../../common/memoize.js";
 import { Pattern } from "../../common/text/pattern.js";
 import { detectWritePause, isWriteCommand } from "./write-pause.js";
 
@@ -28,10 +29,12 @@ type Step = {
 
 const REPLY_CHARACTERS_MAX = 120;
 
+const sharedSteps = memoizeByObject(({ commands }: BasicOptions) => commands.map(toStep));
+
 /** The Redis check `basic`: pipelined commands that must all succeed. @throws ClusterduckError CONFIG_INVALID */
 export function createBasicCheck(context: CheckContext, clock: Clock = systemClock): HealthCheck {
   const options = parseOptions(basicOptions, context.config);
-  const steps = options.commands.map(toStep);
+  const steps = sharedSteps(options);
   const session = new RedisSession(context, options, clock);
   const hasWrites = steps.some((step) => isWriteCommand(step.name));
   const probe = (connection: RedisConnection): Promise<RedisFinding> =>

@@ -32,10 +32,8 @@ export class RedisSession {
     options: RedisOptions & { readonly certificate_expiry_days?: number | undefined },
     clock: Clock,
   ) {
-    const load = async (): Promise<RedisEndpoint> => ({
-      ...(await loadEndpoint(context, options)),
-      isBrief: this.#useBriefHandshake,
-    });
+    const load = (): Promise<RedisEndpoint> =>
+      loadEndpoint(context, options).then((endpoint) => ({ isBrief: this.#useBriefHandshake, ...endpoint }));
     const onRefused = context.onConnectionLost;
     this.#clock = clock;
     this.#certificate = new CertificateMonitor(options.certificate_expiry_days, clock);
@@ -168,12 +166,13 @@ export class RedisSession {
   }
 
   #toObservation(finding: RedisFinding, borrowed: BorrowedConnection, latencyMs: number): Observation {
-    if (finding.outcome !== "passed" || !borrowed.isReused) return { ...finding, latencyMs };
+    // The spread comes last: Node 20 creates a hidden class for every object that starts with one and then adds a key.
+    if (finding.outcome !== "passed" || !borrowed.isReused) return { latencyMs, ...finding };
     const { failure, warning } = this.#freshProbe;
     if (failure !== null)
       return { ...failure, latencyMs, ...(finding.facts === undefined ? {} : { facts: finding.facts }) };
     return warning === null
-      ? { ...finding, latencyMs }
+      ? { latencyMs, ...finding }
       : { ...finding, latencyMs, warnings: [...(finding.warnings ?? []), warning] };
   }
 }

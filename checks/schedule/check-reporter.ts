@@ -30,7 +30,8 @@ export class CheckReporter {
   readonly #owner: ReporterOwner;
   readonly #node: NodeRef;
   readonly #nodeKey: NodeKey;
-  #streak: Streak = NO_STREAK;
+  /** Updated in place, like a watch's cadence. */
+  readonly #streak: Streak = { ...NO_STREAK };
   #last: ObservationReport | null = null;
   #hasReportedOverdue = false;
   #cancelExitPoll: (() => void) | null = null;
@@ -60,7 +61,7 @@ export class CheckReporter {
       this.stopExitPolling();
       if (this.#streak.outcome !== "passing") this.#host.onAlive(this.#node.addr);
     }
-    this.#streak = extendStreak(this.#streak, observation, nowMs);
+    Object.assign(this.#streak, extendStreak(this.#streak, observation, nowMs));
     const evidence = mayBeExit(observation) ? this.#host.evidence(this.#node.addr) : null;
     if (evidence?.state === "running" && isSuspicious(this.#streak, config)) this.#pollForExit(0);
     const hasProcessExited = evidence?.state === "exited";
@@ -117,12 +118,21 @@ export class CheckReporter {
 
   #createReport(
     observation: Observation,
-    flags: { readonly hasProcessExited: boolean; readonly isDoubt: boolean },
+    { hasProcessExited, isDoubt }: { readonly hasProcessExited: boolean; readonly isDoubt: boolean },
     takenAtMs: number,
   ): ObservationReport {
     const { count: consecutive, refusals } = this.#streak;
     const check = this.#owner.config.id;
-    return { node: this.#node, check, observation, consecutive, refusals, takenAtMs, ...flags };
+    return {
+      node: this.#node,
+      check,
+      observation,
+      consecutive,
+      refusals,
+      takenAtMs,
+      hasProcessExited,
+      isDoubt,
+    };
   }
 }
 

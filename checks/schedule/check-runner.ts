@@ -44,8 +44,6 @@ export class CheckRunner implements RunOwner {
   #check: HealthCheck | null = null;
   /** The runs in flight, oldest first. */
   readonly #runs: CheckRun[] = [];
-  /** A run that finished in time. The next start reuses it. */
-  #reusableRun: CheckRun | null = null;
   #averageLatencyMs = 0;
   #lastStartMs = -Infinity;
   #lastPassMs = -Infinity;
@@ -88,9 +86,7 @@ export class CheckRunner implements RunOwner {
     if (oldestRun !== undefined && this.#runs.length > concurrentRunsMax(config)) this.#abandon(oldestRun);
     const stretch = this.#host.stretch();
     const timeoutMs = config.timeoutMs * stretch;
-    this.#reusableRun?.reuse(nowMs, timeoutMs);
-    const run = this.#reusableRun ?? new CheckRun(this, nowMs, timeoutMs);
-    this.#reusableRun = null;
+    const run = new CheckRun(this, nowMs, timeoutMs);
     run.overdueMs = Math.min(timeoutMs, overdueAfterMs(config, stretch, this.#averageLatencyMs));
     this.#runs.push(run);
     this.#host.wheel.set(run.entry, nowMs + run.overdueMs);
@@ -116,7 +112,6 @@ export class CheckRunner implements RunOwner {
     if (run.stage === "aborted" && !hasPassed) return this.#onTimeout(run, observation);
     const isLate = run.stage !== "waiting";
     this.#remove(run);
-    if (run.isReusable) this.#reusableRun = run;
     const nowMs = this.#host.clock.monotonicMs();
     if (!hasPassed) return this.#onNotPassed(run, observation, nowMs);
     const remark = isLate ? `the response took ${elapsedMs(run, nowMs)} ms` : this.#overdueRemark(nowMs);

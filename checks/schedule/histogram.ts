@@ -4,37 +4,43 @@ const SMALLEST_MS = 0.125;
 const BUCKETS = 160;
 const WINDOW_SECONDS = 10;
 
-/** Percentiles of recent durations in constant memory, from a ring with one histogram per second. */
+/** Percentiles of recent durations in bounded memory, from one sparse histogram per second. */
 export class RecentHistogram {
-  readonly #histograms = Array.from({ length: WINDOW_SECONDS }, () => new Uint32Array(BUCKETS));
-  /** The second that each histogram belongs to. */
-  readonly #stamps = Array.from({ length: WINDOW_SECONDS }, () => -1);
+  /** Sample counts by bucket for each second of the window, oldest first. */
+  readonly #seconds: { readonly second: number; readonly counts: Map<number, number> }[] = [];
+  /** Their sums, which keep a percentile cheap: even an idle agent reads three per second. */
+  readonly #totals = new Uint32Array(BUCKETS);
+  #sampleCount = 0;
 
   add(valueMs: number, nowMs: number): void {
-    const second = Math.floor(nowMs / 1_000);
-    const slot = second % WINDOW_SECONDS;
-    const counts = this.#histograms[slot] as Uint32Array;
-    if (this.#stamps[slot] !== second) {
-      counts.fill(0);
-      this.#stamps[slot] = second;
-    }
+    const counts = this.#advanceTo(nowMs);
     const bucket = bucketOf(valueMs);
-    counts[bucket] = (counts[bucket] ?? 0) + 1;
+    counts.set(bucket, (counts.get(bucket) ?? 0) + 1);
+    this.#addToTotals(bucket, 1);
   }
 
   /** The value in milliseconds that `share` (0 to 1) of the samples do not exceed. 0 without samples. */
   percentile(share: number, nowMs: number): number {
-    const oldestSecond = Math.floor(nowMs / 1_000) - WINDOW_SECONDS + 1;
-    const fresh = this.#histograms.filter((_, slot) => (this.#stamps[slot] ?? -1) >= oldestSecond);
-    let total = 0;
-    for (const counts of fresh) for (const count of counts) total += count;
-    if (total === 0) return 0;
-    let remaining = Math.ceil(total * share);
-    for (let bucket = 0; bucket < BUCKETS; bucket++) {
-      for (const counts of fresh) remaining -= counts[bucket] ?? 0;
-      if (remaining <= 0) return upperBoundOf(bucket);
-    }
-    return upperBoundOf(BUCKETS - 1);
+    this.#advanceTo(nowMs);
+    let remaining = Math.ceil(this.#sampleCount * share);
+    return upperBoundOf(this.#totals.findIndex((count) => (remaining -= count) <= 0));
+  }
+
+  /** Drops the seconds that have left the window, and returns the counts of the current one. */
+  #advanceTo(nowMs: number): Map<number, number> {
+    const second = Math.floor(nowMs / 1_000);
+    const newest = this.#seconds.at(-1);
+    if (newest !== undefined && newest.second >= second) return newest.counts;
+    while ((this.#seconds[0]?.second ?? Infinity) <= second - WINDOW_SECONDS)
+      this.#seconds.shift()?.counts.forEach((count, bucket) => this.#addToTotals(bucket, -count));
+    const counts = new Map<number, number>();
+    this.#seconds.push({ second, counts });
+    return counts;
+  }
+
+  #addToTotals(bucket: number, count: number): void {
+    this.#totals[bucket] = (this.#totals[bucket] ?? 0) + count;
+    this.#sampleCount += count;
   }
 }
 

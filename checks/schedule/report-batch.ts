@@ -5,15 +5,24 @@ import { wheelEntry } from "./wheel.js";
 /** How long a report that is not urgent may wait for a batch. */
 const COLLECT_MS = 50;
 
-/** Batches reports. An urgent report flushes the whole batch at the end of the current tick. */
+/**
+ * Batches reports. An urgent report flushes the whole batch at the end of the current turn of the event loop, so that
+ * nodes which fail or start together cost one message.
+ */
 export class ReportBatch {
   readonly #wheel: TimingWheel;
   readonly #onReports: (reports: readonly ObservationReport[]) => void;
+  readonly #afterTurn: (callback: () => void) => void;
   readonly #entry = wheelEntry(() => this.#flush());
   #waiting: ObservationReport[] = [];
   #isFlushQueued = false;
 
-  constructor(wheel: TimingWheel, onReports: (reports: readonly ObservationReport[]) => void) {
+  constructor(
+    wheel: TimingWheel,
+    onReports: (reports: readonly ObservationReport[]) => void,
+    afterTurn: (callback: () => void) => void,
+  ) {
+    this.#afterTurn = afterTurn;
     this.#wheel = wheel;
     this.#onReports = onReports;
   }
@@ -22,7 +31,7 @@ export class ReportBatch {
     this.#waiting.push(report);
     if (isUrgent && !this.#isFlushQueued) {
       this.#isFlushQueued = true;
-      queueMicrotask(() => this.#flush());
+      this.#afterTurn(() => this.#flush());
     } else if (this.#waiting.length === 1) {
       this.#wheel.set(this.#entry, nowMs + COLLECT_MS);
     }

@@ -17,19 +17,29 @@ export type RunOwner = {
   onDue(run: CheckRun): void;
 };
 
-/** One execution of a check. The object is reused, because allocating it costs more than most runs. */
+/**
+ * The controllers of runs that settled in time, for the next run of any check. A new one costs more CPU than most runs,
+ * and one per check would cost 1 KB each.
+ */
+const spareControllers: AbortController[] = [];
+const SPARE_CONTROLLERS_MAX = 256;
+/** Node's default reason, created once: its stack trace is expensive when thousands of nodes time out together. */
+const ABORT_REASON: unknown = AbortSignal.abort().reason;
+
+/** One execution of a check. */
 export class CheckRun {
   readonly owner: RunOwner;
   readonly entry: WheelEntry;
-  startedMs: number;
-  timeoutMs: number;
+  readonly startedMs: number;
+  readonly timeoutMs: number;
   stage: RunStage = "waiting";
   /** Time from the start until the run is overdue. */
   overdueMs = 0;
   deadline: Deadline | null = null;
   /** Set while the run is overdue: continues its deadline when the wheel entry is due. */
   onStep: (() => void) | null = null;
-  readonly #controller = new AbortController();
+  /** Null once aborted or released, so that this run cannot abort the next user of the signal. */
+  #controller: AbortController | null = null;
 
   constructor(owner: RunOwner, startedMs: number, timeoutMs: number) {
     this.owner = owner;
@@ -39,11 +49,16 @@ export class CheckRun {
   }
 
   start(check: HealthCheck): void {
+    const onThrown = (thrown: unknown): void => this.#onSettled(observationOfBug(thrown));
+    this.#controller = spareControllers.pop() ?? new AbortController();
     try {
-      check.run(this.#controller.signal).then(this.#onSettled, this.#onThrown);
+      check.run(this.#controller.signal).then((observation) => {
+        this.#releaseController();
+        this.#onSettled(observation);
+      }, onThrown);
     } catch (thrown) {
       // Treat it as a rejection: the owner must not be called before start() returns.
-      queueMicrotask(() => this.#onThrown(thrown));
+      queueMicrotask(() => onThrown(thrown));
     }
   }
 
@@ -58,27 +73,19 @@ export class CheckRun {
 
   /** Aborts the check's signal. Its result still goes to the owner unless the stage is "finished". */
   abort(): void {
-    this.#controller.abort();
+    this.#controller?.abort(ABORT_REASON);
+    this.#controller = null;
   }
 
-  /** An aborted run cannot be reused: its signal is spent, and its check may still settle. */
-  get isReusable(): boolean {
-    return !this.#controller.signal.aborted;
+  #releaseController(): void {
+    if (this.#controller !== null && spareControllers.length < SPARE_CONTROLLERS_MAX)
+      spareControllers.push(this.#controller);
+    this.#controller = null;
   }
 
-  reuse(startedMs: number, timeoutMs: number): void {
-    this.startedMs = startedMs;
-    this.timeoutMs = timeoutMs;
-    this.stage = "waiting";
-    this.deadline = null;
-    this.onStep = null;
-  }
-
-  readonly #onSettled = (observation: Observation): void => {
+  #onSettled(observation: Observation): void {
     if (this.stage !== "finished") this.owner.onSettled(this, observation);
-  };
-
-  readonly #onThrown = (thrown: unknown): void => this.#onSettled(observationOfBug(thrown));
+  }
 }
 
 /** A check that throws has a bug or a bad configuration, which is no evidence against the service. */

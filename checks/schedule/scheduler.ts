@@ -98,7 +98,9 @@ class WheelSchedule implements Schedule {
       this.#stalls.onWake(lateMs, nowMs);
       if (lateMs > STALL_MS) this.#stallCount += 1;
     });
-    this.#batch = new ReportBatch(this.#wheel, onReports);
+    this.#batch = new ReportBatch(this.#wheel, onReports, (flush) =>
+      isReal ? setImmediate(flush) : queueMicrotask(flush),
+    );
     this.#host = {
       clock,
       random,

@@ -192,7 +192,8 @@ export class Watch implements RunListener, ReporterOwner {
   }
 
   #setCadence(cadence: Cadence): void {
-    this.#cadence = cadence;
+    // Updated in place: a new object that lives until the next run is freed only by a full garbage collection.
+    this.#cadence = Object.assign(this.#cadence ?? cadence, cadence);
     this.#host.wheel.set(this.#regularTimer, cadence.dueMs);
     this.#regularDueMs = this.#host.wheel.dueMsOf(this.#regularTimer);
   }

@@ -1,4 +1,3 @@
-import { setTimeout as delay } from "node:timers/promises";
 import { Deadline } from "./deadline.js";
 
 /** Time and timers, injected so that tests can control them. */
@@ -21,13 +20,18 @@ export interface Clock {
 export const systemClock: Clock = {
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),
-  sleep: async (durationMs, signal) => {
-    try {
-      await delay(durationMs, undefined, signal === undefined ? {} : { signal });
-    } catch (thrown) {
-      if (signal?.aborted !== true) throw thrown;
-    }
-  },
+  // Several times cheaper than `timers/promises` with a signal, which shows in an idle daemon's CPU time.
+  sleep: (durationMs, signal) =>
+    new Promise((resolve) => {
+      if (signal?.aborted === true) return resolve();
+      const wake = (): void => {
+        clearTimeout(timer);
+        signal?.removeEventListener("abort", wake);
+        resolve();
+      };
+      const timer = setTimeout(wake, durationMs);
+      signal?.addEventListener("abort", wake);
+    }),
   after: (durationMs, callback) => {
     const timer = setTimeout(callback, durationMs);
     return () => clearTimeout(timer);

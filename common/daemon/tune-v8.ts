@@ -1,5 +1,5 @@
 import { createRequire } from "node:module";
-import { setFlagsFromString } from "node:v8";
+import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 
 /** The larger built-in modules that every daemon needs. */
 const BUILT_INS = [
@@ -13,38 +13,89 @@ const BUILT_INS = [
   "perf_hooks",
 ];
 
-/**
- * How much garbage the heap may hold on top of the live objects, percent. V8's default is up to 300 %, which costs
- * hundreds of megabytes to save one collection in ten seconds (bench/agent.ts).
- */
-const HEAP_GROWING_PERCENT = 50;
+/** An agent runs on every host, so it is tuned for memory. A coordinator is tuned for speed. */
+export type TuningGoal = "memory" | "speed";
 
-/** Initialization runs once and its objects survive, which misleads two of V8's heuristics (bench/startup.ts). */
-const STARTUP_FLAGS = [
-  // The young generation would grow by 5 to 10 MB, and an idle process does not return them.
-  { name: "semi-space-growth-factor", atStart: 1, normal: 2, lastV8: 13 },
-  // The optimizing compiler would spend 60 ms and 4 MB on code that never runs again. Later versions wait longer.
-  { name: "interrupt-budget", atStart: 2_000_000, normal: 67_584, lastV8: 11 },
-] as const;
-/** When the flags return to normal. CPU time, so that a busy host does not end the phase early. */
-const STARTUP_CPU_MS = 1_000;
-const POLL_MS = 500;
+type Tuning = {
+  readonly atStart: readonly string[];
+  /** Set once, when the process has used up `QUIET_CPU_MS`. */
+  readonly whenBusy: readonly string[];
+};
+
+/** More than a start takes. CPU time, so that a busy host does not end the quiet phase early. */
+const QUIET_CPU_MS = 1_000;
+/** The share of a core that a process may use indefinitely without counting as busy. */
+const QUIET_CPU_SHARE = { memory: 0.02, speed: 0 } as const;
+/** A busy agent's young generation may double while it is smaller. Every full collection shrinks it again. */
+const YOUNG_GENERATION_BYTES = 3 * 2 ** 20;
+const GROW_YOUNG = "--semi-space-growth-factor=2";
+const HOLD_YOUNG = "--semi-space-growth-factor=1";
+const POLL_MS = 1_000;
 
 /** Sets V8's flags for a daemon. Call it before the rest of the daemon is loaded. */
-export function tuneV8(): void {
+export function tuneV8(goal: TuningGoal): void {
   // Load these first: once a flag changes, V8 rejects their cached code. The bundler would drop unused imports.
   const load = createRequire(import.meta.url);
   for (const name of BUILT_INS) load(`node:${name}`);
-  setFlagsFromString(`--heap-growing-percent=${HEAP_GROWING_PERCENT}`);
-  // Helper threads shorten a collection of a few megabytes by a millisecond or two, and double its CPU time.
-  setFlagsFromString("--no-parallel-scavenge");
-  // V8 prints an error for a flag that it does not know.
-  const flags = STARTUP_FLAGS.filter(({ lastV8 }) => Number.parseInt(process.versions.v8) <= lastV8);
-  for (const { name, atStart } of flags) setFlagsFromString(`--${name}=${atStart}`);
+  const { atStart, whenBusy } = tuningFor(goal);
+  for (const flag of atStart) setFlagsFromString(flag);
+  let limitMs = QUIET_CPU_MS;
   const timer = setInterval(() => {
     const { user, system } = process.cpuUsage();
-    if ((user + system) / 1_000 < STARTUP_CPU_MS) return;
+    const usedMs = (user + system) / 1_000;
+    limitMs = Math.min(limitMs + QUIET_CPU_SHARE[goal] * POLL_MS, usedMs + QUIET_CPU_MS);
+    if (usedMs < limitMs) return;
     clearInterval(timer);
-    for (const { name, normal } of flags) setFlagsFromString(`--${name}=${normal}`);
+    for (const flag of whenBusy) setFlagsFromString(flag);
+    if (goal === "memory" && whenBusy.includes(GROW_YOUNG))
+      setInterval(limitYoungGeneration, POLL_MS / 2).unref();
   }, POLL_MS).unref();
+}
+
+/** Replaces `--max-semi-space-size`, which works only on the command line and disables the code cache there. */
+function limitYoungGeneration(): void {
+  const bytes =
+    getHeapSpaceStatistics().find(({ space_name }) => space_name === "new_space")?.space_size ?? 0;
+  setFlagsFromString(bytes < YOUNG_GENERATION_BYTES ? GROW_YOUNG : HOLD_YOUNG);
+}
+
+/** The flags for the running V8, which prints an error for an unknown one. None of them limits the heap. */
+export function tuningFor(goal: TuningGoal): Tuning {
+  const [major = 0, minor = 0] = process.versions.v8.split(".").map(Number);
+  const atStart = [
+    // How much garbage the heap may hold on top of the live objects. V8's default is up to 300 %, which costs hundreds
+    // of megabytes to save one collection in ten seconds.
+    `--heap-growing-percent=${goal === "memory" ? 25 : 50}`,
+    // Helper threads shorten a collection of a few megabytes by a millisecond or two, and double its CPU time.
+    "--no-parallel-scavenge",
+  ];
+  const whenBusy: string[] = [];
+  // The young generation would grow by 5 to 10 MB during the start, and by 30 MB under load. Early V8 14 lacks the flag.
+  if (major < 14 || (major === 14 && minor >= 6)) {
+    atStart.push(HOLD_YOUNG);
+    whenBusy.push(GROW_YOUNG);
+  }
+  if (goal === "memory") {
+    // Compacts the heap after a peak. Objects that live until a check's next run must not count as long-lived.
+    atStart.push("--optimize-for-size", "--no-allocation-site-pretenuring");
+    // Each of the four compiler threads keeps the memory of its largest job. The default is 920.
+    atStart.push("--max-inlined-bytecode-size-cumulative=300");
+  }
+  // Later versions wait longer before they compile a function to machine code.
+  if (major > 11) return { atStart, whenBusy };
+  // The optimizing compiler would spend 60 ms and 4 MB on code that rarely runs. It is only delayed: without it, one long
+  // task, such as a search in a large response, would block the event loop many times longer.
+  atStart.push("--interrupt-budget=2000000");
+  whenBusy.push("--interrupt-budget=67584");
+  if (goal === "memory" && hasBaselineCompiler()) {
+    // Baseline machine code and the bytecode of the start take 3 MB, and save an idle process no CPU time.
+    atStart.push("--no-sparkplug", "--bytecode-old-age=1");
+    whenBusy.push("--sparkplug", "--bytecode-old-age=6");
+  }
+  return { atStart, whenBusy };
+}
+
+/** Whether Sparkplug may be switched on. `--jitless` forbids that, and also removes WebAssembly. */
+function hasBaselineCompiler(): boolean {
+  return "WebAssembly" in globalThis && ["x64", "arm64"].includes(process.arch);
 }

@@ -157,11 +157,12 @@ export class RedisConnection {
     const onBytes = (bytes: Buffer): void => this.#onBytes(bytes);
     const socket =
       tls === undefined
-        ? connect({ ...target, onread: sharedReads(onBytes) })
+        ? connect({ onread: sharedReads(onBytes), ...target })
         : connectTls({ ...target, ...tls }).on("data", onBytes);
     this.#socket = socket;
     socket.setNoDelay(true);
-    const cancelDeadline = systemClock.deadline(CONNECT_TIMEOUT_MS, () =>
+    // Cleared once connected, because the listeners would retain the deadline for as long as the socket is open.
+    let cancelDeadline: (() => void) | null = systemClock.deadline(CONNECT_TIMEOUT_MS, () =>
       this.destroy(toConnectionError(Object.assign(new Error("connect ETIMEDOUT"), { code: "ETIMEDOUT" }))),
     );
     socket.on("error", (error) => (this.#failure ??= toConnectionError(error)));
@@ -173,14 +174,15 @@ export class RedisConnection {
     socket.on("end", () => socket.destroy());
     return new Promise((resolve, reject) => {
       socket.once(tls === undefined ? "connect" : "secureConnect", () => {
-        cancelDeadline();
+        cancelDeadline?.();
+        cancelDeadline = null;
         this.#isConnected = true;
         if (socket instanceof TLSSocket)
           this.certificateEndMs = certificateExpiryMs(socket.getPeerCertificate());
         resolve();
       });
-      socket.once("close", () => {
-        cancelDeadline();
+      socket.on("close", () => {
+        cancelDeadline?.();
         this.#onClose();
         reject(this.#closeReason());
       });

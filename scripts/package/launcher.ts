@@ -8,17 +8,13 @@ import { getAsset, getRawAsset } from "node:sea";
 import { pathToFileURL } from "node:url";
 import { constants, Script } from "node:vm";
 
+import { compileBundle, runBundle } from "../../bin/bundle-format.js";
+
 /** The programs that operators run. The others are internal helpers. */
 const PUBLIC_PROGRAMS = ["duck-agent", "duck-coordinator", "duckctl"];
 
 /** Embedded files that `clusterduck NAME` prints. */
 const NOTICES = ["sbom", "licences"];
-
-/** At the end of a cache file (bin/start.js). Not verified here: source, cache and Node are one file. */
-const CHECKSUM_BYTES = 4;
-
-/** See scripts/bundle.mjs. */
-type Bundle = (require: typeof requireBuiltin, dist: string, load: typeof importModule) => void;
 
 const { programs } = JSON.parse(getAsset("contents.json", "utf8")) as { programs: readonly string[] };
 // In a single executable, `process.argv` starts with the executable's path twice.
@@ -43,11 +39,10 @@ else if (/\.[cm]?js$/.test(first)) {
 
 function run(program: string, args: readonly string[]): void {
   process.argv = [executablePath, ...args];
-  const text = assetOf(`${program}.js`).toString("latin1");
-  const cachedData = assetOf(`${program}.cache`).subarray(0, -CHECKSUM_BYTES);
-  const main = new Script(text, { filename: `${program}.js`, cachedData }).runInThisContext() as Bundle;
+  // The cache is not verified: source, cache and Node are one file.
+  const script = compileBundle(program, assetOf(`${program}.js`), assetOf(`${program}.cache`));
   // Programs find examples/ relative to the dist/ folder of a package.
-  main(requireBuiltin, join(process.execPath, "../dist"), importModule);
+  runBundle(script, { require: requireBuiltin, dist: join(process.execPath, "../dist"), importModule });
 }
 
 function print(asset: string): void {

@@ -8,9 +8,12 @@ import { freePort } from "../support/free-port.js";
 import { runProgram } from "../support/program.js";
 
 /** Runs the bundle with a log line in the initialization of coordinator/kubernetes/objects.ts, which every task imports. */
-const TRACE = `const fs = require("node:fs"), read = fs.readFileSync;
-fs.readFileSync = (path, ...more) => !String(path).endsWith("bundles/duck-coordinator.js") ? read(path, ...more)
-  : Buffer.from(read(path, "latin1").replaceAll("\\\\\\n", "").replace('"clusterduck/moved-at"', '(console.error("kubernetes loaded"), $&)'));`;
+const TRACE = `const vm = require("node:vm");
+vm.Script = class extends vm.Script {
+  constructor(text, { filename }) {
+    super(text.replaceAll("\\\\\\n", "").replace('"clusterduck/moved-at"', '(console.error("kubernetes loaded"), $&)'), { filename });
+  }
+};`;
 
 test("the coordinator loads the Kubernetes code only when it is configured", async (t) => {
   const isLoadedWith = async (keys: string): Promise<boolean> => {

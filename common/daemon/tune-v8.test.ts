@@ -1,0 +1,30 @@
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { longTest } from "../../test/support/effort.js";
+
+/** Keeps objects alive for a while, as checks do, in a process that counts as busy. Prints the young generation's size. */
+const WORKLOAD = `
+  import { getHeapSpaceStatistics } from "node:v8";
+  import { tuneV8 } from "./common/daemon/tune-v8.ts";
+  const timers = [], kept = [];
+  globalThis.setInterval = (callback) => (timers.push(callback), { unref() {} });
+  process.cpuUsage = () => ({ user: 5e6, system: 0 });
+  tuneV8(process.argv[1]);
+  timers.shift()();
+  for (let round = 0; round < 1_000; round++) {
+    kept[round % 20] = new Array(10_000).fill(round);
+    if (round % 50 === 0) kept.push(Array.from({ length: 20_000 }, (_, at) => ({ at })));
+    timers[0]?.();
+  }
+  console.log(getHeapSpaceStatistics().find((space) => space.space_name === "new_space").space_size);`;
+
+longTest("under load, an agent's young generation stays smaller than a coordinator's", () => {
+  const [agent = 0, coordinator = 0] = ["memory", "speed"].map((goal) => {
+    const args = ["--import", "tsx", "--input-type=module", "-e", WORKLOAD, goal];
+    const { status, stdout, stderr } = spawnSync(process.execPath, args, { encoding: "utf8" });
+    assert.equal(status, 0, stderr);
+    return Number(stdout);
+  });
+
+  assert.ok(agent < coordinator, `${agent} and ${coordinator} bytes`);
+});
