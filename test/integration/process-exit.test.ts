@@ -14,7 +14,7 @@ import { createSchedule } from "../../checks/schedule/scheduler.js";
 import { systemClock } from "../../common/async/clock.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import { openFileOf, readProcess } from "../../common/process/processes.js";
-import { longTest } from "../support/effort.js";
+import { longTest, quickIf } from "../support/effort.js";
 import { fakeCheckConfig, fakeNode } from "../support/fake-service.js";
 import { freePort } from "../support/free-port.js";
 import { until } from "../support/until.js";
@@ -69,25 +69,28 @@ function identityOf(pid: number) {
   return { pid, startTicks: parseStat(readFileSync(`/proc/${pid}/stat`, "latin1")).startTicks };
 }
 
-for (const [type, host, declare] of [
-  ["tcp", "127.0.0.1", test],
-  ["tcp", "localhost", longTest],
-  ["http", "127.0.0.1", longTest],
+for (const [type, host, isQuick] of [
+  ["tcp", "127.0.0.1", true],
+  ["tcp", "localhost", false],
+  ["http", "127.0.0.1", false],
 ] as const) {
-  declare(`an exit is reported before the next ${type} check of ${host}, also after a restart`, async (t) => {
-    const port = await freePort();
-    let server = await startServer(t, port);
-    const { schedule, node, reports } = startChecks(t, `${host}:${port}`, { type });
-    await until(() => isPolled(server.pid), "the server is polled");
+  quickIf(isQuick)(
+    `an exit is reported before the next ${type} check of ${host}, also after a restart`,
+    async (t) => {
+      const port = await freePort();
+      let server = await startServer(t, port);
+      const { schedule, node, reports } = startChecks(t, `${host}:${port}`, { type });
+      await until(() => isPolled(server.pid), "the server is polled");
 
-    server.kill();
-    await until(() => reports.at(-1)?.hasProcessExited === true, "the exit is reported");
+      server.kill();
+      await until(() => reports.at(-1)?.hasProcessExited === true, "the exit is reported");
 
-    assert.equal(isPolled(server.pid), false);
-    server = await startServer(t, port);
-    schedule.probe(node, 1);
-    await until(() => isPolled(server.pid), "the new server is polled");
-  });
+      assert.equal(isPolled(server.pid), false);
+      server = await startServer(t, port);
+      schedule.probe(node, 1);
+      await until(() => isPolled(server.pid), "the new server is polled");
+    },
+  );
 }
 
 longTest("polling stops when the check keeps a connection, or when the node is removed", async (t) => {
