@@ -81,7 +81,7 @@ export const STREAM_LIMITS = {
   handshakeMs: 20_000,
 };
 
-export type StreamHandlers = {
+export type StreamHandlers = Pick<StreamSessionOptions, "heartbeat" | "leaseRequest" | "fences"> & {
   readonly hello: () => HelloFields;
   /** @throws ClusterduckError if the coordinator belongs to another installation. */
   readonly onWelcome: (address: string, welcome: Welcome) => void;
@@ -100,9 +100,6 @@ export type StreamHandlers = {
   readonly onProbe: (node: ScheduledNode, durationMs: number) => void;
   readonly onBundle: (message: Apply) => void;
   readonly latest: () => readonly ObservationReport[];
-  readonly heartbeat: StreamSessionOptions["heartbeat"];
-  readonly leaseRequest: StreamSessionOptions["leaseRequest"];
-  readonly fences?: StreamSessionOptions["fences"];
   readonly onFencesRecorded?: (recorded: FenceReceipt["recorded"]) => void;
   readonly onLease: (lease: Lease) => void;
   readonly onBackup: (order: DatasetOrder) => void;

@@ -4,16 +4,15 @@
  */
 import { constants } from "node:http2";
 import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders } from "node:http2";
-import type { Socket } from "node:net";
 import type { DescMessage, DescMethod, DescService, Message } from "@bufbuild/protobuf";
 import { create } from "@bufbuild/protobuf";
 import { systemClock } from "../async/clock.js";
 import { ClusterduckError } from "../errors.js";
-import type { Address } from "../model/address.js";
 import type { TlsSource } from "../tls/source.js";
 import { HOLDER_KEY, USER_KEY } from "./caller.js";
 import { invokingUser } from "../system/current-user.js";
 import { GrpcConnection } from "./connection.js";
+import type { GrpcConnectionOptions } from "./connection.js";
 import type { CallOptions, ServiceClient } from "./service.js";
 import { methodPath } from "./service.js";
 import { errorFromStatus, statusFromHeaders } from "./status.js";
@@ -29,15 +28,9 @@ import { TransportError } from "./transport-error.js";
 import { explainWrongPort } from "./wrong-port.js";
 import { deserializeMessage, serializeMessage } from "./message-codec.js";
 
-export type GrpcClientOptions = {
+export type GrpcClientOptions = GrpcConnectionOptions & {
   /** The largest response accepted. Default: 16 MiB, because responses list whole clusters. */
   readonly messageBytesMax?: number;
-  /** The interval of keepalive pings. Default: 10 s. */
-  readonly keepaliveMs?: number;
-  /** The connect timeout. Waiting calls fail, and the next call reconnects. Default: 5 s. */
-  readonly connectMs?: number;
-  /** A separate timeout that starts once TCP is connected. If omitted, `connectMs` covers the handshake too. */
-  readonly handshakeMs?: number;
   /** The client certificate and CA for mutual TLS. Null or omitted for no client certificate. */
   readonly tls?: TlsSource | null;
   /** With TLS, the coordinator id that the server's certificate must have. Default: any coordinator. */
@@ -50,8 +43,6 @@ export type GrpcClientOptions = {
    * For TLS without a client certificate: the CA to trust, in PEM. Null skips verification, so responses are untrusted.
    */
   readonly authority?: string | null;
-  /** Opens the TLS connection to a third-party server. */
-  readonly open?: (address: Address) => Socket;
   /** The metadata of each call to a third-party server. */
   readonly headers?: () => Readonly<Record<string, string>>;
 };
@@ -70,9 +61,6 @@ export type GrpcClient<S extends DescService> = {
 };
 
 const MESSAGE_BYTES_MAX = 16 * 1024 * 1024;
-const KEEPALIVE_MS = 10_000;
-/** A handshake between busy hosts takes a second or two. */
-const CONNECT_MS = 5_000;
 /** The grpc-timeout header allows eight digits. */
 const TIMEOUT_MS_MAX = 99_999_999;
 
@@ -98,13 +86,7 @@ export function createGrpcClient<S extends DescService>(
         : authority === null
           ? unverifiedConnector()
           : caOnlyConnector(address, authority);
-  const open = connector?.open ?? options.open;
-  const connection = new GrpcConnection(address, {
-    connectMs: options.connectMs ?? CONNECT_MS,
-    handshakeMs: options.handshakeMs,
-    keepaliveMs: options.keepaliveMs ?? KEEPALIVE_MS,
-    ...(open === undefined ? {} : { open }),
-  });
+  const connection = new GrpcConnection(address, { ...options, open: connector?.open ?? options.open });
   const server: Server = {
     address,
     connection,
@@ -183,7 +165,7 @@ async function* makeCall(
   let stream: ClientHttp2Stream | null = null;
   let status: GrpcStatus | null = null;
   // The error to throw once the call is cancelled or has timed out.
-  let abandoned: ClusterduckError | null = null;
+  let abandoned = null as ClusterduckError | null;
   let stopConnecting: (error: ClusterduckError) => void;
   const abandon = (error: ClusterduckError): void => {
     abandoned ??= error;

@@ -9,15 +9,19 @@ import type { Address } from "../model/address.js";
 import { findControlSocket } from "../net/local-socket.js";
 
 export type GrpcConnectionOptions = {
-  /** The connect timeout. */
-  readonly connectMs: number;
+  /** The connect timeout. Waiting calls fail, and the next call reconnects. Default: 5 s. */
+  readonly connectMs?: number;
   /** Replaces `connectMs` once TCP is connected. If omitted, `connectMs` covers the handshake too. */
   readonly handshakeMs?: number | undefined;
-  /** The ping interval. The connection is closed if a ping is not answered within that time. */
-  readonly keepaliveMs: number;
+  /** The ping interval. The connection is closed if a ping is not answered within that time. Default: 10 s. */
+  readonly keepaliveMs?: number;
   /** Opens a TLS socket. Default: plaintext, over the port's control socket if this user may open it. */
-  readonly open?: (address: Address) => Socket;
+  readonly open?: ((address: Address) => Socket) | undefined;
 };
+
+/** A handshake between busy hosts takes a second or two. */
+const CONNECT_MS = 5_000;
+const KEEPALIVE_MS = 10_000;
 
 /** One client's HTTP/2 connection. It is opened on demand and reopened after it is lost. */
 export class GrpcConnection {
@@ -68,7 +72,7 @@ export class GrpcConnection {
   }
 
   #connect(): Promise<ClientHttp2Session> {
-    const { open, connectMs, handshakeMs, keepaliveMs } = this.#options;
+    const { open, connectMs = CONNECT_MS, handshakeMs, keepaliveMs = KEEPALIVE_MS } = this.#options;
     // An IPv6 zone id is only meaningful on this host.
     const host =
       this.#address.kind === "tcp" ? formatAddress(this.#address).replace(/%[^\]]*/, "") : "localhost";

@@ -176,7 +176,7 @@ export class FleetServer implements Fleet {
   }
 
   async *#serve(...[requests, context, relayed]: Parameters<ServeAgent>): AsyncGenerator<AgentResponse> {
-    const { clock, logger, onDeclared } = this.#options;
+    const { clock } = this.#options;
     const iterator = requests[Symbol.asyncIterator]();
     const hello = await this.#admission.admit(iterator, context);
     const existing = this.#agents.get(hello.id);
@@ -198,12 +198,10 @@ export class FleetServer implements Fleet {
     try {
       yield this.#publisher.welcome(agent);
       const options = {
+        ...this.#options,
         plan: this.#plan,
         listeners: this.#listeners,
         tuning: this.#tuning,
-        clock,
-        logger,
-        onDeclared,
       };
       // Reading runs concurrently with writing. A read error ends the connection, and with it the writing.
       void readAgentMessages(agent, connection, iterator, options);

@@ -13,16 +13,11 @@ import type { Certificate } from "../../common/tls/certificate.js";
 import type { RunEnd, RunOrder } from "../../triggers/order.js";
 import type { PoolServerReport } from "../../common/model/pool.js";
 import type { BackupUpdate } from "../../common/model/backup.js";
+import type { AgentDescription } from "../state/model.js";
 import type { ObserverCandidate } from "./observers.js";
 
 /** This coordinator's current view of an agent. The committed record is in the replicated state. */
-export type AgentSession = {
-  readonly id: string;
-  readonly bootId: string;
-  readonly zone: string;
-  readonly host: string;
-  readonly labels: Readonly<Record<string, string>>;
-  readonly version: string;
+export type AgentSession = AgentDescription & {
   /** Equal for processes that share a loopback interface. */
   readonly networkIdentity: string;
   /** How long an update of each proxy may take. Key: balancer. Milliseconds. */
