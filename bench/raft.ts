@@ -1,15 +1,17 @@
 /**
  * Compares three clusterduck Raft members with three etcd members: write latency, throughput, and how long writes are
  * unavailable after the leader is killed or stopped. Both use loopback, the same disk and the same gRPC library.
- * Run: node --import tsx bench/raft.ts [--seconds 5] [--trials 10] [--rounds 2] [--json]. Needs etcd (etcd-server).
+ * Run: node --import tsx bench/raft.ts [--seconds 3] [--trials 15] [--rounds 5] [--brief 1] [--baseline CHECKOUT] [--json].
+ * `--brief 1` measures only one client and SIGTERM. Those rows include the floor that Node.js allows. Needs etcd.
  */
 import { RaftTier } from "../test/support/raft-tier.js";
 import { bundleProgram } from "./support/bundle-program.js";
 import { EtcdTier } from "../test/support/etcd-tier.js";
 import { loadAverage, usageOfAll } from "./support/process-usage.js";
-import { median, percentile, readOptions, rounded, textTable } from "./support/figures.js";
+import { median, percentile, readComparison, rounded, textTable } from "./support/figures.js";
 
-const { numbers, isJson } = readOptions(process.argv.slice(2), { seconds: 5, trials: 10, rounds: 2 });
+const { numbers, isJson, builds } = readComparison(process.argv.slice(2), { seconds: 3, trials: 15, rounds: 5, brief: 0 });
+const isBrief = numbers.brief !== 0;
 const VALUE = "x".repeat(256);
 const DEFAULT_TIMING = { heartbeatMs: 100, electionMs: 1_000 };
 const FAST_TIMING = { heartbeatMs: 10, electionMs: 100 };
@@ -28,27 +30,27 @@ type Member = Target & {
 type Tier = { readonly members: readonly Member[]; leader(): Promise<Member>; close(): Promise<void> };
 type Subject = { readonly name: string; readonly start: (timing: Timing) => Promise<Tier> };
 
-const program = await bundleProgram("test/support/raft-member-program.ts");
-const SUBJECTS: readonly Subject[] = [
-  {
-    name: "clusterduck",
-    start: (timing) => RaftTier.start({ size: 3, snapshotEntries: 10_000, program: [program], ...timing }),
-  },
-  { name: "etcd", start: (timing) => EtcdTier.start(timing) },
-];
+const OURS = await Promise.all(
+  builds.map(async (build) => nodeSubject(build.name, await bundleProgram("test/support/raft-member-program.ts", build))),
+);
+const FLOOR = nodeSubject("Node floor", await bundleProgram("bench/support/raft-floor-program.ts"));
+const SUBJECTS: readonly Subject[] = [...OURS, { name: "etcd", start: (timing) => EtcdTier.start(timing) }, FLOOR];
 
 const figures = new Map<string, Map<string, number[]>>();
 
 await measureLoad();
-await measureInProcess();
-for (const [name, timing] of [
-  ["default timing", DEFAULT_TIMING],
-  ["10/100 ms", FAST_TIMING],
-] as const) {
-  await measureFailover(`SIGKILL to next write, ${name}, ms`, "SIGKILL", timing);
+if (!isBrief) {
+  for (const subject of OURS) await measureInProcess(subject.name, await subject.start(DEFAULT_TIMING));
+  await measureFailover("SIGKILL to next write, default timing, ms", "SIGKILL", DEFAULT_TIMING);
+  await measureFailover("SIGKILL to next write, 10/100 ms, ms", "SIGKILL", FAST_TIMING);
 }
 await measureFailover("SIGTERM to next write, default timing, ms", "SIGTERM", DEFAULT_TIMING);
 report();
+
+function nodeSubject(name: string, program: string) {
+  const start = (timing: Timing) => RaftTier.start({ size: 3, snapshotEntries: 10_000, program: [program], ...timing });
+  return { name, start };
+}
 
 async function measureLoad(): Promise<void> {
   const tiers = await Promise.all(
@@ -59,8 +61,10 @@ async function measureLoad(): Promise<void> {
     for (const clients of [512, 1, 1]) await runLoad(await tier.leader(), clients);
   }
   for (let round = 0; round < numbers.rounds; round++) {
-    for (const clients of [1, 64, 512]) {
+    for (const clients of isBrief ? [1] : [1, 64, 512]) {
       for (const { name, tier } of tiers) {
+        // The floor does not batch writes.
+        if (name === FLOOR.name && clients > 1) continue;
         const cpuBeforeMs = cpuMsOf(tier);
         const { rate, latenciesMs, writes } = await runLoad(await tier.leader(), clients);
         record(`${clients} clients, writes/s`, name, rate);
@@ -82,8 +86,7 @@ async function measureLoad(): Promise<void> {
  * Measures writes the way coordinators make them: from inside the leader's process, or from inside a follower that
  * forwards them over the Raft stream. etcd's clients have only the unary call, which costs more than the write itself.
  */
-async function measureInProcess(): Promise<void> {
-  const tier = await RaftTier.start({ size: 3, snapshotEntries: 10_000, program: [program] });
+async function measureInProcess(name: string, tier: RaftTier): Promise<void> {
   const leader = await tier.leader();
   const follower = tier.members.find((member) => member !== leader) ?? leader;
   const places = [
@@ -97,8 +100,8 @@ async function measureInProcess(): Promise<void> {
       for (const [place, member] of places) {
         const { seconds } = numbers;
         const { writes, latenciesMs } = await member.load({ callers, seconds, valueBytes });
-        record(`${callers} callers inside ${place}, writes/s`, "clusterduck", writes / seconds);
-        record(`${callers} callers inside ${place}, p50 ms`, "clusterduck", median(latenciesMs));
+        record(`${callers} callers inside ${place}, writes/s`, name, writes / seconds);
+        record(`${callers} callers inside ${place}, p50 ms`, name, median(latenciesMs));
       }
     }
   }
@@ -130,8 +133,9 @@ async function runLoad(target: Target, clients: number): Promise<LoadResult> {
 }
 
 async function measureFailover(label: string, signal: "SIGKILL" | "SIGTERM", timing: Timing): Promise<void> {
+  const subjects = SUBJECTS.filter((subject) => subject !== FLOOR || signal === "SIGTERM");
   const tiers = await Promise.all(
-    SUBJECTS.map(async ({ name, start }) => ({ name, tier: await start(timing) })),
+    subjects.map(async ({ name, start }) => ({ name, tier: await start(timing) })),
   );
   for (let trial = 0; trial < numbers.trials; trial++) {
     for (const { name, tier } of tiers) record(label, name, await failover(tier, signal));
@@ -196,7 +200,7 @@ function report(): void {
     ...SUBJECTS.map(({ name }) => {
       const all = values.get(name);
       if (all === undefined) return "";
-      return `${rounded(median(all))} (${rounded(Math.min(...all))} to ${rounded(Math.max(...all))})`;
+      return `${rounded(median(all), median(all) < 10 ? 2 : 1)} (${rounded(Math.min(...all))} to ${rounded(Math.max(...all))})`;
     }),
   ]);
   process.stdout.write(`Load average ${loadAverage()}\n`);

@@ -97,6 +97,28 @@ for (const lost of ["propose", "proposeReply"] as const) {
   });
 }
 
+test("a former leader's late reply decides a forwarded proposal once, unless it is for an earlier process", async () => {
+  const proposals = new ProposalQueue("c1/2", { maxPendingBytes: Infinity, timeoutMs: 1_000 });
+  const core = Object.assign(fakeLeader(1), { role: "follower", forward: () => undefined });
+  const reply = { kind: "proposeReply", from: "c2", to: "c1", term: 1 } as const;
+  const refused = { kind: "refused", reason: "transferring" } as const;
+  const [first, position] = [{ client: "c1/2", sequence: 1 }, { index: 1, term: 1 }];
+  const [appended] = [1, 2].map((number) => proposals.add(Uint8Array.of(number), 0));
+  proposals.submit(core.asCore());
+  proposals.onForwarded({ request: first, outcome: { kind: "unknown" } }, 2);
+
+  proposals.onLateReply({ ...reply, request: { ...first, client: "c1/1" }, outcome: refused });
+  proposals.onLateReply({ ...reply, request: first, outcome: { kind: "appended", position } });
+  proposals.onLateReply({ ...reply, request: first, outcome: refused });
+  assert.equal(proposals.hasQueued, false);
+  proposals.onLateReply({ ...reply, request: { ...first, sequence: 2 }, outcome: refused });
+  core.commitIndex = 1;
+  proposals.settle(core.asCore());
+
+  assert.equal(proposals.hasQueued, true);
+  assert.deepEqual(await appended, position);
+});
+
 /** A fake Raft core that is always the leader, and whose term the test can change. */
 function fakeLeader(term: number) {
   let last = 0;

@@ -4,6 +4,7 @@ import { formatBytes } from "../../../common/text/format-bytes.js";
 import type { RaftCore } from "../raft/core.js";
 import { entryBytes } from "../raft/entry.js";
 import type { Position } from "../raft/entry.js";
+import type { MessageOf, RequestId } from "../raft/message.js";
 import type { ForwardResult } from "../raft/ready.js";
 import { noLeaderError, outcomeUnknownError, overloadedError } from "../log-errors.js";
 import type { LogPosition } from "../replicated-log.js";
@@ -26,8 +27,8 @@ type Proposal = {
 type AppendedProposal = {
   readonly position: Position;
   readonly proposal: Proposal;
-  /** Set until the leader responds to a forwarded proposal. `position` is then the earliest that it can have. */
-  readonly isUnconfirmed?: true;
+  /** The request, until the leader responds to it. `position` is meanwhile the earliest that the entry can have. */
+  readonly unconfirmed?: RequestId;
 };
 
 export type ProposalLimits = {
@@ -65,6 +66,10 @@ export class ProposalQueue {
     return this.#queue.length === 0 && this.#appended.length === 0 && this.#forwarded.size === 0;
   }
 
+  get hasQueued(): boolean {
+    return this.#queue.length > 0;
+  }
+
   add(payload: Uint8Array, nowMs: number): Promise<LogPosition> {
     const bytes = entryBytes({ payload });
     if (this.#pendingBytes > 0 && this.#pendingBytes + bytes > this.#limits.maxPendingBytes) {
@@ -78,7 +83,7 @@ export class ProposalQueue {
 
   /** Appends the queued proposals on the leader, or forwards them to the leader on a follower. */
   submit(core: RaftCore): void {
-    if (this.#isPaused || core.leaderId === null) return;
+    if (!this.hasQueued || this.#isPaused || core.leaderId === null) return;
     this.#queue.sort((left, right) => left.order - right.order);
     if (core.role === "leader") this.#propose(core);
     else this.#forward(core);
@@ -104,6 +109,17 @@ export class ProposalQueue {
     }
   }
 
+  /** Takes a former leader's reply, which the core drops. It still says whether that leader appended the proposal. */
+  onLateReply({ request, outcome }: MessageOf<"proposeReply">): void {
+    if (request.client !== this.#clientId) return;
+    const at = this.#appended.findIndex(({ unconfirmed }) => unconfirmed?.sequence === request.sequence);
+    const forwarded = at === -1 ? this.#forwarded.get(request.sequence) : this.#appended.splice(at, 1)[0];
+    if (forwarded === undefined) return;
+    this.#forwarded.delete(request.sequence);
+    if (outcome.kind === "refused") this.#queue.push(forwarded.proposal);
+    else this.#insert({ position: outcome.position, proposal: forwarded.proposal });
+  }
+
   /** Resolves, retries or rejects the proposals whose index is committed. Returns whether any must be retried. */
   settle(core: RaftCore): boolean {
     const queuedBefore = this.#queue.length;
@@ -113,9 +129,9 @@ export class ProposalQueue {
       0,
       firstUncommitted === -1 ? this.#appended.length : firstUncommitted,
     );
-    for (const { position, proposal, isUnconfirmed } of settled) {
+    for (const { position, proposal, unconfirmed } of settled) {
       const term = core.termAt(position.index);
-      if (isUnconfirmed === true && (term ?? 0) <= position.term) {
+      if (unconfirmed !== undefined && (term ?? 0) <= position.term) {
         this.#reject(proposal, outcomeUnknownError(ACTION, NO_RESPONSE));
       } else if (term === position.term) {
         this.#pendingBytes -= entryBytes(proposal);
@@ -182,9 +198,9 @@ export class ProposalQueue {
   #forward(core: RaftCore): void {
     const position = { index: core.commitIndex + 1, term: core.term };
     for (const proposal of this.#queue.splice(0)) {
-      const sequence = ++this.#forwardSequence;
-      this.#forwarded.set(sequence, { position, proposal, isUnconfirmed: true });
-      core.forward({ client: this.#clientId, sequence }, proposal.payload);
+      const request = { client: this.#clientId, sequence: ++this.#forwardSequence };
+      this.#forwarded.set(request.sequence, { position, proposal, unconfirmed: request });
+      core.forward(request, proposal.payload);
     }
   }
 

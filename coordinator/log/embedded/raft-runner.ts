@@ -162,9 +162,11 @@ export class RaftRunner implements TransportHandler {
   }
 
   #step(message: RaftMessage): void {
-    this.#options.activity.onMessage(message.from);
-    if (message.kind === "timeoutNow") this.#options.activity.onLeadershipTransfer(message.from);
-    this.#options.core.step(message);
+    const { core, activity, proposals } = this.#options;
+    activity.onMessage(message.from);
+    if (message.kind === "timeoutNow") activity.onLeadershipTransfer(message.from);
+    if (message.kind === "proposeReply" && message.term < core.term) proposals.onLateReply(message);
+    core.step(message);
   }
 
   get #isSingleMemberLeader(): boolean {
@@ -274,7 +276,7 @@ export class RaftRunner implements TransportHandler {
       // Queued proposals are not submitted yet, so that the callers resolved here can join the same batch.
       this.#processReady();
     });
-    this.wake();
+    if (this.#options.proposals.hasQueued) this.wake();
   }
 
   #onDiskFull(error: ClusterduckError, isFirst: boolean): void {

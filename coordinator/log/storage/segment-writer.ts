@@ -70,7 +70,8 @@ export class SegmentWriter {
     if (syncMs > SLOW_SYNC_MS) {
       logger.warn("log.sync_slow", { durationMs: Math.round(syncMs), path: segment.path });
     }
-    this.#segment = { ...segment, offset: segment.offset + frame.bytes.length, chainCrc: frame.chainCrc };
+    segment.offset += frame.bytes.length;
+    segment.chainCrc = frame.chainCrc;
   }
 
   /** Deletes obsolete snapshots and segments. */

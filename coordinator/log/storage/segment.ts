@@ -36,8 +36,8 @@ export type Segment = {
   readonly path: string;
   readonly file: DiskFile;
   readonly bytes: number;
-  readonly offset: number;
-  readonly chainCrc: number;
+  offset: number;
+  chainCrc: number;
 };
 
 export function segmentFileName(sequence: number, firstIndex: number): string {

@@ -1,4 +1,3 @@
-import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Clock } from "../../../common/async/clock.js";
 import { registerCodec } from "../../../common/grpc/message-codec.js";
 import { RefusalLog } from "../../../common/grpc/refusal-log.js";
@@ -25,6 +24,7 @@ import { PeerConnection } from "./peer-connection.js";
 import type { PeerConnectionOptions } from "./peer-connection.js";
 import type { Peer, PeerLink, PeerTransport, SnapshotContent, TransportHandler } from "./peer-transport.js";
 import { SnapshotReceiver } from "./snapshot-transfer.js";
+import type { OutgoingFrame } from "./send-queue.js";
 
 export type GrpcTransportOptions = LocalIdentity & {
   /** Null disables TLS, which the server allows only on loopback. */
@@ -87,25 +87,22 @@ class Transport implements GrpcTransport {
     const own = { memberId, clusterId, incarnation };
     this.#refused = new RefusedPeers(options);
     this.#refusalLog = new RefusalLog(options.logger);
-    const { tls, clock, random, logger, electionMs } = options;
-    const keepaliveMs = Math.max(KEEPALIVE_MIN_MS, electionMs / 2);
     this.#connectionOptions = {
+      ...options,
       own,
       membershipProof: () => this.#roster.proofFor(memberId),
-      tls,
-      keepaliveMs,
-      clock,
-      random,
-      logger,
-      onMessages: (messages) => this.#handler?.onMessages(messages),
-      onUnknown: (peer, kinds) => this.#recordUnknown(peer, kinds),
+      keepaliveMs: Math.max(KEEPALIVE_MIN_MS, options.electionMs / 2),
+      onEnvelope: ({ from, messages, unknownKinds }) => {
+        if (messages.length > 0) this.#handler?.onMessages(messages);
+        if (unknownKinds.length > 0) this.#recordUnknown(from, unknownKinds);
+      },
       onUnreachable: (peer) => this.#handler?.onUnreachable(peer),
       onDisconnected: (peer) => this.#handler?.onDisconnected(peer),
     };
     this.#receiver = new SnapshotReceiver({
       own,
       roster: () => this.#roster,
-      clock,
+      clock: options.clock,
       onSnapshot: async (message, data) => {
         if (this.#handler === null) throw notReadyError(own.memberId);
         await this.#handler.onSnapshot(message, data);
@@ -161,14 +158,7 @@ class Transport implements GrpcTransport {
     const connection = this.#connections.get(message.to);
     if (connection === undefined) return false;
     const { own, membershipProof } = this.#connectionOptions;
-    const { clusterId, incarnation } = own;
-    return connection.sendSnapshot({
-      clusterId,
-      membershipProof: membershipProof(),
-      ...(incarnation === undefined ? {} : { incarnation }),
-      message,
-      ...content,
-    });
+    return connection.sendSnapshot({ ...own, membershipProof: membershipProof(), message, ...content });
   }
 
   links(): readonly PeerLink[] {
@@ -209,7 +199,7 @@ class Transport implements GrpcTransport {
   async *#accept(
     requests: AsyncIterable<ExchangeRequest>,
     context: CallContext,
-  ): AsyncGenerator<MessageInitShape<typeof ExchangeResponseSchema>> {
+  ): AsyncGenerator<OutgoingFrame> {
     const { own } = this.#connectionOptions;
     if (this.#handler === null) throw notReadyError(own.memberId);
     const roster = this.#roster;

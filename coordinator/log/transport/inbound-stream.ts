@@ -1,18 +1,15 @@
-import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { CallContext } from "../../../common/grpc/service.js";
 import { invalidMessage } from "../../../common/wire/values.js";
-import type { ExchangeRequest, ExchangeResponseSchema } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
+import type { ExchangeRequest } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type { RaftMessage } from "../raft/message.js";
 import { verifySender, refuseOutsider, memberRemovedError } from "./peer-auth.js";
 import type { MemberRoster } from "./peer-auth.js";
-import { decodeEnvelope, encodeEnvelope } from "./codec.js";
-import type { ReceivedEnvelope } from "./codec.js";
+import { decodeEnvelope } from "./codec.js";
 import type { PeerConnectionOptions } from "./peer-connection.js";
 import { SendQueue } from "./send-queue.js";
+import type { OutgoingFrame } from "./send-queue.js";
 
-type Response = MessageInitShape<typeof ExchangeResponseSchema>;
-
-type InboundOptions = Pick<PeerConnectionOptions, "own" | "clock" | "onMessages" | "onUnknown"> & {
+type InboundOptions = Pick<PeerConnectionOptions, "own" | "clock" | "onEnvelope"> & {
   readonly roster: MemberRoster;
   readonly context: CallContext;
 };
@@ -33,13 +30,11 @@ export class InboundStream {
     peer: string,
     requests: AsyncIterator<ExchangeRequest>,
     options: InboundOptions,
-    first: ReceivedEnvelope,
   ) {
     this.peer = peer;
     this.#options = options;
     this.#queue = new SendQueue(options.clock);
     this.#requests = requests;
-    this.#dispatch(first);
   }
 
   /** Reads the first frame, which identifies the peer. @throws ClusterduckError if the peer is rejected. */
@@ -53,7 +48,8 @@ export class InboundStream {
     const envelope = decodeEnvelope(next.value.envelope);
     verifySender(options.own, envelope, options.context.identity, options.roster);
     refuseOutsider(envelope.from, envelope.membershipProof, options.roster);
-    return new InboundStream(envelope.from, requests, options, envelope);
+    options.onEnvelope(envelope);
+return new InboundStream(envelope.from, requests, options);
   }
 
   get dropped(): number {
@@ -77,30 +73,16 @@ export class InboundStream {
   }
 
   /** The outgoing frames. @throws ClusterduckError if the peer sends an invalid or unauthorized frame. */
-  async *responses(): AsyncGenerator<Response> {
+  async *responses(): AsyncGenerator<OutgoingFrame> {
     const { own, context } = this.#options;
     const signal = AbortSignal.any([context.signal, this.#ended.signal]);
     void this.#receive();
-    const { memberId: from, ...tier } = own;
-    const envelope = { ...tier, from, to: this.peer };
-    // The first, empty frame confirms the connection and identifies this member.
-    yield { envelope: encodeEnvelope({ ...envelope, messages: [] }) };
-    for (;;) {
-      await this.#queue.wait(signal);
-      if (signal.aborted) break;
-      yield { envelope: encodeEnvelope({ ...envelope, messages: this.#queue.take() }) };
-    }
+    yield* this.#queue.frames(own, this.peer, signal);
     if (this.#error !== null) throw this.#error;
   }
 
-  #dispatch({ messages, unknownKinds }: ReceivedEnvelope): void {
-    const { onMessages, onUnknown } = this.#options;
-    if (messages.length > 0) onMessages(messages);
-    if (unknownKinds.length > 0) onUnknown(this.peer, unknownKinds);
-  }
-
   async #receive(): Promise<void> {
-    const { own, roster, context } = this.#options;
+    const { own, roster, context, onEnvelope } = this.#options;
     try {
       for (;;) {
         const next = await this.#requests.next();
@@ -109,7 +91,7 @@ export class InboundStream {
         verifySender(own, envelope, context.identity, roster);
         if (envelope.from !== this.peer)
           throw invalidMessage(`a message from "${envelope.from}" arrived on the stream of "${this.peer}"`);
-        this.#dispatch(envelope);
+        onEnvelope(envelope);
       }
     } catch (thrown) {
       if (!context.signal.aborted) this.#error = thrown instanceof Error ? thrown : new Error(String(thrown));

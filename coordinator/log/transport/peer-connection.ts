@@ -12,11 +12,13 @@ import { coordinatorIdOf } from "../raft-id.js";
 import type { RaftMessage } from "../raft/message.js";
 import { verifySender } from "./peer-auth.js";
 import type { LocalIdentity } from "./peer-auth.js";
-import { decodeEnvelope, encodeEnvelope, MAX_FRAME_BYTES } from "./codec.js";
+import { decodeEnvelope, MAX_FRAME_BYTES } from "./codec.js";
+import type { ReceivedEnvelope } from "./codec.js";
 import type { Peer } from "./peer-transport.js";
 import { SendQueue } from "./send-queue.js";
 import { sendSnapshotOnce } from "./snapshot-transfer.js";
 import type { OutgoingSnapshot } from "./snapshot-transfer.js";
+import type { OutgoingFrame } from "./send-queue.js";
 
 /** The options shared by all outbound connections of a member. */
 export type PeerConnectionOptions = {
@@ -29,9 +31,7 @@ export type PeerConnectionOptions = {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  readonly onMessages: (messages: readonly RaftMessage[]) => void;
-  /** Called with the kinds of messages that were skipped because this version does not know them. */
-  readonly onUnknown: (peer: string, kinds: readonly number[]) => void;
+  readonly onEnvelope: (envelope: ReceivedEnvelope) => void;
   readonly onUnreachable: (peer: string) => void;
   readonly onDisconnected: (peer: string) => void;
 };
@@ -181,25 +181,24 @@ export class PeerConnection {
   }
 
   async #stream({ ended, replaced, onOutdated }: StreamControls): Promise<ClusterduckError> {
-    const { own, onMessages, onUnknown } = this.#options;
+    const { own, onEnvelope } = this.#options;
     return withAnySignal([this.#abort.signal, ended.signal], async (signal) => {
       let client: GrpcClient<typeof RaftService> | null = null;
       let isConfirmed = false;
       try {
         client = this.#connect();
         for await (const { envelope } of client.call.exchange(this.#frames(signal), { signal })) {
-          const { messages, unknownKinds, ...sender } = decodeEnvelope(envelope);
+          const received = decodeEnvelope(envelope);
           // The peer's certificate was already verified in the TLS handshake.
-          verifySender(own, sender, null);
-          if (sender.from !== this.#peer.id) throw this.#wrongPeerError(sender.from);
+          verifySender(own, received, null);
+          if (received.from !== this.#peer.id) throw this.#wrongPeerError(received.from);
           if (!isConfirmed) {
             isConfirmed = true;
             this.#onConnected();
             replaced?.abort();
             void untilAborted(client.outdated).then(onOutdated);
           }
-          if (messages.length > 0) onMessages(messages);
-          if (unknownKinds.length > 0) onUnknown(sender.from, unknownKinds);
+onEnvelope(received);
         }
         return new ClusterduckError("UNREACHABLE", `The stream to ${this.#peer.address} was closed`);
       } catch (thrown) {
@@ -213,20 +212,12 @@ export class PeerConnection {
     });
   }
 
-  async *#frames(signal: AbortSignal): AsyncGenerator<{ envelope: ReturnType<typeof encodeEnvelope> }> {
+  async *#frames(signal: AbortSignal): AsyncGenerator<OutgoingFrame> {
     const { own, membershipProof } = this.#options;
-    const { memberId: from, ...tier } = own;
-    const envelope = { ...tier, from, to: this.#peer.id };
     this.#sending.abort();
     this.#sending = new AbortController();
     const sending = AbortSignal.any([signal, this.#sending.signal]);
-    // The first, empty frame identifies this member.
-    yield { envelope: encodeEnvelope({ ...envelope, membershipProof: membershipProof(), messages: [] }) };
-    for (;;) {
-      await this.#queue.wait(sending);
-      if (sending.aborted) break;
-      yield { envelope: encodeEnvelope({ ...envelope, messages: this.#queue.take() }) };
-    }
+    yield* this.#queue.frames(own, this.#peer.id, sending, membershipProof());
     // Returning would close the stream, possibly before the peer has accepted its replacement.
     await untilAborted(signal);
   }

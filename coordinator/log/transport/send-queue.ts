@@ -1,8 +1,10 @@
 import type { Clock } from "../../../common/async/clock.js";
-import { Wakeup } from "../../../common/async/wakeup.js";
 import { entryBytes } from "../raft/entry.js";
 import type { RaftMessage } from "../raft/message.js";
-import { FRAME_BYTES, MAX_FRAME_BYTES } from "./codec.js";
+import { encodeEnvelope, FRAME_BYTES, MAX_FRAME_BYTES, NO_PROOF } from "./codec.js";
+import type { LocalIdentity } from "./peer-auth.js";
+
+export type OutgoingFrame = { readonly envelope: ReturnType<typeof encodeEnvelope> };
 
 /** Rough upper bound on the size of a message, excluding its entries or payload. */
 const MESSAGE_BYTES = 512;
@@ -77,7 +79,7 @@ export class SendQueue {
   readonly #bulky = new Lane();
   #dropped = 0;
   readonly #clock: Pick<Clock, "after">;
-  readonly #wakeup = new Wakeup();
+  #wakeReader: () => void = () => undefined;
   #held: { readonly message: RaftMessage; readonly cancel: () => void } | null = null;
   /** The index of the peer's last forwarded proposal, or null once its commit has been announced. */
   #awaitedIndex: number | null = null;
@@ -107,9 +109,16 @@ export class SendQueue {
     return this.#pushNow(message);
   }
 
-  /** Resolves when the queue is not empty, or `signal` aborts. */
-  async wait(signal: AbortSignal): Promise<void> {
-    while (this.#isEmpty && !signal.aborted) await this.#wakeup.wait(signal);
+  /** Yields the frames of a stream until `signal` aborts. The queue allows only one reader at a time. */
+  async *frames(own: LocalIdentity, to: string, signal: AbortSignal, membershipProof = NO_PROOF): AsyncGenerator<OutgoingFrame> {
+    const { memberId: from, clusterId, incarnation = "" } = own;
+    signal.addEventListener("abort", () => this.#wakeReader(), { once: true });
+    // The first, empty frame identifies this member.
+    yield { envelope: encodeEnvelope({ clusterId, incarnation, from, to, membershipProof, messages: [] }) };
+    while (!signal.aborted) {
+      if (this.#isEmpty) await new Promise<void>((resolve) => (this.#wakeReader = resolve));
+      else yield { envelope: encodeEnvelope({ clusterId, incarnation, from, to, messages: this.take() }) };
+    }
   }
 
   /** Removes the messages for one frame, including at least one from each non-empty lane. */
@@ -141,7 +150,7 @@ export class SendQueue {
 
   #pushNow(message: RaftMessage): boolean {
     const isQueued = this.#enqueue(message);
-    if (isQueued) this.#wakeup.wake();
+    if (isQueued) this.#wakeReader();
     else this.#dropped++;
     return isQueued;
   }
