@@ -10,7 +10,12 @@ import { EtcdTier } from "../test/support/etcd-tier.js";
 import { loadAverage, usageOfAll } from "./support/process-usage.js";
 import { median, percentile, readComparison, rounded, textTable } from "./support/figures.js";
 
-const { numbers, isJson, builds } = readComparison(process.argv.slice(2), { seconds: 3, trials: 15, rounds: 5, brief: 0 });
+const { numbers, isJson, builds } = readComparison(process.argv.slice(2), {
+  seconds: 3,
+  trials: 15,
+  rounds: 5,
+  brief: 0,
+});
 const isBrief = numbers.brief !== 0;
 const VALUE = "x".repeat(256);
 const DEFAULT_TIMING = { heartbeatMs: 100, electionMs: 1_000 };
@@ -31,10 +36,16 @@ type Tier = { readonly members: readonly Member[]; leader(): Promise<Member>; cl
 type Subject = { readonly name: string; readonly start: (timing: Timing) => Promise<Tier> };
 
 const OURS = await Promise.all(
-  builds.map(async (build) => nodeSubject(build.name, await bundleProgram("test/support/raft-member-program.ts", build))),
+  builds.map(async (build) =>
+    nodeSubject(build.name, await bundleProgram("test/support/raft-member-program.ts", build)),
+  ),
 );
 const FLOOR = nodeSubject("Node floor", await bundleProgram("bench/support/raft-floor-program.ts"));
-const SUBJECTS: readonly Subject[] = [...OURS, { name: "etcd", start: (timing) => EtcdTier.start(timing) }, FLOOR];
+const SUBJECTS: readonly Subject[] = [
+  ...OURS,
+  { name: "etcd", start: (timing) => EtcdTier.start(timing) },
+  FLOOR,
+];
 
 const figures = new Map<string, Map<string, number[]>>();
 
@@ -48,7 +59,8 @@ await measureFailover("SIGTERM to next write, default timing, ms", "SIGTERM", DE
 report();
 
 function nodeSubject(name: string, program: string) {
-  const start = (timing: Timing) => RaftTier.start({ size: 3, snapshotEntries: 10_000, program: [program], ...timing });
+  const start = (timing: Timing) =>
+    RaftTier.start({ size: 3, snapshotEntries: 10_000, program: [program], ...timing });
   return { name, start };
 }
 

@@ -7,7 +7,13 @@ import { THIS_BUILD } from "./figures.js";
  * overhead of the name helpers that tsx wraps around every function.
  */
 export async function bundleProgram(source: string, { name, checkout } = THIS_BUILD): Promise<string> {
-  const outfile = join(THIS_BUILD.checkout, "node_modules", ".cache", "clusterduck-bench", `${name}-${basename(source, ".ts")}.mjs`);
+  const outfile = join(
+    THIS_BUILD.checkout,
+    "node_modules",
+    ".cache",
+    "clusterduck-bench",
+    `${name}-${basename(source, ".ts")}.mjs`,
+  );
   await build({
     absWorkingDir: checkout,
     entryPoints: [source],

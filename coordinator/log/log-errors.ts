@@ -55,21 +55,23 @@ export function overloadedError(action: string, backlog: string): ClusterduckErr
 /** For a write that is retried until the disk has space, so the change may still be committed. */
 export function pendingOnFullDiskError(error: ClusterduckError): ClusterduckError {
   const message = `${error.message}. The change is still pending and may take effect when disk space is available`;
-  return new ClusterduckError("DISK_FULL", message, {
-    cause: error,
-    ...(error.hint === undefined ? {} : { hint: error.hint }),
-  });
+  return new ClusterduckError("DISK_FULL", message, { cause: error, hint: error.hint });
 }
 
 /** The log has stopped permanently, after an I/O failure or a bug. */
 export function logFailedError(action: string, failure: unknown): ClusterduckError {
   const message = `${action}: the replicated log stopped after a failure (${messageOf(failure)})`;
   if (failure instanceof ClusterduckError) {
-    const { code, hint } = failure;
-    return new ClusterduckError(code, message, { cause: failure, ...(hint === undefined ? {} : { hint }) });
+    return new ClusterduckError(failure.code, message, { cause: failure, hint: failure.hint });
   }
   return new ClusterduckError("COMMAND_FAILED", message, {
     cause: failure,
     hint: "See the coordinator's log output for details, then restart it",
   });
+}
+
+/** For stored data in a format that this version cannot read. */
+export function newerFormatError(message: string): ClusterduckError {
+  const hint = "A newer version of clusterduck wrote it. Upgrade this coordinator";
+  return new ClusterduckError("VERSION_UNSUPPORTED", message, { hint });
 }

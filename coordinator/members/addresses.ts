@@ -1,5 +1,6 @@
 import { isIP } from "node:net";
 import type { ListenConfig } from "../../common/config/schema/values.js";
+import { formatAddress } from "../../common/model/address.js";
 
 const WILDCARDS: ReadonlySet<string> = new Set(["0.0.0.0", "::"]);
 
@@ -43,5 +44,5 @@ export function sameHostAddress({ host }: ListenConfig, port: number): string {
 }
 
 function hostPort(host: string, port: number): string {
-  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
+  return formatAddress({ kind: "tcp", host, port });
 }

@@ -2,7 +2,11 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { ClusterduckError } from "../../common/errors.js";
 import type { CallContext } from "../../common/grpc/service.js";
 import type { TlsSource } from "../../common/tls/source.js";
-import type { JoinRequest, JoinResponseSchema } from "../../proto/gen/clusterduck/v1/tier_pb.js";
+import type {
+  JoinRequest,
+  JoinResponse,
+  JoinResponseSchema,
+} from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import { selfRegistrationError } from "../log/etcd/members.js";
 import { raftIdOf } from "../log/raft-id.js";
 import { allows } from "../state/features.js";
@@ -87,13 +91,7 @@ async function addLearner(
   options: JoinHandlerOptions,
   member: RunningMember,
   tokenText: string,
-): Promise<{
-  clusterId: string;
-  incarnation: string;
-  members: Founder[];
-  membershipKey: Uint8Array;
-  rejoinIndex: bigint;
-}> {
+): Promise<Omit<JoinResponse, "$typeName" | "members"> & { members: Founder[] }> {
   const { replica, log, reconciler, logger, clusterId, incarnation } = options;
   // With etcd, members add themselves. Refuse before recording, because a recorded ID can never be reused.
   if (log.status().storeSilentMs !== undefined) throw selfRegistrationError(member.id);

@@ -1,11 +1,10 @@
 import { ClusterduckError } from "../../common/errors.js";
 import type { ErrorCode } from "../../common/errors.js";
 import { isServerError } from "../../common/grpc/status.js";
-import { networkIdentity } from "../../common/net/host-identity.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import type { JoinResponse } from "../../proto/gen/clusterduck/v1/tier_pb.js";
-import { FEATURE_LEVEL } from "../state/features.js";
 import type { Founder } from "./bootstrap-protocol.js";
+import { OwnIdentity } from "./identity.js";
 import type { RunningMember } from "./identity.js";
 import { decodeJoinToken, trustsPinnedCa } from "../../common/auth/join-token.js";
 import { MemberClients } from "./member-clients.js";
@@ -47,17 +46,8 @@ export function joiningMemberOf(
   file: TierFile,
   { address, version }: Pick<JoinOptions, "address" | "version">,
 ): RunningMember {
-  return {
-    id: file.coordinatorId,
-    raftAddress: address,
-    agentAddress: "",
-    httpAddress: "",
-    version,
-    networkIdentity: networkIdentity(),
-    diskId: file.diskId,
-    featureLevel: FEATURE_LEVEL,
-    bootId: "",
-  };
+  const own = new OwnIdentity({ id: file.coordinatorId, raftAddress: address, diskId: file.diskId });
+  return { ...own.self(), version, bootId: "" };
 }
 
 /** The tier file of a coordinator that was admitted with this response. */

@@ -1,26 +1,20 @@
-import type { Clock } from "../../common/async/clock.js";
 import type { CoordinatorConfig } from "../../common/config/schema/coordinator.js";
 import type { EtcdConfig } from "../../common/config/schema/store.js";
 import { ClusterduckError } from "../../common/errors.js";
-import type { Logger } from "../../common/logging/logger.js";
+import type { EtcdLogOptions } from "../log/etcd/open-etcd-log.js";
 import { networkIdentity } from "../../common/net/host-identity.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { realDisk } from "../log/storage/disk.js";
 import { moveAside } from "../log/storage/restore-snapshot.js";
-import { parseSegmentFile } from "../log/storage/segment.js";
+import { hasSegments } from "../log/storage/read-directory.js";
 import { newTierFile, writeTierFile } from "./tier-file.js";
 import type { TierFile } from "./tier-file.js";
 
-type OpenInEtcdOptions = {
+type OpenInEtcdOptions = Pick<
+  EtcdLogOptions,
+  "etcd" | "address" | "clock" | "logger" | "signal" | "onWaiting"
+> & {
   readonly config: CoordinatorConfig;
-  readonly etcd: EtcdConfig;
-  /** This coordinator's advertised Raft address. */
-  readonly address: string;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly signal: AbortSignal;
-  /** Called when etcd does not respond and the coordinator starts waiting for it. */
-  readonly onWaiting: () => void;
 };
 
 type MemberInEtcd = {
@@ -40,7 +34,7 @@ export async function openInEtcd(
   options: OpenInEtcdOptions,
   tierFile: TierFile | null,
 ): Promise<MemberInEtcd> {
-  const { config, etcd, address, clock, logger, signal, onWaiting } = options;
+  const { config, etcd, address, clock, logger } = options;
   const { dataDir, id, raft } = config;
   const { openEtcdLog } = await import("../log/etcd/open-etcd-log.js");
   await realDisk.makeDirectory(dataDir);
@@ -49,12 +43,8 @@ export async function openInEtcd(
   try {
     const hasOldLog = await hasSegments(dataDir);
     const { log, clusterId, diskId } = await openEtcdLog({
-      etcd,
+      ...options,
       memberId: id,
-      address,
-      clock,
-      signal,
-      onWaiting,
       diskId: tierFile?.diskId ?? null,
       host: networkIdentity(),
       leaseTtlMs: Math.max(LEASE_MIN_MS, 2 * raft.electionMs),
@@ -78,10 +68,6 @@ export async function openInEtcd(
     await (opened?.close() ?? lock.release());
     throw thrown;
   }
-}
-
-export async function hasSegments(directory: string): Promise<boolean> {
-  return (await realDisk.list(directory)).some((file) => parseSegmentFile(file) !== null);
 }
 
 function notMigratedError(id: string, directory: string): ClusterduckError {

@@ -9,6 +9,7 @@ import { newestMembers, readDirectory, readMembersOf } from "../log/storage/read
 import type { LocalIdentity } from "../log/transport/peer-auth.js";
 import { quoteList } from "../state/state.js";
 import type { Founder } from "./bootstrap-protocol.js";
+import { newerFormatError } from "../log/log-errors.js";
 
 /** The content of `tier.json`, which records the tier that a data directory belongs to. */
 export type TierFile = {
@@ -146,10 +147,8 @@ function parse(text: string, path: string): TierFile {
   if (json.format !== FORMAT)
     throw corruptError(`its format is ${JSON.stringify(json.format)}, not "${FORMAT}"`);
   if (json.version !== VERSION) {
-    throw new ClusterduckError(
-      "VERSION_UNSUPPORTED",
+    throw newerFormatError(
       `Cannot read "${path}": it has format version ${JSON.stringify(json.version)}, and this program supports version ${VERSION}`,
-      { hint: "A newer version of clusterduck wrote it. Upgrade this coordinator" },
     );
   }
   const { coordinatorId, diskId, promised, clusterId, incarnation, founders, hasLog } = json;

@@ -18,8 +18,7 @@ import type { TlsSource } from "../../common/tls/source.js";
 import { VERSION } from "../../common/version.js";
 import { confirm } from "./confirm.js";
 import { realDisk } from "../log/storage/disk.js";
-import { readNewestMembers } from "../log/storage/read-directory.js";
-import { parseSegmentFile } from "../log/storage/segment.js";
+import { hasSegments, readNewestMembers } from "../log/storage/read-directory.js";
 import { selfRegistrationError } from "../log/etcd/members.js";
 import { assertNoUnfinishedRestore } from "../log/storage/restore-snapshot.js";
 import {
@@ -36,7 +35,6 @@ import { bootstrapTier } from "../members/bootstrap-tier.js";
 import { raftAddressOf } from "../members/open-log.js";
 import { joinDurably } from "../members/join-tier.js";
 import { assertTierFileNotLost, localIdentityOf, newTierFile, readTierFile } from "../members/tier-file.js";
-import type { TierFile } from "../members/tier-file.js";
 import { ownCertificate } from "../members/own-certificate.js";
 import { TierPassphrase } from "../members/tier-passphrase.js";
 
@@ -63,27 +61,21 @@ export function addTierCommands(context: DaemonCommands): void {
     )
     .action(async (flags: CommonFlags & { expect?: number }, command: Command) => {
       const config = readFileConfig(configPathOf(command)).coordinator;
-      const { file, address, tls, passphrase } = await prepareNewMember(config);
+      const member = await prepareNewMember(config);
+      const { file, address } = member;
       if (file.clusterId !== "") {
         io.out(`Coordinator "${config.id}" already belongs to coordinator tier ${file.clusterId}\n`);
         return;
       }
       const bootstrap = config.raft.bootstrap.filter((peerAddress) => peerAddress !== address);
       const tier = await bootstrapTier({
-        directory: config.dataDir,
-        file,
-        address,
+        ...member,
         listen: config.raft.address,
         bootstrap,
         expect: flags.expect ?? bootstrap.length + 1,
         // The operator asked for a new tier, so never join an existing one.
         join: null,
         shouldLinger: true,
-        tls,
-        passphrase,
-        version: VERSION,
-        clock: systemClock,
-        logger: errorLogger(),
         signal: abortOnSignal(),
         onProgress: (message) => io.err(`${message}\n`),
       });
@@ -102,7 +94,8 @@ export async function joinConfigured(
   io: DaemonCommands["io"],
 ): Promise<void> {
   const config = readFileConfig(flags.config).coordinator;
-  const { file, address, tls, passphrase } = await prepareNewMember(config);
+  const member = await prepareNewMember(config);
+  const { file, passphrase } = member;
   if (file.clusterId !== "") {
     // A repeated join needs no token, and its file may be gone.
     const given = (await readTokenOption(flags).catch(() => null)) ?? "";
@@ -122,14 +115,9 @@ export async function joinConfigured(
   const token = await readTokenOption(flags);
   if (token === null && !passphrase.isSet) throw missingCredentialsError(config.id);
   const { joined, members } = await joinDurably({
-    directory: config.dataDir,
-    file,
-    address,
-    version: VERSION,
+    ...member,
     addresses: addresses.map(parseRaftAddress),
     token,
-    tls,
-    passphrase,
     signal: abortOnSignal(),
   });
   const others = members
@@ -226,9 +214,7 @@ function describeSurvivors(survivors: readonly Survivor[]): string {
 }
 
 /** Checks that the configuration and the data directory allow a bootstrap or a join, and loads what both need. */
-async function prepareNewMember(
-  config: CoordinatorConfig,
-): Promise<{ file: TierFile; address: string; tls: TlsSource | null; passphrase: TierPassphrase }> {
+async function prepareNewMember(config: CoordinatorConfig) {
   const { id, dataDir, raft, store } = config;
   if (store !== null) throw selfRegistrationError(id);
   if (!raft.isEnabled) {
@@ -241,20 +227,17 @@ async function prepareNewMember(
   await assertNoUnfinishedRestore(realDisk, dataDir);
   const existing = await readTierFile(dataDir);
   if (existing === null) await assertTierFileNotLost(id, dataDir);
-  const hasLog = (await realDisk.list(dataDir)).some((file) => parseSegmentFile(file) !== null);
+  const hasLog = await hasSegments(dataDir);
   if (hasLog && (existing === null || existing.clusterId === "")) {
     throw new ClusterduckError("CONFLICT", `"${dataDir}" already holds the log of a standalone coordinator`, {
       hint: "To keep that data, start this coordinator with a raft transport and let the others join it. Otherwise use an empty coordinator.data_dir",
     });
   }
-  const tls = await loadTls(config, errorLogger());
-  const passphrase = await TierPassphrase.open({
-    passphrase: raft.passphrase,
-    tls,
-    clock: systemClock,
-    logger: errorLogger(),
-  });
-  return { file: existing ?? newTierFile(id), address: raftAddressOf(config), tls, passphrase };
+  const logger = errorLogger();
+  const environment = { tls: await loadTls(config, logger), clock: systemClock, logger, version: VERSION };
+  const passphrase = await TierPassphrase.open({ ...environment, passphrase: raft.passphrase });
+  const file = existing ?? newTierFile(id);
+  return { ...environment, directory: dataDir, file, address: raftAddressOf(config), passphrase };
 }
 
 export async function loadTls(config: CoordinatorConfig, logger: Logger): Promise<TlsSource | null> {

@@ -3,6 +3,7 @@
  * recognizes; this catches the others, which would otherwise stop all decisions while the status looks healthy.
  */
 import type { Clock } from "../../common/async/clock.js";
+import { repeatEvery } from "../../common/async/repeat.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { formatUtcTime } from "../../common/text/time-format.js";
 import { encodeCommand } from "../state/codec.js";
@@ -84,14 +85,7 @@ export class CommitMonitor {
     this.#waitingSinceMs = this.#pendingCount === 0 ? null : clock.wallMs();
     if (this.#waitingSinceMs === null || this.#isClosed) return;
     const cancelDeadline = clock.deadline(STALLED_AFTER_MS, () => (this.#isStalled = true));
-    let cancelProbe = (): void => undefined;
-    const scheduleProbe = (): void => {
-      cancelProbe = clock.after(PROBE_INTERVAL_MS, () => {
-        scheduleProbe();
-        this.#probe();
-      });
-    };
-    scheduleProbe();
+    const cancelProbe = repeatEvery(clock, PROBE_INTERVAL_MS, () => this.#probe());
     this.#cancelTimer = () => {
       cancelDeadline();
       cancelProbe();

@@ -39,7 +39,6 @@ export class MemoryNetwork {
               problem: isConnected ? null : "cut off",
               isRefused: false,
               droppedMessages: 0,
-              unknownMessages: 0,
             };
           }),
       close: () => {

@@ -102,7 +102,10 @@ test("a former leader's late reply decides a forwarded proposal once, unless it 
   const core = Object.assign(fakeLeader(1), { role: "follower", forward: () => undefined });
   const reply = { kind: "proposeReply", from: "c2", to: "c1", term: 1 } as const;
   const refused = { kind: "refused", reason: "transferring" } as const;
-  const [first, position] = [{ client: "c1/2", sequence: 1 }, { index: 1, term: 1 }];
+  const [first, position] = [
+    { client: "c1/2", sequence: 1 },
+    { index: 1, term: 1 },
+  ];
   const [appended] = [1, 2].map((number) => proposals.add(Uint8Array.of(number), 0));
   proposals.submit(core.asCore());
   proposals.onForwarded({ request: first, outcome: { kind: "unknown" } }, 2);

@@ -1,25 +1,20 @@
 import { randomUUID } from "node:crypto";
-import type { Clock } from "../../../common/async/clock.js";
-import type { Logger } from "../../../common/logging/logger.js";
 import { CommittedEntries } from "../committed-entries.js";
 import { LeadershipListeners } from "../leadership-listeners.js";
 import { assertFitsInEntry, logFailedError, stoppingError } from "../log-errors.js";
-import type { DiskMonitor } from "./log-writer.js";
 import { MembershipChanges } from "./membership-changes.js";
 import { ProposalQueue } from "./proposals.js";
 import { PeerActivity, raftLogStatus } from "./raft-log-status.js";
 import type { RaftLogStatus } from "./raft-log-status.js";
-import type { RaftCore } from "../raft/core.js";
 import { NO_PAYLOAD } from "../raft/entry.js";
 import { voterIds } from "../raft/membership.js";
 import type { MembershipChange } from "../raft/membership.js";
 import { ReadBarriers } from "./read-barriers.js";
 import type { Leadership, LogEntry, LogPosition, LogSnapshot, ReplicatedLog } from "../replicated-log.js";
 import { RaftRunner } from "./raft-runner.js";
+import type { RaftParts } from "./raft-runner.js";
 import { assertSnapshotAllowed, compactionIndex } from "./snapshots.js";
-import type { LogStorage } from "../storage/log-storage.js";
 import type { Ticks } from "./timing.js";
-import type { PeerTransport } from "../transport/peer-transport.js";
 
 /** A `ReplicatedLog` whose status includes the Raft details. */
 export interface RaftLog extends ReplicatedLog {
@@ -31,14 +26,7 @@ const MAX_PENDING_BYTES = 64 * 1024 * 1024;
 /** How long a closing member waits for its proposals in flight, after any leadership transfer. */
 const SHUTDOWN_GRACE_MS = 500;
 
-type EmbeddedRaftLogOptions = {
-  readonly memberId: string;
-  readonly core: RaftCore;
-  readonly storage: LogStorage;
-  readonly diskMonitor: DiskMonitor;
-  readonly transport: PeerTransport;
-  readonly clock: Clock;
-  readonly logger: Logger;
+type EmbeddedRaftLogOptions = RaftParts & {
   readonly ticks: Ticks;
   /** How long a proposal or a read may wait for a leader and a quorum. */
   readonly timeoutMs: number;

@@ -22,17 +22,21 @@ import type { LogStorage, PendingSnapshot } from "../storage/log-storage.js";
 import { Ticker } from "./timing.js";
 import type { PeerTransport, TransportHandler } from "../transport/peer-transport.js";
 
-type RaftRunnerOptions = {
+/** The components that `openRaftLog` creates for one member. */
+export type RaftParts = {
   readonly memberId: string;
   readonly core: RaftCore;
   readonly storage: LogStorage;
   readonly diskMonitor: DiskMonitor;
   readonly transport: PeerTransport;
+  readonly clock: Clock;
+  readonly logger: Logger;
+};
+
+type RaftRunnerOptions = RaftParts & {
   readonly proposals: ProposalQueue;
   readonly reads: ReadBarriers;
   readonly activity: PeerActivity;
-  readonly clock: Clock;
-  readonly logger: Logger;
   readonly tickMs: number;
   /** Called when the entries up to `index` are committed and readable. */
   readonly onDelivered: (index: number) => void;

@@ -14,6 +14,7 @@ import { isAbsent, isUnchanged, put } from "./operations.js";
 import { finishRestore } from "./restore-into-etcd.js";
 import { ETCD_FORMAT, TierRecord } from "./tier-record.js";
 import type { TierIdentity } from "./tier-record.js";
+import { newerFormatError } from "../log-errors.js";
 
 export type EtcdLogOptions = {
   readonly etcd: EtcdConfig;
@@ -181,10 +182,8 @@ function encodePresence({ host }: EtcdLogOptions, diskId: string): string {
 
 function assertFormatSupported(identity: TierIdentity | null): void {
   if (identity === null || identity.format <= ETCD_FORMAT) return;
-  throw new ClusterduckError(
-    "VERSION_UNSUPPORTED",
+  throw newerFormatError(
     `Cannot read the state in etcd: it has format ${identity.format}, and this version supports formats up to ${ETCD_FORMAT}`,
-    { hint: "A newer version of clusterduck wrote it. Upgrade this coordinator" },
   );
 }
 

@@ -97,7 +97,7 @@ export class RaftCore {
   forward(request: RequestId, payload: Uint8Array): void {
     const { leader } = this.#roles;
     if (leader === null) this.#forwarded.propose(request, payload);
-    else this.#self.outbox.finishForwarded({ request, outcome: leader.proposeOnce(request, payload) });
+    else this.#self.outbox.forwarded.push({ request, outcome: leader.proposeOnce(request, payload) });
   }
 
   proposeMembership(change: MembershipChange): MembershipResult {
@@ -122,16 +122,16 @@ export class RaftCore {
   ready(): Ready {
     this.#roles.leader?.flush();
     const { outbox, durability, log, hardState } = this.#self;
-    const write = durability.beginWrite(log, hardState, () => outbox.takeDeferred());
-    const messages = outbox.takeMessages();
+    const write = durability.beginWrite(log, hardState, () => outbox.deferred.splice(0));
+    const messages = outbox.messages.splice(0);
     // Deferred messages (votes and acknowledgements) wait for the disk. With no write in flight, all state is durable.
-    const deferred = durability.isWriting ? [] : outbox.takeDeferred();
+    const deferred = durability.isWriting ? [] : outbox.deferred.splice(0);
     return {
       messages: [...messages, ...deferred],
       write,
       committed: this.#takeCommitted(),
-      reads: outbox.takeReads(),
-      forwarded: outbox.takeForwarded(),
+      reads: outbox.reads.splice(0),
+      forwarded: outbox.forwarded.splice(0),
       leadership: this.#takeLeadershipChange(),
     };
   }

@@ -24,7 +24,7 @@ export class ForwardedRequests {
   propose(request: RequestId, payload: Uint8Array): void {
     const { leaderId, outbox } = this.#self;
     if (leaderId === null) {
-      outbox.finishForwarded({ request, outcome: { kind: "refused", reason: "notLeader" } });
+      outbox.forwarded.push({ request, outcome: { kind: "refused", reason: "notLeader" } });
     } else {
       this.#add("proposal", request);
       this.#self.send(leaderId, { kind: "propose", request, payload });
@@ -34,7 +34,7 @@ export class ForwardedRequests {
   read(request: RequestId): void {
     const { leaderId, outbox } = this.#self;
     if (leaderId === null) {
-      outbox.finishRead({ request, kind: "failed" });
+      outbox.reads.push({ request, kind: "failed" });
     } else {
       this.#add("read", request);
       this.#self.send(leaderId, { kind: "readIndex", request });
@@ -42,12 +42,12 @@ export class ForwardedRequests {
   }
 
   onProposeReply({ request, outcome }: MessageOf<"proposeReply">): void {
-    if (this.#removePending("proposal", request)) this.#self.outbox.finishForwarded({ request, outcome });
+    if (this.#removePending("proposal", request)) this.#self.outbox.forwarded.push({ request, outcome });
   }
 
   onReadIndexReply({ request, index }: MessageOf<"readIndexReply">): void {
     if (!this.#removePending("read", request)) return;
-    this.#self.outbox.finishRead(
+    this.#self.outbox.reads.push(
       index === null ? { request, kind: "failed" } : { request, kind: "confirmed", index },
     );
   }
@@ -78,8 +78,8 @@ export class ForwardedRequests {
       if (!shouldFail(pending)) continue;
       this.#pending.delete(key);
       const { kind, request } = pending;
-      if (kind === "read") outbox.finishRead({ request, kind: "failed" });
-      else outbox.finishForwarded({ request, outcome: { kind: "unknown" } });
+      if (kind === "read") outbox.reads.push({ request, kind: "failed" });
+      else outbox.forwarded.push({ request, outcome: { kind: "unknown" } });
     }
   }
 }

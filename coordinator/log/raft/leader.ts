@@ -190,7 +190,7 @@ export class RaftLeader {
   #finishRead({ from, request }: PendingRead, index: number | null): void {
     const { id, outbox } = this.#self;
     if (from !== id) this.#self.send(from, { kind: "readIndexReply", request, index });
-    else if (index === null) outbox.finishRead({ request, kind: "failed" });
-    else outbox.finishRead({ request, kind: "confirmed", index });
+    else if (index === null) outbox.reads.push({ request, kind: "failed" });
+    else outbox.reads.push({ request, kind: "confirmed", index });
   }
 }

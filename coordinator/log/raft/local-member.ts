@@ -15,7 +15,7 @@ export class LocalMember {
   readonly id: string;
   readonly log: InMemoryLog;
   readonly durability: Durability;
-  readonly outbox = new Outbox();
+  readonly outbox: Outbox = { messages: [], deferred: [], reads: [], forwarded: [] };
   #term: number;
   #vote: string | null;
   #leaderId: string | null = null;
@@ -129,51 +129,20 @@ export class LocalMember {
 
   /** Sends with the next `ready()`. */
   send(to: string, body: MessageBody): void {
-    this.outbox.send({ from: this.id, to, term: this.#term, ...body });
+    this.outbox.messages.push({ from: this.id, to, term: this.#term, ...body });
   }
 
   /** Sends once all state changes so far are durable. */
   sendWhenDurable(to: string, body: MessageBody): void {
-    this.outbox.sendWhenDurable({ from: this.id, to, term: this.#term, ...body });
+    this.outbox.deferred.push({ from: this.id, to, term: this.#term, ...body });
   }
 }
 
 /** Collects outgoing messages and results until the runner takes them. */
-class Outbox {
-  #messages: RaftMessage[] = [];
-  #deferred: RaftMessage[] = [];
-  #reads: ReadOutcome[] = [];
-  #forwarded: ForwardResult[] = [];
-
-  send(message: RaftMessage): void {
-    this.#messages.push(message);
-  }
-
-  sendWhenDurable(message: RaftMessage): void {
-    this.#deferred.push(message);
-  }
-
-  finishRead(outcome: ReadOutcome): void {
-    this.#reads.push(outcome);
-  }
-
-  finishForwarded(result: ForwardResult): void {
-    this.#forwarded.push(result);
-  }
-
-  takeMessages(): readonly RaftMessage[] {
-    return this.#messages.splice(0);
-  }
-
-  takeDeferred(): readonly RaftMessage[] {
-    return this.#deferred.splice(0);
-  }
-
-  takeReads(): readonly ReadOutcome[] {
-    return this.#reads.splice(0);
-  }
-
-  takeForwarded(): readonly ForwardResult[] {
-    return this.#forwarded.splice(0);
-  }
-}
+type Outbox = {
+  readonly messages: RaftMessage[];
+  /** Messages that must wait until the state is durable. */
+  readonly deferred: RaftMessage[];
+  readonly reads: ReadOutcome[];
+  readonly forwarded: ForwardResult[];
+};

@@ -1,6 +1,6 @@
 import type { Position } from "./entry.js";
 import type { Membership } from "./membership.js";
-import type { PeerProgress, ProgressState } from "./progress.js";
+import type { PeerProgress } from "./progress.js";
 import type { LeadershipView } from "./ready.js";
 
 /** The core's internal state, for operators, metrics and tests. */
@@ -29,16 +29,10 @@ export type RaftStatus = LeadershipView & {
   readonly peers: readonly PeerStatus[];
 };
 
-export type PeerStatus = {
-  readonly id: string;
-  readonly state: ProgressState;
-  readonly match: number;
-  readonly next: number;
-  readonly inflightMessages: number;
-  readonly silentTicks: number;
-  /** The peer lost acknowledged entries, as after a disk wipe. Remove it and add it under another id. */
-  readonly hasLostEntries: boolean;
-};
+export type PeerStatus = { readonly id: string } & Pick<
+  PeerProgress,
+  "state" | "match" | "next" | "inflightMessages" | "silentTicks" | "hasLostEntries"
+>;
 
 export function peerStatus(id: string, progress: PeerProgress): PeerStatus {
   const { state, match, next, inflightMessages, silentTicks, hasLostEntries } = progress;

@@ -1,8 +1,8 @@
-import { readFileSync } from "node:fs";
-import { link, readFile, rename, unlink, writeFile } from "node:fs/promises";
+import { link, readFile, rename, rm, unlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { randomUUID } from "node:crypto";
-import { ClusterduckError, messageOf } from "../../../common/errors.js";
+import { ClusterduckError, hasCode, messageOf } from "../../../common/errors.js";
+import { bootId, identifyProcess, isRunning } from "../../../common/process/processes.js";
 
 export interface DiskLock {
   release(): Promise<void>;
@@ -46,7 +46,7 @@ async function takeOver(directory: string, stale: Holder | "unreadable", text: s
     const claimant = await readHolder(claim);
     if (claimant === null) return false;
     if (claimant !== "unreadable" && isAlive(claimant)) throw lockedError(directory, claimant.pid);
-    await removeIfExists(claim);
+    await rm(claim, { force: true });
     return false;
   }
   try {
@@ -58,7 +58,7 @@ async function takeOver(directory: string, stale: Holder | "unreadable", text: s
     await rename(next, path);
     return true;
   } finally {
-    await removeIfExists(claim);
+    await rm(claim, { force: true });
   }
 }
 
@@ -76,15 +76,11 @@ async function createExclusively(path: string, text: string): Promise<boolean> {
   const temporary = `${path}.${randomUUID()}`;
   try {
     await writeFile(temporary, text, { flag: "wx", mode: 0o600 });
-    try {
-      await link(temporary, path);
-      return true;
-    } finally {
-      await removeIfExists(temporary);
-    }
+    await link(temporary, path).finally(() => rm(temporary, { force: true }));
+    return true;
   } catch (thrown) {
-    if ((thrown as NodeJS.ErrnoException).code === "EEXIST") return false;
-    const isFull = (thrown as NodeJS.ErrnoException).code === "ENOSPC";
+    if (hasCode(thrown, "EEXIST")) return false;
+    const isFull = hasCode(thrown, "ENOSPC");
     throw new ClusterduckError(
       isFull ? "DISK_FULL" : "DISK_FAILED",
       `Cannot create lock "${path}": ${messageOf(thrown)}`,
@@ -104,7 +100,7 @@ async function readHolder(path: string): Promise<Holder | "unreadable" | null> {
   try {
     text = await readFile(path, "utf8");
   } catch (thrown) {
-    if ((thrown as NodeJS.ErrnoException).code === "ENOENT") return null;
+    if (hasCode(thrown, "ENOENT")) return null;
     throw new ClusterduckError("DISK_FAILED", `Cannot read lock "${path}": ${messageOf(thrown)}`, {
       cause: thrown,
     });
@@ -112,57 +108,19 @@ async function readHolder(path: string): Promise<Holder | "unreadable" | null> {
   try {
     const parsed = JSON.parse(text) as Partial<Holder> | null;
     if (typeof parsed?.pid !== "number" || !/^[0-9a-f-]{36}$/.test(parsed.nonce ?? "")) return "unreadable";
-    return {
-      pid: parsed.pid,
-      startedAt: parsed.startedAt ?? "",
-      bootId: parsed.bootId ?? "",
-      nonce: parsed.nonce ?? "",
-    };
+    return { startedAt: "", bootId: "", nonce: "", ...parsed, pid: parsed.pid };
   } catch {
     return "unreadable";
   }
 }
 
-async function removeIfExists(path: string): Promise<void> {
-  try {
-    await unlink(path);
-  } catch (thrown) {
-    if ((thrown as NodeJS.ErrnoException).code !== "ENOENT") throw thrown;
-  }
-}
-
-function isAlive(holder: Holder): boolean {
-  if (holder.bootId !== bootId()) return false;
-  try {
-    process.kill(holder.pid, 0);
-  } catch (thrown) {
-    // EPERM means that the process exists but belongs to another user.
-    if ((thrown as NodeJS.ErrnoException).code === "ESRCH") return false;
-  }
-  return startTimeOf(holder.pid) === holder.startedAt;
+function isAlive({ pid, startedAt, bootId: boot }: Holder): boolean {
+  return isRunning({ pid, start: startedAt, boot });
 }
 
 function describeSelf(): Holder {
-  return { pid: process.pid, startedAt: startTimeOf(process.pid), bootId: bootId(), nonce: randomUUID() };
-}
-
-/** Reads field 22 of /proc/PID/stat. Field 2 may contain spaces and parentheses. A zombie counts as exited. */
-function startTimeOf(pid: number): string {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
-    const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-    return fields[0] === "Z" ? "exited" : (fields[19] ?? "");
-  } catch {
-    return "";
-  }
-}
-
-function bootId(): string {
-  try {
-    return readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
-  } catch {
-    return "";
-  }
+  const { pid } = process;
+  return { pid, startedAt: identifyProcess(pid)?.start ?? "", bootId: bootId(), nonce: randomUUID() };
 }
 
 function lockedError(directory: string, pid: number): ClusterduckError {

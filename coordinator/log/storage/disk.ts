@@ -3,6 +3,7 @@ import { mkdir, open, readdir, readFile, rename, statfs, unlink } from "node:fs/
 import type { FileHandle } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
+import { syncDirectory } from "../../../common/system/sync-directory.js";
 import { lockDirectory } from "./directory-lock.js";
 import type { DiskLock } from "./directory-lock.js";
 
@@ -92,14 +93,7 @@ export const realDisk: Disk = {
       if (codeOf(thrown) !== "ENOENT") throw diskError("remove", path, thrown);
     }
   },
-  syncDirectory: async (path) => {
-    const handle = await withDiskErrors("open directory", path, () => open(path, "r"));
-    try {
-      await withDiskErrors("sync directory", path, () => handle.sync());
-    } finally {
-      await handle.close();
-    }
-  },
+  syncDirectory: (path) => withDiskErrors("sync directory", path, () => syncDirectory(path)),
   freeBytes: async (path) => {
     const { bavail, bsize } = await withDiskErrors("check the free space in", path, () => statfs(path));
     return bavail * bsize;
@@ -168,10 +162,9 @@ function diskError(action: string, path: string, cause: unknown): ClusterduckErr
       hint: "Free space on that file system, then try again",
     });
   }
-  const hint = hintOf(code);
   return new ClusterduckError("DISK_FAILED", `Cannot ${action} "${path}": ${messageOf(cause)}`, {
     cause,
-    ...(hint === undefined ? {} : { hint }),
+    hint: hintOf(code),
   });
 }
 

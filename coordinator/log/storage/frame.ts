@@ -22,13 +22,14 @@ const SECTOR_BYTES = 512;
 export type Frame = { readonly offset: number; readonly body: Uint8Array };
 
 /** What follows the last valid frame of a file. `chainCrc` is that frame's header crc; `found` describes the damage. */
-export type FrameEnd =
+export type FrameEnd = FrameEndKind & { readonly offset: number; readonly chainCrc: number };
+type FrameEndKind =
   /** Only zeros from `offset` on. */
-  | { readonly kind: "clean"; readonly offset: number; readonly chainCrc: number }
+  | { readonly kind: "clean" }
   /** A torn write. It was never acknowledged, so it is safe to discard. */
-  | { readonly kind: "torn"; readonly offset: number; readonly chainCrc: number; readonly found: string }
+  | { readonly kind: "torn"; readonly found: string }
   /** Data that was already synced is damaged. */
-  | { readonly kind: "corrupt"; readonly offset: number; readonly chainCrc: number; readonly found: string };
+  | { readonly kind: "corrupt"; readonly found: string };
 
 export function frameBytes(bodyBytes: number): number {
   return Math.ceil((FRAME_HEADER_BYTES + bodyBytes + 1) / 8) * 8;
@@ -81,8 +82,7 @@ export function readFrames(
 
 type ParsedFrame =
   | { readonly kind: "frame"; readonly length: number; readonly chainCrc: number }
-  | { readonly kind: "clean" }
-  | { readonly kind: "torn" | "corrupt"; readonly found: string };
+  | FrameEndKind;
 
 function parseFrame(bytes: Buffer, at: number, chainCrc: number): ParsedFrame {
   const headerEnd = at + FRAME_HEADER_BYTES;
@@ -125,11 +125,7 @@ function parseFrame(bytes: Buffer, at: number, chainCrc: number): ParsedFrame {
 }
 
 /** A frame is written only after the previous one is synced, so damage before a valid frame is corruption. */
-function classifyEnd(
-  bytes: Buffer,
-  at: number,
-  parsed: Exclude<ParsedFrame, { kind: "frame" }>,
-): FrameEndKind {
+function classifyEnd(bytes: Buffer, at: number, parsed: FrameEndKind): FrameEndKind {
   if (parsed.kind !== "torn") return parsed;
   for (let next = at + 8; next + FRAME_HEADER_BYTES <= bytes.length; next += 8) {
     if (bytes.readUInt32BE(next) === MAGIC && isHeader(bytes, next)) {
@@ -138,11 +134,6 @@ function classifyEnd(
   }
   return parsed;
 }
-
-type FrameEndKind =
-  | { readonly kind: "clean" }
-  | { readonly kind: "torn"; readonly found: string }
-  | { readonly kind: "corrupt"; readonly found: string };
 
 function isHeader(bytes: Buffer, at: number): boolean {
   return (

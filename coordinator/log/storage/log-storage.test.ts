@@ -11,6 +11,8 @@ import { until } from "../../../test/support/until.js";
 import type { RaftEntry, HardState } from "../raft/entry.js";
 import type { LogSnapshot } from "../replicated-log.js";
 import { createAtomically } from "./disk.js";
+import { encodeFrame } from "./frame.js";
+import { encodeRecord } from "./record.js";
 import { LogStorage } from "./log-storage.js";
 import type { LogStorageOptions } from "./log-storage.js";
 import { encodeSnapshot } from "./snapshot-file.js";
@@ -18,6 +20,23 @@ import { restoreSnapshot } from "./restore-snapshot.js";
 import { verifyLog } from "./verify.js";
 
 const MEMBERS = [{ id: "c1", role: "voter", address: "" }] as const;
+
+test("a log of another tier, of a newer format, or with only its snapshot left does not open", async () => {
+  const disk = newDisk();
+  const storage = await openOn(disk, { clusterId: "one" });
+  await storage.append({ entries: [entry(1)] });
+  await storage.saveSnapshot(snapshot(1), MEMBERS);
+  await assert.rejects(storage.saveSnapshot(snapshot(1), MEMBERS), { code: "CONFLICT" });
+  await storage.close();
+  const header = { version: 99, memberId: "c1", clusterId: "one", sequence: 1, firstIndex: 1 };
+  const { bytes } = encodeFrame([encodeRecord({ kind: "header", header })], 0);
+
+  await assert.rejects(openOn(disk, { clusterId: "two" }), /belongs to coordinator tier one, not to two/);
+  await createAtomically(disk.attach(), firstSegment(disk), (file) => file.write(bytes, 0));
+  await assert.rejects(openOn(disk), { code: "VERSION_UNSUPPORTED", message: /has format 99/ });
+  await disk.attach().remove(firstSegment(disk));
+  await assert.rejects(openOn(disk), { code: "LOG_CORRUPT", message: /a snapshot, but no log segment/ });
+});
 
 test("a snapshot is streamed to disk, and a failing source leaves no file and a usable log", async () => {
   const disk = new SimulatedDisk({ random: seededRandom(1) });

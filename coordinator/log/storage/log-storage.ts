@@ -1,17 +1,18 @@
 import assert from "node:assert";
 import type { Clock } from "../../../common/async/clock.js";
+import { serialQueue } from "../../../common/async/serial-queue.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import type { Logger } from "../../../common/logging/logger.js";
 import type { RaftEntry, HardState } from "../raft/entry.js";
 import type { Membership } from "../raft/membership.js";
 import type { SnapshotMeta } from "../raft/message.js";
+import type { RaftWrite } from "../raft/ready.js";
 import { MAX_ENTRY_BYTES } from "../replicated-log.js";
 import type { LogPosition, LogSnapshot } from "../replicated-log.js";
 import type { DiskLock } from "./directory-lock.js";
-import type { Disk, PendingFile } from "./disk.js";
+import type { PendingFile } from "./disk.js";
 import type { LogRecord } from "./record.js";
 import { recover } from "./recover.js";
-import type { RecoveredLog } from "./recover.js";
+import type { RecoveredLog, RecoverOptions } from "./recover.js";
 import { FailStop, SegmentWriter } from "./segment-writer.js";
 import { SEGMENT_BYTES } from "./segment.js";
 import { stageSnapshotFile, headerMembers, readSnapshotFile, snapshotPath } from "./snapshot-file.js";
@@ -20,14 +21,8 @@ import type { SnapshotFile } from "./snapshot-file.js";
 /** Disk space kept free for the operator and for snapshots, which allow old segments to be deleted. */
 export const RESERVE_BYTES = 32 * 1024 * 1024;
 
-export type LogStorageOptions = {
-  readonly directory: string;
-  readonly memberId: string;
-  /** The ID of the installation (the coordinator tier), not of a monitored cluster. Empty if it is not known yet. */
-  readonly clusterId: string;
-  readonly disk: Disk;
+export type LogStorageOptions = Omit<RecoverOptions, "segmentBytes"> & {
   readonly clock: Clock;
-  readonly logger: Logger;
   readonly segmentBytes?: number;
   readonly reserveBytes?: number;
 };
@@ -53,8 +48,8 @@ export class LogStorage {
   #entries: RaftEntry[];
   #isClosed = false;
   /** Serializes appends and segment rollovers. */
-  #appending: Promise<unknown> = Promise.resolve();
-  #snapshotting: Promise<unknown> = Promise.resolve();
+  readonly #appendInTurn = serialQueue();
+  readonly #enqueueSnapshot = serialQueue();
 
   private constructor(options: LogStorageOptions, lock: DiskLock, recovered: RecoveredLog) {
     this.#options = options;
@@ -202,25 +197,15 @@ export class LogStorage {
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    await this.#snapshotting;
-    await this.#appending;
-    await this.#writer.close();
+    await this.#enqueueSnapshot(() => this.#appendInTurn(() => this.#writer.close()));
     await this.#lock.release();
   }
 
-  #enqueueSnapshot(work: () => Promise<void>): Promise<void> {
-    const result = this.#snapshotting.then(work);
-    this.#snapshotting = result.catch(() => undefined);
-    return result;
-  }
-
   #enqueueAppend<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#appending.then(() => {
+    return this.#appendInTurn(() => {
       this.#assertOpen("append");
       return work();
     });
-    this.#appending = result.catch(() => undefined);
-    return result;
   }
 
   #write(records: readonly LogRecord[]): Promise<void> {
@@ -255,13 +240,7 @@ export class LogStorage {
 }
 
 /** An atomic change, applied in this order: truncation, entries, hard state. */
-type LogChange = {
-  /** Discards the entries after this index. */
-  readonly truncateAfter?: number;
-  /** Must follow the last remaining entry without a gap. */
-  readonly entries: readonly RaftEntry[];
-  readonly hardState?: HardState;
-};
+type LogChange = Pick<RaftWrite, "truncateAfter" | "entries" | "hardState">;
 
 type LogBounds = { readonly baseIndex: number; readonly lastIndex: number; readonly term: number };
 

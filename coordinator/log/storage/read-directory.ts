@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { NO_HARD_STATE } from "../raft/entry.js";
+import { NO_HARD_STATE, ZERO_POSITION } from "../raft/entry.js";
 import type { RaftEntry, HardState } from "../raft/entry.js";
 import { decodeMembership, NO_MEMBERS } from "../raft/membership.js";
 import type { Membership } from "../raft/membership.js";
@@ -44,6 +44,10 @@ export async function readDirectory(disk: Disk, directory: string): Promise<Dire
   };
 }
 
+export async function hasSegments(directory: string): Promise<boolean> {
+  return (await realDisk.list(directory)).some((file) => parseSegmentFile(file) !== null);
+}
+
 /** The membership after `entries`, given the membership `base` before them. */
 export function newestMembers(base: Membership, entries: readonly RaftEntry[]): Membership {
   const change = entries.filter(({ kind }) => kind === "members").at(-1);
@@ -54,23 +58,19 @@ export function newestMembers(base: Membership, entries: readonly RaftEntry[]): 
  * The latest membership in a directory's log. Empty if the log records none, and null if the log is damaged.
  * @throws ClusterduckError DISK_FAILED, VERSION_UNSUPPORTED.
  */
-export async function readNewestMembers(
-  directory: string,
-  disk: Disk = realDisk,
-): Promise<Membership | null> {
-  return readMembersOf(directory, await readDirectory(disk, directory), disk);
+export async function readNewestMembers(directory: string): Promise<Membership | null> {
+  return readMembersOf(directory, await readDirectory(realDisk, directory));
 }
 
 /** Like `readNewestMembers`, for a directory that has already been read. */
 export async function readMembersOf(
   directory: string,
   { replay, snapshots }: DirectoryContent,
-  disk: Disk = realDisk,
 ): Promise<Membership | null> {
   if (replay.damage !== null) return null;
   const latestSnapshot = snapshots.at(-1);
   if (latestSnapshot === undefined) return newestMembers(NO_MEMBERS, replay.entries);
-  const checked = await checkSnapshotFile(disk, join(directory, latestSnapshot.file));
+  const checked = await checkSnapshotFile(realDisk, join(directory, latestSnapshot.file));
   if (!checked.isIntact) return null;
   const laterEntries = replay.entries.filter(({ index }) => index > latestSnapshot.last.index);
   return newestMembers(membersOf(checked.header), laterEntries);
@@ -98,14 +98,7 @@ function replay(directory: string, segments: readonly SegmentContent[]): Replay 
   let identity: Replay["identity"] = null;
   let end: FrameEnd | null = null;
   let sequence: number | null = null;
-  const result = (damage: LogDamage | null): Replay => ({
-    hardState: log.hardState,
-    base: log.base,
-    entries: log.entries,
-    identity,
-    end,
-    damage,
-  });
+  const result = (damage: LogDamage | null): Replay => Object.assign(log, { identity, end, damage });
   for (const [position, segment] of segments.entries()) {
     const file = join(directory, segment.name.file);
     if (sequence !== null && segment.name.sequence !== sequence + 1) {
@@ -136,7 +129,7 @@ function replay(directory: string, segments: readonly SegmentContent[]): Replay 
 
 class ReplayState {
   hardState: HardState = NO_HARD_STATE;
-  base: LogPosition = { index: 0, term: 0 };
+  base: LogPosition = ZERO_POSITION;
   entries: RaftEntry[] = [];
 
   reset(base: LogPosition): void {

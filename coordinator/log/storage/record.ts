@@ -29,40 +29,23 @@ export type LogRecord =
 const TYPES = { header: 1, hardState: 2, entry: 3, truncateAfter: 4, base: 5 } as const;
 const ENTRY_KINDS: readonly EntryKind[] = ["command", "noop", "members"];
 const RECORD_HEADER_BYTES = 5;
-const ENTRY_OVERHEAD_BYTES = RECORD_HEADER_BYTES + 17;
 
 export function encodeRecord(record: LogRecord): Uint8Array {
   switch (record.kind) {
     case "header":
-      return pack(TYPES.header, Buffer.from(JSON.stringify(record.header)));
+      return pack(TYPES.header, [], Buffer.from(JSON.stringify(record.header)));
     case "hardState": {
-      const vote = Buffer.from(record.hardState.vote ?? "");
-      const content = Buffer.allocUnsafe(16 + vote.length);
-      writeU64(content, record.hardState.term, 0);
-      writeU64(content, record.hardState.commit, 8);
-      content.set(vote, 16);
-      return pack(TYPES.hardState, content);
+      const { term, commit, vote } = record.hardState;
+      return pack(TYPES.hardState, [term, commit], Buffer.from(vote ?? ""));
     }
     case "entry": {
       const { index, term, kind, payload } = record.entry;
-      const bytes = allocateRecord(TYPES.entry, 17 + payload.length);
-      writeU64(bytes, index, RECORD_HEADER_BYTES);
-      writeU64(bytes, term, RECORD_HEADER_BYTES + 8);
-      bytes[RECORD_HEADER_BYTES + 16] = ENTRY_KINDS.indexOf(kind);
-      bytes.set(payload, ENTRY_OVERHEAD_BYTES);
-      return bytes;
+      return pack(TYPES.entry, [index, term], [ENTRY_KINDS.indexOf(kind)], payload);
     }
-    case "truncateAfter": {
-      const content = Buffer.allocUnsafe(8);
-      writeU64(content, record.index, 0);
-      return pack(TYPES.truncateAfter, content);
-    }
-    case "base": {
-      const content = Buffer.allocUnsafe(16);
-      writeU64(content, record.position.index, 0);
-      writeU64(content, record.position.term, 8);
-      return pack(TYPES.base, content);
-    }
+    case "truncateAfter":
+      return pack(TYPES.truncateAfter, [record.index]);
+    case "base":
+      return pack(TYPES.base, [record.position.index, record.position.term]);
   }
 }
 
@@ -116,17 +99,17 @@ function decodeRecord(type: number, content: Buffer): LogRecord {
   }
 }
 
-function pack(type: number, content: Uint8Array): Uint8Array {
-  const bytes = allocateRecord(type, content.length);
-  bytes.set(content, RECORD_HEADER_BYTES);
-  return bytes;
-}
-
-/** The caller must fill all of the content, which is not initialized. */
-function allocateRecord(type: number, contentBytes: number): Buffer {
-  const bytes = Buffer.allocUnsafe(RECORD_HEADER_BYTES + contentBytes);
+/** The content of every record is some u64 numbers, followed by bytes. */
+function pack(type: number, numbers: readonly number[], ...parts: readonly ArrayLike<number>[]): Uint8Array {
+  let at = RECORD_HEADER_BYTES + 8 * numbers.length;
+  const bytes = Buffer.allocUnsafe(parts.reduce((sum, part) => sum + part.length, at));
   bytes.writeUInt8(type, 0);
-  bytes.writeUInt32BE(contentBytes, 1);
+  bytes.writeUInt32BE(bytes.length - RECORD_HEADER_BYTES, 1);
+  numbers.forEach((value, position) => writeU64(bytes, value, RECORD_HEADER_BYTES + 8 * position));
+  for (const part of parts) {
+    bytes.set(part, at);
+    at += part.length;
+  }
   return bytes;
 }
 

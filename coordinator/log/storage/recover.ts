@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logging/logger.js";
-import { NO_HARD_STATE } from "../raft/entry.js";
+import { NO_HARD_STATE, ZERO_POSITION } from "../raft/entry.js";
 import type { RaftEntry, HardState } from "../raft/entry.js";
 import { NO_MEMBERS } from "../raft/membership.js";
 import type { Membership } from "../raft/membership.js";
@@ -17,9 +17,11 @@ import { assertNoUnfinishedRestore } from "./restore-snapshot.js";
 export type RecoverOptions = {
   readonly directory: string;
   readonly memberId: string;
+  /** The ID of the installation (the coordinator tier), not of a monitored cluster. Empty if it is not known yet. */
   readonly clusterId: string;
   readonly disk: Disk;
   readonly logger: Logger;
+  /** Default segment size. A segment is larger if a single frame requires it. */
   readonly segmentBytes: number;
 };
 
@@ -104,13 +106,11 @@ async function createEmptyLog(options: RecoverOptions, content: DirectoryContent
     chainCrc: 0,
     bytes: options.segmentBytes,
   });
-  const base = { index: 0, term: 0 };
-  const segments = [segment.name];
   return {
     segment,
-    segments,
+    segments: [segment.name],
     hardState: NO_HARD_STATE,
-    base,
+    base: ZERO_POSITION,
     membership: NO_MEMBERS,
     entries: [],
     needsBaseRecord: false,
@@ -152,15 +152,8 @@ async function mergeSnapshot(
     if (base.index === 0) return { base, membership: null, entries, needsBaseRecord: false };
     const [first] = content.segments;
     const file = join(directory, first?.name.file ?? "");
-    throw corruptionError(
-      {
-        file,
-        offset: 0,
-        found: `a log that starts at entry ${base.index + 1}, with no snapshot of the earlier entries`,
-      },
-      content,
-      options,
-    );
+    const found = `a log that starts at entry ${base.index + 1}, with no snapshot of the earlier entries`;
+    throw corruptionError({ file, offset: 0, found }, content, options);
   }
   const path = join(directory, latestSnapshot.file);
   const checked = await checkSnapshotFile(disk, path);

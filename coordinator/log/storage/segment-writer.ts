@@ -9,6 +9,7 @@ import type { Disk } from "./disk.js";
 import { encodeFrame, frameBytes } from "./frame.js";
 import { encodeRecord } from "./record.js";
 import type { LogRecord } from "./record.js";
+import type { RecoverOptions } from "./recover.js";
 import { createSegment, segmentBytesFor } from "./segment.js";
 import type { Segment, SegmentName } from "./segment.js";
 import { listSnapshots } from "./snapshot-file.js";
@@ -16,16 +17,9 @@ import { listSnapshots } from "./snapshot-file.js";
 /** A slower sync is logged as a warning. */
 const SLOW_SYNC_MS = 500;
 
-type SegmentWriterOptions = {
-  readonly directory: string;
-  readonly memberId: string;
-  readonly clusterId: string;
-  readonly disk: Disk;
+type SegmentWriterOptions = RecoverOptions & {
   readonly clock: Clock;
-  readonly logger: Logger;
   readonly failStop: FailStop;
-  /** Default segment size. A segment is larger if a single frame requires it. */
-  readonly segmentBytes: number;
   /** Disk space that must remain free after creating a segment. */
   readonly reserveBytes: number;
 };
@@ -189,10 +183,7 @@ export class FailStop {
     const failure = this.#failure;
     if (failure === null) return;
     const message = `Cannot write to the log after an earlier failure: ${failure.message}`;
-    throw new ClusterduckError("DISK_FAILED", message, {
-      cause: failure,
-      ...(failure.hint === undefined ? {} : { hint: failure.hint }),
-    });
+    throw new ClusterduckError("DISK_FAILED", message, { cause: failure, hint: failure.hint });
   }
 }
 

@@ -1,6 +1,7 @@
 /** Segment files of the write-ahead log: naming, creation and parsing. */
 import { join } from "node:path";
-import { ClusterduckError, messageOf } from "../../../common/errors.js";
+import { messageOf } from "../../../common/errors.js";
+import { newerFormatError } from "../log-errors.js";
 import type { HardState } from "../raft/entry.js";
 import { createAtomically } from "./disk.js";
 import type { Disk, DiskFile } from "./disk.js";
@@ -122,25 +123,17 @@ export function readSegment(
     try {
       for (const record of decodeRecords(frame.body)) records.push(record);
     } catch (thrown) {
-      throw unsupportedFormatError(path, frame.offset, messageOf(thrown));
+      throw newerFormatError(
+        `Cannot read log segment "${path}" at offset ${frame.offset}: ${messageOf(thrown)}`,
+      );
     }
   }
   const first = records[0];
   const header = first?.kind === "header" ? first.header : null;
   if (header !== null && header.version > SEGMENT_VERSION) {
-    throw unsupportedFormatError(
-      path,
-      0,
-      `it has format ${header.version}, and this version supports formats up to ${SEGMENT_VERSION}`,
+    throw newerFormatError(
+      `Cannot read log segment "${path}" at offset 0: it has format ${header.version}, and this version supports formats up to ${SEGMENT_VERSION}`,
     );
   }
   return { name, bytes: bytes.length, header, records, end };
-}
-
-function unsupportedFormatError(path: string, offset: number, found: string): ClusterduckError {
-  return new ClusterduckError(
-    "VERSION_UNSUPPORTED",
-    `Cannot read log segment "${path}" at offset ${offset}: ${found}`,
-    { hint: "A newer version of clusterduck wrote it. Upgrade this coordinator" },
-  );
 }

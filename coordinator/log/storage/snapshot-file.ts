@@ -7,6 +7,7 @@ import type { Membership } from "../raft/membership.js";
 import type { LogPosition, LogSnapshot, ByteChunks } from "../replicated-log.js";
 import { createPendingFile } from "./disk.js";
 import type { Disk, DiskFile, DiskReader, PendingFile } from "./disk.js";
+import { newerFormatError } from "../log-errors.js";
 
 /*
  * The snapshot file format: "DUCKSNAP", header length u32, header crc u32, header (JSON), then chunks of length u32,
@@ -163,10 +164,8 @@ async function* scan(disk: Disk, path: string): AsyncGenerator<Uint8Array, Intac
 function decodeHeader(json: Buffer): SnapshotHeader {
   const header = JSON.parse(json.toString()) as SnapshotHeader;
   if (header.version <= VERSION) return header;
-  throw new ClusterduckError(
-    "VERSION_UNSUPPORTED",
+  throw newerFormatError(
     `Cannot read the snapshot: it has format ${header.version}, and this version supports formats up to ${VERSION}`,
-    { hint: "A newer version of clusterduck wrote it. Upgrade this coordinator" },
   );
 }
 

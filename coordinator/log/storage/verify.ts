@@ -7,6 +7,7 @@ import { readDirectory } from "./read-directory.js";
 import type { LogDamage, DirectoryContent } from "./read-directory.js";
 import { checkSnapshotFile } from "./snapshot-file.js";
 import { UNFINISHED_RESTORE } from "./restore-snapshot.js";
+import { ZERO_POSITION } from "../raft/entry.js";
 
 /** What `duck-coordinator log verify` prints. */
 export type LogReport = {
@@ -51,10 +52,7 @@ export async function verifyLog(directory: string, disk: Disk = realDisk): Promi
     const found = "the marker of an interrupted restore, so the log may be incomplete";
     damages.push({ file: join(directory, UNFINISHED_RESTORE), offset: 0, found });
   }
-  const covered = snapshots.filter((snapshot) => snapshot.isIntact).at(-1)?.last ?? {
-    index: 0,
-    term: 0,
-  };
+  const covered = snapshots.findLast(({ isIntact }) => isIntact)?.last ?? ZERO_POSITION;
   if (replay.base.index > covered.index && content.segments.length > 0) {
     const found = `a log that starts at entry ${replay.base.index + 1}, with no intact snapshot of the earlier entries`;
     damages.push({ file: join(directory, content.segments[0]?.name.file ?? ""), offset: 0, found });
@@ -102,15 +100,11 @@ async function checkSnapshots(
   const damages: LogDamage[] = [];
   for (const { file, last } of content.snapshots) {
     const path = join(directory, file);
-    let damage: LogDamage | null = null;
-    try {
-      const checked = await checkSnapshotFile(disk, path);
-      if (!checked.isIntact) damage = { file: path, offset: checked.offset, found: checked.found };
-    } catch (thrown) {
-      damage = { file: path, offset: 0, found: messageOf(thrown) };
-    }
-    if (damage !== null) damages.push(damage);
-    snapshots.push({ file, last, isIntact: damage === null });
+    const checked = await checkSnapshotFile(disk, path).catch(
+      (thrown: unknown) => ({ isIntact: false, offset: 0, found: messageOf(thrown) }) as const,
+    );
+    if (!checked.isIntact) damages.push({ file: path, offset: checked.offset, found: checked.found });
+    snapshots.push({ file, last, isIntact: checked.isIntact });
   }
   return { snapshots, damages };
 }

@@ -40,7 +40,7 @@ export const FRAME_BYTES = 4 * 1024 * 1024;
 /** The receiver's limit. Only a message with a single large entry exceeds `FRAME_BYTES`. */
 export const MAX_FRAME_BYTES = MAX_ENTRY_BYTES + 64 * 1024;
 
-export const NO_PROOF = new Uint8Array();
+export const NO_PROOF: Uint8Array = new Uint8Array();
 
 export function encodeEnvelope(envelope: Envelope): MessageInitShape<typeof RaftEnvelopeSchema> {
   const { clusterId, incarnation = "", from, to, membershipProof = NO_PROOF, messages } = envelope;

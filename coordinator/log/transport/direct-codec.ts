@@ -35,7 +35,7 @@ export function directCodec(desc: DescMessage): MessageCodec {
     encode: (values) => {
       const pieces: Piece[] = [];
       const length = addMessage(pieces, layout, values);
-      return join(pieces, length);
+      return concat(pieces, length);
     },
     decode: (bytes) =>
       (readMessage(new BinaryReader(bytes), layout, bytes.length) as Message | null) ??
@@ -104,7 +104,7 @@ function varintBytes(value: number): number {
   return value < 128 ? 1 : 1 + varintBytes(Math.floor(value / 128));
 }
 
-function join(pieces: readonly Piece[], length: number): Uint8Array {
+function concat(pieces: readonly Piece[], length: number): Uint8Array {
   const bytes = Buffer.allocUnsafe(length);
   let at = 0;
   for (let piece of pieces) {

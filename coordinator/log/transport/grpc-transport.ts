@@ -75,8 +75,8 @@ class Transport implements GrpcTransport {
   /** For each removed peer, cancels the timer that closes its connection. */
   readonly #lingering = new Map<string, () => void>();
   readonly #closing = new Set<Promise<void>>();
-  /** For each peer, the number and kinds of its messages that this version does not know. */
-  readonly #unknownMessages = new Map<string, { count: number; readonly kinds: Set<number> }>();
+  /** The unknown message kinds that have been logged, as "kind peer". */
+  readonly #loggedKinds = new Set<string>();
   #handler: TransportHandler | null = null;
   #roster = ALLOW_ALL;
   #isClosed = false;
@@ -94,7 +94,7 @@ class Transport implements GrpcTransport {
       keepaliveMs: Math.max(KEEPALIVE_MIN_MS, options.electionMs / 2),
       onEnvelope: ({ from, messages, unknownKinds }) => {
         if (messages.length > 0) this.#handler?.onMessages(messages);
-        if (unknownKinds.length > 0) this.#recordUnknown(from, unknownKinds);
+        if (unknownKinds.length > 0) this.#logUnknown(from, unknownKinds);
       },
       onUnreachable: (peer) => this.#handler?.onUnreachable(peer),
       onDisconnected: (peer) => this.#handler?.onDisconnected(peer),
@@ -173,7 +173,6 @@ class Transport implements GrpcTransport {
         problem: connection?.problem ?? refused.get(id) ?? null,
         isRefused: connection?.isRefused === true || refused.has(id),
         droppedMessages: (connection?.dropped ?? 0) + (inbound?.dropped ?? 0),
-        unknownMessages: this.#unknownMessages.get(id)?.count ?? 0,
       };
     });
   }
@@ -230,14 +229,11 @@ class Transport implements GrpcTransport {
     }
   }
 
-  /** Counts skipped messages. Logs each kind only once, because a newer peer keeps sending it. */
-  #recordUnknown(peer: string, kinds: readonly number[]): void {
-    const stats = this.#unknownMessages.get(peer) ?? { count: 0, kinds: new Set() };
-    this.#unknownMessages.set(peer, stats);
-    stats.count += kinds.length;
+  /** Logs each kind of skipped message only once, because a newer peer keeps sending it. */
+  #logUnknown(peer: string, kinds: readonly number[]): void {
     for (const kind of kinds) {
-      if (stats.kinds.has(kind)) continue;
-      stats.kinds.add(kind);
+      if (this.#loggedKinds.has(`${kind} ${peer}`)) continue;
+      this.#loggedKinds.add(`${kind} ${peer}`);
       const message = `Ignoring messages of type ${kind} from coordinator "${peer}": only newer versions support them`;
       this.#options.logger.warn("raft.message_unknown", { peer, kind, message });
     }

@@ -26,11 +26,7 @@ export class InboundStream {
   readonly #ended = new AbortController();
   #error: Error | null = null;
 
-  private constructor(
-    peer: string,
-    requests: AsyncIterator<ExchangeRequest>,
-    options: InboundOptions,
-  ) {
+  private constructor(peer: string, requests: AsyncIterator<ExchangeRequest>, options: InboundOptions) {
     this.peer = peer;
     this.#options = options;
     this.#queue = new SendQueue(options.clock);
@@ -49,7 +45,7 @@ export class InboundStream {
     verifySender(options.own, envelope, options.context.identity, options.roster);
     refuseOutsider(envelope.from, envelope.membershipProof, options.roster);
     options.onEnvelope(envelope);
-return new InboundStream(envelope.from, requests, options);
+    return new InboundStream(envelope.from, requests, options);
   }
 
   get dropped(): number {

@@ -198,7 +198,7 @@ export class PeerConnection {
             replaced?.abort();
             void untilAborted(client.outdated).then(onOutdated);
           }
-onEnvelope(received);
+          onEnvelope(received);
         }
         return new ClusterduckError("UNREACHABLE", `The stream to ${this.#peer.address} was closed`);
       } catch (thrown) {

@@ -13,8 +13,6 @@ export type PeerLink = {
   readonly isRefused: boolean;
   /** Messages dropped since startup because the peer was unreachable or slow. */
   readonly droppedMessages: number;
-  /** Messages from the peer that were skipped since startup because only newer versions know their kind. */
-  readonly unknownMessages: number;
 };
 
 export type SnapshotContent = {

@@ -110,7 +110,12 @@ export class SendQueue {
   }
 
   /** Yields the frames of a stream until `signal` aborts. The queue allows only one reader at a time. */
-  async *frames(own: LocalIdentity, to: string, signal: AbortSignal, membershipProof = NO_PROOF): AsyncGenerator<OutgoingFrame> {
+  async *frames(
+    own: LocalIdentity,
+    to: string,
+    signal: AbortSignal,
+    membershipProof = NO_PROOF,
+  ): AsyncGenerator<OutgoingFrame> {
     const { memberId: from, clusterId, incarnation = "" } = own;
     signal.addEventListener("abort", () => this.#wakeReader(), { once: true });
     // The first, empty frame identifies this member.
