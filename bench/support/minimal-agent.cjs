@@ -8,8 +8,8 @@ const { connect } = require("node:net");
 
 const REQUESTS = ["*1\r\n$4\r\nPING\r\n", "GET /health HTTP/1.1\r\nhost: localhost\r\n\r\n"];
 const onread = { buffer: Buffer.alloc(65_536), callback: () => true };
-/** Checks that are due within the same 8 ms share a timer, as in the agent. */
-const slots = Array.from({ length: 125 }, () => []);
+/** Checks that are due within the same 32 ms share a timer, as in the agent. */
+const slots = Array.from({ length: 31 }, () => []);
 
 for (const [at, text] of REQUESTS.entries()) {
   const request = Buffer.from(text);
@@ -20,5 +20,5 @@ for (const [at, text] of REQUESTS.entries()) {
 }
 for (const [at, checks] of slots.entries())
   if (checks.length > 0)
-    setTimeout(() => setInterval(() => checks.forEach((check) => check()), 1_000), at * 8);
+    setTimeout(() => setInterval(() => checks.forEach((check) => check()), 1_000), at * 32);
 setInterval(() => performance.now(), 100);

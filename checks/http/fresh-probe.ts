@@ -34,10 +34,9 @@ export function countRun(
 ): { readonly probe: FreshProbeState; readonly isDue: boolean } {
   if (every === 0) return { probe, isDue: false };
   const runs = probe.runs + 1;
-  const isDue = !probe.isInFlight && (runs >= every || probe.failures > 0);
-  return isDue
-    ? { probe: { ...probe, runs: 0, isInFlight: true }, isDue }
-    : { probe: { ...probe, runs }, isDue };
+  const { isInFlight, failures, lastFailure } = probe;
+  const isDue = !isInFlight && (runs >= every || failures > 0);
+  return { probe: { runs: isDue ? 0 : runs, isInFlight: isInFlight || isDue, failures, lastFailure }, isDue };
 }
 
 /** Records the result of a probe. */

@@ -2,6 +2,11 @@ import type { Random } from "../../common/async/random.js";
 
 /** Maximum jitter in either direction, as a fraction of the interval. */
 const JITTER = 0.1;
+/**
+ * Jitter picks a multiple of this, so that the checks of a busy agent start in groups: every wake-up of the process
+ * begins with cold CPU caches.
+ */
+const GROUP_MS = 32;
 /** A new check first runs within this time, however long its interval is. */
 const FIRST_RUN_WITHIN_MS = 1_000;
 
@@ -41,7 +46,14 @@ export function nextCadence(cadence: Cadence, intervalMs: number, nowMs: number,
   const behindMs = nowMs - (cadence.gridMs + intervalMs);
   const skipped = behindMs > 0 ? Math.ceil(behindMs / intervalMs - JITTER) : 0;
   const gridMs = cadence.gridMs + intervalMs * (1 + Math.max(0, skipped));
-  return { gridMs, dueMs: gridMs + (random() * 2 - 1) * JITTER * intervalMs };
+  return { gridMs, dueMs: withJitter(gridMs, JITTER * intervalMs, random) };
+}
+
+function withJitter(gridMs: number, jitterMs: number, random: Random): number {
+  const dueMs = gridMs + (random() * 2 - 1) * jitterMs;
+  if (jitterMs < GROUP_MS) return dueMs;
+  const groupMs = Math.round(dueMs / GROUP_MS) * GROUP_MS;
+  return Math.abs(groupMs - gridMs) <= jitterMs ? groupMs : groupMs - Math.sign(groupMs - gridMs) * GROUP_MS;
 }
 
 /** Adapts to a changed interval: restarts the grid if the next run is more than one interval away. */

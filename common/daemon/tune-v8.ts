@@ -81,12 +81,12 @@ export function tuningFor(goal: TuningGoal): Tuning {
     // Each of the four compiler threads keeps the memory of its largest job. The default is 920.
     atStart.push("--max-inlined-bytecode-size-cumulative=300");
   }
-  // Later versions wait longer before they compile a function to machine code.
-  if (major > 11) return { atStart, whenBusy };
+  // Versions after Node 20 wait longer before they compile a function to machine code.
+  if (major > 11 || minor > 3) return { atStart, whenBusy };
   // The optimizing compiler would spend 60 ms and 4 MB on code that rarely runs. It is only delayed: without it, one long
   // task, such as a search in a large response, would block the event loop many times longer.
-  atStart.push("--interrupt-budget=2000000");
-  whenBusy.push("--interrupt-budget=67584");
+  atStart.push("--ticks-before-optimization=200", "--max-bytecode-size-for-early-opt=0");
+  whenBusy.push("--ticks-before-optimization=3", "--max-bytecode-size-for-early-opt=81");
   if (goal === "memory" && hasBaselineCompiler()) {
     // Baseline machine code and the bytecode of the start take 3 MB, and save an idle process no CPU time.
     atStart.push("--no-sparkplug", "--bytecode-old-age=1");
