@@ -3,6 +3,7 @@ import { join } from "node:path";
 import writeFileAtomic from "write-file-atomic";
 import * as z from "zod";
 import type { ScheduledNode } from "../checks/schedule.js";
+import { serialQueue } from "../common/async/serial-queue.js";
 import { ClusterduckError } from "../common/errors.js";
 import type { AddressHistory } from "./address-history.js";
 import type { StoredCatalog } from "./discovery/known-catalog.js";
@@ -199,7 +200,7 @@ const servicesSchema = z.object({
 export class StateStore {
   readonly #dir: string;
   /** Serializes writes, so that an older one never overwrites a newer one. */
-  #lastWrite: Promise<void> = Promise.resolve();
+  readonly #enqueue = serialQueue();
 
   constructor(dir: string) {
     this.#dir = dir;
@@ -299,18 +300,14 @@ export class StateStore {
   #write(name: string, value: unknown): Promise<void> {
     const path = join(this.#dir, name);
     const text = `${JSON.stringify(value)}\n`;
-    const write = async () => {
+    return this.#enqueue(async () => {
       try {
         await writeFileAtomic(path, text, { mode: 0o640 });
         await syncDirectory(this.#dir);
       } catch (cause) {
         throw new ClusterduckError("DISK_FAILED", `Cannot write "${path}"`, { cause });
       }
-    };
-    const written = this.#lastWrite.then(write);
-    // A failure is reported to this caller and does not block the next write.
-    this.#lastWrite = written.catch(() => undefined);
-    return written;
+    });
   }
 }
 

@@ -1,10 +1,11 @@
 import { isOlderToken } from "../../appliers/file/apply-queue.js";
+import { Listeners } from "../../common/async/listeners.js";
 import type { FencingToken } from "../../common/model/delivery.js";
 
 /** Holds what the coordinators last reported. The cache stays valid while none is reachable. */
 export class DiscoveryCache<Stored extends { readonly position: FencingToken }> {
   readonly #networkIdentity: string;
-  readonly #listeners = new Set<() => void>();
+  readonly #listeners = new Listeners();
   #stored: Stored | null;
 
   constructor(networkIdentity: string, stored: Stored | null) {
@@ -18,17 +19,14 @@ export class DiscoveryCache<Stored extends { readonly position: FencingToken }> 
   }
 
   /** The change may concern only nodes that this host cannot reach. Returns a function that unsubscribes. */
-  onChange(listener: () => void): () => void {
-    this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
-  }
+  readonly onChange = this.#listeners.add;
 
   /** Returns whether the content changed. Ignores stale data, so clients never see an older state. */
   protected replace(next: Stored | null, hasChanged: boolean): boolean {
     if (next !== null && this.#stored !== null && isOlderToken(next.position, this.#stored.position))
       return false;
     this.#stored = next;
-    if (hasChanged) for (const listener of this.#listeners) listener();
+    if (hasChanged) this.#listeners.notify();
     return hasChanged;
   }
 

@@ -1,4 +1,5 @@
 import type { Socket } from "node:net";
+import { Listeners } from "../../../common/async/listeners.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { RawCall } from "../../../common/grpc/serve-call.js";
 import { createRelayServer } from "../../../common/grpc/server.js";
@@ -32,7 +33,7 @@ export class StreamRelay {
   /** Callers waiting for the coordinator to validate a certificate. Key: fingerprint. */
   readonly #pendingValidations = new Map<string, (() => void)[]>();
   #server: RelayServer | null = null;
-  readonly #tlsListeners = new Set<(material: TlsMaterial) => void>();
+  readonly #tlsListeners = new Listeners<TlsMaterial>();
 
   constructor(send: (batch: readonly FromWorker[], onSent: () => void) => void, onStopped: () => void) {
     this.#batcher = new Batcher((batch) => {
@@ -86,12 +87,9 @@ export class StreamRelay {
 
   async #configure({ material: pems, names, messageBytesMax }: WorkerSettings): Promise<void> {
     const material = await readTlsMaterial(pems, {});
-    for (const listener of this.#tlsListeners) listener(material);
+    this.#tlsListeners.notify(material);
     if (this.#server !== null) return;
-    const onChange = (listener: (material: TlsMaterial) => void) => {
-      this.#tlsListeners.add(listener);
-      return () => void this.#tlsListeners.delete(listener);
-    };
+    const onChange = this.#tlsListeners.add;
     const tls = { config: names, material, wallMs: Date.now, onChange };
     onChange((next) => (tls.material = next));
     this.#server = createRelayServer({

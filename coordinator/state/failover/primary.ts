@@ -3,7 +3,6 @@ import { hasRoleCheck } from "../../../common/config/cluster-types.js";
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import type { FailoverPolicy } from "../../../common/config/schema/failover-policy.js";
 import { nodeKey } from "../../../common/model/node.js";
-import { allows } from "../features.js";
 import type { FailoverEnd, FailoverRecord, FenceRecord } from "./model.js";
 import type { NodeRecord, StateView } from "../model.js";
 import { clusterConfig, clusterNodes, heldStateOf } from "../state.js";
@@ -117,13 +116,4 @@ export function openFenceOf(state: Pick<StateView, "failovers">, cluster: string
 
 export function isOpenFence({ isPrimary, untilMs }: FenceRecord): boolean {
   return isPrimary && untilMs === undefined;
-}
-
-/** For how long a cluster's committed primary may be silent and keep its traffic. 0 without `failover: auto`. */
-export function primaryPatienceMs(
-  state: Pick<StateView, "config" | "featureLevel">,
-  cluster: string,
-): number {
-  const isPatient = clusterConfig(state, cluster)?.failover === "auto" && allows(state, "verifiedRouting");
-  return isPatient ? failoverPolicyOf(state, cluster).downAfterMs : 0;
 }
