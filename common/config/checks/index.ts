@@ -72,7 +72,7 @@ export const check = new Codec(
     return {
       type,
       /** Type-specific options by their YAML names, already validated by that type's schema. */
-      options: Object.fromEntries(options) as JsonObject,
+      options: Object.fromEntries<unknown>(options) as JsonObject,
       ...fields,
       // A longer interval for a failing check would only delay detecting its recovery.
       ...(failingEveryMs !== undefined && failingEveryMs < fields.everyMs && { failingEveryMs }),
