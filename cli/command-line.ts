@@ -1,4 +1,5 @@
-import { Command, CommanderError, Option } from "commander";
+import { CommanderError, Option } from "commander";
+import type { Command } from "commander";
 
 import { ClusterduckError, messageOf, invalidArgument } from "../common/errors.js";
 import { VERSION } from "../common/version.js";

@@ -10,6 +10,7 @@ import { ClusterduckError, messageOf, tryOr } from "../../common/errors.js";
 import { limitConnections } from "../../common/net/connection-limit.js";
 import { isLoopbackHost, isRebindSafeHost } from "../../common/net/loopback.js";
 import { admitPipelined } from "../../common/net/pipelining.js";
+import { compareText } from "../../common/text/compare-text.js";
 import type { KnownServices, ServiceRole } from "./known-services.js";
 import { httpClientName } from "./client-tracker.js";
 import type { NoteQuery } from "./client-tracker.js";
@@ -81,7 +82,7 @@ async function handleRequest(
     return problem(404, `Cluster "${cluster}" does not exist`, "GET /v1/clusters lists the clusters");
   noteQuery?.(cluster, httpClientName(request));
   // The agent learns of nodes in the order in which they enter rotation, which differs from host to host.
-  const sorted = services.nodesOf(cluster, role).toSorted((a, b) => (a.addr < b.addr ? -1 : 1));
+  const sorted = services.nodesOf(cluster, role).toSorted((a, b) => compareText(a.addr, b.addr));
   const nodes = sorted.map(({ addr, ip, weight, isBackup }) => ({
     cluster,
     addr,

@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 
 import { timestampMs } from "@bufbuild/protobuf/wkt";
-import { Option } from "commander";
+import type { Option } from "commander";
 
 import { configJsonSchema } from "../../common/config/json-schema.js";
 import { parseConfigText } from "../../common/config/load.js";

@@ -4,7 +4,6 @@ import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import { StructSchema, TimestampSchema, timestampDate, timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Event } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { EventSchema, ProxyDeliverySchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { key } from "../config/schema/keys.js";
 import { toCloudEvent } from "../events/cloud-event.js";
 import { mapValues } from "../map-values.js";
 import { enumWord } from "./enums.js";

@@ -1,4 +1,5 @@
 /** Which replicas automatic failover may promote, and in which order, given the `ReplicationEvidence`. */
+import { compareText } from "../../common/text/compare-text.js";
 import { formatDuration } from "../../common/text/duration.js";
 import type { ServerStatus } from "../../redis/status.js";
 import { NO_BACKLOG_ID, hasEpoch, hasUnrecordedPromotion, positionIn } from "./replication-history.js";
@@ -114,7 +115,7 @@ export function rankCandidates(view: ClusterView, servers: readonly LiveServer[]
   return servers.toSorted((left, right) => {
     const [ours, theirs] = [criteria(left), criteria(right)];
     const difference = ours.map((value, at) => (theirs[at] ?? 0) - value).find((each) => each !== 0);
-    return difference ?? (left.addr < right.addr ? -1 : 1);
+    return difference ?? compareText(left.addr, right.addr);
   });
 }
 

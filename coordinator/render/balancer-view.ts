@@ -7,6 +7,7 @@ import { isLoopbackHost } from "../../common/net/loopback.js";
 import type { NodeAttributes, NodeRole, Rotation } from "../../common/model/node.js";
 import { nodeKey } from "../../common/model/node.js";
 import { effectiveTags, ownTags } from "../../common/model/tags.js";
+import { compareText } from "../../common/text/compare-text.js";
 import { primaryPatienceMs } from "../state/failover/patience.js";
 import { currentPrimary, publishedRoleOf } from "../state/failover/primary.js";
 import { allows } from "../state/features.js";
@@ -97,7 +98,7 @@ export function balancerView(state: StateView, balancer: BalancerConfig): Balanc
       missing.push(cluster);
       continue;
     }
-    nodes.sort((a, b) => (a.addr < b.addr ? -1 : 1));
+    nodes.sort((a, b) => compareText(a.addr, b.addr));
     const slice = {
       name: cluster,
       type: config.type,

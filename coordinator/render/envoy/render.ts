@@ -10,6 +10,7 @@ import { renderCluster, clusterPlanOf } from "./clusters.js";
 import { toEnvoyAddress, renderEndpoints } from "./endpoints.js";
 import { renderApiListener, renderListeners } from "./listeners.js";
 import { COORDINATORS_CLUSTER, formatEnvoyJson } from "../../../common/model/envoy-resources.js";
+import { compareText } from "../../../common/text/compare-text.js";
 import { renderRoutes } from "./routes.js";
 import { renderSecret } from "./tls.js";
 
@@ -27,7 +28,7 @@ export function renderEnvoy(view: BalancerView): Rendering {
   const names = envoyNamesOf(view);
   const routedClusters = routedClustersOf(balancer);
   const parts = [...clusters]
-    .sort((a, b) => (a.name < b.name ? -1 : 1))
+    .sort((a, b) => compareText(a.name, b.name))
     .map((slice) => {
       const cluster = { ...slice, name: names.get(slice.name) ?? slice.name };
       const plan = clusterPlanOf(view, cluster, protocolOf(balancer, cluster.type));
