@@ -22,7 +22,7 @@ export function addAgentStatusCommand({ program, io, exit, withCommonFlags }: Da
       const status = await readStatus(
         readStartFile(flags.config, ({ agent }) => agent.stateDir).config.agent.stateDir,
       );
-      io.out(flags.json === true ? `${JSON.stringify(status, null, 2)}\n` : describeStatus(status));
+      io.out(flags.json === true ? `${JSON.stringify(status, null, 2)}\n` : describeAgentStatus(status));
       if (!isHealthy(status)) exit(EXIT.degraded);
     });
 }
@@ -38,7 +38,7 @@ function isHealthy(status: AgentStatus): boolean {
   );
 }
 
-function describeStatus(status: AgentStatus): string {
+export function describeAgentStatus(status: AgentStatus): string {
   const { checks, selfDoubt } = status;
   const effect = selfDoubt.level < ABSTAIN_LEVEL ? "check timeouts extended" : "check timeouts ignored";
   const overload =
