@@ -27,6 +27,8 @@ export type CheckerOptions = {
   readonly prefix: readonly string[];
 };
 
+const START_TIMEOUT_S = 30;
+
 /** Starts an agent with its own coordinator, and waits until each check has run about twice. */
 export async function startAgentChecker(
   { name, checkout }: Build,
@@ -36,8 +38,15 @@ export async function startAgentChecker(
   try {
     const { pid } = await tier.startAgent(options.prefix);
     const status = (): Promise<AgentStatus> => readStatus(`${tier.folder}/agent`);
-    do await sleep(1_000);
-    while ((await status()).checks.runs < 2 * (options.redis.length + options.http.length));
+    const wantedRuns = 2 * (options.redis.length + options.http.length);
+    // On a busy machine, a status request may time out while the agent opens its connections.
+    const runs = (): Promise<number> =>
+      status().then(
+        ({ checks }) => checks.runs,
+        () => 0,
+      );
+    for (let second = 0; second < START_TIMEOUT_S && (await runs()) < wantedRuns; second++)
+      await sleep(1_000);
     return { name, pid, coordinatorPid: tier.coordinator.pid, status, stop: tier.stop };
   } catch (thrown) {
     await tier.stop();

@@ -48,7 +48,7 @@ export class RedisConnectionPool {
       this.#slots = this.#slots.filter((slot) => slot !== abandoned);
     }
     const slot: Slot = { connection: this.#connect(), users: 0, isAbandoned: false };
-    this.#slots.push(slot);
+    this.#slots = this.#slots.concat(slot);
     return this.#borrow(slot, false);
   }
 

@@ -18,14 +18,15 @@ export type TuningGoal = "memory" | "speed";
 
 type Tuning = {
   readonly atStart: readonly string[];
-  /** Set once, when the process has used up `QUIET_CPU_MS`. */
+  /** Set once, when the process has exceeded `QUIET_CPU`. */
   readonly whenBusy: readonly string[];
 };
 
-/** More than a start takes. CPU time, so that a busy host does not end the quiet phase early. */
-const QUIET_CPU_MS = 1_000;
-/** The share of a core that a process may use indefinitely without counting as busy. */
-const QUIET_CPU_SHARE = { memory: 0.02, speed: 0 } as const;
+/**
+ * The CPU time that a process may use without counting as busy: a burst, which is more than a start takes, and a share of
+ * a core. Wall time would end the quiet phase early on a busy host.
+ */
+const QUIET_CPU = { memory: { burstMs: 1_500, share: 0.03 }, speed: { burstMs: 1_000, share: 0 } } as const;
 /** A busy agent's young generation may double while it is smaller. Every full collection shrinks it again. */
 const YOUNG_GENERATION_BYTES = 3 * 2 ** 20;
 const GROW_YOUNG = "--semi-space-growth-factor=2";
@@ -39,11 +40,12 @@ export function tuneV8(goal: TuningGoal): void {
   for (const name of BUILT_INS) load(`node:${name}`);
   const { atStart, whenBusy } = tuningFor(goal);
   for (const flag of atStart) setFlagsFromString(flag);
-  let limitMs = QUIET_CPU_MS;
+  const { burstMs, share } = QUIET_CPU[goal];
+  let limitMs: number = burstMs;
   const timer = setInterval(() => {
     const { user, system } = process.cpuUsage();
     const usedMs = (user + system) / 1_000;
-    limitMs = Math.min(limitMs + QUIET_CPU_SHARE[goal] * POLL_MS, usedMs + QUIET_CPU_MS);
+    limitMs = Math.min(limitMs + share * POLL_MS, usedMs + burstMs);
     if (usedMs < limitMs) return;
     clearInterval(timer);
     for (const flag of whenBusy) setFlagsFromString(flag);
@@ -65,7 +67,7 @@ export function tuningFor(goal: TuningGoal): Tuning {
   const atStart = [
     // How much garbage the heap may hold on top of the live objects. V8's default is up to 300 %, which costs hundreds
     // of megabytes to save one collection in ten seconds.
-    `--heap-growing-percent=${goal === "memory" ? 25 : 50}`,
+    `--heap-growing-percent=${goal === "memory" ? 20 : 50}`,
     // Helper threads shorten a collection of a few megabytes by a millisecond or two, and double its CPU time.
     "--no-parallel-scavenge",
   ];
@@ -88,7 +90,7 @@ export function tuningFor(goal: TuningGoal): Tuning {
   atStart.push("--ticks-before-optimization=200", "--max-bytecode-size-for-early-opt=0");
   whenBusy.push("--ticks-before-optimization=3", "--max-bytecode-size-for-early-opt=81");
   if (goal === "memory" && hasBaselineCompiler()) {
-    // Baseline machine code and the bytecode of the start take 3 MB, and save an idle process no CPU time.
+    // Baseline machine code and the bytecode of the start take 3 MB, and save an idle process little CPU time.
     atStart.push("--no-sparkplug", "--bytecode-old-age=1");
     whenBusy.push("--sparkplug", "--bytecode-old-age=6");
   }
