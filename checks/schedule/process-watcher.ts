@@ -125,6 +125,11 @@ export class ProcessWatcher {
     };
   }
 
+  /** Detects the exits for `onExit`. Call it several times per second. */
+  poll(): void {
+    this.#poller.poll();
+  }
+
   close(): void {
     this.#stop.abort();
     this.#cancelTimer?.();
@@ -221,7 +226,9 @@ export class ProcessWatcher {
         watched.candidates = { inodes, processes: oldestFirst(servers), polledCount: 1 };
       } else {
         const guesses = [...ownersOf(sockets)].flatMap((uid) => opaque.get(uid) ?? []);
-        const processes = guesses.length > GUESSES_MAX ? [] : guesses;
+        // The server may have exited during this scan, which the next poll must still notice.
+        const exited = watched.candidates?.processes.filter(hasExited).slice(-GUESSES_MAX) ?? [];
+        const processes = guesses.length > GUESSES_MAX ? exited : [...exited, ...guesses];
         watched.candidates = { inodes, processes, polledCount: GUESSES_MAX };
       }
       this.#updatePolls(addr);

@@ -688,6 +688,7 @@ test("a process exit is reported as soon as it is detected, and is cleared when 
   const processWatcher = {
     watch: () => {},
     rescan: () => {},
+    poll: () => {},
     evidence: () => ({ state, detail: "process 7 exited, and nothing is listening" }),
     close: () => {},
   };

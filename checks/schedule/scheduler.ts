@@ -43,7 +43,7 @@ export type ScheduleOptions = {
   readonly afterReads?: (callback: () => void) => void;
 };
 
-/** How often the event loop delay is sampled while any check is scheduled. */
+/** How often the event loop delay is sampled, and processes are polled for their exit, while any check is scheduled. */
 const LOOP_SAMPLE_MS = 100;
 /** A timer that fires this late counts as a stall in the statistics. */
 const STALL_MS = 75;
@@ -252,6 +252,7 @@ class WheelSchedule implements Schedule {
     const nowMs = this.#clock.monotonicMs();
     this.#loopDelay.add(nowMs - this.#loopSampleDueMs, nowMs);
     if (this.#watches.size > 0) this.#scheduleLoopSample(nowMs);
+    this.#processes?.poll();
   }
 
   #updateOverload(): void {

@@ -12,11 +12,13 @@ import { parseStat } from "../../checks/schedule/proc-pid.js";
 import { ProcessWatcher } from "../../checks/schedule/process-watcher.js";
 import { createSchedule } from "../../checks/schedule/scheduler.js";
 import { systemClock } from "../../common/async/clock.js";
+import { repeatEvery } from "../../common/async/repeat.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import { openFileOf, readProcess } from "../../common/process/processes.js";
 import { longTest, quickIf } from "../support/effort.js";
 import { fakeCheckConfig, fakeNode } from "../support/fake-service.js";
 import { freePort } from "../support/free-port.js";
+import { blockEventLoop } from "../support/stall.js";
 import { until } from "../support/until.js";
 
 /** An HTTP server that keeps connections alive only for the path /keep. */
@@ -122,6 +124,7 @@ longTest("an exit is ignored while a worker or a successor holds the socket", as
   listener.close();
   const watcher = new ProcessWatcher({ scanGapMs: 20 });
   t.after(() => watcher.close());
+  t.after(repeatEvery(systemClock, 20, () => watcher.poll()));
   const onExit = t.mock.fn();
   watcher.onExit(`127.0.0.1:${port}`, onExit);
   watcher.watch([`127.0.0.1:${port}`]);
@@ -139,11 +142,34 @@ longTest("an exit is ignored while a worker or a successor holds the socket", as
   await until(() => onExit.mock.callCount() === 1, "the last exit is reported");
 });
 
+longTest("an exit during a scan of the processes is not lost", async (t) => {
+  const port = await freePort();
+  const addr = `127.0.0.1:${port}`;
+  const server = await startServer(t, port);
+  const watcher = new ProcessWatcher({ scanGapMs: 0 });
+  t.after(() => watcher.close());
+  const onExit = t.mock.fn();
+  watcher.onExit(addr, onExit);
+  watcher.watch([addr]);
+  await until(() => isPolled(server.pid), "the server is polled");
+
+  watcher.rescan(addr);
+  // The scan has listed the socket, but has not reached its process.
+  await sleep(0);
+  server.kill();
+  blockEventLoop(100);
+  await sleep(500);
+
+  t.after(repeatEvery(systemClock, 20, () => watcher.poll()));
+  await until(() => onExit.mock.callCount() === 1, "the exit is reported");
+});
+
 test("a zombie and a reused PID count as exits, but a suspended process does not", async (t) => {
   const parent = start(t, ["sh", "-c", "sleep 60 & echo $!; exec sleep 60"]);
   const pid = await until(() => Number(parent.output()) || null, "the child starts");
   process.kill(parent.pid, "SIGSTOP");
   const poller = new ExitPoller();
+  t.after(repeatEvery(systemClock, 20, () => poller.poll()));
   const exits: string[] = [];
   t.after(poller.watch(identityOf(parent.pid), () => exits.push("suspended")));
   poller.watch({ pid: parent.pid, startTicks: 0 }, () => exits.push("reused"));
@@ -156,15 +182,20 @@ test("a zombie and a reused PID count as exits, but a suspended process does not
   assert.deepEqual(exits, ["reused", "zombie"]);
 });
 
-test("the number of polled processes is limited", async () => {
+test("the number of polled processes is limited, and many are polled less often", () => {
   const poller = new ExitPoller();
   let exits = 0;
 
   for (let index = 0; index < 2 * POLLED_PROCESSES_MAX; index++)
     poller.watch({ pid: process.pid, startTicks: -index }, () => (exits += 1));
-  await until(() => exits > 0, "the first poll");
+  poller.poll();
 
   assert.equal(exits, POLLED_PROCESSES_MAX);
+  poller.watch({ pid: process.pid, startTicks: 0 }, () => (exits += 1));
+  for (let skipped = 0; skipped < 7; skipped++) poller.poll();
+  assert.equal(exits, POLLED_PROCESSES_MAX);
+  poller.poll();
+  assert.equal(exits, POLLED_PROCESSES_MAX + 1);
 });
 
 longTest("another user's exit prompts a check only if it closes the port, and is no evidence", async (t) => {
@@ -177,6 +208,7 @@ longTest("another user's exit prompts a check only if it closes the port, and is
     process.setuid(61002);
     const watcher = new ProcessWatcher(), addr = "127.0.0.1:${port}";
     watcher.watch([addr]);
+    setInterval(() => watcher.poll(), 20);
     watcher.onExit(addr, () => console.log(watcher.evidence(addr).state));
   `;
   const agent = start(t, [process.execPath, "--import", "tsx", "--input-type=module", "-e", script]);
