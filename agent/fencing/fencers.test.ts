@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
-import { LEASE_MS } from "../../common/model/lease.js";
+import { LEASE_MS, RENEW_EVERY_MS } from "../../common/model/lease.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { nodeKey } from "../../common/model/node.js";
 import { seededRandom } from "../../common/async/random.js";
@@ -16,7 +16,7 @@ import type { FencingMemory } from "./memory.js";
 function fencersOf(memories: ReadonlyMap<string, FencingMemory> = new Map(), random = seededRandom(1)) {
   const clock = new VirtualClock();
   const open = new Set<string>();
-  const host = { canSave: true, peer: "local", runId: "" };
+  const host = { canSave: true, peer: "local", runId: "", requests: 0 };
   const connect = (addr: string): RedisSocket => {
     open.add(addr);
     let role = "role:master";
@@ -42,7 +42,7 @@ function fencersOf(memories: ReadonlyMap<string, FencingMemory> = new Map(), ran
     memories,
     connect,
     logger: silentLogger,
-    requestLeases: () => undefined,
+    requestLeases: () => void host.requests++,
     onMemoryChange: async () => host.canSave,
   });
   const assign = (...addrs: readonly string[]): void =>
@@ -181,5 +181,20 @@ test("a duplicate agent cedes only the servers that the other agent fences", asy
     fencers.reports().map(({ state }) => state),
     ["fenced"],
   );
+  fencers.close();
+});
+
+test("lease renewal sets no timer until a server is assigned", async () => {
+  const { clock, host, fencers, assign } = fencersOf();
+  void fencers.run(new AbortController().signal);
+  await clock.advance(1_000);
+  assert.equal(clock.pendingTimers, 0);
+
+  assign("a:1");
+  await clock.advance(10 * LEASE_MS);
+  host.requests = 0;
+  await clock.advance(10 * RENEW_EVERY_MS);
+
+  assert.equal(host.requests, 10);
   fencers.close();
 });

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { ScheduledNode } from "../../checks/schedule.js";
 import type { Clock } from "../../common/async/clock.js";
+import { Wakeup } from "../../common/async/wakeup.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { RENEW_EVERY_MS } from "../../common/model/lease.js";
 import type { GuardedNode } from "../../common/model/lease.js";
@@ -60,6 +61,8 @@ export class Fencers {
   /** The memories as they are on disk. */
   #saved: ReadonlyMap<NodeKey, FencingMemory>;
   #saveRetryAtMs = Infinity;
+  /** Resumes `#renew`, which sets no timer while there is no lease to renew and no save to retry. */
+  readonly #work = new Wakeup();
   #leaderRespondedMs: number;
   #assigned: ReadonlyMap<NodeKey, ScheduledNode> = new Map();
   #objections: Lease["objections"] = {};
@@ -221,6 +224,7 @@ export class Fencers {
     while (!signal.aborted) {
       if (this.#entries.size > 0) requestLeases();
       if (clock.monotonicMs() >= this.#saveRetryAtMs) void this.#save();
+      if (this.#entries.size === 0 && this.#saveRetryAtMs === Infinity) await this.#work.wait(signal);
       await clock.sleep(RENEW_EVERY_MS, signal);
     }
   }
@@ -283,6 +287,7 @@ export class Fencers {
     });
     const entry = { node, fencer, stopping: new AbortController() };
     this.#entries.set(key, entry);
+    this.#work.wake();
     void fencer.run(entry.stopping.signal);
     requestLeases();
     return entry;
@@ -309,6 +314,7 @@ export class Fencers {
     this.#saveRetryAtMs = Infinity;
     if ((await onMemoryChange()) === false) {
       this.#saveRetryAtMs = clock.monotonicMs() + SAVE_RETRY_MS;
+      this.#work.wake();
       return;
     }
     this.#saved = memories;

@@ -234,6 +234,8 @@ export class StreamSession {
     this.#time.tick(intervalMs);
     this.sendFences();
     this.#sendHeartbeat();
+    // Waiting reports leave with the heartbeat, so their timer need not wake the process.
+    this.#flush();
     this.#cancelTimer = clock.after(intervalMs, () => {
       const silentMs = this.#time.nowMs() - this.#lastReceivedMs;
       if (silentMs > Math.max(SILENCE_MIN_MS, HEARTBEATS_MISSED * intervalMs)) {

@@ -2,8 +2,8 @@ import type { Clock } from "../../common/async/clock.js";
 
 /** A timer may fire this much late, so that one wake-up serves many timers. */
 const SLOT_MS = 8;
-/** A power of two. One revolution takes SLOTS * SLOT_MS = 16 s; later entries wait for a later revolution. */
-const SLOTS = 2_048;
+/** A power of two. One revolution takes SLOTS * SLOT_MS = 2 s; later entries wait for a later revolution. */
+const SLOTS = 256;
 
 /** Tolerance for floating-point error, in slots: a few nanoseconds. */
 const ROUNDING = 1e-6;
