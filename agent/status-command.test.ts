@@ -23,3 +23,30 @@ test("the status aligns wide characters, and keeps an error with line breaks on 
     "",
   ]);
 });
+
+test("the status lists proxies with their errors, and servers with their registration", () => {
+  const status = {
+    uptimeMs: 0,
+    checks: { checks: 0, latenessP99Ms: 0 },
+    selfDoubt: { level: 0 },
+    streams: [],
+    proxies: [
+      {
+        balancer: "edge",
+        kind: "nginx",
+        appliedGeneration: "ab12",
+        observedGeneration: "",
+        error: "stopped",
+      },
+    ],
+    servers: [{ name: "web-1", cluster: "web", addr: "a:80", phase: "starting", isRegistered: false }],
+  } as unknown as AgentStatus;
+
+  assert.deepEqual(describeAgentStatus(status).split("\n").slice(-6, -1), [
+    "BALANCER  TYPE   APPLIED  OBSERVED  ERROR",
+    "edge      nginx  ab12     -         stopped",
+    "",
+    "SERVER  CLUSTER  ADDR  PHASE     REGISTERED",
+    "web-1   web      a:80  starting  no",
+  ]);
+});

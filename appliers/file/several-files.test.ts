@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import fsPromises, { readFile, readdir, rm, writeFile } from "node:fs/promises";
+import type { FileHandle } from "node:fs/promises";
 import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -151,4 +152,65 @@ function crashAtStep(
     syncBuiltinESMExports();
   };
   return { ended, restore };
+}
+
+test("without hard links, a failed replacement is restored from synced copies with the same owner and mode", async (t) => {
+  const { folder, files, texts, left } = await open(t);
+  await writeFile(join(folder, "a"), "old", { mode: 0o600 });
+  const original = await fsPromises.open(join(folder, "a"));
+  atEnd(t, () => original.close());
+  if (process.getuid?.() === 0) await original.chown(1234, 1234);
+  const { uid, gid, mode } = await original.stat();
+  const synced = new Set<number>();
+  t.mock.method(Object.getPrototypeOf(original) as FileHandle, "sync", async function (this: FileHandle) {
+    synced.add((await this.stat()).ino);
+  });
+  const staged = await files.stage(joinTexts({ a: "new", b: "new" }), 0o644);
+  await rm(join(folder, ".b.clusterduck-new"));
+
+  // The copy may reuse the inode of the deleted file.
+  synced.clear();
+  await whileFailing(t, "link", join(folder, "a"), () =>
+    assert.rejects(staged.commit(), { code: "DISK_FAILED", message: /Cannot write ".*b"/ }),
+  );
+
+  assert.deepEqual(await texts(), { a: "old", b: null, c: null });
+  const copy = await fsPromises.stat(join(folder, "a"));
+  assert.deepEqual([copy.uid, copy.gid, copy.mode, synced.has(copy.ino)], [uid, gid, mode, true]);
+  assert.deepEqual(await left(), []);
+});
+
+test("a failed rollback is reported, and the next read completes it", async (t) => {
+  const { folder, files, texts, left } = await open(t);
+  await writeFile(join(folder, "a"), "old");
+  const staged = await files.stage(joinTexts({ a: "new", b: "new" }), 0o644);
+  await rm(join(folder, ".b.clusterduck-new"));
+
+  await whileFailing(t, "rename", join(folder, ".a.clusterduck-old"), () =>
+    assert.rejects(staged.commit(), { code: "DISK_FAILED", message: /also failed and will be retried/ }),
+  );
+
+  assert.equal(await readFile(join(folder, "a"), "utf8"), "new");
+  assert.deepEqual(await texts(), { a: "old", b: null, c: null });
+  assert.deepEqual(await left(), []);
+});
+
+/** Runs `action` while `method` fails for the source `path`. */
+async function whileFailing(
+  t: TestContext,
+  method: "link" | "rename",
+  path: string,
+  action: () => Promise<void>,
+): Promise<void> {
+  const original = fsPromises[method];
+  const failing: typeof original = (from, to) =>
+    from === path ? Promise.reject(new Error("I/O error")) : original(from, to);
+  const { mock } = t.mock.method(fsPromises, method, failing);
+  syncBuiltinESMExports();
+  try {
+    await action();
+  } finally {
+    mock.restore();
+    syncBuiltinESMExports();
+  }
 }

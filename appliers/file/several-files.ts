@@ -1,11 +1,11 @@
-import { copyFile, link, mkdir, open, rm, symlink, unlink } from "node:fs/promises";
+import { copyFile, link, mkdir, open, rm, stat, symlink, unlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import * as z from "zod";
 
 import { ClusterduckError, messageOf, hasCode } from "../../common/errors.js";
 import { joinTexts, splitTexts } from "../../common/model/file-texts.js";
 import { syncDirectory } from "../../common/system/sync-directory.js";
-import { copyExtendedAttributes } from "./file-attributes.js";
+import { copyExtendedAttributes, copyOwner } from "./file-attributes.js";
 import { parseStateFile, writeStateFile } from "./applier-state.js";
 import { toWriteError, moveOver, readOrNull, resolveLinks, stageFile } from "./replace-file.js";
 import type { StagedFile } from "./replace-file.js";
@@ -145,5 +145,12 @@ async function backUp(place: string): Promise<void> {
 async function copyWithAttributes(from: string, to: string): Promise<void> {
   await copyFile(from, to);
   const copy = await open(to, "r");
-  await copyExtendedAttributes(from, copy).finally(() => copy.close());
+  try {
+    await copyOwner(from, await stat(from), copy);
+    await copyExtendedAttributes(from, copy);
+    // After a power loss, recovery moves this copy over the file.
+    await copy.sync();
+  } finally {
+    await copy.close();
+  }
 }

@@ -11,7 +11,7 @@ import type { Command } from "./commands.js";
 import { FEATURE_LEVEL } from "./features.js";
 import { StateMachine } from "./machine.js";
 import type { EventRecord } from "./model.js";
-import { encodeState } from "./snapshot.js";
+import { StateDecoder, encodeState } from "./snapshot.js";
 import { emptyState } from "./state.js";
 
 longTest("a snapshot that exceeds the maximum string length is restored intact", async () => {
@@ -127,3 +127,19 @@ const EVENT: EventRecord = {
   message: "",
   data: {},
 };
+
+test("a newer format or an unknown record type asks for an upgrade, and is not reported as corruption", () => {
+  const [header = ""] = Buffer.concat([...encodeState(emptyState())])
+    .toString()
+    .split("\n");
+
+  for (const [text, message] of [
+    [header.replace('"version":1', '"version":2'), /format version 2/],
+    [`${header}\n["future","key",{}]`, /record type "future" is unknown/],
+  ] as const)
+    assert.throws(() => new StateDecoder().write(Buffer.from(`${text}\n`)), {
+      code: "VERSION_UNSUPPORTED",
+      message,
+      hint: /Upgrade/,
+    });
+});

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { timeSpan, timeOffset } from "./time.js";
+import { timeSpan, timeOffset, timeRange } from "./time.js";
 
 test("durations are rounded to readable units", () => {
   const cases: readonly (readonly [number, string])[] = [
@@ -16,4 +16,12 @@ test("durations are rounded to readable units", () => {
   ];
   for (const [ms, expected] of cases) assert.equal(timeSpan(ms), expected);
   assert.deepEqual([timeOffset(-14), timeOffset(170)], ["−14 ms", "+0.2 s"]);
+});
+
+test("a period has seconds only below a minute, and a second date only across midnight", () => {
+  const fromMs = new Date(2026, 2, 5, 23, 0).getTime();
+
+  assert.equal(timeRange(fromMs, fromMs + 10_000), "5 Mar, 23:00:00 to 23:00:10");
+  assert.equal(timeRange(fromMs, fromMs + 60_000), "5 Mar, 23:00 to 23:01");
+  assert.equal(timeRange(fromMs, fromMs + 3_600_000), "5 Mar, 23:00 to 6 Mar, 00:00");
 });
