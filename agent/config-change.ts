@@ -2,7 +2,6 @@ import { isDeepStrictEqual } from "node:util";
 import { AGENT_STARTUP_KEYS } from "../common/config/agent-startup-keys.js";
 import type { AgentConfig } from "../common/config/schema/agent.js";
 import { ClusterduckError } from "../common/errors.js";
-import { snakeCase } from "../common/text/snake-case.js";
 
 /** The coordinators learn these from the agent's hello. */
 const HELLO_KEYS = ["zone", "labels", "proxies", "commands"] as const;
@@ -42,4 +41,8 @@ export function assertHasCoordinators({ coordinators }: AgentConfig): void {
   throw new ClusterduckError("CONFIG_INVALID", "Cannot start the agent: agent.coordinators is empty", {
     hint: "List the gRPC address of every coordinator, for example coordinators: [10.0.0.1:7400]",
   });
+}
+
+function snakeCase(name: string): string {
+  return name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 }

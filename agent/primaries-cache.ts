@@ -10,18 +10,14 @@ import type { Instance, MasterGroup } from "../sentinel/known-clusters.js";
 import { reachableFrom } from "../sentinel/records.js";
 import type { SentinelTier } from "../sentinel/records.js";
 import type { PrimariesSnapshot } from "../sentinel/wire.js";
+import type { CoordinatorStream } from "./stream/stream.js";
 
 /** What the agent stores, so that it can serve Sentinel clients after a restart without a coordinator. */
 export type StoredPrimaries = Omit<PrimariesSnapshot, "position">;
 
 export const NO_PRIMARIES: StoredPrimaries = { clusters: [], sentinels: [], quorum: 1 };
 
-type StreamState = {
-  readonly coordinatorId: string;
-  readonly isConnected: boolean;
-  /** Whether the coordinator knows a leader. */
-  readonly hasLeader: boolean;
-};
+type StreamState = Pick<CoordinatorStream, "coordinatorId" | "isConnected" | "hasLeader">;
 
 /** The Redis clusters as the coordinators last reported them. The view stays valid while no coordinator is reachable. */
 export class PrimariesCache {

@@ -13,7 +13,7 @@ import { serveStatus } from "./status.js";
  * @throws ClusterduckError when its configuration, its state directory or a listener prevents the start.
  */
 export async function runAgentWith(dependencies: AgentDeps): Promise<void> {
-  const { config, clock, random, logger } = dependencies;
+  const { config, clock, logger } = dependencies;
   assertHasCoordinators(config);
   const store = new StateStore(config.stateDir);
   const agent = new Agent(dependencies, store, await store.load(), await store.loadServices());
@@ -49,10 +49,7 @@ export async function runAgentWith(dependencies: AgentDeps): Promise<void> {
     }
     listeners.push(
       ...(await serveDiscovery({
-        config,
-        clock,
-        random,
-        logger,
+        ...dependencies,
         services: agent.services,
         noteQuery: agent.clients.noteServicesQuery,
       })),

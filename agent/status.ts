@@ -145,11 +145,8 @@ export async function isAgentRunning(stateDir: string): Promise<boolean> {
 
 /** Queries the agent that uses this state directory. @throws ClusterduckError NOT_RUNNING if it does not respond. */
 export async function readStatus(stateDir: string): Promise<AgentStatus> {
-  return (await callAgent(stateDir, {
-    method: "GET",
-    path: "/status",
-    timeoutMs: RESPONSE_TIMEOUT_MS,
-  })) as AgentStatus;
+  const call = { method: "GET", path: "/status", timeoutMs: RESPONSE_TIMEOUT_MS };
+  return (await callAgent(stateDir, call)) as AgentStatus;
 }
 
 /** Resolves to the body of the agent's response, whatever its HTTP status. @throws as `readStatus`. */
@@ -169,16 +166,10 @@ export async function callAgent(
       return json(response);
     });
   } catch (cause) {
-    throw new ClusterduckError(
-      "NOT_RUNNING",
-      `Cannot reach the agent at "${join(stateDir, SOCKET)}": ${messageOf(cause)}`,
-      {
-        cause,
-        hint: hasCode(cause, "EACCES")
-          ? "Run the command as root or as the agent's user"
-          : "Start it with: duck-agent -c FILE -d",
-      },
-    );
+    const hint = hasCode(cause, "EACCES")
+      ? "Run the command as root or as the agent's user"
+      : "Start it with: duck-agent -c FILE -d";
+    throw causedBy(cause, "NOT_RUNNING", `Cannot reach the agent at "${join(stateDir, SOCKET)}"`, hint);
   } finally {
     await directory?.close();
   }

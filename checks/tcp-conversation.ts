@@ -25,13 +25,14 @@ const ESCAPES: Readonly<Record<string, string>> = { r: "\r", n: "\n", t: "\t", "
 
 /** The steps that the options describe. Empty if the check only connects. */
 export function tcpStepsOf(options: TcpOptions): readonly TcpStep[] {
-  if (options.flow !== undefined) {
-    return options.flow.map((step) => ("send" in step ? sendStep(step.send) : expectStep(step.expect)));
-  }
-  return [
-    ...(options.send === undefined ? [] : [sendStep(options.send)]),
-    ...(options.expect === undefined ? [] : [expectStep(options.expect)]),
+  const { send, expect } = options;
+  const flow = options.flow ?? [
+    ...(send === undefined ? [] : [{ send }]),
+    ...(expect === undefined ? [] : [{ expect }]),
   ];
+  return flow.map((step) =>
+    "send" in step ? { kind: "send", bytes: bytesOf(step.send) } : expectStep(step.expect),
+  );
 }
 
 /** Encodes a configured string as UTF-8, and its escapes (`\\r`, `\\xff`) as single bytes. */
@@ -90,13 +91,6 @@ export function runConversation(socket: Socket, steps: readonly TcpStep[]): Prom
   });
 }
 
-function sendStep(payload: TcpPayload): TcpStep {
-  return {
-    kind: "send",
-    bytes: typeof payload === "string" ? unescapeToBytes(payload) : fromHex(payload.hex),
-  };
-}
-
 function expectStep(expected: TcpExpectation): TcpStep {
   if (typeof expected === "object" && "regex" in expected) {
     const pattern = new Pattern(expected.regex);
@@ -106,7 +100,7 @@ function expectStep(expected: TcpExpectation): TcpStep {
       find: (received) => findPattern(received, pattern),
     };
   }
-  const bytes = typeof expected === "string" ? unescapeToBytes(expected) : fromHex(expected.hex);
+  const bytes = bytesOf(expected);
   const text = typeof expected === "string" ? formatBytes(bytes) : `the bytes ${expected.hex}`;
   return { kind: "expect", text, find: (received) => findBytes(received, bytes) };
 }
@@ -122,8 +116,9 @@ function findPattern(received: Buffer, pattern: Pattern): number {
   return end === -1 ? -1 : Math.min(received.length, Buffer.byteLength(text.slice(0, end)));
 }
 
-function fromHex(hex: string): Buffer {
-  return Buffer.from(hex.replaceAll(/[ :]/g, ""), "hex");
+function bytesOf(payload: TcpPayload): Buffer {
+  if (typeof payload === "string") return unescapeToBytes(payload);
+  return Buffer.from(payload.hex.replaceAll(/[ :]/g, ""), "hex");
 }
 
 function formatBytes(bytes: Buffer): string {

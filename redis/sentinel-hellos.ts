@@ -24,12 +24,8 @@ export type HelloListener = {
 };
 
 /** Subscribes to the hellos on one server until `signal` aborts, the connection is lost, or the server denies it. */
-export function listenToSentinels({
-  addr,
-  checks,
-  onHello,
-  signal,
-}: HelloListener): Promise<"stopped" | "lost" | "denied"> {
+export function listenToSentinels(listener: HelloListener): Promise<"stopped" | "lost" | "denied"> {
+  const { addr, checks, onHello, signal } = listener;
   return new Promise((resolve) => {
     const connection = new RedisConnection(endpointLoader(checks, addr), () => end("lost"));
     const onAbort = (): void => end(connection.isOpen ? "stopped" : "lost");

@@ -7,6 +7,7 @@ import { createHash } from "node:crypto";
 import { isLoopbackHost } from "../common/net/loopback.js";
 import { clientEndpoint, instanceName, isDownForClients } from "./known-clusters.js";
 import type { HostAndPort, Instance, KnownClusters, MasterGroup } from "./known-clusters.js";
+import { mapValues } from "../common/map-values.js";
 
 /** A coordinator that serves the Sentinel protocol. */
 export type SentinelPeer = HostAndPort & {
@@ -164,9 +165,7 @@ function flagsOf(instance: Instance, { primary, failover }: MasterGroup): string
 }
 
 function toRecord(fields: Fields): InstanceRecord {
-  const entries = Object.entries(fields).map(([name, value]) => [
-    name,
-    typeof value === "number" ? String(Math.round(value)) : value,
-  ]);
-  return { record: Object.fromEntries(entries) as InstanceRecord["record"] };
+  const format = (value: string | number): string =>
+    typeof value === "number" ? String(Math.round(value)) : value;
+  return { record: mapValues(fields, format) };
 }

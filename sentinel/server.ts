@@ -123,15 +123,11 @@ export async function startSentinel(options: SentinelOptions): Promise<SentinelS
   const { server, stop } = await createListener(config.tls, clock, serve);
   const isLoopback = isLoopbackHost(listen.host);
   limitConnections(server, { connectionsMax: CONNECTIONS_MAX, isLoopback });
-  const port = await listenOnPort(server, { host: listen.host, port: listen.port }).catch(
-    (cause: unknown) => {
-      throw causedBy(
-        cause,
-        "LISTEN_FAILED",
-        `Cannot listen for Sentinel clients on ${listen.host}:${listen.port}`,
-      );
-    },
-  );
+  const address = { host: listen.host, port: listen.port };
+  const port = await listenOnPort(server, address).catch((cause: unknown) => {
+    const action = `Cannot listen for Sentinel clients on ${listen.host}:${listen.port}`;
+    throw causedBy(cause, "LISTEN_FAILED", action);
+  });
   // A failed accept must not end the process.
   server.on("error", () => undefined);
   return {

@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { parseDocument } from "yaml";
 
-import { loadConfig } from "../common/config/load.js";
+import { parseConfigText } from "../common/config/load.js";
 import { messageOf } from "../common/errors.js";
 import { configJsonSchema } from "../common/config/json-schema.js";
 import { longTest, quickIf } from "./support/effort.js";
@@ -72,7 +72,7 @@ test("every configuration in the documentation loads", () => {
       const text = place === undefined ? lines.join("\n") : wrap(lines.join("\n"), place);
       try {
         // Use a short folder name, because socket paths have a length limit.
-        loadConfig({ text, fileName: `/docs/${page}:${lineNumber}`, env: {} });
+        parseConfigText(text, `/docs/${page}:${lineNumber}`, {});
       } catch (thrown) {
         assert.fail(`${page}:${lineNumber}: ${messageOf(thrown)}`);
       }

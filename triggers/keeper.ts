@@ -147,10 +147,7 @@ export class RunKeeper {
       if (child.connected) child.send(message, () => undefined);
     };
     return new Promise((resolve) => {
-      if (this.#child !== child) {
-        resolve(failedOutcome(KEEPER_KILLED));
-        return;
-      }
+      if (this.#child !== child) return resolve(failedOutcome(KEEPER_KILLED));
       const kill = (): void => void child.kill("SIGKILL");
       let cancel = clock.after(run.note.limitMs, kill);
       const stop = (): void => {

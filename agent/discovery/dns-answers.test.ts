@@ -4,7 +4,7 @@ import { CHECKING_DISABLED, DNSSEC_OK, decode, encode } from "dns-packet";
 import type { Answer, DecodedPacket, RecordType } from "dns-packet";
 import { silentLogger } from "../../common/logging/logger.js";
 import type { Services } from "../../common/model/services.js";
-import { seededRandom } from "../../common/async/random.js";
+import { seededRandom } from "../../test/support/seeded-random.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
 import {
   LOCAL_IDENTITY,

@@ -5,7 +5,7 @@ import { TRUNCATED_RESPONSE, decode } from "dns-packet";
 import type { DecodedPacket, Packet } from "dns-packet";
 import type { ListenConfig } from "../../common/config/schema/values.js";
 import { forwardingLogger } from "../../common/logging/logger.js";
-import { seededRandom } from "../../common/async/random.js";
+import { seededRandom } from "../../test/support/seeded-random.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { atEnd } from "../../test/support/at-end.js";
 import { clusterOfSize, edns, knownServices, query, rcodeOf, startRecursor } from "../../test/support/dns.js";

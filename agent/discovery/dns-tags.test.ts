@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decode } from "dns-packet";
 import type { RecordType } from "dns-packet";
-import { seededRandom } from "../../common/async/random.js";
+import { seededRandom } from "../../test/support/seeded-random.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import type { Services } from "../../common/model/services.js";
 import { knownServices, query, rcodeOf, servicesOfCluster } from "../../test/support/dns.js";

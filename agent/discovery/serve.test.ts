@@ -10,7 +10,7 @@ import type { Packet } from "dns-packet";
 import { systemClock } from "../../common/async/clock.js";
 import type { Clock } from "../../common/async/clock.js";
 import { silentLogger } from "../../common/logging/logger.js";
-import { seededRandom } from "../../common/async/random.js";
+import { seededRandom } from "../../test/support/seeded-random.js";
 import { atEnd } from "../../test/support/at-end.js";
 import { longTest } from "../../test/support/effort.js";
 import { freeDnsPort, freePort } from "../../test/support/free-port.js";

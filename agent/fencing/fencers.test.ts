@@ -4,7 +4,7 @@ import { create } from "@bufbuild/protobuf";
 import { LEASE_MS, RENEW_EVERY_MS } from "../../common/model/lease.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { nodeKey } from "../../common/model/node.js";
-import { seededRandom } from "../../common/async/random.js";
+import { seededRandom } from "../../test/support/seeded-random.js";
 import { encodeLease } from "../../common/wire/lease.js";
 import { LeaseSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";

@@ -1,23 +1,17 @@
-import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
-import type { Logger } from "../../common/logging/logger.js";
-import type { Random } from "../../common/async/random.js";
 import { isPastHalfLife } from "../../common/tls/renewal.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { AgentJoinService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { makeOwnCertificate, writeOwnCertificate } from "./own-certificate.js";
 import { isJoinedTls } from "./trusted-authorities.js";
 import type { TrustedAuthorities } from "./trusted-authorities.js";
+import type { AgentDeps } from "../dependencies.js";
 
-export type RenewalOptions = {
+export type RenewalOptions = Pick<AgentDeps, "clock" | "random" | "logger" | "signal"> & {
   readonly tls: TlsSource;
   readonly trusted: TrustedAuthorities;
   readonly coordinators: () => readonly string[];
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly signal: AbortSignal;
 };
 
 /** The mean of a random interval, so that agents that joined together do not renew together. */

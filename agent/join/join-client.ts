@@ -17,7 +17,6 @@ import {
 } from "../../common/tls/pinned-authority.js";
 import { isPastHalfLife } from "../../common/tls/renewal.js";
 import { readTlsOnce } from "../../common/tls/source.js";
-import type { TlsSource } from "../../common/tls/source.js";
 import { AgentJoinService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { RenewAgentResponse } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import {
@@ -43,19 +42,11 @@ const RETRY_BACKOFF = { firstMs: 1_000, maxMs: 8_000, jitter: [0.5, 1.5] } as co
 const ATTEMPTS_MAX = 5;
 
 /** The response of a coordinator that already accepts this agent's certificate, or null. Makes joining idempotent. */
-export async function findMembership({
-  addresses,
-  agentId,
-  files,
-  clock,
-}: AgentJoinOptions): Promise<RenewAgentResponse | null> {
+export async function findMembership(options: AgentJoinOptions): Promise<RenewAgentResponse | null> {
+  const { addresses, agentId, files, clock } = options;
   const expected = { role: "agent", name: agentId } as const;
-  let tls: TlsSource;
-  try {
-    tls = await readTlsOnce({ config: files, expected, clock, logger: silentLogger });
-  } catch {
-    return null;
-  }
+  const tls = await readTlsOnce({ config: files, expected, clock, logger: silentLogger }).catch(() => null);
+  if (tls === null) return null;
   for (const address of addresses) {
     const client = createGrpcClient(AgentJoinService, address, { tls });
     try {

@@ -1,5 +1,5 @@
 /** The parameters of `POST /pre-stop` on the agent's socket. */
-import { ClusterduckError } from "../../common/errors.js";
+import { invalidArgument } from "../../common/errors.js";
 import { parseDuration } from "../../common/text/duration.js";
 import type { ServerSelector } from "./select-server.js";
 
@@ -14,17 +14,13 @@ export function parsePreStopQuery(query: URLSearchParams): {
 } {
   const { timeout = PRE_STOP_TIMEOUT, ...selector } = Object.fromEntries(query);
   const unknown = Object.keys(selector).find((key) => !["server", "cluster", "pid"].includes(key));
-  if (unknown !== undefined) throw invalid("parameter", unknown, "server, cluster, pid or timeout");
+  if (unknown !== undefined)
+    throw invalidArgument(`parameter ${JSON.stringify(unknown)}`, "server, cluster, pid or timeout");
   const pid = query.get("pid");
-  if (pid !== null && !/^[1-9]\d*$/.test(pid)) throw invalid("PID", pid, "a positive whole number");
+  if (pid !== null && !/^[1-9]\d*$/.test(pid))
+    throw invalidArgument(`PID ${JSON.stringify(pid)}`, "a positive whole number");
   const timeoutMs = parseDuration(timeout);
-  if (timeoutMs <= 0 || timeoutMs > TIMEOUT_MAX_MS) throw invalid("timeout", timeout, "1ms to 1h");
+  if (timeoutMs <= 0 || timeoutMs > TIMEOUT_MAX_MS)
+    throw invalidArgument(`timeout ${JSON.stringify(timeout)}`, "1ms to 1h");
   return { selector, timeoutMs };
-}
-
-function invalid(name: string, value: string, expected: string): ClusterduckError {
-  return new ClusterduckError(
-    "INVALID_ARGUMENT",
-    `Invalid ${name} ${JSON.stringify(value)}: expected ${expected}`,
-  );
 }

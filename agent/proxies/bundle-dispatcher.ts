@@ -127,8 +127,7 @@ export class BundleDispatcher {
     try {
       bundle = decodeBundle(message);
     } catch (thrown) {
-      this.#refuse(header, `${messageOf(thrown)}. If the coordinators are newer, upgrade this agent`);
-      return;
+      return this.#refuse(header, `${messageOf(thrown)}. If the coordinators are newer, upgrade this agent`);
     }
     this.offer(bundle);
   }
@@ -136,22 +135,19 @@ export class BundleDispatcher {
   offer(bundle: Bundle): void {
     const proxy = this.#proxies.get(bundle.balancer);
     if (proxy === undefined) {
-      this.#refuse(bundle, `agent.proxies on this host has no entry "${bundle.balancer}"`);
-      return;
+      return this.#refuse(bundle, `agent.proxies on this host has no entry "${bundle.balancer}"`);
     }
     if (proxy.kind !== bundle.kind) {
       const [configured, wanted] = [proxy.kind, bundle.kind].map((kind) => PROXY_RULES[kind].title);
       const why = `the update is for ${wanted}, but this agent is configured for ${configured}; set "type: ${bundle.kind}" in its agent.proxies entry`;
-      this.#refuse(bundle, why);
-      return;
+      return this.#refuse(bundle, why);
     }
     const newest = this.#newestTokens.get(bundle.balancer);
     if (newest !== undefined && isOlderToken(bundle.fencing, newest)) {
-      this.#refuse(
+      return this.#refuse(
         bundle,
         `the update (${formatToken(bundle.fencing)}) is older than one already received (${formatToken(newest)})`,
       );
-      return;
     }
     this.#newestTokens.set(bundle.balancer, bundle.fencing);
     // Never rejects: an applier's error becomes an outcome.
@@ -160,19 +156,13 @@ export class BundleDispatcher {
 
   async #apply(bundle: Bundle, applier: Applier): Promise<void> {
     const { signal } = this.#options;
-    const { balancer } = bundle;
+    const { balancer, kind } = bundle;
     this.#inFlight.set(balancer, (this.#inFlight.get(balancer) ?? 0) + 1);
     try {
       const outcome = await applier.apply(bundle, signal);
       const { appliedGeneration, observedGeneration, error } = outcome;
       this.#logOutcome(balancer, error, outcome);
-      this.#states.set(balancer, {
-        balancer,
-        kind: bundle.kind,
-        appliedGeneration,
-        observedGeneration,
-        error,
-      });
+      this.#states.set(balancer, { balancer, kind, appliedGeneration, observedGeneration, error });
       this.#options.onOutcome(outcome);
     } catch (thrown) {
       // An applier may throw when the agent stops.

@@ -83,14 +83,10 @@ export class HostServers {
     if (serving.length > 0) this.#options.onReports([...this.#reports.values()]);
   }
 
-  #buildReport({ name, cluster, addr, phase, server }: ServerNote): ObservationReport {
+  #buildReport(note: ServerNote): ObservationReport {
+    const { name, phase, server } = note;
     const hasProcessExited = phase === "restarting" || server === null || !isRunning(server);
-    return processReport(
-      { cluster, addr },
-      hasProcessExited,
-      this.#reports.get(name),
-      this.#options.clock.monotonicMs(),
-    );
+    return processReport(note, hasProcessExited, this.#reports.get(name), this.#options.clock.monotonicMs());
   }
 }
 

@@ -6,7 +6,7 @@ import * as z from "zod";
 import { withAnySignal } from "../../common/async/any-signal.js";
 import type { Clock } from "../../common/async/clock.js";
 import { withDeadline } from "../../common/async/deadline.js";
-import { ClusterduckError, hasCode, tryOr } from "../../common/errors.js";
+import { ClusterduckError, hasCode, tryOr, type ErrorCode } from "../../common/errors.js";
 import { formatDuration } from "../../common/text/duration.js";
 
 /** The minor versions of API 1.x whose replies this client knows. */
@@ -74,7 +74,8 @@ export class DockerApi {
 
   /** The containers that have this label, including stopped ones. */
   list(label: string): Promise<readonly ContainerSummary[]> {
-    return this.#json(`/containers/json?all=1&${filters({ label: [label] })}`, listReply);
+    const filters = encodeURIComponent(JSON.stringify({ label: [label] }));
+    return this.#json(`/containers/json?all=1&filters=${filters}`, listReply);
   }
 
   /** Null if the container has been removed. */
@@ -158,10 +159,6 @@ export class DockerApi {
   }
 }
 
-function filters(value: Readonly<Record<string, readonly string[]>>): string {
-  return `filters=${encodeURIComponent(JSON.stringify(value))}`;
-}
-
 /** An unknown action counts, because the names vary: Docker's `die` and `destroy` are Podman's `died` and `remove`. */
 function mayChangeNodes(line: string): boolean {
   const event = tryOr(() => eventLine.parse(JSON.parse(line)), null);
@@ -171,11 +168,7 @@ function mayChangeNodes(line: string): boolean {
   );
 }
 
-function unusable(
-  path: string,
-  what: string,
-  code: "INVALID_ARGUMENT" | "NOT_FOUND" = "INVALID_ARGUMENT",
-): ClusterduckError {
+function unusable(path: string, what: string, code: ErrorCode = "INVALID_ARGUMENT"): ClusterduckError {
   return new ClusterduckError(code, `GET ${path.split("?")[0]} returned ${what}`, { hint: DAEMON_HINT });
 }
 

@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { backoffMs } from "../../common/async/backoff.js";
@@ -17,6 +16,7 @@ import { watchContainers } from "./docker.js";
 import { watchTargetFile } from "./file.js";
 import { sourceFailure, withoutProcessState } from "./source.js";
 import type { ListedNode, SourceContext, WatchSource } from "./source.js";
+import { readJsonOrNull } from "../../common/system/read-or-empty.js";
 
 export type NodeSourcesOptions = Pick<SourceContext, "coordinators"> & {
   readonly stateDir: string;
@@ -185,10 +185,7 @@ const savedLists = z.record(
 
 /** An unusable file counts as missing: the coordinators then keep the agent's nodes until its sources respond. */
 export function readSavedLists(stateDir: string): SavedLists {
-  return tryOr<SavedLists>(
-    () => savedLists.parse(JSON.parse(readFileSync(join(stateDir, FILE), "utf8"))),
-    {},
-  );
+  return tryOr<SavedLists>(() => savedLists.parse(readJsonOrNull(join(stateDir, FILE))), {});
 }
 
 /** Concurrent writes take effect in the order of their calls. */

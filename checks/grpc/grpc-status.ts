@@ -5,11 +5,7 @@ import type { Observation, CheckReason } from "../../common/model/observation.js
 import { HealthCheckResponse_ServingStatus as ServingStatus } from "../../proto/gen/grpc/health/v1/health_pb.js";
 import { reasonOfError } from "../socket-errors.js";
 
-type UntimedObservation = Observation extends infer Case
-  ? Case extends Observation
-    ? Omit<Case, "latencyMs">
-    : never
-  : never;
+type UntimedObservation<Case = Observation> = Case extends Observation ? Omit<Case, "latencyMs"> : never;
 
 export function evaluateServingStatus(servingStatus: ServingStatus, service: string): UntimedObservation {
   if (servingStatus === ServingStatus.SERVING) return { outcome: "passed" };

@@ -1,6 +1,7 @@
 import { brotliDecompressSync, constants, gunzipSync, inflateRawSync, inflateSync } from "node:zlib";
 import type { HttpResponseHead } from "./exchange.js";
 import { codeOf } from "./http-errors.js";
+import { tryOr } from "../../common/errors.js";
 
 export type BodyText =
   | { readonly kind: "text"; readonly text: string; readonly isTruncated: boolean }
@@ -88,10 +89,6 @@ function decodeText(bytes: Buffer, contentType: string): string {
 
 /** Decodes the bytes, or returns null if the character set is unknown or the bytes are invalid in it. */
 function decodeAs(charset: string, bytes: Buffer): string | null {
-  try {
-    // `stream` allows a truncated body to end in the middle of a character.
-    return new TextDecoder(charset, { fatal: true }).decode(bytes, { stream: true });
-  } catch {
-    return null;
-  }
+  // `stream` allows a truncated body to end in the middle of a character.
+  return tryOr(() => new TextDecoder(charset, { fatal: true }).decode(bytes, { stream: true }), null);
 }

@@ -3,7 +3,7 @@ import { afterEach, test } from "node:test";
 import type { CheckConfig } from "../../common/config/checks/index.js";
 import type { ScheduledNode } from "../../common/model/assignment.js";
 import type { ObservationReport } from "../../common/model/observation.js";
-import { seededRandom } from "../../common/async/random.js";
+import { seededRandom } from "../../test/support/seeded-random.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { fakeCheckConfig, fakeNode, FakeService } from "../../test/support/fake-service.js";
 import type { Schedule } from "../schedule.js";

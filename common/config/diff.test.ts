@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { diffConfig } from "./diff.js";
-import { emptyReplicatedConfig, parseConfigText } from "./load.js";
+import { parseConfigText } from "./load.js";
 
 const read = (text: string) => parseConfigText(text, "a.yaml", {}).replicated;
 
@@ -62,7 +62,7 @@ test("an added or removed cluster is one difference that includes its contents",
     "clusters: {web: {type: http, nodes: [h:1]}}\nbalancers: {lb: {type: haproxy, clusters: web}}",
   );
 
-  const added = diffConfig(emptyReplicatedConfig, config);
+  const added = diffConfig({ clusters: {}, balancers: {} }, config);
 
   assert.deepEqual(
     added.map(({ kind, path }) => `${kind} ${path}`),
@@ -70,7 +70,7 @@ test("an added or removed cluster is one difference that includes its contents",
   );
   assert.equal((added[1]?.after as { type: string }).type, "http");
   assert.deepEqual(
-    diffConfig(config, emptyReplicatedConfig).map(({ kind }) => kind),
+    diffConfig(config, { clusters: {}, balancers: {} }).map(({ kind }) => kind),
     ["remove", "remove"],
   );
 });

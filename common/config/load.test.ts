@@ -7,7 +7,7 @@ import type { TestContext } from "node:test";
 import { ClusterduckError } from "../errors.js";
 import { longTest } from "../../test/support/effort.js";
 import { CONFIG_LIMITS } from "./defaults.js";
-import { emptyReplicatedConfig, loadConfig, parseConfigText, readFileConfig } from "./load.js";
+import { parseConfigText, readFileConfig } from "./load.js";
 import { ConfigError } from "./problems/problem.js";
 import { shellOf } from "../../test/support/cluster-config.js";
 
@@ -66,7 +66,7 @@ test("an invalid webhook is reported with its path and without its URL", () => {
 test("an empty file is an empty configuration with every default", () => {
   for (const text of ["", "# nothing\n", "---\n", "{}", "clusters:\n", "\ufeff# with a byte order mark\n"]) {
     const config = parse(text);
-    assert.deepEqual(config.replicated, emptyReplicatedConfig);
+    assert.deepEqual(config.replicated, { clusters: {}, balancers: {} });
     assert.deepEqual(config.coordinator.grpc, { host: "127.0.0.1", port: 7400 });
     assert.deepEqual(config.coordinator.http, { host: "127.0.0.1", port: 8484 });
     assert.deepEqual(config.coordinator.raft.address, { host: "127.0.0.1", port: 9910 });
@@ -612,7 +612,7 @@ clusters: {a: {type: http, triggers: [{on: state, do: {type: shell, cwd: work, c
 `;
   writeFileSync(join(directory, "duck.yaml"), text);
 
-  const config = loadConfig({ path: join(directory, "duck.yaml"), env: {} });
+  const config = readFileConfig(join(directory, "duck.yaml"), {});
 
   assert.equal(config.coordinator.dataDir, join(directory, "data"));
   assert.equal(config.coordinator.pidFile, join(directory, "run/pid"));

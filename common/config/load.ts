@@ -11,7 +11,7 @@ import type { Environment } from "./yaml/expand.js";
 import { coerceTypes } from "./yaml/coerce.js";
 import { parseOptionsFor, validateInChunks } from "./problems/chunked-validation.js";
 import type { JsonObject, KeyPath } from "./json.js";
-import type { FileConfig, ReplicatedConfig } from "./model.js";
+import type { FileConfig } from "./model.js";
 import { normalise } from "./normalise.js";
 import { ConfigError, formatPath } from "./problems/problem.js";
 import type { ConfigProblem } from "./problems/problem.js";
@@ -28,12 +28,6 @@ import type { ReportProblem } from "./problems/yaml-problems.js";
 import { YamlSource } from "./yaml/source.js";
 import { reportIssues } from "./problems/zod-problems.js";
 
-export const emptyReplicatedConfig: ReplicatedConfig = { clusters: {}, balancers: {} };
-
-export type ConfigInput =
-  | { readonly path: string; readonly env?: Environment }
-  | { readonly text: string; readonly fileName: string; readonly env?: Environment };
-
 const DAEMON_PATH_KEYS: ReadonlySet<string> = new Set(["data_dir", "state_dir", "pid_file"]);
 const FILE_SHAPE = new SchemaShape([fileSchema]);
 /** Characters at the start of a long text that are checked before all of it is parsed. */
@@ -44,13 +38,6 @@ const SAMPLE_LENGTH = 16 * 1024;
  * @throws ConfigError (CONFIG_INVALID) that lists all problems
  * @throws ClusterduckError CONFIG_UNREADABLE if the file is missing or cannot be read as text
  */
-export function loadConfig(source: ConfigInput): FileConfig {
-  const env = source.env ?? process.env;
-  return "path" in source
-    ? readFileConfig(source.path, env)
-    : parseConfigText(source.text, source.fileName, env);
-}
-
 export function readFileConfig(path: string, env: Environment = process.env): FileConfig {
   return parseConfigText(readConfigText(path), resolve(path), env);
 }

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
-import { loadConfig } from "./load.js";
+import { parseConfigText } from "./load.js";
 
 const SAMPLE = readFileSync(new URL("../../examples/clusterduck.yaml", import.meta.url), "utf8");
 
 function clusterNames(text: string): readonly string[] {
-  const { replicated } = loadConfig({ text, fileName: "/etc/clusterduck/clusterduck.yaml", env: {} });
+  const { replicated } = parseConfigText(text, "/etc/clusterduck/clusterduck.yaml", {});
   return Object.keys(replicated.clusters).sort();
 }
 

@@ -2,6 +2,7 @@
 import type { Clock } from "../async/clock.js";
 import { isRunning, listProcesses } from "./processes.js";
 import type { ProcessId, ProcessInfo } from "./processes.js";
+import { tryOr } from "../errors.js";
 
 const POLL_MS = 20;
 /** How long to wait after SIGKILL: a process keeps its ports until the kernel has freed its memory. */
@@ -68,10 +69,6 @@ export function signalProcesses(processes: readonly ProcessId[], signal: NodeJS.
 }
 
 function send(target: number, signal: NodeJS.Signals | 0): boolean {
-  try {
-    return process.kill(target, signal);
-  } catch {
-    // The target has exited, or belongs to another user.
-    return false;
-  }
+  // Fails if the target has exited, or belongs to another user.
+  return tryOr(() => process.kill(target, signal), false);
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
-import { seededRandom } from "../../common/async/random.js";
+import { seededRandom } from "../../test/support/seeded-random.js";
 import { aRecord } from "../../test/support/decision-fixtures.js";
 import { ManualState, TCP_CHECK } from "../../test/support/fleet-harness.js";
 import type { AgentRecord } from "../state/model.js";

@@ -5,7 +5,7 @@ import { systemClock } from "../../common/async/clock.js";
 import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { silentLogger } from "../../common/logging/logger.js";
-import { seededRandom } from "../../common/async/random.js";
+import { seededRandom } from "../../test/support/seeded-random.js";
 import { clusterOf } from "../../test/support/cluster-config.js";
 import { fc, runs } from "../../test/support/properties.js";
 import { SimulatedDisk } from "../../test/support/simulated-disk.js";

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
 import type { ControlClient, TierClient } from "../../cli/client/tier-client.js";
 import { ClusterduckError } from "../../common/errors.js";
-import { seededRandom } from "../../common/async/random.js";
+import { seededRandom } from "../support/seeded-random.js";
 import type { Random } from "../../common/async/random.js";
 import { isUnsent } from "../../common/grpc/transport-error.js";
 import type { HistoryAction, HistoryOperation } from "../support/linearizability/history.js";

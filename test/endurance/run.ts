@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { seededRandom } from "../../common/async/random.js";
+import { seededRandom } from "../support/seeded-random.js";
 import { realDisk } from "../../coordinator/log/storage/disk.js";
 import { readDirectory } from "../../coordinator/log/storage/read-directory.js";
 import { checkLinearizability } from "../support/linearizability/checker.js";

@@ -1,4 +1,4 @@
-import { seededRandom } from "../../common/async/random.js";
+import { seededRandom } from "../support/seeded-random.js";
 
 /** Random choices that are reproducible from a seed. */
 export class Chance {

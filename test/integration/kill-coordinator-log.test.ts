@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
-import { seededRandom } from "../../common/async/random.js";
+import { seededRandom } from "../support/seeded-random.js";
 import { verifyLog } from "../../coordinator/log/storage/verify.js";
 import { temporaryFolder } from "../support/at-end.js";
 import { effort, longTest } from "../support/effort.js";

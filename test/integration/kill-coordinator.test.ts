@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { NodeAttributes } from "../../common/model/node.js";
-import { seededRandom } from "../../common/async/random.js";
+import { seededRandom } from "../support/seeded-random.js";
 import { verifyLog } from "../../coordinator/log/storage/verify.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { effort, longTest } from "../support/effort.js";

@@ -12,7 +12,7 @@ import { OVERLOAD_DEFAULTS } from "../../checks/schedule/overload.js";
 import { systemClock } from "../../common/async/clock.js";
 import type { ScheduledNode } from "../../common/model/assignment.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
-import { seededRandom } from "../../common/async/random.js";
+import { seededRandom } from "../support/seeded-random.js";
 import { longTest } from "../support/effort.js";
 import { VirtualClock } from "../support/virtual-clock.js";
 import { fakeCheckConfig } from "../support/fake-service.js";

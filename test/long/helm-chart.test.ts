@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import { parse, parseAllDocuments } from "yaml";
 
 import { configJsonSchema } from "../../common/config/json-schema.js";
-import { loadConfig } from "../../common/config/load.js";
+import { parseConfigText } from "../../common/config/load.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { blocksOf } from "../support/docs/markdown.js";
 import { propertiesAt } from "../support/docs/schema-keys.js";
@@ -46,7 +46,7 @@ function render(values = {}, release = "cache", chart = CHART) {
   const pod = (component) => one("StatefulSet", component).spec.template;
   for (const { metadata, data } of all("ConfigMap")) {
     const env = { POD_NAME: `${metadata.name}-0` };
-    loadConfig({ text: data["clusterduck.yaml"], fileName: "/etc/clusterduck/clusterduck.yaml", env });
+    parseConfigText(data["clusterduck.yaml"], "/etc/clusterduck/clusterduck.yaml", env);
   }
   return { objects, all, one, pod };
 }

@@ -9,7 +9,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { createTierClient } from "../../cli/client/tier-client.js";
 import type { TierClient } from "../../cli/client/tier-client.js";
 import { ClusterduckError } from "../../common/errors.js";
-import { seededRandom } from "../../common/async/random.js";
+import { seededRandom } from "../support/seeded-random.js";
 import { atEnd } from "../support/at-end.js";
 import { startCoordinatorTier } from "../support/coordinator-tier.js";
 import type { CoordinatorTier } from "../support/coordinator-tier.js";

@@ -6,7 +6,7 @@ import { systemClock } from "../../common/async/clock.js";
 import { Deadline } from "../../common/async/deadline.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { silentLogger } from "../../common/logging/logger.js";
-import { seededRandom } from "../../common/async/random.js";
+import { seededRandom } from "../support/seeded-random.js";
 import type { Random } from "../../common/async/random.js";
 import type { LogEntry, ReplicatedLog } from "../../coordinator/log/replicated-log.js";
 import { openSingleMemberLog } from "../../coordinator/log/embedded/open-raft-log.js";

@@ -11,7 +11,7 @@ import { systemClock } from "../../common/async/clock.js";
 import type { ListenConfig } from "../../common/config/schema/values.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import type { ServiceNode, Services } from "../../common/model/services.js";
-import { seededRandom } from "../../common/async/random.js";
+import { seededRandom } from "./seeded-random.js";
 import { atEnd } from "./at-end.js";
 import { freeDnsPort } from "./free-port.js";
 

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
-import { seededRandom } from "../../common/async/random.js";
+import { seededRandom } from "./seeded-random.js";
 import type { Random } from "../../common/async/random.js";
 import { KeyValueClient } from "../simulation/raft/client.js";
 import type { AttemptOutcome, KeyValueService } from "../simulation/raft/client.js";

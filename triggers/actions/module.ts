@@ -10,6 +10,7 @@ import type { ActionContext, ActionOutcome } from "./action.js";
 export async function runModuleAction(action: ModuleAction, context: ActionContext): Promise<ActionOutcome> {
   try {
     const user = action.user === null ? undefined : await lookUpUser(action.user);
+    const subject = JSON.parse(context.input) as JsonValue;
     const { answer, command } = await callModule(
       {
         user,
@@ -21,12 +22,7 @@ export async function runModuleAction(action: ModuleAction, context: ActionConte
         ...(context.onStarted === undefined ? {} : { onStarted: context.onStarted }),
         ...(action.cwd === null ? {} : { cwd: action.cwd }),
       },
-      {
-        part: "action",
-        wish: "run",
-        options: action.options,
-        subject: JSON.parse(context.input) as JsonValue,
-      },
+      { part: "action", wish: "run", options: action.options, subject },
     );
     const isSuccess = answer.kind === "done";
     return {

@@ -51,13 +51,9 @@ export async function runShell(action: ShellAction, context: ActionContext): Pro
 /** Returns an error if `cwd` is missing. Node reports that misleadingly, as "spawn /bin/sh ENOENT". */
 async function checkCwd(outcome: CommandOutcome, { cwd }: ShellAction): Promise<string | null> {
   if (outcome.kind !== "notStarted" || cwd === null) return null;
-  const isDirectory = await stat(cwd).then(
-    (stats) => stats.isDirectory(),
-    () => false,
-  );
-  return isDirectory
-    ? null
-    : `Cannot run in cwd ${JSON.stringify(cwd)}: no such directory; create it, or change the action's cwd`;
+  const stats = await stat(cwd).catch(() => null);
+  if (stats?.isDirectory() === true) return null;
+  return `Cannot run in cwd ${JSON.stringify(cwd)}: no such directory; create it, or change the action's cwd`;
 }
 
 /** A command's number and program. Its arguments may hold a password, and errors are visible to all users. */

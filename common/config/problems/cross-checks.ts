@@ -12,6 +12,7 @@ import { protocolOf } from "../proxies/protocol.js";
 import { duration, listen, name as nameSchema, secureListen } from "../schema/values.js";
 import { closestMatch } from "./suggest.js";
 import type { ReportProblem } from "./yaml-problems.js";
+import { tryOr } from "../../errors.js";
 
 /**
  * Validates rules that span several keys. It also runs on data that the schema rejected, so that all problems are
@@ -403,12 +404,8 @@ function isTlsBeyondLoopback(address: JsonValue | undefined): boolean {
 }
 
 function canonicalOrNull(address: string): string | null {
-  try {
-    return canonicalAddress(address);
-  } catch {
-    // The schema reports invalid addresses.
-    return null;
-  }
+  // The schema reports invalid addresses.
+  return tryOr(() => canonicalAddress(address), null);
 }
 
 function objectOf(value: JsonValue | undefined): JsonObject {

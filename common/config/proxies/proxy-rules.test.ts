@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { loadConfig } from "../load.js";
+import { parseConfigText } from "../load.js";
 
 /** The problems of a configuration with this load balancer and the clusters `web` and `cache`. */
 function problemsOf(balancer: string): string {
   const nodes = 'nodes: ["10.0.0.1:80"], pass_without_checks: true';
   const text = `clusters: {web: {type: http, ${nodes}}, cache: {type: redis, ${nodes}}}\nbalancers: {edge: {${balancer}}}`;
   try {
-    loadConfig({ text, fileName: "/x.yaml" });
+    parseConfigText(text, "/x.yaml");
     return "";
   } catch (thrown) {
     return String(thrown);

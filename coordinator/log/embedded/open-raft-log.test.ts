@@ -3,7 +3,7 @@ import { after, test } from "node:test";
 import { systemClock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { silentLogger } from "../../../common/logging/logger.js";
-import { seededRandom } from "../../../common/async/random.js";
+import { seededRandom } from "../../../test/support/seeded-random.js";
 import { SimulatedDisk } from "../../../test/support/simulated-disk.js";
 import { until } from "../../../test/support/until.js";
 import { openSingleMemberLog } from "./open-raft-log.js";

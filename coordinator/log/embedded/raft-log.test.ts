@@ -4,7 +4,7 @@ import { systemClock } from "../../../common/async/clock.js";
 import type { Clock } from "../../../common/async/clock.js";
 import { createLogger, silentLogger } from "../../../common/logging/logger.js";
 import type { Logger } from "../../../common/logging/logger.js";
-import { seededRandom } from "../../../common/async/random.js";
+import { seededRandom } from "../../../test/support/seeded-random.js";
 import { longTest } from "../../../test/support/effort.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { SimulatedProcess } from "../../../test/simulation/failover/process.js";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { fc, runs } from "../../../test/support/properties.js";
-import { seededRandom } from "../../../common/async/random.js";
+import { seededRandom } from "../../../test/support/seeded-random.js";
 import { SteppedTier } from "../../../test/support/raft/tier.js";
 import { RAFT_DEFAULTS } from "./config.js";
 import type { RestoredState } from "./config.js";

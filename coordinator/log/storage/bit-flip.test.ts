@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { systemClock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { silentLogger } from "../../../common/logging/logger.js";
-import { seededRandom } from "../../../common/async/random.js";
+import { seededRandom } from "../../../test/support/seeded-random.js";
 import type { Random } from "../../../common/async/random.js";
 import { concatPieces } from "../../../test/support/snapshots.js";
 import type { RaftEntry } from "../raft/entry.js";

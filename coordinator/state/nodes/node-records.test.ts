@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { nodeKey } from "../../../common/model/node.js";
-import { seededRandom } from "../../../common/async/random.js";
+import { seededRandom } from "../../../test/support/seeded-random.js";
 import { aNode, aRecord } from "../../../test/support/decision-fixtures.js";
 import { NodeRecords } from "./node-records.js";
 

@@ -5,7 +5,7 @@ import type { FailoverPolicy } from "../../../common/config/schema/failover-poli
 import { silentLogger } from "../../../common/logging/logger.js";
 import type { LogFields, Logger } from "../../../common/logging/logger.js";
 import { nextTurn } from "../../../common/async/next-turn.js";
-import { seededRandom } from "../../../common/async/random.js";
+import { seededRandom } from "../../support/seeded-random.js";
 import type { Random } from "../../../common/async/random.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { VERSION } from "../../../common/version.js";

@@ -6,7 +6,7 @@ import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import type { Transition } from "../../../common/model/decision.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeKey } from "../../../common/model/node.js";
-import { seededRandom } from "../../../common/async/random.js";
+import { seededRandom } from "../../support/seeded-random.js";
 import type { Random } from "../../../common/async/random.js";
 import { Decider } from "../../../coordinator/decide/decider.js";
 import { VERSION } from "../../../common/version.js";

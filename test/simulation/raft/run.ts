@@ -1,5 +1,5 @@
 import type { Random } from "../../../common/async/random.js";
-import { seededRandom } from "../../../common/async/random.js";
+import { seededRandom } from "../../support/seeded-random.js";
 import { checkLinearizability } from "../../support/linearizability/checker.js";
 import { formatHistory } from "../../support/linearizability/history.js";
 import { burst, FAULT_NAMES, linksBetween, pickRandom, injectFaultsUntil } from "./faults.js";

@@ -2,7 +2,7 @@ import { foundingEntry, voterIds } from "../../../coordinator/log/raft/membershi
 import type { Membership } from "../../../coordinator/log/raft/membership.js";
 import { RAFT_DEFAULTS } from "../../../coordinator/log/raft/config.js";
 import type { RaftConfig } from "../../../coordinator/log/raft/config.js";
-import { seededRandom } from "../../../common/async/random.js";
+import { seededRandom } from "../../support/seeded-random.js";
 import type { Random } from "../../../common/async/random.js";
 import type { HistoryOperation } from "../../support/linearizability/history.js";
 import { EventQueue } from "../health/timeline.js";

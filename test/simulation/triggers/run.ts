@@ -1,7 +1,7 @@
 import type { ActionConfig } from "../../../common/config/schema/action.js";
 import type { RunOn, TriggerConfig } from "../../../common/config/schema/trigger.js";
 import { silentLogger } from "../../../common/logging/logger.js";
-import { seededRandom } from "../../../common/async/random.js";
+import { seededRandom } from "../../support/seeded-random.js";
 import { VERSION } from "../../../common/version.js";
 import { VirtualClock } from "../../support/virtual-clock.js";
 import { encodeCommand } from "../../../coordinator/state/codec.js";

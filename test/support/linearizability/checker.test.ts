@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { seededRandom } from "../../../common/async/random.js";
+import { seededRandom } from "../seeded-random.js";
 import { longTest } from "../effort.js";
 import { checkLinearizability } from "./checker.js";
 import { formatHistory, parseHistory } from "./history.js";

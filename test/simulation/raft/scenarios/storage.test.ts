@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { systemClock } from "../../../../common/async/clock.js";
 import { ClusterduckError } from "../../../../common/errors.js";
 import { silentLogger } from "../../../../common/logging/logger.js";
-import { seededRandom } from "../../../../common/async/random.js";
+import { seededRandom } from "../../../support/seeded-random.js";
 import type { ReplicatedLog } from "../../../../coordinator/log/replicated-log.js";
 import { Snapshotter } from "../../../../coordinator/replica/replica-snapshots.js";
 import { StateMachine } from "../../../../coordinator/state/machine.js";
