@@ -11,6 +11,8 @@ export type {
   RenderedFile,
 } from "../common/model/delivery.js";
 
+export type ObservedProxy = Pick<ApplyOutcome, "appliedGeneration" | "observedGeneration" | "error">;
+
 /** Manages one proxy on this host: validates, writes, reloads and verifies, and rolls back on failure. */
 export interface Applier {
   /** Applies a bundle (the rendered files), one at a time. Failures are reported in the outcome, never thrown. */
@@ -19,12 +21,7 @@ export interface Applier {
    * Returns the generation on disk (applied) and the one that the proxy runs (observed). Changes neither.
    * `warnings` replaces those of the last update, after a retry has changed which servers are omitted.
    */
-  observe(): Promise<{
-    appliedGeneration: string;
-    observedGeneration: string;
-    error: string;
-    warnings?: readonly string[];
-  }>;
+  observe(): Promise<ObservedProxy & { warnings?: readonly string[] }>;
   /** Checks the health of the proxy itself. Never throws. */
   health(): Promise<ProxyHealth>;
 }

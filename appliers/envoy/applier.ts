@@ -43,14 +43,13 @@ export function createEnvoyApplier(options: ApplierOptions): Applier {
     { ...options, target: { ...target, path: rendered, reloadEveryMs: 0 } },
   );
   return {
+    ...applier,
     apply: async (bundle, signal) => {
       // If this fails, writing the file fails too and reports the reason.
       await mkdir(folder, { recursive: true }).catch(() => undefined);
       const outcome = await applier.apply(bundle, signal);
       return outcome.method === "reload" ? { ...outcome, method: "runtime" } : outcome;
     },
-    observe: () => applier.observe(),
-    health: () => applier.health(),
   };
 }
 

@@ -6,7 +6,14 @@ import { withDeadline } from "../../common/async/deadline.js";
 import type { EnvoyResources } from "../../common/model/envoy-resources.js";
 import { formatAddress } from "../../common/model/address.js";
 import { generationOf, markerOf } from "../../common/model/generation.js";
-import type { ProxyDriver, ReloadContext, ReloadOutcome, RuntimeStatus } from "../file/driver.js";
+import {
+  unknownStatus,
+  reloadRejected,
+  type ProxyDriver,
+  type ReloadContext,
+  type ReloadOutcome,
+  type RuntimeStatus,
+} from "../file/driver.js";
 import { readOrNull, stageFile } from "../file/replace-file.js";
 import { keepOriginal } from "../file/originals.js";
 import { createFailedHostCheck } from "./failed-hosts.js";
@@ -58,24 +65,15 @@ export function createFileXds(options: {
 
   async function inspect(): Promise<RuntimeStatus> {
     const wanted = await readRendered();
-    if (wanted === null)
-      return { kind: "unknown", problem: "no configuration has been written yet", reason: "notConfigured" };
+    if (wanted === null) return unknownStatus("notConfigured", "no configuration has been written yet");
     const files = wanted.steps.flat();
     const [changed] = await changedOnDisk(files);
     if (changed !== undefined)
-      return {
-        kind: "unknown",
-        problem: `"${changed.path}" was modified or deleted outside clusterduck`,
-        reason: "failed",
-      };
+      return unknownStatus("failed", `"${changed.path}" was modified or deleted outside clusterduck`);
     if (wanted.admin === "")
-      return {
-        kind: "unknown",
-        problem: 'set "admin" so that clusterduck can query Envoy',
-        reason: "notConfigured",
-      };
+      return unknownStatus("notConfigured", 'set "admin" so that clusterduck can query Envoy');
     const running = await queryEnvoy(wanted.admin);
-    if (typeof running === "string") return { kind: "unknown", problem: running, reason: "failed" };
+    if (typeof running === "string") return unknownStatus("failed", running);
     const [missing] = notLoadedBy(running, files);
     const isMatched = missing === undefined;
     const marker = isMatched ? markerOf(generationOf(wanted.text)) : "";
@@ -91,8 +89,7 @@ export function createFileXds(options: {
 
   async function reload({ isForced = false }: ReloadContext): Promise<ReloadOutcome> {
     const wanted = await readRendered();
-    if (wanted === null)
-      return { kind: "rejected", problem: `"${rendered}" was modified while it was being applied` };
+    if (wanted === null) return reloadRejected(`"${rendered}" was modified while it was being applied`);
     const { steps, admin } = wanted;
     const files = steps.flat();
     const refusal = isForced ? await refreshSecrets(admin, files) : null;
@@ -140,17 +137,16 @@ export function createFileXds(options: {
           ([prefix, count]) => count > (before.rejections.get(prefix) ?? 0),
         );
         if (rejected !== undefined)
-          return {
-            kind: "rejected",
-            problem: `Envoy rejected the update of ${rejected[0]}; see Envoy's log for the reason`,
-          };
+          return reloadRejected(
+            `Envoy rejected the update of ${rejected[0]}; see Envoy's log for the reason`,
+          );
         if (current.warming.has(missing.version)) {
           const problem = `Envoy cannot load the certificate named in "${missing.path}"; check that the file exists and that Envoy can read it`;
-          return { kind: "rejected", problem };
+          return reloadRejected(problem);
         }
         if (expired.aborted) {
           const problem = `Envoy did not load "${missing.path}" within ${LOAD_TIMEOUT_MS / 1_000} s; check that it was started with "envoy -c ${path}"`;
-          return { kind: "rejected", problem };
+          return reloadRejected(problem);
         }
         await clock.sleep(POLL_MS);
       }

@@ -1,7 +1,7 @@
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { readOrEmpty } from "../../common/system/read-or-empty.js";
 import type { Applier, ApplierOptions, ApplyOutcome, Bundle } from "../applier.js";
-import { updateProxy } from "./update-proxy.js";
+import { updateProxy, updateServersOnly } from "./update-proxy.js";
 import { composeFile } from "./desired-file.js";
 import { canQuery } from "./driver.js";
 import type { ProxyDriver } from "./driver.js";
@@ -15,7 +15,6 @@ import type { ApplierState } from "./applier-state.js";
 import { isOlderToken, createApplyQueue } from "./apply-queue.js";
 import type { AttemptResult } from "./apply-job.js";
 import { isRunningStructure, parseDiskState } from "./disk-state.js";
-import { updateServersOnly } from "./servers-only.js";
 
 /** Each retry omits the lines that the validator rejected. It reports many per run, so a few attempts are enough. */
 const ATTEMPTS_MAX = 8;

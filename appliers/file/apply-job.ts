@@ -91,6 +91,11 @@ export function appliedResult(
   return { method, appliedGeneration: bundle.generation, observedGeneration, error: "", warnings: notes };
 }
 
-export function refusedResult(error: string): AttemptResult {
-  return { method: "refused", appliedGeneration: "", observedGeneration: "", error, warnings: [] };
+export function failedResult(
+  method: AttemptResult["method"],
+  appliedGeneration: string,
+  error: string,
+  warnings: readonly string[] = [],
+): AttemptResult {
+  return { method, appliedGeneration, observedGeneration: "", error, warnings };
 }

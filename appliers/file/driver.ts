@@ -157,15 +157,17 @@ export type RuntimeStatus =
       /** A warning for the operator, or empty. */
       readonly note: string;
     }
-  | {
-      readonly kind: "unknown";
-      readonly problem: string;
-      /**
-       * `notConfigured`: there is no way to query the proxy. `socketGone`: the control socket is missing or refuses
-       * connections, although the proxy may still be running.
-       */
-      readonly reason: "notConfigured" | "socketGone" | "failed";
-    };
+  | { readonly kind: "unknown"; readonly problem: string; readonly reason: UnknownReason };
+
+/**
+ * `notConfigured`: there is no way to query the proxy. `socketGone`: the control socket is missing or refuses
+ * connections, although the proxy may still be running.
+ */
+type UnknownReason = "notConfigured" | "socketGone" | "failed";
+
+export function unknownStatus(reason: UnknownReason, problem: string): RuntimeStatus {
+  return { kind: "unknown", problem, reason };
+}
 
 export function canQuery(status: RuntimeStatus): boolean {
   return status.kind === "known" || status.reason !== "notConfigured";
@@ -179,6 +181,10 @@ export type ReloadOutcome =
   /** The proxy will read the new file when it starts. */
   | { readonly kind: "notRunning"; readonly problem: string }
   | { readonly kind: "skipped" };
+
+export function reloadRejected(problem: string): ReloadOutcome {
+  return { kind: "rejected", problem };
+}
 
 export type ReloadContext = {
   readonly clock: Clock;

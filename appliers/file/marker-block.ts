@@ -140,50 +140,37 @@ export function replaceBlocks(
   const search = findBlocks(text);
   if (search.kind === "broken") return { kind: "refused", problem: search.problem };
   const adopted = new Set(options.adopted ?? []);
+  const names = [...wanted.keys()];
   const filled = new Set<string>();
   const parts: string[] = [];
   let position = 0;
   for (const block of search.blocks) {
-    const cluster = clusterOf(block, wanted);
-    if (cluster.kind === "refused") return cluster;
-    const problem = manualEditError(block, options.adopted);
+    const problem = clusterError(block, names) ?? manualEditError(block, options.adopted);
     if (problem !== null) return { kind: "refused", problem };
     if (block.header === null) adopted.add(block.checksum);
-    filled.add(cluster.name);
-    parts.push(
-      text.slice(position, block.start),
-      contentOf(block, wanted.get(cluster.name) ?? [], options.generation),
-    );
+    const cluster = block.cluster ?? names[0] ?? "";
+    filled.add(cluster);
+    const content = contentOf(block, wanted.get(cluster) ?? [], options.generation);
+    parts.push(text.slice(position, block.start), content);
     position = block.end;
   }
-  for (const name of wanted.keys()) {
-    if (!filled.has(name)) {
-      return {
-        kind: "refused",
-        problem: `the file has no marker block for cluster "${name}"; add "#<servers ${name}>" and "${CLOSE}" to a backend or upstream`,
-      };
-    }
+  const unfilled = names.find((name) => !filled.has(name));
+  if (unfilled !== undefined) {
+    const problem = `the file has no marker block for cluster "${unfilled}"; add "#<servers ${unfilled}>" and "${CLOSE}" to a backend or upstream`;
+    return { kind: "refused", problem };
   }
   parts.push(text.slice(position));
   return { kind: "replaced", text: parts.join(""), adopted: [...adopted] };
 }
 
-function clusterOf(
-  block: MarkerBlock,
-  wanted: ReadonlyMap<string, readonly string[]>,
-):
-  | { readonly kind: "named"; readonly name: string }
-  | { readonly kind: "refused"; readonly problem: string } {
-  const names = [...wanted.keys()];
-  const [only] = names;
+/** Returns an error unless the block belongs to exactly one of the clusters. */
+function clusterError(block: MarkerBlock, names: readonly string[]): string | null {
   if (block.cluster === null) {
-    if (names.length === 1 && only !== undefined) return { kind: "named", name: only };
-    const problem = `the block at line ${block.lineNumber} names no cluster, but the load balancer has ${counted(names.length, "cluster")}; write "#<servers CLUSTER>" with one of ${names.join(", ")}`;
-    return { kind: "refused", problem };
+    if (names.length === 1) return null;
+    return `the block at line ${block.lineNumber} names no cluster, but the load balancer has ${counted(names.length, "cluster")}; write "#<servers CLUSTER>" with one of ${names.join(", ")}`;
   }
-  if (wanted.has(block.cluster)) return { kind: "named", name: block.cluster };
-  const problem = `the block at line ${block.lineNumber} names cluster "${block.cluster}", which this load balancer does not serve; use one of ${names.join(", ")}`;
-  return { kind: "refused", problem };
+  if (names.includes(block.cluster)) return null;
+  return `the block at line ${block.lineNumber} names cluster "${block.cluster}", which this load balancer does not serve; use one of ${names.join(", ")}`;
 }
 
 /** Returns an error if the block was edited by hand, or null if it may be overwritten. */

@@ -5,11 +5,13 @@ import {
   NEW_FILE_MODE,
   adoptedOf,
   appliedResult,
-  refusedResult,
   processesOf,
   storeLoaded,
+  failedResult,
+  type ApplyJob,
+  type ApplyTools,
+  type AttemptResult,
 } from "./apply-job.js";
-import type { ApplyJob, ApplyTools, AttemptResult } from "./apply-job.js";
 import { checksumOf } from "./desired-file.js";
 import { parseDiskState } from "./disk-state.js";
 import { canQuery } from "./driver.js";
@@ -38,7 +40,7 @@ export async function reloadAndVerify(
   const { title } = PROXY_RULES[proxy.kind];
   if (!(await awaitRateLimit(tools, job))) {
     const problem = "The reload was skipped because a newer update arrived or clusterduck is stopping";
-    return { ...refusedResult(problem), appliedGeneration: bundle.generation, warnings: pending.warnings };
+    return failedResult("refused", bundle.generation, problem, pending.warnings);
   }
   const outcome = await reloadNow(tools, job, pending.outage);
   if (outcome.kind === "skipped") {
@@ -47,14 +49,8 @@ export async function reloadAndVerify(
       ? { ...result, error: notLoadedError(title, pending.status, target) }
       : result;
   }
-  if (outcome.kind === "notRunning") {
-    return {
-      ...refusedResult(outcome.problem),
-      appliedGeneration: bundle.generation,
-      method: "reload",
-      warnings: pending.warnings,
-    };
-  }
+  if (outcome.kind === "notRunning")
+    return failedResult("reload", bundle.generation, outcome.problem, pending.warnings);
   if (outcome.kind === "rejected") return restore(tools, job, pending, outcome.problem);
 
   // Reconcile again: a server state file or an earlier runtime command may override the file.
@@ -167,7 +163,7 @@ async function restore(
   if (lastGood === null || lastGood === desired.text) {
     const error =
       job.bundle.mustReload === true ? problem : `${problem}; there is no previous file to restore`;
-    return { ...refusedResult(error), appliedGeneration: job.bundle.generation, method: "reload", warnings };
+    return failedResult("reload", job.bundle.generation, error, warnings);
   }
   const staged = await files.stage(lastGood, tools.proxy.newFileMode ?? NEW_FILE_MODE);
   await staged.commit();
@@ -189,12 +185,7 @@ async function restore(
     adopted: adoptedOf(job),
   });
   const restoredFile = lastGood === onDisk ? "the previous file" : "the last working file";
-  return {
-    ...refusedResult(`${problem}; ${restoredFile} was restored`),
-    appliedGeneration: generation,
-    method: "restored",
-    warnings,
-  };
+  return failedResult("restored", generation, `${problem}; ${restoredFile} was restored`, warnings);
 }
 
 /** Picks the file to restore. In marker mode only the content just replaced is safe, because the user owns the rest. */

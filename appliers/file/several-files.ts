@@ -114,13 +114,7 @@ export function severalFiles(paths: Readonly<Record<string, string>>, base: stri
       return {
         temporaryPath: stagingFolder,
         warnings: replacements.flatMap(({ staged }) => staged?.warnings ?? []),
-        commit: async () => {
-          try {
-            await replace(replacements);
-          } finally {
-            await discard();
-          }
-        },
+        commit: () => replace(replacements).finally(discard),
         discard,
       };
     },

@@ -2,11 +2,21 @@ import { createHash } from "node:crypto";
 import { stat } from "node:fs/promises";
 
 import type { ProxyTargetConfig } from "../../common/config/schema/proxy-target.js";
+import { generationOf, withMarker } from "../../common/model/generation.js";
 import { counted } from "../../common/text/plural.js";
 import { withAnySignal } from "../../common/async/any-signal.js";
+import {
+  failedResult,
+  NEW_FILE_MODE,
+  adoptedOf,
+  appliedResult,
+  storeLoaded,
+  type ApplyJob,
+  type ApplyTools,
+  type AttemptResult,
+} from "./apply-job.js";
 import { probeNewBinds } from "./bind-probe.js";
-import { NEW_FILE_MODE, adoptedOf, appliedResult, refusedResult, storeLoaded } from "./apply-job.js";
-import type { ApplyJob, ApplyTools, AttemptResult } from "./apply-job.js";
+import { checksumOf, toDesiredFile } from "./desired-file.js";
 import { isRunningStructure, parseDiskState } from "./disk-state.js";
 import { canQuery } from "./driver.js";
 import type { RuntimeStatus, SocketOutage, Validation } from "./driver.js";
@@ -46,19 +56,13 @@ export async function updateProxy(tools: ApplyTools, job: ApplyJob): Promise<Att
   let validated = stored.validated;
   if (!isFileCurrent) {
     const written = await writeIfValid(tools, job, isCurrent);
-    if (written.kind === "refused") {
-      return {
-        ...refusedResult(written.problem),
-        appliedGeneration: disk?.generation ?? "",
-        warnings: runtimeOnlyWarning(status),
-      };
-    }
+    if (written.kind === "refused")
+      return failedResult("refused", disk?.generation ?? "", written.problem, runtimeOnlyWarning(status));
     ({ warnings, validated } = written);
   } else if (bundle.mustReload === true) {
     // The validator names the cause, such as a bad certificate. A failed reload shows only after a timeout.
     const validation = await proxy.certificates?.validate(job.signal);
-    if (validation?.kind === "invalid")
-      return { ...refusedResult(validation.problem), appliedGeneration: bundle.generation };
+    if (validation?.kind === "invalid") return failedResult("refused", bundle.generation, validation.problem);
   }
   if (isCurrent) {
     await Promise.all([storeLoaded(tools, job, validated, status), store.saveLastGood(desired.text)]);
@@ -184,4 +188,46 @@ function runtimeOnlyWarning(status: RuntimeStatus): readonly string[] {
   return [
     `The file was not changed; ${counted(status.commands, "server change")} went to the running proxy through the runtime API`,
   ];
+}
+
+/**
+ * The fallback after the proxy has rejected a file: puts the wanted servers into the last file that it accepted, so that
+ * one wrong option does not block failover. The rejection in `result` remains the error.
+ */
+export async function updateServersOnly(
+  tools: ApplyTools,
+  job: ApplyJob,
+  result: AttemptResult,
+): Promise<AttemptResult> {
+  const { files, store, proxy } = tools;
+  const { withServers } = proxy;
+  // Marker blocks contain only servers, so they have no fallback. A newer update would supersede this one anyway.
+  if (withServers === null || job.desired.owned === "markers") return result;
+  if (job.signal.aborted || tools.hasNewer() || proxy.canRetry?.() === true) return result;
+
+  const [stored, onDisk] = await Promise.all([store.load(), files.read(job.stored.files)]);
+  const isLoaded = onDisk !== null && stored.loaded?.checksum === checksumOf(onDisk);
+  // A proxy that started after we wrote its first file has no recorded reload, but that file passed validation.
+  const firstFile = stored.validated === "" ? null : onDisk;
+  const lastGood = isLoaded ? onDisk : ((await store.loadLastGood()) ?? firstFile);
+  if (lastGood === null || isForeignFile(lastGood, proxy)) return result;
+  const unmarked = withServers(lastGood, job.desired.text);
+  const generation = generationOf(proxy.asRendered(unmarked));
+  const serverUpdate = await updateProxy(tools, {
+    ...job,
+    bundle: { ...job.bundle, generation, mustReload: false },
+    stored,
+    onDisk,
+    desired: toDesiredFile(withMarker(unmarked, generation), "all", null, proxy),
+  });
+  if (serverUpdate.error !== "") {
+    const error = `${result.error}; updating the servers in the last working configuration also failed: ${serverUpdate.error}`;
+    return serverUpdate.error === result.error ? result : { ...result, error };
+  }
+  return {
+    ...result,
+    appliedGeneration: serverUpdate.appliedGeneration,
+    error: `${result.error}; until this is fixed, the proxy keeps its last working configuration and only its servers are updated`,
+    warnings: serverUpdate.warnings,
+  };
 }

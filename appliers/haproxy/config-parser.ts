@@ -34,7 +34,8 @@ export function parseHaproxyConfig(text: string, owned: "all" | "markers"): Pars
     const marker = owned === "markers" ? readMarker(line) : null;
     if (marker !== null) isInBlock = marker.kind === "open";
     const word = firstWord(line);
-    if (HAPROXY_SECTIONS.has(word)) section = word === "backend" || word === "listen" ? nameOf(line) : "";
+    if (HAPROXY_SECTIONS.has(word))
+      section = word === "backend" || word === "listen" ? declaredNameOf(line) : "";
 
     const isManaged = owned === "all" || isInBlock;
     if (word === "server" && isManaged) {
@@ -54,7 +55,8 @@ function firstWord(line: string): string {
   return end < 0 ? line : line.slice(0, end);
 }
 
-function nameOf(line: string): string {
+/** The name on a section or server line. */
+export function declaredNameOf(line: string): string {
   return line.split(/\s+/, 2)[1] ?? "";
 }
 
@@ -97,16 +99,11 @@ function parseServerLine(line: string, backend: string): readonly [OwnedServer, 
 
 /** The TCP endpoints of all `bind` lines. Skips variables, Unix sockets and port ranges. */
 export function bindEndpointsOf(text: string): readonly Endpoint[] {
-  const endpoints: Endpoint[] = [];
-  for (const line of text.split("\n")) {
+  return text.split("\n").flatMap((line) => {
     const match = /^\s*bind\s+(\S+)(\s.*|)$/.exec(line);
-    if (match === null || /\b(transparent|interface|namespace)\b/.test(match[2] ?? "")) continue;
-    for (const address of (match[1] ?? "").split(",")) {
-      const endpoint = endpointOf(address);
-      if (endpoint !== null) endpoints.push(endpoint);
-    }
-  }
-  return endpoints;
+    if (match === null || /\b(transparent|interface|namespace)\b/.test(match[2] ?? "")) return [];
+    return (match[1] ?? "").split(",").flatMap((address) => endpointOf(address) ?? []);
+  });
 }
 
 function endpointOf(address: string): Endpoint | null {

@@ -2,7 +2,7 @@ import type { Clock } from "../../common/async/clock.js";
 import { withDeadline } from "../../common/async/deadline.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { messageOf } from "../../common/errors.js";
-import type { ReloadContext, ReloadOutcome } from "../file/driver.js";
+import { reloadRejected, type ReloadContext, type ReloadOutcome } from "../file/driver.js";
 import { queryHaproxy } from "./cli.js";
 import { summarizeAlerts } from "./validate.js";
 
@@ -40,7 +40,7 @@ export async function reloadByMaster(
   const response = await sendReload(socket, clock, timeoutMs, signal);
   if (/^Success=0/m.test(response)) {
     const reason = summarizeAlerts(response) || response.replace(/^Success=0\s+--\s+/, "").trim();
-    return { kind: "rejected", problem: `HAProxy failed to reload: ${reason}` };
+    return reloadRejected(`HAProxy failed to reload: ${reason}`);
   }
   return withDeadline(clock, timeoutMs, async (expired) => {
     // Ignore the caller's abort signal here: giving up would report a failure and roll the reload back.
@@ -50,18 +50,15 @@ export async function reloadByMaster(
         return { kind: "reloaded", isVerified: true };
       }
       if (now !== null && now.reloads !== before.reloads && now.failed !== 0) {
-        return {
-          kind: "rejected",
-          problem:
-            "HAProxy failed to reload and keeps its previous configuration; see its log for the reason",
-        };
+        return reloadRejected(
+          "HAProxy failed to reload and keeps its previous configuration; see its log for the reason",
+        );
       }
       await clock.sleep(POLL_MS);
     }
-    return {
-      kind: "rejected",
-      problem: `HAProxy did not start a new worker within ${formatDuration(timeoutMs)} of the reload; raise reload.timeout if it needs more time`,
-    };
+    return reloadRejected(
+      `HAProxy did not start a new worker within ${formatDuration(timeoutMs)} of the reload; raise reload.timeout if it needs more time`,
+    );
   });
 }
 

@@ -65,20 +65,19 @@ export async function findNewestWorker(master: ProcessId): Promise<string | null
 
 /** Whether a worker from before a reload still runs beside this one. */
 export async function hasOldWorkers(worker: string): Promise<boolean> {
+  return (await findOldWorkers(worker)).some(({ isZombie }) => !isZombie);
+}
+
+async function findOldWorkers(worker: string | null): Promise<readonly ProcessInfo[]> {
   const newest = await readWorkerInfo(worker);
-  if (newest === null) return false;
-  const siblings = await childProcessesOf(newest.parent);
-  return siblings.some(({ name, pid, isZombie }) => name === newest.name && pid !== newest.pid && !isZombie);
+  const siblings = newest === null ? [] : await childProcessesOf(newest.parent);
+  return siblings.filter(({ name, pid }) => name === newest?.name && pid !== newest.pid);
 }
 
 /** Resumes old workers that were suspended during a reload. They missed the signal to exit and keep their ports. */
 async function resumeOldWorkers(worker: string | null): Promise<readonly string[]> {
-  const newest = await readWorkerInfo(worker);
-  if (newest === null) return [];
-  const siblings = await childProcessesOf(newest.parent);
-  return siblings.flatMap((other) => {
-    const isOldWorker = other.name === newest.name && other.pid !== newest.pid;
-    if (!isOldWorker || !other.isSuspended) return [];
+  return (await findOldWorkers(worker)).flatMap((other) => {
+    if (!other.isSuspended) return [];
     try {
       process.kill(other.pid, "SIGCONT");
       return [];

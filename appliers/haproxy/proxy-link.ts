@@ -1,9 +1,9 @@
 /* Updates the servers of the running HAProxy through its runtime API, and verifies the result. */
 import type { ProxyTargetConfig, ReloadConfig } from "../../common/config/schema/proxy-target.js";
+import { hasCode, messageOf } from "../../common/errors.js";
 import { identifyProcess } from "../../common/process/processes.js";
-import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { readOrEmpty } from "../../common/system/read-or-empty.js";
-import type { OwnedServer, ProxyLink, RuntimeStatus } from "../file/driver.js";
+import { unknownStatus, type OwnedServer, type ProxyLink, type RuntimeStatus } from "../file/driver.js";
 import { parsePidFile } from "../file/process-table.js";
 import { linkIntoChroot } from "./chroot.js";
 import { queryHaproxy, runtimeChannelOf, masterChannel } from "./cli.js";
@@ -76,11 +76,7 @@ function statusOf(
 }
 
 function failureOf(thrown: unknown): RuntimeStatus {
-  return {
-    kind: "unknown",
-    problem: messageOf(thrown),
-    reason: isUnreachable(thrown) ? "socketGone" : "failed",
-  };
+  return unknownStatus(hasCode(thrown, "UNREACHABLE") ? "socketGone" : "failed", messageOf(thrown));
 }
 
 /** Repeats `work` through the master socket if the stats socket is gone. @throws ClusterduckError. */
@@ -92,17 +88,13 @@ async function withFallback<Result>(
   try {
     return { result: await work(channel), note: "" };
   } catch (thrown) {
-    if (master === null || !isUnreachable(thrown)) throw thrown;
+    if (master === null || !hasCode(thrown, "UNREACHABLE")) throw thrown;
     const result = await work(master).catch(() => {
       // Both sockets are gone, so HAProxy is down: report the stats socket's error.
       throw thrown;
     });
     return { result, note: `${messageOf(thrown)}; using the master socket until you ${SOCKET_REMEDY}` };
   }
-}
-
-function isUnreachable(thrown: unknown): boolean {
-  return thrown instanceof ClusterduckError && thrown.code === "UNREACHABLE";
 }
 
 /**
@@ -129,9 +121,9 @@ function linkWithoutSocket(reload: ReloadConfig): ProxyLink {
       // A missing or empty pid file proves nothing, because a reload rewrites it.
       const pid = parsePidFile(await readOrEmpty(reload.path));
       const problem = `HAProxy is not running: process ${pid} (pid file "${reload.path}") has exited`;
-      if (pid > 1 && identifyProcess(pid) === null) return { kind: "unknown", problem, reason: "failed" };
+      if (pid > 1 && identifyProcess(pid) === null) return unknownStatus("failed", problem);
     }
-    return { kind: "unknown", problem: "configure a stats socket or master socket", reason: "notConfigured" };
+    return unknownStatus("notConfigured", "configure a stats socket or master socket");
   };
   return { inspect: checkPidFile, reconcile: checkPidFile, worker: async () => null };
 }

@@ -1,4 +1,5 @@
 import type { Clock } from "../../common/async/clock.js";
+import { declaredNameOf } from "./config-parser.js";
 
 /*
  * HAProxy rejects its whole configuration if one server has an invalid option, such as a missing CA file. That server's
@@ -135,7 +136,7 @@ export class RejectedServers {
     const effect = labels === null ? "is omitted" : `runs without "${labels.join("").trim()}"`;
     this.#reasons.set(identity, {
       labels,
-      message: `server ${nameIn(line)} ${effect} because HAProxy rejected it: ${reason}`,
+      message: `server ${declaredNameOf(line)} ${effect} because HAProxy rejected it: ${reason}`,
     });
     this.#hasNewRejections = true;
   }
@@ -156,13 +157,9 @@ function findServerLine(lines: readonly string[], backend = "", server = ""): st
   return (
     lines.find((line) => {
       section = SECTION_LINE.exec(line)?.[1] ?? section;
-      return section === backend && /^\s+server\s/.test(line) && nameIn(line.trim()) === server;
+      return section === backend && /^\s+server\s/.test(line) && declaredNameOf(line.trim()) === server;
     }) ?? ""
   );
-}
-
-function nameIn(line: string): string {
-  return line.split(/\s+/, 2)[1] ?? "";
 }
 
 /** The inverse of `RejectedServers.commentOut`. */

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 
 import type { Applier, ApplierOptions } from "../applier.js";
 import { createFileApplier } from "../file/applier.js";
-import { invalid, type RuntimeStatus } from "../file/driver.js";
+import { invalid, unknownStatus } from "../file/driver.js";
 import { readOriginals } from "../file/originals.js";
 import { readOrNull } from "../file/replace-file.js";
 import { reloadByProcess } from "../reload-by-process.js";
@@ -10,11 +10,10 @@ import { runUserCommand, validateTimeoutOf } from "../file/user-command.js";
 import { pathsOf } from "../file/managed-files.js";
 import { withModule } from "./module-applier.js";
 
-const UNKNOWN: RuntimeStatus = {
-  kind: "unknown",
-  problem: "clusterduck cannot query the program that reads a template file",
-  reason: "notConfigured",
-};
+const UNKNOWN = unknownStatus(
+  "notConfigured",
+  "clusterduck cannot query the program that reads a template file",
+);
 
 /** Manages a file for any program. The user's commands validate and reload it; exit code 0 means success. */
 export function createTemplateApplier(options: ApplierOptions): Applier {

@@ -1,12 +1,13 @@
 import { isObject } from "../../common/config/yaml/preprocess.js";
 import type { JsonValue } from "../../common/config/json.js";
 import type { ModuleConfig } from "../../common/config/schema/proxy-target.js";
+import { tryOr } from "../../common/errors.js";
 import { callModule } from "../../common/extension/run-module.js";
 import { inheritedEnvironment } from "../../common/system/inherited-environment.js";
 import type { RenderedFile } from "../../common/model/delivery.js";
 import { combinedText } from "../../common/model/file-texts.js";
 import { generationOf } from "../../common/model/generation.js";
-import type { Applier, ApplierOptions } from "../applier.js";
+import type { Applier, ApplierOptions, ObservedProxy } from "../applier.js";
 
 const RENDER_MS = 30_000;
 const OUTPUT_BYTES = 4 * 1024;
@@ -23,10 +24,8 @@ export function withModule(
   let latestGenerations = { input: "", written: "" };
   /** Keeps bundles in arrival order, however long the module takes for each. */
   let previous: Promise<unknown> = Promise.resolve();
-  const observe: Applier["observe"] = async () => {
-    const observed = await fileApplier.observe();
-    return { ...observed, ...toInputGenerations(observed, latestGenerations) };
-  };
+  const observe: Applier["observe"] = async () =>
+    withInputGenerations(await fileApplier.observe(), latestGenerations);
   return {
     apply: async (bundle, signal) => {
       const startedMs = clock.monotonicMs();
@@ -51,23 +50,22 @@ export function withModule(
       const generation = generationOf(combinedText(written));
       const current = (latestGenerations = { input: bundle.generation, written: generation });
       const outcome = await fileApplier.apply({ ...bundle, files: written, generation }, signal);
-      return { ...outcome, wantedGeneration: bundle.generation, ...toInputGenerations(outcome, current) };
+      return { ...withInputGenerations(outcome, current), wantedGeneration: bundle.generation };
     },
     observe,
     health: () => fileApplier.health(),
   };
 }
 
-type Generations = { readonly appliedGeneration: string; readonly observedGeneration: string };
-
-function toInputGenerations(
-  { appliedGeneration, observedGeneration }: Generations,
+function withInputGenerations<Result extends ObservedProxy>(
+  result: Result,
   { input, written }: { readonly input: string; readonly written: string },
-): Generations {
+): Result {
   const toInput = (generation: string): string => (generation === written ? input : generation);
   return {
-    appliedGeneration: toInput(appliedGeneration),
-    observedGeneration: toInput(observedGeneration),
+    ...result,
+    appliedGeneration: toInput(result.appliedGeneration),
+    observedGeneration: toInput(result.observedGeneration),
   };
 }
 
@@ -77,12 +75,9 @@ async function generateFiles(
   json: string,
   signal: AbortSignal,
 ): Promise<readonly RenderedFile[] | string> {
-  let subject: JsonValue;
-  try {
-    subject = JSON.parse(json) as JsonValue;
-  } catch {
+  const subject = tryOr<JsonValue | undefined>(() => JSON.parse(json) as JsonValue, undefined);
+  if (subject === undefined)
     return 'the module needs JSON input, but "template" does not produce JSON; remove the "template" key';
-  }
   const { answer } = await callModule(
     { path, env: inheritedEnvironment(), timeoutMs: RENDER_MS, outputBytes: OUTPUT_BYTES, signal },
     { part: "proxyKind", wish: "run", options, subject },

@@ -153,13 +153,10 @@ function evaluateBusy(input: CheckInput): CheckVerdict | null {
 function evaluateLocalFailure(input: CheckInput, local: Evidence): CheckVerdict {
   const { own, peers, failingPeers: failing, check } = input;
   const failure = `agent ${local.observer}: ${streakText(local)}`;
-  const wait = (seen: number): CheckVerdict =>
-    hold(
-      input,
-      `${failure}; waiting for the coordinator probe (${seen} of ${counted(check.fall, "failure")})`,
-      true,
-      local,
-    );
+  const wait = (seen: number): CheckVerdict => {
+    const progress = `${seen} of ${counted(check.fall, "failure")}`;
+    return hold(input, `${failure}; waiting for the coordinator probe (${progress})`, true, local);
+  };
   if (own === null || predates(own, local)) {
     if (failing.length >= AGREEING_PEERS_MIN && failing.length * 2 > peers.length) {
       return down(
@@ -213,19 +210,10 @@ function evaluateLocalPass(input: CheckInput, local: Evidence): CheckVerdict {
 function evaluateRemote(input: CheckInput): CheckVerdict {
   const { own, peers, failingPeers: failing, context } = input;
   if (own === null) {
-    if (failing.length >= AGREEING_PEERS_MIN && failing.length * 2 > peers.length) {
-      return down(
-        input,
-        `the check fails on ${failing.length} of ${peers.length} remote agents`,
-        failing[0] ?? null,
-      );
-    }
-    return hold(
-      input,
-      "only remote agents have checked the node, and too few to decide",
-      true,
-      failing[0] ?? null,
-    );
+    const failure = failing[0] ?? null;
+    if (failing.length >= AGREEING_PEERS_MIN && failing.length * 2 > peers.length)
+      return down(input, `the check fails on ${failing.length} of ${peers.length} remote agents`, failure);
+    return hold(input, "only remote agents have checked the node, and too few to decide", true, failure);
   }
   const summary = `coordinator probe: ${streakText(own)}`;
   switch (own.status) {

@@ -144,25 +144,20 @@ export class Decider {
     // Votes from an earlier term may rest on outdated evidence, so all coordinators vote again.
     for (const { votes } of this.#tracker.nodes.values()) votes.clear();
     this.#tracker.restartSilence(nowMs);
-    this.#markAllDirty();
+    this.markAllDirty();
   }
 
   /** Call for every applied log entry, including those that another coordinator proposed. */
   onCommitted(command: Command | null): void {
     if (command === null) return;
     if (command.type === "cut") this.#settle(command.transitions);
-    else if (command.type === "applyConfig") this.#markAllDirty();
+    else if (command.type === "applyConfig") this.markAllDirty();
     else if (command.type === "declareNodes")
       for (const node of command.nodes) this.#dirty.add(nodeKey(node));
     else if (command.type === "beginFailover")
       for (const node of clusterNodes(this.#context.state, command.cluster)) this.#dirty.add(nodeKey(node));
     else if (command.type === "removeAgent") this.#store.forgetObserver(command.agentId);
     else if ("node" in command) this.#dirty.add(nodeKey(command.node));
-  }
-
-  /** Call when a snapshot has replaced the state. */
-  onStateReplaced(): void {
-    this.#markAllDirty();
   }
 
   /** Call when a decision was not committed. Its nodes are evaluated again. */
@@ -334,7 +329,8 @@ export class Decider {
     for (const key of this.#store.nodesOf(observer)) this.#dirty.add(key);
   }
 
-  #markAllDirty(): void {
+  /** Evaluates every node again, for example after a snapshot has replaced the state. */
+  markAllDirty(): void {
     for (const key of this.#context.state.nodes.keys()) this.#dirty.add(key);
   }
 }

@@ -1,8 +1,7 @@
 /** Explains this coordinator's verdict on a node to operators, and why the committed state differs from it. */
-import type { BallotEvidence } from "../../common/model/decision.js";
 import type { Facts } from "../../common/model/observation.js";
 import type { NodeEvaluation } from "./decider.js";
-import { currentEvidence, nearestFirst, toBallotEvidence } from "./evidence.js";
+import { currentEvidence, nearestFirst } from "./evidence.js";
 import type { Evidence } from "./evidence.js";
 import { SILENCE_MS } from "./tally.js";
 
@@ -19,10 +18,6 @@ export function describeHold({ record, verdict, tally, hold }: NodeEvaluation): 
     return `${verdict.isInconclusive === true ? "" : `${tally.summary}: `}${verdict.rule}${suffix}`;
   }
   return verdict.state === "unknown" ? verdict.rule : tally.summary;
-}
-
-export function ballotEvidence(evidence: readonly Evidence[]): readonly BallotEvidence[] {
-  return nearestFirst(evidence).map(toBallotEvidence);
 }
 
 /** The node's metadata (`facts`) from all checks. If observers disagree, the one nearest to the node wins. */

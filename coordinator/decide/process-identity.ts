@@ -83,17 +83,10 @@ export function agentReportedIp(evidence: readonly Evidence[]): string | undefin
 export function withoutStaleLookups(evidence: readonly Evidence[]): readonly Evidence[] {
   const ip = agentReportedIp(evidence.filter(isResponding));
   if (ip === undefined) return evidence;
-  return evidence.filter(
-    ({
-      role,
-      history: {
-        facts,
-        report: { observation },
-      },
-    }) =>
-      role === "local" ||
-      (facts["ip"] === ip && !(observation.outcome === "failed" && observation.reason === "dns")),
-  );
+  return evidence.filter(({ role, history: { facts, report } }) => {
+    const hasLookupFailed = report.observation.outcome === "failed" && report.observation.reason === "dns";
+    return role === "local" || (facts["ip"] === ip && !hasLookupFailed);
+  });
 }
 
 function agentReportOf(evidence: readonly Evidence[]): Evidence | undefined {

@@ -53,27 +53,15 @@ export function tally(
   const healthy = count("healthy");
   const needed = downQuorum(policy, memberCount);
   const neededUp = upQuorum(policy, memberCount);
-  if (down >= needed)
-    return decided("down", `${down} of ${counted(memberCount, "coordinator")} voted down, ${needed} needed`);
-  if (unhealthy >= needed) {
-    return decided(
-      "degraded",
-      `${unhealthy} of ${counted(memberCount, "coordinator")} voted degraded or down, ${needed} needed`,
-    );
-  }
-  if (healthy >= neededUp) {
-    return decided(
-      "healthy",
-      `${healthy} of ${counted(memberCount, "coordinator")} voted healthy, ${neededUp} needed`,
-    );
-  }
+  const coordinators = counted(memberCount, "coordinator");
+  if (down >= needed) return decided("down", `${down} of ${coordinators} voted down, ${needed} needed`);
+  if (unhealthy >= needed)
+    return decided("degraded", `${unhealthy} of ${coordinators} voted degraded or down, ${needed} needed`);
+  if (healthy >= neededUp)
+    return decided("healthy", `${healthy} of ${coordinators} voted healthy, ${neededUp} needed`);
   const informed = votes.filter((vote) => vote.isInformed).length;
-  if (informed < majorityOf(memberCount)) {
-    return {
-      kind: "silent",
-      summary: `recent check results on only ${informed} of ${counted(memberCount, "coordinator")}`,
-    };
-  }
+  if (informed < majorityOf(memberCount))
+    return { kind: "silent", summary: `recent check results on only ${informed} of ${coordinators}` };
   const summary = `no quorum: ${down} down, ${unhealthy - down} degraded and ${healthy} healthy of ${counted(memberCount, "vote")}; down needs ${needed}, healthy needs ${neededUp}`;
   return { kind: "hold", summary };
 }

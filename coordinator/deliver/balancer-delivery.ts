@@ -9,7 +9,6 @@ import type {
 import type { Clock } from "../../common/async/clock.js";
 import type { BalancerConfig } from "../../common/config/schema/balancer.js";
 import { updateTimeoutOf } from "../../common/config/proxies/update-timeout.js";
-import { assertNever } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { displayText } from "../../common/model/file-texts.js";
 import type { Random } from "../../common/async/random.js";
@@ -86,7 +85,7 @@ export class BalancerDelivery {
     if (this.#rollout !== rollout) {
       this.#rollout = rollout;
       // A proxy that switches between old and new settings must not reject the bundle as stale.
-      this.#updateFencing(this.#fencing());
+      this.#updateFencing();
     }
     this.#deliver();
     this.#recordHistory();
@@ -181,7 +180,7 @@ export class BalancerDelivery {
    */
   onElected(): void {
     if (this.#config.deliver === "local") return;
-    this.#updateFencing(this.#fencing());
+    this.#updateFencing();
     for (const [name, target] of this.#targets) {
       const bundle = this.#bundleFor(name);
       if (bundle !== null) target.onElected(bundle);
@@ -248,7 +247,8 @@ export class BalancerDelivery {
     logger.info("render.changed", { balancer, generation, routable, index: fencing.index, isUrgent });
   }
 
-  #updateFencing(fencing: FencingToken): void {
+  #updateFencing(): void {
+    const fencing = this.#fencing();
     this.#current.updateFencing(fencing);
     this.#previous?.updateFencing(fencing);
   }
@@ -287,16 +287,8 @@ export class BalancerDelivery {
 
   #wantedTargets(): readonly string[] {
     const { deliver } = this.#config;
-    switch (deliver) {
-      case "local":
-        return [LOCAL_TARGET];
-      case "agents":
-        return this.#agents().ids;
-      case "ads":
-        return [];
-      default:
-        return assertNever(deliver);
-    }
+    if (deliver === "local") return [LOCAL_TARGET];
+    return deliver === "agents" ? this.#agents().ids : [];
   }
 
   #reconcileApplier(): void {

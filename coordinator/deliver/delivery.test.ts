@@ -18,7 +18,7 @@ import { haproxyConfig, proxyTarget } from "../../test/support/haproxy-views.js"
 import { decodeHello } from "../fleet/agent-hello.js";
 import type { AgentSession, FleetListener } from "../fleet/fleet.js";
 import type { NodeRecord } from "../state/model.js";
-import { startDelivery, type Delivery, type DeliveryOptions } from "./delivery.js";
+import { Delivery, type DeliveryOptions } from "./delivery.js";
 
 const LOCAL = haproxyConfig({ target: proxyTarget({ path: "/nowhere/haproxy.cfg" }) });
 const A = "10.0.0.1:80";
@@ -287,7 +287,7 @@ function start(
   let onLeadership: Parameters<DeliveryOptions["log"]["onLeadership"]>[0] = () => undefined;
   const leadership = () => ({ leaderId: "c1", term: 1, isLeader });
   const fleet = fakeFleet();
-  const delivery = startDelivery({
+  const delivery = new Delivery({
     coordinatorId: "c1",
     envoys: NO_ENVOYS,
     replica,

@@ -3,14 +3,16 @@ import type { BalancerConfig } from "../../common/config/schema/balancer.js";
 import { messageOf } from "../../common/errors.js";
 import { systemRandom } from "../../common/async/random.js";
 import type { Random } from "../../common/async/random.js";
+import type { EventType } from "../../common/events/catalogue.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Fleet } from "../fleet/fleet.js";
+import type { AppliedEntry } from "../replica/replica.js";
+import { definitionOf } from "../state/commands.js";
 import { BalancerDelivery } from "./balancer-delivery.js";
 import type { BalancerDependencies } from "./balancer-delivery.js";
 import { hasInitialResults } from "./first-round.js";
 import type { BalancerSyncStatus } from "./sync-status.js";
 import { DeliveryRecorder } from "./recorder.js";
-import { clustersToRender } from "./clusters-to-render.js";
 import { RenderedHistory } from "./rendered-history.js";
 import { Rollouts } from "./rollouts.js";
 
@@ -33,10 +35,6 @@ const READY_POLL_MS = 100;
  * Keeps the proxies in sync with the replicated state: renders after each relevant log entry, sends what changed, and
  * tracks the results. Each coordinator updates its own local proxies; only the leader updates agents.
  */
-export function startDelivery(options: DeliveryOptions): Delivery {
-  return new Delivery(options);
-}
-
 export class Delivery {
   readonly history = new RenderedHistory((name) => this.#balancers.get(name)?.runningGenerations() ?? []);
   readonly #options: DeliveryOptions;
@@ -259,4 +257,27 @@ export class Delivery {
     this.#running.add(tracked);
     void tracked.finally(() => this.#running.delete(tracked));
   }
+}
+
+const RENDER_EVENTS: ReadonlySet<EventType> = new Set([
+  "state",
+  "nodes",
+  "active",
+  "overlay",
+  "panic",
+  "failover",
+]);
+
+/** Clusters whose rendering an applied entry may have changed. */
+export function clustersToRender(applied: AppliedEntry): ReadonlySet<string> | "all" {
+  const { command, events } = applied;
+  const touched = command === null ? [] : definitionOf(command).touches(command);
+  if (touched === "all") return "all";
+  const clusters = new Set(touched);
+  // Check the events too, because an override can expire at any entry.
+  for (const event of events) {
+    if (event.type === "config") return "all";
+    if (RENDER_EVENTS.has(event.type)) clusters.add(event.cluster);
+  }
+  return clusters;
 }

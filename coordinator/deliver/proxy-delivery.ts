@@ -1,8 +1,8 @@
+import type { ObservedProxy, ApplyOutcome, Bundle, ProxyHealth } from "../../appliers/applier.js";
 import { jitteredBackoffMs } from "../../common/async/backoff.js";
 import type { Clock } from "../../common/async/clock.js";
 import type { Random } from "../../common/async/random.js";
 import { secretWordsOf } from "../../common/config/secrets/masks.js";
-import type { ApplyOutcome, Bundle, ProxyHealth } from "../../appliers/applier.js";
 import { waitingState } from "./sync-status.js";
 import type { ProxySyncStatus } from "./sync-status.js";
 
@@ -154,7 +154,7 @@ export class ProxyDelivery {
   }
 
   /** Marks a proxy that was in sync as drifted, and resends the bundle. */
-  onDrift(observed: { appliedGeneration: string; observedGeneration: string; error: string }): void {
+  onDrift(observed: ObservedProxy): void {
     if (this.#wanted === null || this.#isInFlight || !this.#hasConverged) return;
     if (this.#lastOutcome !== null) this.#lastOutcome = { ...this.#lastOutcome, ...observed };
     this.#isDrifted = true;
@@ -163,7 +163,7 @@ export class ProxyDelivery {
     this.#error =
       maskError(observed.error, this.#wanted) ||
       "The proxy's configuration differs from the one that was applied";
-    this.#notifySettled();
+    this.#options.onSettled(this.status());
     this.#dispatch();
   }
 
@@ -239,7 +239,7 @@ export class ProxyDelivery {
     this.#isInFlight = true;
     const { clock } = this.#options;
     this.#cancelTimer = clock.deadline(LATE_MS, () => {
-      if (this.#error === "") this.#notifySettled();
+      if (this.#error === "") this.#options.onSettled(this.status());
       const timeoutMs = Math.max(TIMEOUT_MIN_MS, this.#options.timeoutMs?.() ?? 0);
       this.#cancelTimer = clock.deadline(timeoutMs - LATE_MS, () => {
         this.#isInFlight = false;
@@ -255,7 +255,7 @@ export class ProxyDelivery {
     this.#isDrifted = false;
     this.#failures = 0;
     this.#error = "";
-    this.#notifySettled();
+    this.#options.onSettled(this.status());
   }
 
   #fail(error: string): void {
@@ -264,13 +264,9 @@ export class ProxyDelivery {
     this.#isDrifted = false;
     this.#error = error;
     this.#failures++;
-    this.#notifySettled();
+    this.#options.onSettled(this.status());
     const waitMs = jitteredBackoffMs(RETRY_BACKOFF, this.#failures, this.#options.random);
     this.#cancelTimer = this.#options.clock.after(waitMs, () => this.#dispatch());
-  }
-
-  #notifySettled(): void {
-    this.#options.onSettled(this.status());
   }
 }
 
@@ -286,10 +282,7 @@ function maskError(error: string, { files }: Pick<Bundle, "files">): string {
 }
 
 /** Whether a report shows the generation on disk and, if the proxy can be queried, running. */
-export function runsGeneration(
-  observed: Pick<ApplyOutcome, "appliedGeneration" | "observedGeneration" | "error">,
-  generation: string,
-): boolean {
+export function runsGeneration(observed: ObservedProxy, generation: string): boolean {
   if (observed.error !== "" || observed.appliedGeneration !== generation) return false;
   return observed.observedGeneration === "" || observed.observedGeneration === generation;
 }

@@ -76,11 +76,6 @@ export class DeliveryRecorder {
 }
 
 function isSameResult(known: DeliveryRecord | undefined, next: DeliveryResult): boolean {
-  return (
-    known !== undefined &&
-    known.wantedGeneration === next.wantedGeneration &&
-    known.appliedGeneration === next.appliedGeneration &&
-    known.error === next.error &&
-    known.isLate === next.isLate
-  );
+  const fields = ["wantedGeneration", "appliedGeneration", "error", "isLate"] as const;
+  return fields.every((field) => known?.[field] === next[field]);
 }

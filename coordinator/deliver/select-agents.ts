@@ -2,6 +2,7 @@ import type { BalancerConfig } from "../../common/config/schema/balancer.js";
 import { counted } from "../../common/text/plural.js";
 import type { AgentSession } from "../fleet/fleet.js";
 import type { AgentRecord } from "../state/model.js";
+import { hasLabels } from "../state/triggers/host-runs.js";
 
 type Candidate = Pick<AgentRecord, "id" | "labels" | "proxies">;
 
@@ -32,9 +33,7 @@ export function selectAgents(
   const declaring = [...known.values()].filter(({ proxies }) => proxies.includes(name));
   const wanted = Object.entries(labels);
   const ids = declaring
-    .filter((agent) =>
-      wanted.every(([key, value]) => Object.hasOwn(agent.labels, key) && agent.labels[key] === value),
-    )
+    .filter((agent) => hasLabels(agent, labels))
     .map(({ id }) => id)
     .sort();
   if (ids.length > 0) return { ids, problem: "" };

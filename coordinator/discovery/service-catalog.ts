@@ -7,7 +7,7 @@ import type { Catalog, CatalogCluster } from "../../common/model/catalog.js";
 import { NO_SERVICES } from "../../common/model/services.js";
 import type { ServiceNodes, Services } from "../../common/model/services.js";
 import { isSameNodes } from "../../common/wire/services.js";
-import { clustersToRender } from "../deliver/clusters-to-render.js";
+import { clustersToRender } from "../deliver/delivery.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { AppliedEntry, Replica } from "../replica/replica.js";
 import type { ServicesSource } from "../fleet/agent-publisher.js";

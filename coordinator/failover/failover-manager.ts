@@ -18,7 +18,8 @@ import { DrainedPrimaries } from "./drained-primaries.js";
 import { Leases } from "./leases.js";
 import { COMMAND_TIMEOUT_MS } from "./observer.js";
 import { planRequest } from "./plan-request.js";
-import { Reconciler, refusal } from "./reconciler.js";
+import { failoverConflict } from "./problems.js";
+import { Reconciler } from "./reconciler.js";
 import type { ReconcilerOptions } from "./reconciler.js";
 import { summarizeCheckedRoles, summarizeReplication } from "./replication-summary.js";
 import type { ReplicationSummary } from "./replication-summary.js";
@@ -181,7 +182,7 @@ export class FailoverManager {
     for (;;) {
       const view = await this.#managedReconciler(cluster).inspect();
       const action = planRequest(view, request);
-      if (action.kind === "refuse") throw refusal(action.problem);
+      if (action.kind === "refuse") throw failoverConflict(action.problem.message, action.problem.hint);
       if (action.kind !== "probeAgain") return { view, action };
       await this.#options.clock.sleep(PREVIEW_RETRY_MS);
     }
@@ -191,28 +192,21 @@ export class FailoverManager {
     const reconciler = this.#reconcilerOf(cluster);
     const mode = clusterConfig(this.#options.replica.state, cluster)?.failover;
     if (!leavesRolesAlone(mode)) return reconciler;
-    throw new ClusterduckError(
-      "CONFLICT",
+    throw failoverConflict(
       `Cluster "${cluster}" has failover: ${mode}, so clusterduck does not change its roles`,
-      {
-        hint: "Set `failover: manual` or `failover: auto` for this cluster, unless another program manages its roles",
-      },
+      "Set `failover: manual` or `failover: auto` for this cluster, unless another program manages its roles",
     );
   }
 
   #reconcilerOf(cluster: string): Reconciler {
     const config = clusterConfig(this.#options.replica.state, cluster);
     if (hasRoleCheck(config))
-      throw new ClusterduckError(
-        "CONFLICT",
+      throw failoverConflict(
         `Cluster "${cluster}" gets its roles from a health check, so clusterduck does not change them`,
-        { hint: "Use the tool that manages the roles, such as patronictl switchover" },
+        "Use the tool that manages the roles, such as patronictl switchover",
       );
     if (config === undefined || !CLUSTER_TYPES[config.type].hasFailover)
-      throw new ClusterduckError(
-        "CONFLICT",
-        `Cluster "${cluster}" has no primary: only Redis clusters have roles`,
-      );
+      throw failoverConflict(`Cluster "${cluster}" has no primary: only Redis clusters have roles`);
     const reconciler = this.#reconcilers.get(cluster);
     if (reconciler === undefined)
       throw new ClusterduckError("NOT_LEADER", "This coordinator is not the leader");
@@ -246,8 +240,6 @@ function clustersOf(command: Command): readonly string[] {
 function cannotPromote(addr: string): (thrown: unknown) => never {
   return (thrown) => {
     if (!(thrown instanceof ClusterduckError) || thrown.code !== "CONFLICT") throw thrown;
-    throw new ClusterduckError("CONFLICT", `Cannot promote ${addr}: ${thrown.message}`, {
-      hint: thrown.hint,
-    });
+    throw failoverConflict(`Cannot promote ${addr}: ${thrown.message}`, thrown.hint);
   };
 }

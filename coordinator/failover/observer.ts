@@ -261,10 +261,8 @@ export class ClusterObserver {
 
   /** The primary comes first, because a replica of an address that two nodes have had replicates from that one. */
   #routes(): Readonly<Record<string, string>> {
-    const {
-      cluster,
-      replica: { state },
-    } = this.#options;
+    const { cluster, replica } = this.#options;
+    const { state } = replica;
     const policy = failoverPolicyOf(state, cluster);
     if (policy.connectBy !== "ip") return {};
     const primary = (failoverInProgress(state, cluster) ?? primaryRecord(state, cluster))?.to;

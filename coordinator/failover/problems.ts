@@ -1,4 +1,5 @@
 /** What `duckctl status` shows when failover needs the operator. No hint here may lead to split brain. */
+import { ClusterduckError } from "../../common/errors.js";
 import { counted } from "../../common/text/plural.js";
 import { formatUtcTime } from "../../common/text/time-format.js";
 import type { BackupProgress } from "../../common/model/backup.js";
@@ -117,4 +118,8 @@ export function foreignDataset(
         ? `${primary.addr} has no keys. To make ${addr} the primary: duckctl nodes remove ${name} ${primary.addr}, and add it again later`
         : `To discard the keys: duckctl nodes resync ${name} ${addr}. To keep them: duckctl nodes remove ${name} ${addr}`,
   };
+}
+
+export function failoverConflict(message: string, hint?: string): ClusterduckError {
+  return new ClusterduckError("CONFLICT", message, { hint });
 }

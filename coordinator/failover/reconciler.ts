@@ -21,6 +21,7 @@ import { ClusterObserver } from "./observer.js";
 import type { ObserverOptions } from "./observer.js";
 import { plan } from "./plan.js";
 import { isServing } from "./primary-health.js";
+import { failoverConflict } from "./problems.js";
 import { roleChangeProblems } from "./role-changes.js";
 import type { ClusterView, FailoverProblem, FailoverWait, OperatorRequest } from "./view.js";
 import { wait } from "./view.js";
@@ -172,7 +173,8 @@ export class Reconciler {
     const action = plan(view);
     if (action.kind === "probeAgain") return RETRY_MS;
     if (action.kind === "wait") return this.#onIdle(view, action, pending);
-    if (action.kind === "refuse") return this.#rejectRequest(refusal(action.problem));
+    if (action.kind === "refuse")
+      return this.#rejectRequest(failoverConflict(action.problem.message, action.problem.hint));
     if (!(await this.#isStillCurrent(view, action))) return 0;
     try {
       await this.#executor.execute(action, view, pending?.caller ?? null);
@@ -262,8 +264,4 @@ export class Reconciler {
     const mode = clusterConfig(state, cluster)?.failover;
     return mode === "off" || (!plansFailover(mode) && primaryRecord(state, cluster) === undefined);
   }
-}
-
-export function refusal({ message, hint }: FailoverProblem): ClusterduckError {
-  return new ClusterduckError("CONFLICT", message, { hint });
 }

@@ -3,6 +3,7 @@ import { ClusterduckError } from "../../common/errors.js";
 import { counted } from "../../common/text/plural.js";
 import { isForbidden } from "../../redis/driver.js";
 import type { RedisDriver } from "../../redis/driver.js";
+import { failoverConflict } from "./problems.js";
 
 /** The timeout of the write pause, so that writes resume if the leader dies. */
 const PAUSE_MAX_MS = 3_000;
@@ -39,10 +40,7 @@ export async function switchOver(
     await Promise.all([catchUp(from, to, clock), confirm()]);
     if (clock.monotonicMs() - startedMs > CONFIRMATION_VALID_MS) await confirm();
     if (clock.monotonicMs() - startedMs > DEMOTE_WITHIN_MS)
-      throw new ClusterduckError(
-        "CONFLICT",
-        `${from.addr} could not be demoted before its write pause ended`,
-      );
+      throw failoverConflict(`${from.addr} could not be demoted before its write pause ended`);
     await from.replicateFrom(to.addr);
     onDemoted();
     await to.promote().catch(async (thrown: unknown) => {
@@ -75,11 +73,9 @@ async function stopWrites(primary: RedisDriver): Promise<() => Promise<void>> {
 async function catchUp(from: RedisDriver, to: RedisDriver, clock: Clock): Promise<void> {
   const deadlineMs = clock.monotonicMs() + CATCH_UP_MS;
   const primary = await from.status();
-  if (primary.role === "replica")
-    throw new ClusterduckError("CONFLICT", `${from.addr} is no longer the primary`);
+  if (primary.role === "replica") throw failoverConflict(`${from.addr} is no longer the primary`);
   if (primary.isWritableReplica)
-    throw new ClusterduckError(
-      "CONFLICT",
+    throw failoverConflict(
       `Cannot stop writes to ${from.addr}: it has replica-read-only no, and rejects CLIENT PAUSE`,
     );
   for (;;) {
@@ -89,15 +85,13 @@ async function catchUp(from: RedisDriver, to: RedisDriver, clock: Clock): Promis
     // A replica of another server may be ahead by offset and still lack these writes.
     if (replica.role !== "replica" || replica.replicationId !== primary.replicationId) {
       const hint = "Wait until it is in sync, or promote another replica";
-      throw new ClusterduckError("CONFLICT", `${to.addr} is not in sync with ${from.addr}`, { hint });
+      throw failoverConflict(`${to.addr} is not in sync with ${from.addr}`, hint);
     }
     const missing = primary.offset - replica.offset;
     if (missing <= 0) return;
     if (isLastAttempt) {
       const message = `${to.addr} was still ${counted(missing, "byte")} behind after ${CATCH_UP_MS} ms`;
-      throw new ClusterduckError("CONFLICT", message, {
-        hint: "Try again when its replication lag is lower",
-      });
+      throw failoverConflict(message, "Try again when its replication lag is lower");
     }
     await clock.sleep(POLL_MS);
   }

@@ -6,7 +6,7 @@ import type { NodeRef } from "../../common/model/node.js";
 import { coordinatorObserverId } from "../decide/context.js";
 import { DecisionLoop } from "../decide/loop/decision-loop.js";
 import type { MemberPresence } from "../decide/loop/vote-receiver.js";
-import { startDelivery } from "../deliver/delivery.js";
+import { Delivery } from "../deliver/delivery.js";
 import { EnvoyService } from "../deliver/envoy/service.js";
 import { ServiceCatalog } from "../discovery/service-catalog.js";
 import { BackupDispatcher } from "../failover/backups.js";
@@ -108,7 +108,7 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers) {
 
   const envoys = closers.own(new EnvoyService(base("envoy")));
   const createApplier = createAppliers({ stateDir: dataDir, clock });
-  const delivery = closers.own(startDelivery({ ...base("delivery"), envoys, fleet, createApplier }));
+  const delivery = closers.own(new Delivery({ ...base("delivery"), envoys, fleet, createApplier }));
 
   const checkNow = (nodes: readonly NodeRef[]): void => loop.checkNow(nodes);
   const forFailover = { ...base("failover"), fleet, checkNow };

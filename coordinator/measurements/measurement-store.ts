@@ -18,15 +18,14 @@ const REPORT_AGE_MAX_MS = SERIES_MINUTE_MS;
 /** A lag is current for three check intervals and this allowance for delays. */
 const LAG_GRACE_MS = 5_000;
 
+type StateSource = { readonly state: Pick<StateView, "nodes" | "config"> };
+
 export class MeasurementStore {
-  readonly #replica: { readonly state: Pick<StateView, "nodes" | "config"> };
+  readonly #replica: StateSource;
   readonly #clock: Pick<Clock, "wallMs" | "monotonicMs">;
   readonly #clusters = new Map<string, ClusterMeasurements>();
 
-  constructor(
-    replica: { readonly state: Pick<StateView, "nodes" | "config"> },
-    clock: Pick<Clock, "wallMs" | "monotonicMs">,
-  ) {
+  constructor(replica: StateSource, clock: Pick<Clock, "wallMs" | "monotonicMs">) {
     this.#replica = replica;
     this.#clock = clock;
   }

@@ -10,7 +10,7 @@ import { effectiveTags, ownTags } from "../../common/model/tags.js";
 import { compareText } from "../../common/text/compare-text.js";
 import { primaryPatienceMs } from "../state/failover/patience.js";
 import { currentPrimary, publishedRoleOf } from "../state/failover/primary.js";
-import { allows } from "../state/features.js";
+import { allows, currentMembers } from "../state/features.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import { isAssessed } from "../state/state.js";
 import { placeNodesByRole } from "./by-role.js";
@@ -213,7 +213,7 @@ function clustersWithDecisions({ nodes }: StateView): ReadonlySet<string> {
 
 /** The networks of all coordinators and agents. A loopback address is only meaningful within one. */
 function networksOf({ members, agents }: StateView): ReadonlySet<string | undefined> {
-  const present = [...members.values()].filter(({ removedAtMs }) => removedAtMs === null);
+  const present = currentMembers(members);
   return new Set([...present, ...agents.values()].map(({ networkIdentity }) => networkIdentity));
 }
 
@@ -234,3 +234,13 @@ function usesTls(checks: ClusterConfig["checks"]): boolean {
 
 /** The options of a Redis check that imply credentials. */
 const CREDENTIAL_KEYS = ["username", "password", "password_file", "tls"];
+
+/** All directives that the user added to a load balancer. */
+export function userLinesOf(balancer: BalancerConfig): readonly string[] {
+  return [
+    ...balancer.globalOptions,
+    ...balancer.defaultsOptions,
+    ...balancer.backendOptions,
+    ...Object.values(balancer.frontends).flatMap(({ options }) => options),
+  ];
+}

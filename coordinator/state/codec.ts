@@ -17,33 +17,25 @@ export function encodeCommand(command: StampedCommand): Uint8Array {
  * diverge permanently.
  */
 export function decodeCommand(payload: Uint8Array, index: number): StampedCommand {
+  const unsupported = (problem: string) => newerDataError(`Cannot apply log entry ${index}: it ${problem}`);
   let decoded: Partial<StampedCommand> & { readonly v?: unknown };
   try {
     decoded = JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(payload)) as typeof decoded;
   } catch (thrown) {
-    throw unsupported(index, `is not a command (${messageOf(thrown)})`);
+    throw unsupported(`is not a command (${messageOf(thrown)})`);
   }
   const type = (decoded.command as { readonly type?: unknown } | undefined)?.type;
   if (decoded.v !== VERSION) {
-    throw unsupported(
-      index,
-      `has format ${JSON.stringify(decoded.v)}, but this version supports format ${VERSION}`,
-    );
+    throw unsupported(`has format ${JSON.stringify(decoded.v)}, but this version supports format ${VERSION}`);
   }
   if (!isCommandType(type)) {
-    throw unsupported(
-      index,
-      `has the command type ${JSON.stringify(type)}, which this version does not support`,
-    );
+    throw unsupported(`has the command type ${JSON.stringify(type)}, which this version does not support`);
   }
   if (typeof decoded.atMs !== "number" || typeof decoded.by !== "string") {
-    throw unsupported(index, "has no timestamp or no author");
+    throw unsupported("has no timestamp or no author");
   }
   if (decoded.requestId !== undefined && typeof decoded.requestId !== "string") {
-    throw unsupported(
-      index,
-      `has the request ID ${JSON.stringify(decoded.requestId)}, which is not a string`,
-    );
+    throw unsupported(`has the request ID ${JSON.stringify(decoded.requestId)}, which is not a string`);
   }
   const stored = decoded as StampedCommand;
   return { ...stored, command: migrateCommand(stored.command) };
@@ -54,8 +46,8 @@ function migrateCommand(stored: Command): Command {
   return stored.type === "applyConfig" ? { ...stored, config: migrateConfig(stored.config) } : stored;
 }
 
-function unsupported(index: number, problem: string): ClusterduckError {
-  return new ClusterduckError("VERSION_UNSUPPORTED", `Cannot apply log entry ${index}: it ${problem}`, {
-    hint: "A newer version of clusterduck wrote this data. Upgrade this coordinator to that version",
-  });
+/** The error for stored data that this version cannot read. */
+export function newerDataError(message: string): ClusterduckError {
+  const hint = "A newer version of clusterduck wrote this data. Upgrade this coordinator to that version";
+  return new ClusterduckError("VERSION_UNSUPPORTED", message, { hint });
 }

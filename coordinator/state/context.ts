@@ -53,10 +53,7 @@ export class ApplyContext {
   readonly transitions: NodeTransition[] = [];
   readonly #changes = new Map<string, ClusterChange>();
 
-  constructor(
-    state: State,
-    stamp: { readonly index: number; readonly term: number; readonly atMs: number; readonly by: string },
-  ) {
+  constructor(state: State, stamp: Pick<ApplyContext, "index" | "term" | "atMs" | "by">) {
     this.state = state;
     this.index = stamp.index;
     this.term = stamp.term;
@@ -139,6 +136,11 @@ export function refused(
   message: string,
 ): CommandResult {
   return { isAccepted: false, code, message };
+}
+
+/** Rejects a command from another term. `subject` is continued by "in term N". */
+export function wrongTerm({ term }: ApplyContext, subject: string, commandTerm: number): CommandResult {
+  return refused("CONFLICT", `${subject} in term ${commandTerm}, and the current term is ${term}`);
 }
 
 /** @throws ClusterduckError with the code and message of a rejected command. */

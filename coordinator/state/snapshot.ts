@@ -1,5 +1,6 @@
 import { ClusterduckError, causedBy } from "../../common/errors.js";
 import { counted } from "../../common/text/plural.js";
+import { newerDataError } from "./codec.js";
 import { allows, assertLevelSupported } from "./features.js";
 import { asStored, migrateConfig, migrateRecord } from "./migrate.js";
 import type { RunRecord, StateView } from "./model.js";
@@ -121,9 +122,7 @@ function unreadable(cause: unknown): ClusterduckError {
 }
 
 function unsupported(problem: string): ClusterduckError {
-  return new ClusterduckError("VERSION_UNSUPPORTED", `Cannot read the state in the snapshot: ${problem}`, {
-    hint: "A newer version of clusterduck wrote this data. Upgrade this coordinator to that version",
-  });
+  return newerDataError(`Cannot read the state in the snapshot: ${problem}`);
 }
 
 type Header = Pick<State, "clusterId" | "index" | "term" | "atMs" | "config"> &
@@ -203,17 +202,13 @@ function loadRecord(
   lists: (readonly string[])[],
 ): void {
   const [name, first, second] = record;
-  if (name === ADDRS) {
-    lists.push(second as readonly string[]);
-    return;
-  }
-  if (name === "runs") {
-    state.runs.set(String(first), migrateRecord(name, expandRun(second as StoredRun, lists)) as RunRecord);
-    return;
-  }
   const map = MAPS.find((each) => each === name);
   const list = LISTS.find((each) => each === name);
-  if (map !== undefined && typeof first === "string") {
+  if (name === ADDRS) {
+    lists.push(second as readonly string[]);
+  } else if (name === "runs") {
+    state.runs.set(String(first), migrateRecord(name, expandRun(second as StoredRun, lists)) as RunRecord);
+  } else if (map !== undefined && typeof first === "string") {
     (state[map] as Map<string, unknown>).set(first, migrateRecord(map, second));
   } else if (list !== undefined) {
     (state[list] as unknown[]).push(migrateRecord(list, first));

@@ -20,16 +20,13 @@ export type AdmittedRuns<Run> = {
 /** Selects the ready runs that fit, oldest first. Separate limits keep commands and requests independent. */
 export function admitRuns<Run>(
   ready: readonly Run[],
-  {
-    inFlight,
-    costOf,
-    nowMs,
-  }: {
+  admission: {
     readonly inFlight: Iterable<{ readonly cost: RunCost; readonly sinceMs: number }>;
     readonly costOf: (run: Run) => RunCost;
     readonly nowMs: number;
   },
 ): AdmittedRuns<Run> {
+  const { inFlight, costOf, nowMs } = admission;
   const running = [...inFlight];
   const commands = running.filter(({ cost }) => cost === "command");
   const starts = commands.map(({ sinceMs }) => sinceMs).filter((sinceMs) => nowMs - sinceMs < STARTUP_MS);

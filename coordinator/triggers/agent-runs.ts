@@ -64,10 +64,7 @@ export class AgentRunDispatcher {
     this.#cancelTimer = null;
     if (this.#isClosed) return;
     const { replica, isLeader, fleet, clock } = this.#options;
-    if (!isLeader()) {
-      this.#sent.clear();
-      return;
-    }
+    if (!isLeader()) return this.#sent.clear();
     let sessions: ReadonlyMap<string, AgentSession> | null = null;
     let nextAtMs = Infinity;
     const nowMs = clock.wallMs();
@@ -103,10 +100,7 @@ export class AgentRunDispatcher {
     const runOn = triggerOf(replica, run)?.runOn;
     const commands = runOn?.kind === "agents" ? runOn.commands.map(({ name }) => name) : [];
     const error = dispatchError(run, session, commands);
-    if (error !== null) {
-      void this.#finish(run, failedOutcome(error));
-      return;
-    }
+    if (error !== null) return void this.#finish(run, failedOutcome(error));
     const isSent = fleet.run(session.id, {
       start: startOf(run),
       commands,

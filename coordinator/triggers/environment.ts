@@ -4,6 +4,7 @@ import { MAX_VARIABLE_BYTES } from "../../common/config/schema/values.js";
 import type { TriggerEvent } from "../../common/extension/api.js";
 import { failoverText } from "../../common/display/failover-text.js";
 import { incidentText } from "../../common/display/incident-text.js";
+import { mapValues } from "../../common/map-values.js";
 import { pickVariables } from "../../common/system/inherited-environment.js";
 import { ALWAYS_PASSED } from "../../triggers/actions/action.js";
 import type { RunRecord } from "../state/model.js";
@@ -38,26 +39,20 @@ export function eventVariables(run: RunRecord, headline = ""): Record<string, st
     nodes_active_count: String(event.activeAddrs.length),
     nodes_addrs: JSON.stringify(event.allAddrs),
     nodes_count: String(event.allAddrs.length),
-    ...(event.node === null
-      ? {}
-      : {
-          NODE: event.node.addr,
-          NODE_FROM: event.node.from,
-          NODE_STATE: event.node.to,
-          NODE_CAUSE: event.node.cause,
-        }),
-    ...(event.incident === undefined
-      ? {}
-      : {
-          INCIDENT: event.incident.id,
-          INCIDENT_PHASE: event.incident.phase,
-          INCIDENT_TEXT: incidentText(event.incident, event.atMs).text,
-        }),
+    ...(event.node && {
+      NODE: event.node.addr,
+      NODE_FROM: event.node.from,
+      NODE_STATE: event.node.to,
+      NODE_CAUSE: event.node.cause,
+    }),
+    ...(event.incident && {
+      INCIDENT: event.incident.id,
+      INCIDENT_PHASE: event.incident.phase,
+      INCIDENT_TEXT: incidentText(event.incident, event.atMs).text,
+    }),
     ...(event.failover === undefined ? {} : { FAILOVER_TEXT: failoverText(event.failover, event.atMs) }),
   };
-  return Object.fromEntries(
-    Object.entries(variables).map(([name, value]) => [name, sanitizeVariable(value)]),
-  );
+  return mapValues(variables, sanitizeVariable);
 }
 
 /**

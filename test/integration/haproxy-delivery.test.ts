@@ -12,7 +12,7 @@ import { createAppliers } from "../../appliers/registry.js";
 import { systemClock } from "../../common/async/clock.js";
 import type { BalancerConfig } from "../../common/config/schema/balancer.js";
 import { createLogger } from "../../common/logging/logger.js";
-import { startDelivery, type Delivery } from "../../coordinator/deliver/delivery.js";
+import { Delivery } from "../../coordinator/deliver/delivery.js";
 import type { NodeState } from "../../common/model/node.js";
 import { longTest } from "../support/effort.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
@@ -135,7 +135,7 @@ async function deliver(
     [haproxyConfig({ target, frontends, ...changes })],
     addrs.map((addr) => nodeRecord("web", addr)),
   );
-  const delivery = startDelivery({
+  const delivery = new Delivery({
     coordinatorId: "c1",
     envoys: NO_ENVOYS,
     replica,

@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { connect, rootCertificates } from "node:tls";
 
 import { createFailedHostCheck } from "../../appliers/envoy/failed-hosts.js";
-import { createCertificateWatch } from "../../appliers/file/certificate-watch.js";
+import { createCertificateWatch } from "../../appliers/file/faults.js";
 import { invalid } from "../../appliers/file/driver.js";
 import { interruptedValidation } from "../../appliers/file/user-command.js";
 import { excludedServers } from "../../appliers/haproxy/excluded-servers.js";

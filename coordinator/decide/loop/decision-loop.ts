@@ -11,11 +11,10 @@ import type { NodeRef } from "../../../common/model/node.js";
 import type { Facts, ObservationReport } from "../../../common/model/observation.js";
 import type { Fleet } from "../../fleet/fleet.js";
 import { Decider } from "../decider.js";
-import type { NodeEvaluation } from "../decider.js";
-import type { Evidence } from "../evidence.js";
+import { nearestFirst, toBallotEvidence, type Evidence } from "../evidence.js";
 import { certificatesOf } from "../certificates.js";
 import type { NodeCertificates } from "../certificates.js";
-import { ballotEvidence, describeHold, factsOf, warningsOf } from "../explain.js";
+import { describeHold, factsOf, warningsOf } from "../explain.js";
 import { coordinatorObserverId } from "../context.js";
 import type { MemberVote, DeciderTime } from "../context.js";
 import type { Leadership, ReplicatedLog } from "../../log/replicated-log.js";
@@ -118,19 +117,19 @@ export class DecisionLoop {
 
   /** This coordinator's vote in the form that a decision stores. Null if the node does not exist. */
   ballotOf(node: NodeRef): Ballot | null {
-    const votes = this.#evaluate(node)?.votes ?? [];
+    const votes = this.#decider.evaluate(node, this.#now())?.votes ?? [];
     return votes.find((vote) => vote.ballot.voter === this.#options.coordinatorId)?.ballot ?? null;
   }
 
   /** Why the committed state does not follow the verdict. Empty if they agree. */
   holdReasonOf(node: NodeRef): string {
-    const evaluation = this.#evaluate(node);
+    const evaluation = this.#decider.evaluate(node, this.#now());
     return evaluation === null ? "" : describeHold(evaluation);
   }
 
   /** Every observer's latest report on every check, nearest observer first. */
   evidenceOf(node: NodeRef): readonly BallotEvidence[] {
-    return ballotEvidence(this.#evidence(node));
+    return nearestFirst(this.#evidence(node)).map(toBallotEvidence);
   }
 
   factsOf(node: NodeRef): Facts {
@@ -188,7 +187,7 @@ export class DecisionLoop {
     return [
       log.onLeadership(onLeadership),
       replica.onReplaced(() => {
-        this.#decider.onStateReplaced();
+        this.#decider.markAllDirty();
         this.#invalidate();
       }),
       replica.onApplied(({ command, result }) => {
@@ -262,10 +261,6 @@ export class DecisionLoop {
 
   #evidence(node: NodeRef): readonly Evidence[] {
     return this.#decider.evidenceOf(node, this.#now());
-  }
-
-  #evaluate(node: NodeRef): NodeEvaluation | null {
-    return this.#decider.evaluate(node, this.#now());
   }
 
   #zoneOf(node: NodeRef): string {

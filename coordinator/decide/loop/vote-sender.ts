@@ -1,5 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { Outbox } from "../../../common/async/outbox.js";
+import { repeatEvery } from "../../../common/async/repeat.js";
 import type { FileTrouble } from "../../../common/config/files/file-trouble.js";
 import { RepeatFilter } from "../../../common/logging/failure-log-throttle.js";
 import { encodeFileTrouble } from "../../../common/wire/file-trouble.js";
@@ -154,7 +155,11 @@ class VoteStream {
   onWelcome(): void {
     this.#outbox.isPaused = false;
     for (const node of this.#options.state.nodes.values()) this.offer(node);
-    this.#startHeartbeats();
+    this.#sendHeartbeat();
+    this.#cancelTimer = repeatEvery(this.#options.clock, HEARTBEAT_MS, () => {
+      this.#sentVotes.forget((key) => !this.#options.state.nodes.has(key));
+      this.#sendHeartbeat();
+    });
   }
 
   /** Sends this coordinator's vote on a node, unless the leader already has it. */
@@ -170,14 +175,6 @@ class VoteStream {
   end(error: ClusterduckError): void {
     this.#cancelTimer();
     if (!this.signal.aborted) this.#controller.abort(error);
-  }
-
-  #startHeartbeats(): void {
-    this.#sendHeartbeat();
-    this.#cancelTimer = this.#options.clock.after(HEARTBEAT_MS, () => {
-      this.#sentVotes.forget((key) => !this.#options.state.nodes.has(key));
-      this.#startHeartbeats();
-    });
   }
 
   #nextHeartbeat(): Request {

@@ -13,19 +13,18 @@ import { counted } from "../../../common/text/plural.js";
 import { allows } from "../../state/features.js";
 import type { Command } from "../../state/commands.js";
 import type { NodeRecord, PoolServerRecord, StateView } from "../../state/model.js";
-import { poolAgents, failedServersOf, poolServersOf, poolCapacity } from "../../state/nodes/pool-servers.js";
+import {
+  poolAgents,
+  failedServersOf,
+  poolServersOf,
+  poolCapacity,
+  type PoolCandidate,
+} from "../../state/nodes/pool-servers.js";
 import { clusterConfig, clusterNodes } from "../../state/state.js";
 import type { Chore } from "../housekeeping.js";
 
-export type PoolAgent = {
-  readonly id: string;
+export type PoolAgent = PoolCandidate & {
   readonly zone: string;
-  readonly isConnected: boolean;
-  /** The agent authenticated with a certificate, which may restrict it to `clusters`. */
-  readonly isCertified?: boolean;
-  readonly clusters?: readonly string[];
-  /** Names of the commands that the agent may start servers with. */
-  readonly serverCommands?: readonly string[];
   /** The agent's report on each server that it was assigned, by server ID. */
   readonly poolServers?: ReadonlyMap<string, PoolServerReport>;
 };

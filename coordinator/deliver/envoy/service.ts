@@ -2,6 +2,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import type { Clock } from "../../../common/async/clock.js";
 import { raceDeadline } from "../../../common/async/deadline.js";
+import { repeatEvery } from "../../../common/async/repeat.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { RefusalLog } from "../../../common/grpc/refusal-log.js";
 import { bindService } from "../../../common/grpc/service.js";
@@ -91,7 +92,7 @@ export class EnvoyService {
   readonly #absences = new AbsenceTracker();
   /** The Envoys connected to other coordinators. Null unless all coordinators have reported. */
   #remoteEnvoys: () => readonly string[] | null = () => [];
-  #cancelPresenceCheck: () => void;
+  readonly #cancelPresenceCheck: () => void;
   #cancelLeaderless: () => void = () => undefined;
 
   constructor(options: EnvoyServiceOptions) {
@@ -102,7 +103,7 @@ export class EnvoyService {
     this.#refusals = new RefusalLog(logger);
     this.#unsubscribe = log.onLeadership(({ leaderId }) => this.#onLeaderChanged(leaderId));
     this.#loadReports = new EnvoyLoadReports(options);
-    this.#cancelPresenceCheck = options.clock.after(PRESENCE_CHECK_MS, () => this.#checkPresence());
+    this.#cancelPresenceCheck = repeatEvery(options.clock, PRESENCE_CHECK_MS, () => this.#checkPresence());
     const discovery = bindService(
       AggregatedDiscoveryService,
       {
@@ -322,7 +323,6 @@ export class EnvoyService {
   #checkPresence(): void {
     const { clock, log, logger, replica } = this.#options;
     const { deliveries } = replica.state;
-    this.#cancelPresenceCheck = clock.after(PRESENCE_CHECK_MS, () => this.#checkPresence());
     for (const stream of this.#streams) {
       const status = stream.status();
       const isLost = deliveries.get(`${stream.balancer}@${stream.proxy}`)?.error === NOT_CONNECTED;
@@ -373,13 +373,8 @@ function pushSnapshot(stream: EnvoyStream, wanted: DesiredConfig): void {
 }
 
 function unknownBalancer(name: string): ClusterduckError {
-  return new ClusterduckError(
-    "NOT_FOUND",
-    `No load balancer "${name}" with type: envoy and mode: ads exists`,
-    {
-      hint: "duckctl balancers list",
-    },
-  );
+  const message = `No load balancer "${name}" with type: envoy and mode: ads exists`;
+  return new ClusterduckError("NOT_FOUND", message, { hint: "duckctl balancers list" });
 }
 
 function noLeaderError(): ClusterduckError {

@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 
 import type { JsonObject } from "../../../common/config/json.js";
+import { XDS_KINDS, type EnvoyResources, type XdsKind } from "../../../common/model/envoy-resources.js";
 import type { EndpointCache } from "./assignment.js";
-import type { EnvoyResources, XdsKind } from "../../../common/model/envoy-resources.js";
 
 export type XdsResource = {
   readonly name: string;
@@ -44,14 +44,6 @@ export function toXdsSnapshot(generation: string, text: string, before: XdsSnaps
         ];
       }),
     );
-  return {
-    generation,
-    resources: {
-      clusters: collect("clusters"),
-      endpoints: collect("endpoints"),
-      listeners: collect("listeners"),
-      routes: collect("routes"),
-      secrets: collect("secrets"),
-    },
-  };
+  const resources = Object.fromEntries(XDS_KINDS.map((kind) => [kind, collect(kind)]));
+  return { generation, resources: resources as XdsSnapshot["resources"] };
 }

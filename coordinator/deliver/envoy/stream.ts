@@ -1,3 +1,4 @@
+import { repeatEvery } from "../../../common/async/repeat.js";
 import { Wakeup } from "../../../common/async/wakeup.js";
 import type { ClusterduckError } from "../../../common/errors.js";
 import type { Clock } from "../../../common/async/clock.js";
@@ -24,6 +25,9 @@ const RETRY_MS = 30_000;
 
 /** One Envoy's ADS stream: produces the responses and tracks whether the Envoy is in sync. */
 export class EnvoyStream {
+  readonly balancer: string;
+  readonly proxy: string;
+  readonly isClient: boolean;
   readonly #options: EnvoyStreamOptions;
   readonly #subscriptions: XdsSubscriptions;
   readonly #wakeup = new Wakeup();
@@ -38,21 +42,12 @@ export class EnvoyStream {
   #cancelRetry: () => void = () => undefined;
 
   constructor(options: EnvoyStreamOptions) {
+    this.balancer = options.balancer;
+    this.proxy = options.proxy;
+    this.isClient = options.isClient;
     this.#options = options;
     this.#subscriptions = new XdsSubscriptions(options.variant);
     this.#wantedAtMs = this.#settledAtMs = this.#lagSinceMs = options.clock.monotonicMs();
-  }
-
-  get balancer(): string {
-    return this.#options.balancer;
-  }
-
-  get proxy(): string {
-    return this.#options.proxy;
-  }
-
-  get isClient(): boolean {
-    return this.#options.isClient;
   }
 
   setSnapshot(snapshot: XdsSnapshot): void {
@@ -140,13 +135,7 @@ export class EnvoyStream {
     this.#settledAtMs = this.#options.clock.monotonicMs();
     this.#durationMs = this.#settledAtMs - this.#wantedAtMs;
     this.#cancelRetry();
-    if (error !== "")
-      this.#cancelRetry = this.#options.clock.after(RETRY_MS, () => this.#retryPeriodically());
+    if (error !== "") this.#cancelRetry = repeatEvery(this.#options.clock, RETRY_MS, () => this.retry());
     this.#options.onSettled(this.status());
-  }
-
-  #retryPeriodically(): void {
-    this.retry();
-    this.#cancelRetry = this.#options.clock.after(RETRY_MS, () => this.#retryPeriodically());
   }
 }

@@ -196,19 +196,14 @@ export class XdsSubscriptions {
     );
     this.#markDependents(kind, changed);
     if (this.#variant === "delta")
-      return this.#respond(kind, subscription, wanted, {
-        resources,
-        removed: [...new Set([...missing, ...removedListeners])],
-      });
-    if (!WILDCARD_KINDS.has(kind))
-      return this.#respond(kind, subscription, wanted, { resources, removed: missing });
+      return this.#respond(kind, subscription, wanted, resources, [
+        ...new Set([...missing, ...removedListeners]),
+      ]);
+    if (!WILDCARD_KINDS.has(kind)) return this.#respond(kind, subscription, wanted, resources, missing);
     // Keep removed clusters in the list until nothing references them.
     const removedClusters = kind === "clusters" ? removedNames(subscription, current) : [];
     const retainedClusters = removedClusters.flatMap((name) => sent.get(name)?.resource ?? []);
-    return this.#respond(kind, subscription, wanted, {
-      resources: [...subscribed, ...retainedClusters],
-      removed: removedListeners,
-    });
+    return this.#respond(kind, subscription, wanted, [...subscribed, ...retainedClusters], removedListeners);
   }
 
   #nextRemoval(kind: XdsKind, wanted: XdsSnapshot): XdsResponse | null {
@@ -218,10 +213,7 @@ export class XdsSubscriptions {
     const removed = removedNames(subscription, current);
     if (removed.length === 0) return null;
     const rest = [...current.values()].filter((resource) => isSubscribed(subscription, resource));
-    return this.#respond(kind, subscription, wanted, {
-      resources: this.#variant === "sotw" ? rest : [],
-      removed,
-    });
+    return this.#respond(kind, subscription, wanted, this.#variant === "sotw" ? rest : [], removed);
   }
 
   /** Marks EDS and RDS resources for resending: a changed cluster or listener stays warming until it gets them. */
@@ -237,7 +229,8 @@ export class XdsSubscriptions {
     kind: XdsKind,
     subscription: Subscription,
     { generation }: XdsSnapshot,
-    { resources, removed }: Pick<XdsResponse, "resources" | "removed">,
+    resources: readonly XdsResource[],
+    removed: readonly string[],
   ): XdsResponse {
     const nonce = String(++this.#nonce);
     for (const resource of resources)

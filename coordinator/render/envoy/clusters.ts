@@ -10,6 +10,7 @@ import type { ClusterEndpoints } from "./endpoints.js";
 import { repeatableRoleCheck, roleHealthCheck } from "./role-check.js";
 import { packAny } from "../../../common/model/envoy-resources.js";
 import { compareText } from "../../../common/text/compare-text.js";
+import { envoyExtension } from "./tls.js";
 
 /** The settings shared by a cluster's Envoy cluster, listeners and routes. */
 export type ClusterPlan = {
@@ -154,10 +155,7 @@ function socketsOf({ sockets }: ClusterEndpoints): JsonObject {
   };
 }
 
-const PLAIN = {
-  name: "raw_buffer",
-  typed_config: packAny("envoy.extensions.transport_sockets.raw_buffer.v3.RawBuffer", {}),
-};
+const PLAIN = envoyExtension("raw_buffer", "envoy.extensions.transport_sockets.raw_buffer.v3.RawBuffer");
 
 const OPTIONS = "envoy.extensions.upstreams.http.v3.HttpProtocolOptions";
 

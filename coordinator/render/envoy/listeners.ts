@@ -5,9 +5,8 @@ import type { JsonObject } from "../../../common/config/json.js";
 import type { EnvoyConfig } from "../../../common/config/schema/balancer.js";
 import { toProtoDuration } from "./balance.js";
 import type { ClusterPlan } from "./clusters.js";
-import { packAny } from "../../../common/model/envoy-resources.js";
 import { proxiedRouteName } from "./routes.js";
-import { downstreamSocket } from "./tls.js";
+import { downstreamSocket, envoyExtension } from "./tls.js";
 
 const FILTERS = "envoy.extensions.filters";
 
@@ -59,22 +58,11 @@ function listenerOf(
   return {
     name: `${name}@${where}`,
     address: listenAddressOf(address),
-    ...(bind.isBehindProxy
-      ? {
-          listener_filters: [
-            {
-              name: "proxy_protocol",
-              typed_config: packAny(`${FILTERS}.listener.proxy_protocol.v3.ProxyProtocol`, {}),
-            },
-          ],
-        }
-      : {}),
+    ...(bind.isBehindProxy && { listener_filters: [PROXY_PROTOCOL] }),
     filter_chains: [
       {
         filters: [filterOf(plan, bind, envoy)],
-        ...(bind.tls === null
-          ? {}
-          : { transport_socket: downstreamSocket(certificatesOf(plan, bind), protocols) }),
+        ...(bind.tls && { transport_socket: downstreamSocket(certificatesOf(plan, bind), protocols) }),
       },
     ],
   };
@@ -84,6 +72,10 @@ function certificatesOf({ moreCertificates = [] }: ListenerPlan, { tls }: Bind):
   return tls === null ? [] : [tls.certificate, ...moreCertificates];
 }
 
+const PROXY_PROTOCOL = envoyExtension(
+  "proxy_protocol",
+  `${FILTERS}.listener.proxy_protocol.v3.ProxyProtocol`,
+);
 const HTTP1 = ["http/1.1"];
 const HTTP2 = ["h2", "http/1.1"];
 
@@ -118,15 +110,12 @@ export function renderApiListener(plan: ClusterPlan): JsonObject {
 const ATTEMPTS = 4;
 
 function tcpProxy({ cluster, balance }: ClusterPlan, envoy: EnvoyConfig): JsonObject {
-  return {
-    name: "tcp",
-    typed_config: packAny(`${FILTERS}.network.tcp_proxy.v3.TcpProxy`, {
-      stat_prefix: cluster.name,
-      cluster: cluster.name,
-      max_connect_attempts: ATTEMPTS + Math.ceil((cluster.patienceMs ?? 0) / envoy.connectTimeoutMs),
-      ...(balance.tcpHash.length === 0 ? {} : { hash_policy: balance.tcpHash }),
-    }),
-  };
+  return envoyExtension("tcp", `${FILTERS}.network.tcp_proxy.v3.TcpProxy`, {
+    stat_prefix: cluster.name,
+    cluster: cluster.name,
+    max_connect_attempts: ATTEMPTS + Math.ceil((cluster.patienceMs ?? 0) / envoy.connectTimeoutMs),
+    ...(balance.tcpHash.length === 0 ? {} : { hash_policy: balance.tcpHash }),
+  });
 }
 
 /**
@@ -134,21 +123,18 @@ function tcpProxy({ cluster, balance }: ClusterPlan, envoy: EnvoyConfig): JsonOb
  * OK without protecting anything. Both commands therefore return an error.
  */
 function redisProxy({ cluster }: ClusterPlan, envoy: EnvoyConfig): JsonObject {
-  return {
-    name: "redis",
-    typed_config: packAny(`${FILTERS}.network.redis_proxy.v3.RedisProxy`, {
-      stat_prefix: cluster.name,
-      settings: { op_timeout: toProtoDuration(envoy.opTimeoutMs), enable_hashtagging: true },
-      prefix_routes: { catch_all_route: { cluster: cluster.name } },
-      faults: [
-        {
-          fault_type: "ERROR",
-          fault_enabled: { default_value: { numerator: 100 } },
-          commands: ["select", "watch"],
-        },
-      ],
-    }),
-  };
+  return envoyExtension("redis", `${FILTERS}.network.redis_proxy.v3.RedisProxy`, {
+    stat_prefix: cluster.name,
+    settings: { op_timeout: toProtoDuration(envoy.opTimeoutMs), enable_hashtagging: true },
+    prefix_routes: { catch_all_route: { cluster: cluster.name } },
+    faults: [
+      {
+        fault_type: "ERROR",
+        fault_enabled: { default_value: { numerator: 100 } },
+        commands: ["select", "watch"],
+      },
+    ],
+  });
 }
 
 /**
@@ -163,13 +149,8 @@ const FORWARDING = { use_remote_address: true, skip_xff_append: true, xff_num_tr
  */
 const NOT_WEBSOCKET = { safe_regex: { regex: "(?i)\\C{0,8}|\\C{10,}|\\C*[^websockt]\\C*" } };
 
-function http1Options({
-  cluster,
-  protocol,
-  hasLegacySettings,
-  hasLegacyProtocols,
-  defaultHost,
-}: ListenerPlan): JsonObject {
+function http1Options(plan: ListenerPlan): JsonObject {
+  const { cluster, protocol, hasLegacySettings, hasLegacyProtocols, defaultHost } = plan;
   if (hasLegacySettings || protocol === "grpc") return { accept_http_10: true };
   return {
     accept_http_10: true,
@@ -185,25 +166,19 @@ function httpManager(
   route: string = plan.cluster.name,
 ): JsonObject {
   const { cluster, protocol } = plan;
-  return {
-    name: "http",
-    typed_config: packAny(`${FILTERS}.network.http_connection_manager.v3.HttpConnectionManager`, {
-      stat_prefix: cluster.name,
-      rds: { route_config_name: route, config_source: { ads: {}, resource_api_version: "V3" } },
-      http_filters: [
-        {
-          name: "router",
-          typed_config: packAny(`${FILTERS}.http.router.v3.Router`, { suppress_envoy_headers: true }),
-        },
-      ],
-      ...forwarding,
-      generate_request_id: false,
-      server_header_transformation: "PASS_THROUGH",
-      http_protocol_options: http1Options(plan),
-      request_headers_timeout: "10s",
-      // Allows WebSockets to be idle for an hour.
-      stream_idle_timeout: "3600s",
-      ...(protocol === "grpc" ? {} : { upgrade_configs: [{ upgrade_type: "websocket" }] }),
-    }),
-  };
+  return envoyExtension("http", `${FILTERS}.network.http_connection_manager.v3.HttpConnectionManager`, {
+    stat_prefix: cluster.name,
+    rds: { route_config_name: route, config_source: { ads: {}, resource_api_version: "V3" } },
+    http_filters: [
+      envoyExtension("router", `${FILTERS}.http.router.v3.Router`, { suppress_envoy_headers: true }),
+    ],
+    ...forwarding,
+    generate_request_id: false,
+    server_header_transformation: "PASS_THROUGH",
+    http_protocol_options: http1Options(plan),
+    request_headers_timeout: "10s",
+    // Allows WebSockets to be idle for an hour.
+    stream_idle_timeout: "3600s",
+    ...(protocol === "grpc" ? {} : { upgrade_configs: [{ upgrade_type: "websocket" }] }),
+  });
 }

@@ -15,6 +15,11 @@ export type UpstreamTlsContext = {
   readonly hasLegacySettings: boolean;
 };
 
+/** A filter or transport socket with its typed configuration. */
+export function envoyExtension(name: string, type: string, config: JsonObject = {}): JsonObject {
+  return { name, typed_config: packAny(type, config) };
+}
+
 /** The socket for a node with `ssl`, or null. Adds its client certificate to `certificates`, for SDS. */
 export function upstreamSocket(
   attributes: NodeAttributes,
@@ -34,19 +39,16 @@ export function upstreamSocket(
     trusted_ca: { filename: tls.caFile },
     ...(matchers.length === 0 ? {} : { match_typed_subject_alt_names: matchers }),
   };
-  return {
-    name: "tls",
-    typed_config: packAny(`${TLS}.UpstreamTlsContext`, {
-      ...(name === null ? {} : { sni: name }),
-      common_tls_context: {
-        // Envoy's default maximum for upstream connections is TLS 1.2.
-        tls_params: { tls_maximum_protocol_version: "TLSv1_3" },
-        ...(isHttp2 ? { alpn_protocols: ["h2"] } : {}),
-        ...(clientPem === null ? {} : { tls_certificate_sds_secret_configs: [secretNamed(clientPem)] }),
-        ...(tls.isVerified ? { validation_context: validation } : {}),
-      },
-    }),
-  };
+  return envoyExtension("tls", `${TLS}.UpstreamTlsContext`, {
+    ...(name === null ? {} : { sni: name }),
+    common_tls_context: {
+      // Envoy's default maximum for upstream connections is TLS 1.2.
+      tls_params: { tls_maximum_protocol_version: "TLSv1_3" },
+      ...(isHttp2 ? { alpn_protocols: ["h2"] } : {}),
+      ...(clientPem === null ? {} : { tls_certificate_sds_secret_configs: [secretNamed(clientPem)] }),
+      ...(tls.isVerified ? { validation_context: validation } : {}),
+    },
+  });
 }
 
 /**
@@ -61,15 +63,12 @@ function acceptedNames({ verifyHost, sni, host, name }: NodeTls): readonly strin
 
 /** The transport socket of a TLS listener. Each certificate needs an SDS secret. Envoy chooses among them by SNI. */
 export function downstreamSocket(certificates: readonly string[], protocols: readonly string[]): JsonObject {
-  return {
-    name: "tls",
-    typed_config: packAny(`${TLS}.DownstreamTlsContext`, {
-      common_tls_context: {
-        ...(protocols.length === 0 ? {} : { alpn_protocols: protocols }),
-        tls_certificate_sds_secret_configs: certificates.map(secretNamed),
-      },
-    }),
-  };
+  return envoyExtension("tls", `${TLS}.DownstreamTlsContext`, {
+    common_tls_context: {
+      ...(protocols.length === 0 ? {} : { alpn_protocols: protocols }),
+      tls_certificate_sds_secret_configs: certificates.map(secretNamed),
+    },
+  });
 }
 
 /** An SDS secret for a PEM file with certificate and key. Envoy reloads a replaced file only through SDS. */

@@ -1,3 +1,4 @@
+import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
 import { assertNever } from "../../../common/errors.js";
 import type { RenderedFile } from "../../../appliers/applier.js";
 import { withAlpn } from "../../../common/config/proxies/alpn.js";
@@ -5,17 +6,15 @@ import { protocolOf } from "../../../common/config/proxies/protocol.js";
 import type { Protocol } from "../../../common/config/proxies/protocol.js";
 import { routedFrontendsOf } from "../../../common/config/proxies/route-table.js";
 import { generationOf, withMarker } from "../../../common/model/generation.js";
-import { frontendOf } from "../balancer-view.js";
-import type { BalancerView, ClusterSlice } from "../balancer-view.js";
+import { frontendOf, userLinesOf, type BalancerView, type ClusterSlice } from "../balancer-view.js";
 import { renderNodes } from "../render-nodes.js";
 import type { RenderNotes } from "../render-nodes.js";
 import { DO_NOT_EDIT, markerBlock } from "../rendering.js";
 import type { Rendering } from "../rendering.js";
 import { renderErrorsOf } from "../problems.js";
-import { frontendNamesOf, routedNamesOf } from "./frontend-names.js";
-import { quietStreamLines } from "./quiet-streams.js";
-import { routedSections, stripRules } from "./routes.js";
+import { uniqueNames } from "../unique-names.js";
 import {
+  quietStreamLines,
   MARKER_SECTION,
   backendHeader,
   defaultsSection,
@@ -23,6 +22,7 @@ import {
   globalSection,
   withHeaderRules,
 } from "./sections.js";
+import { routedSections, stripRules } from "./routes.js";
 import { haproxyServerLine } from "./server-line.js";
 
 /**
@@ -58,20 +58,13 @@ function serverLines(view: BalancerView, cluster: ClusterSlice, notes: RenderNot
   const { balancer, hasLegacySettings = false, hasLegacyAttributes } = view;
   const { name, checkedTls, patienceMs } = cluster;
   const protocol = protocolOf(balancer, cluster.type);
-  const context = {
-    cluster: name,
-    balancer,
-    protocol,
-    checkedTls,
-    hasLegacySettings,
-    hasLegacyAttributes,
-    patienceMs,
-  };
+  const variant = { protocol, checkedTls, hasLegacySettings, hasLegacyAttributes, patienceMs };
+  const context = { cluster: name, balancer, ...variant };
   return renderNodes(
     cluster,
     {
       balancer,
-      variant: JSON.stringify([protocol, checkedTls, hasLegacySettings, hasLegacyAttributes, patienceMs]),
+      variant: JSON.stringify(variant),
       make: (node, address, warn) => haproxyServerLine(node, address, context, warn),
     },
     notes,
@@ -138,4 +131,43 @@ function backend(
     ...lines.map((line) => `  ${line}`),
     "",
   ];
+}
+
+const SECTION = /^\s*(?:frontend|backend|listen|defaults|log-forward)\s+([\w.:-]+)/;
+
+/**
+ * The name of each cluster's frontend: `CLUSTER-in`, unless a cluster or a section in the user's lines has that name.
+ * From 3.3 on, HAProxy refuses a frontend and a backend with the same name.
+ */
+function frontendNamesOf({
+  balancer,
+  clusters,
+  hasLegacySettings,
+}: BalancerView): ReadonlyMap<string, string> {
+  const backends = clusters.map(({ name }) => name);
+  const served = backends.filter((name) => frontendOf(balancer, name) !== undefined);
+  const reserved = [...backends, ...userSectionsOf(balancer)];
+  const names = uniqueNames(
+    served.map((name) => `${name}-in`),
+    hasLegacySettings ? [] : reserved,
+  );
+  return new Map(served.map((name, at) => [name, names[at] ?? name]));
+}
+
+/** The section names of a frontend with routes. Their suffixes keep them apart from those of other such frontends. */
+function routedNamesOf(
+  view: BalancerView,
+  name: string,
+): { readonly frontend: string; readonly notFound: string } {
+  const reserved = [
+    ...view.clusters.map((each) => each.name),
+    ...frontendNamesOf(view).values(),
+    ...userSectionsOf(view.balancer),
+  ];
+  const [frontend = "", notFound = ""] = uniqueNames([`${name}-in`, `${name}-not-found`], reserved);
+  return { frontend, notFound };
+}
+
+function userSectionsOf(balancer: BalancerConfig): readonly string[] {
+  return userLinesOf(balancer).flatMap((line) => SECTION.exec(line)?.[1] ?? []);
 }

@@ -1,9 +1,10 @@
 import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
+import type { Protocol } from "../../../common/config/proxies/protocol.js";
 import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
 import { isTlsBind } from "../../../common/config/proxies/route-table.js";
 import { haproxyQuote } from "../../../common/text/haproxy-quote.js";
 import { GENERATION_VARIABLE } from "../../../common/model/generation.js";
-import type { ClusterSlice } from "../balancer-view.js";
+import type { ClusterSlice, BalancerView } from "../balancer-view.js";
 
 /** The sections of an HAProxy file that do not depend on nodes, as lines without newlines. */
 
@@ -133,4 +134,25 @@ export const MARKER_SECTION: readonly string[] = ["global", MARKER_PLACEHOLDER, 
 
 function indented(lines: readonly string[]): readonly string[] {
   return lines.map((line) => `  ${line.trim()}`);
+}
+
+/** Lets gRPC streams and server-sent events be idle as long as WebSockets, unless the user's lines set the timeout. */
+const IDLE_TIMEOUT = "1h";
+
+/** @param side "client" for the lines of a frontend, "server" for those of a backend. */
+export function quietStreamLines(
+  { balancer, hasLegacyProtocols }: BalancerView,
+  side: "client" | "server",
+  protocol: Protocol,
+  options: readonly string[],
+): readonly string[] {
+  const timeout = new RegExp(`^\\s*timeout\\s+${side}\\s`);
+  const isSet = [...balancer.defaultsOptions, ...options].some((line) => timeout.test(line));
+  if (isSet || hasLegacyProtocols || balancer.mode !== "file") return [];
+  if (protocol === "grpc") return [`timeout ${side} ${IDLE_TIMEOUT}`];
+  const isHttp = protocol === "http" && !options.some((line) => /^\s*mode\s+tcp/.test(line));
+  // HAProxy before 2.9 cannot change a timeout once it has seen the response's type.
+  return isHttp && side === "server"
+    ? [`http-request set-timeout server ${IDLE_TIMEOUT} if { req.fhdr(accept) -i -m sub text/event-stream }`]
+    : [];
 }

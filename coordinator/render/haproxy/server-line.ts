@@ -1,16 +1,14 @@
 import { createHash } from "node:crypto";
 
-import { formatAddress, publicHost, resolvedAddressOf } from "../../../common/model/address.js";
-import type { Address } from "../../../common/model/address.js";
-import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
 import type { Protocol } from "../../../common/config/proxies/protocol.js";
-import type { NodeSlice } from "../balancer-view.js";
+import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
+import { formatAddress, publicHost, resolvedAddressOf, type Address } from "../../../common/model/address.js";
+import { booleanOf, commentOf, integerOf, warnInvalid, type Warn } from "../attribute-values.js";
+import { userLinesOf, type NodeSlice } from "../balancer-view.js";
 import { nodeKey } from "../../../common/model/node.js";
-import { commentOf, integerOf, warnInvalid, type Warn } from "../attribute-values.js";
+import { nodeTlsOf, type CheckedTls, type NodeTls } from "../node-tls.js";
 import { SERVER_PARAMETERS, formatParameter } from "./attributes.js";
-import type { CheckedTls } from "../node-tls.js";
 import { isValidProxyName } from "../text.js";
-import { addTlsParameters } from "./tls.js";
 
 /** HAProxy's largest weight. Weight 0 drains a server. */
 const WEIGHT_MAX = 256;
@@ -190,4 +188,43 @@ function addressProblem(address: Address, { mode, globalOptions }: BalancerConfi
       return 'an IPv6 zone requires mode: file without a "user" line, so that HAProxy keeps its privileges; use an address without %';
   }
   return isValidProxyName(serverName(address)) ? null : "its server name would be longer than 200 characters";
+}
+
+/** Completes the server parameters of a node with `ssl`. HAProxy sends neither the node's name nor ALPN by default. */
+function addTlsParameters(values: ParameterValues, address: Address, context: ServerLineContext): void {
+  const tls = nodeTlsOf(Object.fromEntries(values), address, context.checkedTls);
+  if (tls === null) return;
+  const { defaultsOptions, backendOptions } = context.balancer;
+  const inherited = [...defaultsOptions, ...backendOptions]
+    .filter((line) => /^\s*default-server\s/.test(line))
+    .flatMap((line) => line.split(/\s+/));
+  const isUnset = (...names: readonly string[]): boolean =>
+    names.every((name) => !values.has(name) && !inherited.includes(name));
+
+  // `addDefaults` adds verification only for the boolean `ssl: true`. Normalize `ssl: yes`, unless the user's lines may
+  // set it.
+  if (!userMayConfigureVerification(context.balancer)) values.set("ssl", true);
+  if (context.protocol === "grpc" && isUnset("alpn", "proto")) values.set("alpn", "h2");
+  if (booleanOf(values.get("sni") ?? true) === false) values.set("sni", false);
+
+  const useDefaultName = isUnset("sni") && !inherited.includes("verifyhost") && isSniSafe(tls, context);
+  const name = useDefaultName ? tls.name : tls.sni;
+  if (name === null) return;
+  values.set("sni", `str(${name})`);
+  // HAProxy's own check ignores `sni`. With `port` or `addr` it connects to another listener.
+  const isChecked = booleanOf(values.get("check") ?? false) === true;
+  if (isChecked && isUnset("check-sni", "port", "addr")) values.set("check-sni", name);
+}
+
+function userMayConfigureVerification(balancer: BalancerConfig): boolean {
+  return balancer.mode !== "file" || userLinesOf(balancer).some((line) => /\b(verify|ca-file)\s/.test(line));
+}
+
+/** Whether a default SNI is safe: HAProxy verifies the certificate against it, but accepts any name without one. */
+function isSniSafe(tls: NodeTls, { balancer, checkedTls }: ServerLineContext): boolean {
+  // The user's own file may set `sni` on a `default-server` line, so only a name that the checks use may override it.
+  const isChecksName = checkedTls !== undefined && tls.name === (checkedTls.serverName ?? tls.host);
+  if (balancer.mode !== "file" && !isChecksName) return false;
+  if (!tls.isVerified) return true;
+  return tls.verifyHost === null ? checkedTls?.isNameVerified === true : tls.name === tls.verifyHost;
 }

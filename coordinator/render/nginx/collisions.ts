@@ -2,7 +2,7 @@
 import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
 import { directivesOf, isCatchAll, serverNamesOf } from "../../../common/config/proxies/nginx-directives.js";
 import { uniqueNames } from "../unique-names.js";
-import { userLinesOf } from "../user-lines.js";
+import { userLinesOf } from "../balancer-view.js";
 import { mayContain } from "./lines.js";
 import type { Frontend } from "./server-blocks.js";
 import type { Upstream } from "./upstream.js";
@@ -60,12 +60,9 @@ export function avoidUserNames(lines: readonly string[], balancer: BalancerConfi
 /** The variable or named location that a directive defines. Only variable names ignore case. */
 function definedBy([directive = "", ...values]: readonly string[]): readonly string[] {
   if (directive === "location") return values;
-  if (["set", "auth_request_set"].includes(directive)) return values.slice(0, 1).map(lowerCase);
-  return ["map", "geo", "split_clients"].includes(directive) ? values.slice(-1).map(lowerCase) : [];
-}
-
-function lowerCase(name: string): string {
-  return name.toLowerCase();
+  const variables = values.map((value) => value.toLowerCase());
+  if (["set", "auth_request_set"].includes(directive)) return variables.slice(0, 1);
+  return ["map", "geo", "split_clients"].includes(directive) ? variables.slice(-1) : [];
 }
 
 /** Removes repeated socket options, which nginx accepts on only one `listen` of an address. */

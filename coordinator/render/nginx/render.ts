@@ -12,9 +12,7 @@ import { withLegacyComments } from "./comments.js";
 import { unlessSet, indented, isHeaderDirective, requiredLines } from "./lines.js";
 import { frontendsOf, mapsOf, serverBlocks } from "./server-blocks.js";
 import type { Frontend } from "./server-blocks.js";
-import { upstreamBlock, upstreamOf } from "./upstream.js";
-import type { Upstream } from "./upstream.js";
-import { withZones } from "./zone.js";
+import { upstreamBlock, upstreamOf, withZones, type Upstream } from "./upstream.js";
 
 /**
  * Renders an nginx configuration, sorted so that the same state gives the same bytes. Nodes out of rotation are listed

@@ -1,11 +1,13 @@
 /** TLS from nginx to the nodes. nginx configures it per `proxy_pass`, so one set of settings applies to a whole cluster. */
 import { PROXY_RULES } from "../../../common/config/proxies/proxy-rules.js";
 import { CERTIFICATE_PATH } from "../../../common/config/proxies/bind.js";
+import { tryOr } from "../../../common/errors.js";
 import { nginxQuote } from "../../../common/text/nginx-quote.js";
 import { routedFrontendsOf } from "../../../common/config/proxies/route-table.js";
 import { formatAddress, parseAddress, resolvedAddressOf } from "../../../common/model/address.js";
 import type { Address } from "../../../common/model/address.js";
 import { counted } from "../../../common/text/plural.js";
+import type { Warn } from "../attribute-values.js";
 import { frontendOf } from "../balancer-view.js";
 import type { BalancerView, ClusterSlice, NodeSlice } from "../balancer-view.js";
 import { nodeTlsOf } from "../node-tls.js";
@@ -46,22 +48,16 @@ export function upstreamTlsOf(
     return null;
   }
   const prefix = protocol === "grpc" ? "grpc" : "proxy";
-  return majorityTlsOf(
-    cluster,
-    { prefix, variable: `$duck_sni_${index}`, mayQuote: !view.hasLegacyAttributes },
-    warn,
-  );
+  return majorityTlsOf(cluster, prefix, `$duck_sni_${index}`, !view.hasLegacyAttributes, warn);
 }
 
 /** Uses the settings that most nodes have, and warns about the other nodes. In a tie, plain text wins. */
 function majorityTlsOf(
   cluster: ClusterSlice,
-  {
-    prefix,
-    variable,
-    mayQuote,
-  }: { readonly prefix: "proxy" | "grpc"; readonly variable: string; readonly mayQuote: boolean },
-  warn: (problem: string) => void,
+  prefix: "proxy" | "grpc",
+  variable: string,
+  mayQuote: boolean,
+  warn: Warn,
 ): UpstreamTls | null {
   const groups = new Map<string, TlsNode[]>([[keyOf(null), []]]);
   for (const node of cluster.nodes.flatMap((each) => tlsNodeOf(each, cluster, mayQuote, warn))) {
@@ -107,15 +103,11 @@ function tlsNodeOf(
   node: NodeSlice,
   cluster: ClusterSlice,
   mayQuote: boolean,
-  warn: (problem: string) => void,
+  warn: Warn,
 ): readonly TlsNode[] {
-  let address: Address;
-  try {
-    address = parseAddress(node.addr);
-  } catch {
-    // The upstream omits this node and reports it.
-    return [];
-  }
+  const address = tryOr<Address | null>(() => parseAddress(node.addr), null);
+  // The upstream omits this node and reports it.
+  if (address === null) return [];
   const tls = nodeTlsOf(node.attributes, address, cluster.checkedTls);
   const paths = [tls?.caFile, tls?.certificate];
   const isUsable = (path: string): boolean =>

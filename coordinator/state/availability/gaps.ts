@@ -1,7 +1,6 @@
 /** Commands that record the times when no coordinator could commit state changes. See members/gap-recorder.ts. */
 import { MAX_DATA_GAPS } from "../bounds.js";
-import { ACCEPTED, refused } from "../context.js";
-import type { ApplyContext } from "../context.js";
+import { ACCEPTED, wrongTerm, type ApplyContext } from "../context.js";
 import type { DataGap } from "./model.js";
 import type { CommandResult } from "../model.js";
 import { stopRestartsAfterGap } from "../restarts/reconcile.js";
@@ -12,11 +11,7 @@ type NoteGapCommand = { readonly type: "noteGap"; readonly term: number; readonl
 
 export function noteGap(context: ApplyContext, command: NoteGapCommand): CommandResult {
   const { state, term, atMs } = context;
-  if (command.term !== term)
-    return refused(
-      "CONFLICT",
-      `The gap was reported in term ${command.term}, and the current term is ${term}`,
-    );
+  if (command.term !== term) return wrongTerm(context, "The gap was reported", command.term);
   const retained = state.dataGaps.filter(({ untilMs }) => untilMs > retainedSinceMs(atMs));
   const gaps = withGap(retained, { fromMs: Math.round(command.fromMs), untilMs: Math.round(atMs), term });
   state.dataGaps = gaps.length > MAX_DATA_GAPS ? mergeClosest(gaps) : gaps;

@@ -60,10 +60,8 @@ export function isNotifiedChange({ kind, lostBytes, backups }: FailoverReport): 
 export function reportLoss(
   context: ApplyContext,
   before: FailoverRecord,
-  {
-    lostBytes = 0,
-    backup,
-  }: { readonly lostBytes: number | undefined; readonly backup: DatasetBackup | undefined },
+  lostBytes: number,
+  backup: DatasetBackup | undefined,
 ): void {
   const { state } = context;
   const { id, to } = before;

@@ -165,7 +165,7 @@ export function noteFailover(
       ? {}
       : { backups: [...(existing.backups ?? []), backup].slice(-MAX_FAILOVER_STEPS) }),
   });
-  reportLoss(context, existing, { lostBytes, backup });
+  reportLoss(context, existing, lostBytes ?? 0, backup);
   return ACCEPTED;
 }
 

@@ -99,14 +99,8 @@ function beginFence(
   const isPrimary = !isPlanned && addr === (current?.to ?? record.replaced);
   const fence = { id, addr, reason, sinceMs, isPrimary };
   const fences = [...(record.fences ?? []), fence];
-  if (fences.length > MAX_FENCES_PER_PRIMARY)
-    fences.splice(
-      Math.max(
-        0,
-        fences.findIndex((each) => !isOpenFence(each)),
-      ),
-      1,
-    );
+  const firstEnded = fences.findIndex((each) => !isOpenFence(each));
+  if (fences.length > MAX_FENCES_PER_PRIMARY) fences.splice(Math.max(0, firstEnded), 1);
   state.failovers.set(record.id, { ...record, fences });
   const message = isPrimary
     ? fenceText(reportOf(cluster, fence, null), atMs).text

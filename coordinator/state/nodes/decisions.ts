@@ -3,8 +3,7 @@ import { nodeKey } from "../../../common/model/node.js";
 import type { Transition } from "../../../common/model/decision.js";
 import { counted } from "../../../common/text/plural.js";
 import { keepLast, MAX_DECISIONS, MAX_DECISIONS_PER_NODE } from "../bounds.js";
-import { ACCEPTED, refused } from "../context.js";
-import type { ApplyContext } from "../context.js";
+import { ACCEPTED, refused, wrongTerm, type ApplyContext } from "../context.js";
 import { dampingAfter } from "./damping.js";
 import { allows } from "../features.js";
 import type { CommandResult, NodeRecord } from "../model.js";
@@ -22,12 +21,8 @@ type DecisionCommand = {
 /** Applies and records only the transitions whose node still has the epoch and state that were voted on. */
 export function applyDecision(context: ApplyContext, command: DecisionCommand): CommandResult {
   const { index, term, atMs } = context;
-  if (command.term !== undefined && command.term !== term) {
-    return refused(
-      "CONFLICT",
-      `The decision is outdated: it was made in term ${command.term}, and the current term is ${term}`,
-    );
-  }
+  if (command.term !== undefined && command.term !== term)
+    return wrongTerm(context, "The decision is outdated: it was made", command.term);
   const applied: Transition[] = [];
   let hasUpdatedDetails = false;
   for (const transition of command.transitions) {

@@ -5,7 +5,7 @@ import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import type { NodeConfig } from "../../../common/config/schema/node.js";
 import { messageOf } from "../../../common/errors.js";
 import { isSameAttributes, nodeKey } from "../../../common/model/node.js";
-import type { NodeAttributes, NodeRef, NodeSource, Overlay } from "../../../common/model/node.js";
+import type { NodeAttributes, NodeRef, Overlay } from "../../../common/model/node.js";
 import { isSameTags, tagsField } from "../../../common/model/tags.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
@@ -14,17 +14,11 @@ import { firstRotation } from "./rotation.js";
 import { allAddrs, clusterConfig, declaredNodes, quoteList, stableJson } from "../state.js";
 import type { State } from "../state.js";
 
-export type NewNode = {
-  readonly cluster: ClusterConfig;
-  readonly addr: string;
-  readonly attributes: NodeAttributes;
-  readonly tags?: readonly string[] | undefined;
-  readonly secretValues?: readonly string[];
-  readonly source: NodeSource;
-  readonly declaredBy: string | null;
-  readonly isStopped?: true;
-  readonly overlay: Overlay | null;
-};
+export type NewNode = Pick<NodeRecord, "addr" | "attributes" | "source" | "declaredBy" | "overlay"> &
+  Pick<NodeRecord, "secretValues" | "isStopped"> & {
+    readonly cluster: ClusterConfig;
+    readonly tags?: readonly string[] | undefined;
+  };
 
 /** Adds a node to the state. Its new epoch distinguishes it from any earlier node with the same address. */
 export function createNode(context: ApplyContext, spec: NewNode): void {
@@ -89,6 +83,7 @@ type AddNodeCommand = {
 export function addNode(context: ApplyContext, command: AddNodeCommand): CommandResult {
   const { state } = context;
   const { node, tags } = command;
+  const { addr } = node;
   const { attributes, overlay } = splitAttributes(command.attributes, "when it was added");
   const cluster = clusterConfig(state, node.cluster);
   if (cluster === undefined) return unknownCluster(state, `add node "${node.addr}"`, node.cluster);
@@ -101,15 +96,7 @@ export function addNode(context: ApplyContext, command: AddNodeCommand): Command
     const message = `Cannot add node "${node.addr}": it already exists in cluster "${node.cluster}" (source: ${sourceText(existing)})`;
     return refused("CONFLICT", message);
   }
-  createNode(context, {
-    cluster,
-    addr: node.addr,
-    attributes,
-    tags,
-    source: "api",
-    declaredBy: null,
-    overlay,
-  });
+  createNode(context, { cluster, addr, attributes, tags, source: "api", declaredBy: null, overlay });
   return ACCEPTED;
 }
 
@@ -121,11 +108,7 @@ export function removeNode(context: ApplyContext, { node }: RemoveNodeCommand): 
   return ACCEPTED;
 }
 
-type NodeToDeclare = NodeRef &
-  Pick<NodeRecord, "secretValues" | "isStopped"> & {
-    readonly attributes: NodeAttributes;
-    readonly tags?: readonly string[];
-  };
+type NodeToDeclare = NodeRef & Pick<NodeRecord, "attributes" | "tags" | "secretValues" | "isStopped">;
 
 /** The complete list of an agent's nodes. Nodes that it declared earlier and omits now are removed. */
 type DeclareNodesCommand = {
@@ -151,7 +134,8 @@ export function declareNodes(context: ApplyContext, command: DeclareNodesCommand
 
 function declareNode(context: ApplyContext, agentId: string, node: NodeToDeclare): void {
   const { addr, tags, isStopped } = node;
-  const origin = { declaredBy: agentId, ...(isStopped && { isStopped }) };
+  const secrets = secretValuesField(node.secretValues);
+  const origin = { ...secrets, declaredBy: agentId, ...(isStopped && { isStopped }) };
   const { attributes, overlay: own } = splitAttributes(node.attributes, `as declared by agent "${agentId}"`);
   const agent = context.state.agents.get(agentId);
   const overlay = own ?? (agent === undefined ? null : hostOverlay(agent));
@@ -168,27 +152,13 @@ function declareNode(context: ApplyContext, agentId: string, node: NodeToDeclare
   }
   const existing = context.state.nodes.get(nodeKey(node));
   if (existing === undefined) {
-    createNode(context, {
-      cluster,
-      addr,
-      attributes,
-      tags,
-      source: "agent",
-      ...secretValuesField(node.secretValues),
-      ...origin,
-      overlay,
-    });
+    createNode(context, { cluster, addr, attributes, tags, source: "agent", ...origin, overlay });
     return;
   }
   // An agent cannot take over a node from the file or the API, but can take over another agent's node.
   if (existing.source !== "agent") return;
   const { secretValues: _former, isStopped: wasStopped, ...kept } = existing;
-  changeAttributes(
-    context,
-    { ...kept, ...secretValuesField(node.secretValues), ...origin },
-    attributes,
-    tags,
-  );
+  changeAttributes(context, { ...kept, ...origin }, attributes, tags);
   // A container that has the address of a stopped one on another host follows the drain of its own host.
   const hasMoved = wasStopped === true && isStopped !== true && existing.declaredBy !== agentId;
   if (hasMoved && (existing.overlay === null || existing.overlay.host !== undefined))

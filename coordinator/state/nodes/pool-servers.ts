@@ -25,19 +25,21 @@ export function failedServersOf(
   return [...poolServers.values()].filter((each) => each.cluster === cluster && each.phase === "failed");
 }
 
+export type PoolCandidate = {
+  readonly id: string;
+  readonly isConnected: boolean;
+  /** The agent authenticated with a certificate, which may restrict it to `clusters`. */
+  readonly isCertified?: boolean;
+  readonly clusters?: readonly string[];
+  /** Names of the commands that the agent may start servers with. */
+  readonly serverCommands?: readonly string[];
+};
+
 /**
  * The agents that can start a server for the cluster now. Any agent can claim to have the command, and would then
  * receive the cluster's traffic and passwords. So it must also be authorized to add nodes to the cluster.
  */
-export function poolAgents<
-  Agent extends {
-    readonly id: string;
-    readonly isConnected: boolean;
-    readonly isCertified?: boolean;
-    readonly clusters?: readonly string[];
-    readonly serverCommands?: readonly string[];
-  },
->(
+export function poolAgents<Agent extends PoolCandidate>(
   state: Pick<StateView, "agents" | "config">,
   connected: readonly Agent[],
   cluster: string,
@@ -110,7 +112,7 @@ type StartServerCommand = {
 
 /** The check of `besides` is a compare-and-swap: if two leaders see the same shortage, only one starts a server. */
 export function startPoolServer(context: ApplyContext, command: StartServerCommand): CommandResult {
-  const { state, index, atMs } = context;
+  const { state, index } = context;
   const { cluster, agentId, isSpare, reason, besides } = command;
   if (clusterConfig(state, cluster) === undefined)
     return refused("NOT_FOUND", `Cannot start a server: cluster "${cluster}" not found`);
@@ -119,10 +121,8 @@ export function startPoolServer(context: ApplyContext, command: StartServerComma
     return refused("CONFLICT", `The pool of cluster "${cluster}" has changed in the meantime`);
   const id = String(index);
   const order = { id, cluster, agentId, isSpare, command: command.command };
-  const server = { ...order, addr: "", error: "", phase: "starting", sinceMs: atMs } as const;
-  state.poolServers.set(id, server);
-  emit(context, server, `Agent "${agentId}" is starting server ${command.command}: ${reason}`);
-  return ACCEPTED;
+  const message = `Agent "${agentId}" is starting server ${command.command}: ${reason}`;
+  return enterPhase(context, { ...order, addr: "", error: "", phase: "starting" }, message);
 }
 
 /** The server responds, for the first time or again. */
@@ -131,10 +131,8 @@ type NoteServerCommand = { readonly type: "noteServer"; readonly id: string; rea
 export function noteServer(context: ApplyContext, { id, addr }: NoteServerCommand): CommandResult {
   const record = context.state.poolServers.get(id);
   if (record === undefined || !shouldRun(record)) return notWanted(id);
-  const server = { ...record, addr, phase: "serving", sinceMs: context.atMs } as const;
-  context.state.poolServers.set(id, server);
-  emit(context, server, `Server ${record.command} is running at ${addr}`);
-  return ACCEPTED;
+  const message = `Server ${record.command} is running at ${addr}`;
+  return enterPhase(context, { ...record, addr, phase: "serving" }, message);
 }
 
 /** The server is not serving, though it may still run. Another server may replace it. */
@@ -143,10 +141,8 @@ type MissServerCommand = { readonly type: "missServer"; readonly id: string; rea
 export function missServer(context: ApplyContext, { id, reason }: MissServerCommand): CommandResult {
   const record = context.state.poolServers.get(id);
   if (record?.phase !== "serving") return notWanted(id);
-  const server = { ...record, phase: "missing", sinceMs: context.atMs } as const;
-  context.state.poolServers.set(id, server);
-  emit(context, server, `Server ${record.command} at ${record.addr} is missing: ${reason}`);
-  return ACCEPTED;
+  const message = `Server ${record.command} at ${record.addr} is missing: ${reason}`;
+  return enterPhase(context, { ...record, phase: "missing" }, message);
 }
 
 type StopServerCommand = {
@@ -164,15 +160,20 @@ export function stopPoolServer(
   const record = context.state.poolServers.get(id);
   if (record === undefined || !shouldRun(record)) return notWanted(id);
   const error = isFailure ? reason : "";
-  const server = { ...record, phase: "stopping", error, sinceMs: context.atMs } as const;
-  context.state.poolServers.set(id, server);
-  emit(context, server, `Agent "${record.agentId}" was asked to stop server ${record.command}: ${reason}`);
-  return ACCEPTED;
+  const message = `Agent "${record.agentId}" was asked to stop server ${record.command}: ${reason}`;
+  return enterPhase(context, { ...record, phase: "stopping", error }, message);
 }
 
 /** Whether the server's agent should keep it running. */
 export function shouldRun({ phase }: PoolServerRecord): boolean {
   return phase === "starting" || phase === "serving" || phase === "missing";
+}
+
+function enterPhase(context: ApplyContext, next: Omit<PoolServerRecord, "sinceMs">, message: string) {
+  const server = { ...next, sinceMs: context.atMs };
+  context.state.poolServers.set(server.id, server);
+  emit(context, server, message);
+  return ACCEPTED;
 }
 
 function notWanted(id: string): CommandResult {

@@ -3,6 +3,7 @@
  * observers or the network looks like many failing nodes. Conclusive failures are exempt. Usage is derived from the
  * node records, so all coordinators, including a new leader, count the same.
  */
+import { groupBy } from "../../../common/group-by.js";
 import type { NodeRecord, StateView } from "../model.js";
 import { heldStateOf } from "../state.js";
 
@@ -58,15 +59,11 @@ function usesBudget({ rotation: { place, rule } }: NodeRecord): boolean {
 
 /** Zones in which over 55% and at least three nodes are unhealthy, which suggests a fault of the whole zone. */
 function badZones({ nodes }: Pick<StateView, "nodes">): ReadonlySet<string> {
-  const zones = new Map<string, { size: number; bad: number }>();
-  for (const node of nodes.values()) {
-    if (node.zone === "") continue;
-    const zone = zones.get(node.zone) ?? { size: 0, bad: 0 };
-    const held = heldStateOf(node);
-    const isBad = held === "down" || held === "degraded";
-    zones.set(node.zone, { size: zone.size + 1, bad: zone.bad + (isBad ? 1 : 0) });
+  const zoned = [...nodes.values()].filter(({ zone }) => zone !== "");
+  const names = new Set<string>();
+  for (const [name, members] of groupBy(zoned, ({ zone }) => zone)) {
+    const bad = members.map(heldStateOf).filter((held) => held === "down" || held === "degraded").length;
+    if (bad >= 3 && bad > 0.55 * members.length) names.add(name);
   }
-  return new Set(
-    [...zones].filter(([, { size, bad }]) => bad >= 3 && bad > 0.55 * size).map(([name]) => name),
-  );
+  return names;
 }

@@ -1,13 +1,14 @@
 /** Commands that record leader elections and losses of quorum as events. */
 import { formatUtcTime } from "../../../common/text/time-format.js";
-import { ACCEPTED, refused } from "../context.js";
-import type { ApplyContext } from "../context.js";
+import { ACCEPTED, wrongTerm, type ApplyContext } from "../context.js";
 import type { CommandResult, StateView } from "../model.js";
 
 /** A shorter time without a leader counts as a normal election. */
 export const OUTAGE_MIN_MS = 5_000;
 /** Entries in flight may still be committed this long after the last contact with a leader. */
 const IN_FLIGHT_GRACE_MS = 2_000;
+
+const OUTDATED = "The report is outdated: it was made";
 
 type NoteLeaderCommand = {
   readonly type: "noteLeader";
@@ -24,7 +25,7 @@ export function noteLeader(
   { leaderId, term, sinceMs, reason }: NoteLeaderCommand,
 ): CommandResult {
   const { state } = context;
-  if (term !== context.term) return staleTerm(context, term);
+  if (term !== context.term) return wrongTerm(context, OUTDATED, term);
   const before = state.leader;
   if (before?.term === term) return ACCEPTED;
   state.leader = { id: leaderId, term, sinceMs, isOutageTold: false };
@@ -62,7 +63,7 @@ export function noteOutage(
 ): CommandResult {
   const { state, atMs } = context;
   const { leader } = state;
-  if (term !== context.term || leader?.term !== term) return staleTerm(context, term);
+  if (term !== context.term || leader?.term !== term) return wrongTerm(context, OUTDATED, term);
   if (!isUnreportedOutage(state, fromMs) || missing.length === 0) return ACCEPTED;
   state.leader = { ...leader, isOutageTold: true };
   const period = (from: number, until: number | null): string =>
@@ -94,11 +95,4 @@ export function isUnreportedOutage(
 function absenceData({ id, fromMs, untilMs }: Absence) {
   const until = untilMs === null ? null : new Date(untilMs).toISOString();
   return { coordinator: id, from: new Date(fromMs).toISOString(), until };
-}
-
-function staleTerm({ term }: ApplyContext, reportedTerm: number): CommandResult {
-  return refused(
-    "CONFLICT",
-    `The report is outdated: it was made in term ${reportedTerm}, and the current term is ${term}`,
-  );
 }

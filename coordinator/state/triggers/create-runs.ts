@@ -175,24 +175,16 @@ export function createFailoverRuns(context: ApplyContext, failover: FailoverRepo
   const { cluster } = failover;
   const addrs = addrsWithPrimary(state, { cluster, addr: primaryRecord(state, cluster)?.to ?? failover.to });
   const event = { ...newEvent(context, { type: "failover", cluster }, addrs), failover };
-  createReportRuns(
-    context,
-    event,
-    (waiting) =>
-      waiting.find((run) => run.event.failover?.id === failover.id) ??
-      (waiting.length >= MAX_PENDING_TRIGGER_RUNS ? waiting.at(-1) : undefined),
+  createReportRuns(context, event, (waiting) =>
+    sameOrLast(waiting, (run) => run.event.failover?.id === failover.id),
   );
 }
 
 /** Reports a fence of the primary to the same receivers as failovers. */
 export function createFenceRuns(context: ApplyContext, fence: FenceReport): void {
   const event = { ...newEvent(context, { type: "fence", cluster: fence.cluster }), fence };
-  createReportRuns(
-    context,
-    event,
-    (waiting) =>
-      waiting.find((run) => run.event.fence?.id === fence.id) ??
-      (waiting.length >= MAX_PENDING_TRIGGER_RUNS ? waiting.at(-1) : undefined),
+  createReportRuns(context, event, (waiting) =>
+    sameOrLast(waiting, (run) => run.event.fence?.id === fence.id),
   );
 }
 
@@ -244,6 +236,11 @@ function createReportRuns(
   }
 }
 
+/** The pending run about the same subject, or the last one of a full queue. */
+function sameOrLast(waiting: readonly RunRecord[], isSame: (run: RunRecord) => boolean) {
+  return waiting.find(isSame) ?? (waiting.length >= MAX_PENDING_TRIGGER_RUNS ? waiting.at(-1) : undefined);
+}
+
 function pendingRuns(
   state: State,
   lane: { readonly cluster: string; readonly trigger: string; readonly action: number | undefined },
@@ -263,7 +260,8 @@ function createRun(
 ): void {
   const { state, atMs, index } = context;
   const { cluster } = event;
-  const previous = trigger.throttleMs > 0 ? lastRun(state, cluster, trigger.id) : undefined;
+  const earlier = trigger.throttleMs > 0 ? state.runs.ofCluster(cluster) : [];
+  const previous = earlier.findLast((run) => run.trigger === trigger.id);
   if (previous?.outcome === "pending" && previous.attempts === 0) {
     state.runs.set(previous.id, { ...previous, event, eventIndex: index });
     return;
@@ -271,10 +269,6 @@ function createRun(
   const notBeforeMs = earliestStartMs(previous, trigger.throttleMs, atMs);
   const run = newRun({ id: newId(), trigger: trigger.id }, event, notBeforeMs);
   state.runs.set(run.id, run);
-}
-
-function lastRun(state: State, cluster: string, trigger: string): RunRecord | undefined {
-  return state.runs.ofCluster(cluster).findLast((run) => run.trigger === trigger);
 }
 
 function eventData(

@@ -26,10 +26,7 @@ export function hostsOf(state: StateView, { runOn }: TriggerConfig): readonly Ru
   return members.length === 0 ? null : members.map(({ id }) => ({ kind: "coordinator", id }));
 }
 
-function hasLabels(
-  { labels }: Pick<AgentRecord, "labels">,
-  match: Readonly<Record<string, string>>,
-): boolean {
+export function hasLabels({ labels }: Pick<AgentRecord, "labels">, match: AgentRecord["labels"]): boolean {
   return Object.entries(match).every(([key, value]) => Object.hasOwn(labels, key) && labels[key] === value);
 }
 
@@ -94,7 +91,7 @@ export function placementsOf(state: StateView, agentId?: string): Placements {
     for (const trigger of triggers) {
       for (const host of hostsOf(state, trigger) ?? []) {
         const canRun =
-          trigger.runOn?.kind !== "agents" || hasCommands(state.agents.get(host.id), trigger.runOn);
+          trigger.runOn?.kind !== "agents" || hasCommands(state.agents.get(host.id), trigger.runOn.commands);
         current.set(slotOf({ cluster, trigger: trigger.id, host }), { cluster, trigger, host, canRun });
       }
     }
@@ -102,10 +99,7 @@ export function placementsOf(state: StateView, agentId?: string): Placements {
   return current;
 }
 
-function hasCommands(
-  agent: AgentRecord | undefined,
-  { commands }: { readonly commands: readonly AgentCommand[] },
-): boolean {
+function hasCommands(agent: AgentRecord | undefined, commands: readonly AgentCommand[]): boolean {
   return commands.every(({ name }) => agent?.commands?.includes(name) === true);
 }
 
