@@ -41,11 +41,13 @@ export class ClusterduckError extends Error {
   constructor(
     code: ErrorCode,
     message: string,
-    options: { cause?: unknown; hint?: string | undefined } = {},
+    /** A string is the hint. */
+    options: string | { cause?: unknown; hint?: string | undefined } = {},
   ) {
-    super(message, options.cause === undefined ? undefined : { cause: options.cause });
+    const { cause, hint } = typeof options === "string" ? { cause: undefined, hint: options } : options;
+    super(message, cause === undefined ? undefined : { cause });
     this.code = code;
-    this.hint = options.hint;
+    this.hint = hint;
   }
 }
 

@@ -46,9 +46,7 @@ export async function listWatches(sentinels: readonly SentinelLink[]): Promise<r
     throw new ClusterduckError(
       "NOT_FOUND",
       `No primary is monitored by Sentinel at ${sentinels.map(({ address }) => address).join(", ")}`,
-      {
-        hint: "If they were adopted already, the clusters are in: duckctl clusters list",
-      },
+      "If they were adopted already, the clusters are in: duckctl clusters list",
     );
   const failingOver = watches.find(({ primary }) => primary.fields.has("failover-state"));
   if (failingOver !== undefined)
@@ -194,5 +192,5 @@ function configuredServers(
 }
 
 function refuse(name: string, reason: string, hint: string): never {
-  throw new ClusterduckError("CONFLICT", `Cannot take over ${name}: ${reason}`, { hint });
+  throw new ClusterduckError("CONFLICT", `Cannot take over ${name}: ${reason}`, hint);
 }

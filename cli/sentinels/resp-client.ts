@@ -61,7 +61,8 @@ export async function openClient(
         ? `rejected ${command === "SENTINEL" ? `SENTINEL ${args[0]}` : command}`
         : "does not respond";
       const hint =
-        replyHint(detail) ?? (isReply ? `Check the log of this ${kind}` : connectionHint(detail, tls));
+        REPLY_HINTS.find(([pattern]) => pattern.test(detail))?.[1] ??
+        (isReply ? `Check the log of this ${kind}` : connectionHint(detail, tls));
       throw new ClusterduckError("COMMAND_FAILED", `${kind} ${address} ${failure}: ${detail}`, {
         cause,
         hint,
@@ -120,10 +121,6 @@ const REPLY_HINTS: readonly (readonly [RegExp, string])[] = [
   [/max number of clients/, "Close some of its clients, or raise its maxclients"],
   [/Protocol error/, "Another kind of server listens on this port. Sentinel's default port is 26379"],
 ];
-
-function replyHint(detail: string): string | undefined {
-  return REPLY_HINTS.find(([pattern]) => pattern.test(detail))?.[1];
-}
 
 function connectionHint(detail: string, tls: TlsOption): string {
   if (/ENOTFOUND|EAI_AGAIN/.test(detail))

@@ -8,11 +8,10 @@ import type { CliSession } from "../client/session.js";
 import { isSameServer } from "./distinct-servers.js";
 import type { RedisLogin } from "./logins.js";
 import { monitoredAs, newLoginHint } from "./monitoring.js";
-import { queryServer, strangersOn } from "./redis-servers.js";
+import { queryServer, strangersOn, rejectedCommands } from "./redis-servers.js";
 import type { RespTarget } from "./resp-client.js";
 import type { MonitoredPrimary } from "./saved-settings.js";
 import type { ListedInstance, SentinelLink } from "./sentinel-connection.js";
-import { rejectedCommands } from "./sentinel-rights.js";
 import { failOn, waitUntilClear } from "./steps.js";
 import type { Obstacle } from "./steps.js";
 

@@ -3,7 +3,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import * as z from "zod";
 
 import { tlsOption } from "../../common/config/checks/common-options.js";
-import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { ClusterduckError, messageOf, causedBy } from "../../common/errors.js";
 import { toLogin } from "./logins.js";
 import type { RedisLogin } from "./logins.js";
 
@@ -56,10 +56,8 @@ export async function writeSaved(file: string, saved: SavedSettings): Promise<vo
   try {
     await writeFile(file, `${JSON.stringify(saved, null, 2)}\n`, { mode: 0o600, flag: "wx" });
   } catch (cause) {
-    throw new ClusterduckError("COMMAND_FAILED", `Cannot save the Sentinels' settings: ${messageOf(cause)}`, {
-      cause,
-      hint: "Choose another file with --save FILE",
-    });
+    const hint = "Choose another file with --save FILE";
+    throw causedBy(cause, "COMMAND_FAILED", "Cannot save the Sentinels' settings", hint);
   }
 }
 

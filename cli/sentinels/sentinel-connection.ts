@@ -78,9 +78,7 @@ async function identify(client: RespClient, target: RespTarget): Promise<Sentine
     throw new ClusterduckError(
       "CONFLICT",
       `${address} is a Sentinel endpoint of clusterduck, not a Sentinel`,
-      {
-        hint: "Use the address of a real Sentinel. To run one on this port, first move agent.sentinel or coordinator.sentinel to another port",
-      },
+      "Use the address of a real Sentinel. To run one on this port, first move agent.sentinel or coordinator.sentinel to another port",
     );
   const send: SentinelLink["send"] = (...args) => {
     const reply = client.send("SENTINEL", ...args);

@@ -74,9 +74,7 @@ function toTlsOption(settings: ReadonlyMap<string, string>, flags: TlsFlags): Tl
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
       `${prefix}-key-file-pass in sentinel.conf is not supported`,
-      {
-        hint: "Pass a certificate with an unencrypted key: --tls-cert FILE --tls-key FILE",
-      },
+      "Pass a certificate with an unencrypted key: --tls-cert FILE --tls-key FILE",
     );
   const entries = Object.entries({
     ca_file: pathOf(flags.tlsCa, "tls-ca-cert-file"),
@@ -90,7 +88,7 @@ function toTlsOption(settings: ReadonlyMap<string, string>, flags: TlsFlags): Tl
   throw new ClusterduckError(
     "INVALID_ARGUMENT",
     `Cannot use these TLS settings: ${JSON.stringify(Object.fromEntries(entries))}`,
-    { hint: "A certificate needs its key, and --tls-server-name needs a host name" },
+    "A certificate needs its key, and --tls-server-name needs a host name",
   );
 }
 

@@ -17,10 +17,9 @@ import { EXIT, exitCodeOf } from "../exit-code.js";
 import { createLogger } from "../logging/logger.js";
 import type { Logger } from "../logging/logger.js";
 import { VERSION, VERSION_LINE } from "../version.js";
-import { launchDaemon, LaunchFailed } from "./daemonize.js";
+import { launchDaemon, LaunchFailed, logFilePath } from "./daemonize.js";
 import { followFile } from "./follow-file.js";
-import { logFilePath } from "./log-files.js";
-import type { LogStream } from "./log-files.js";
+import type { LogStream } from "./daemonize.js";
 import type { ProcessId } from "../process/processes.js";
 import { requestReload } from "./reload.js";
 import { findRunningDaemon, signalDaemon, stopDaemon } from "./stop.js";
@@ -177,18 +176,14 @@ export function buildDaemonCommands(
           throw new ClusterduckError(
             "INVALID_ARGUMENT",
             `${serverOption.flags} needs a server command, and none was given`,
-            {
-              hint: `Add the command: ${daemon.name} run ${serverOption.flags} -- COMMAND`,
-            },
+            `Add the command: ${daemon.name} run ${serverOption.flags} -- COMMAND`,
           );
         }
         if (flags.daemon === true)
           throw new ClusterduckError(
             "INVALID_ARGUMENT",
             "Cannot use -d with a server command: a supervised server runs in the foreground",
-            {
-              hint: "Omit -d, and start the command from a service manager such as systemd",
-            },
+            "Omit -d, and start the command from a service manager such as systemd",
           );
         const logger = createLogger({ program: daemon.name });
         return runServer.run(argv, { file: flags.config, logger, options: flags });
@@ -203,11 +198,10 @@ export function buildDaemonCommands(
 
   const reloadCommand = withCommonFlags(program.command("reload"))
     .description("reload the configuration and certificates; fails if the running process rejects them")
-    .addOption(
-      new Option(
-        "--pid <pid>",
-        "process to reload if there is no pid file ($MAINPID in systemd's ExecReload)",
-      ).argParser(parseCount),
+    .option(
+      "--pid <pid>",
+      "process to reload if there is no pid file ($MAINPID in systemd's ExecReload)",
+      parseCount,
     );
   for (const option of daemon.reloadOptions ?? []) reloadCommand.addOption(option);
   reloadCommand.action((flags: ReloadFlags) => reload(daemon, flags, io));
@@ -225,11 +219,7 @@ export function buildDaemonCommands(
     .description("show the log of the background process")
     .argument("[stream]", "stdout or stderr", "stderr")
     .option("-f, --follow", "keep printing new lines")
-    .addOption(
-      new Option("-n, --lines <count>", "number of lines to show from the end")
-        .default(LOG_LINES)
-        .argParser(parseCount),
-    )
+    .option("-n, --lines <count>", "number of lines to show from the end", parseCount, LOG_LINES)
     .action((stream: string, flags: CommonFlags & { follow?: true; lines: number }) =>
       printLog(logFilePath(paths(flags).logDir, daemon.name, parseStreamName(stream)), flags, io),
     );

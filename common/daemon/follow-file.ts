@@ -41,16 +41,14 @@ export async function* followFile(options: FollowOptions): AsyncGenerator<Buffer
         }
       }
       if (!isFollowing || signal.aborted) return;
-      if (await isReplaced(file, path)) {
-        const next = await openIfExists(path);
+      const next: FileHandle | null = (await isReplaced(file, path)) ? await openIfExists(path) : null;
+      if (next !== null) {
         // The old file may have received more lines since the last read.
-        if (next !== null && file !== null) yield* readFrom(file, offset, signal);
-        if (next !== null) {
-          await file?.close();
-          file = next;
-          offset = 0;
-          continue;
-        }
+        if (file !== null) yield* readFrom(file, offset, signal);
+        await file?.close();
+        file = next;
+        offset = 0;
+        continue;
       }
       await clock.sleep(POLL_INTERVAL_MS, signal);
     }

@@ -10,8 +10,7 @@ import { describeIdentity } from "../tls/identity.js";
 import type { TlsRole } from "../tls/identity.js";
 import { isInlinePem } from "../tls/material.js";
 import type { CommonFlags, DaemonCommands } from "./command-line.js";
-
-const TIER_NAME = "clusterduck";
+import { DEFAULT_INSTALLATION } from "../tls/authority.js";
 
 /** Adds `gen-tls`, which writes certificates to the configured paths or next to the configuration file. */
 export function addGenTlsCommand(
@@ -39,7 +38,7 @@ export function addGenTlsCommand(
         throw new ClusterduckError(
           "CONFIG_INVALID",
           `Cannot write certificates: ${options.section}.tls has no cert and key, so the ${options.section} creates its own`,
-          { hint: "To create the CA: duckctl tls init --dir DIRECTORY" },
+          "To create the CA: duckctl tls init --dir DIRECTORY",
         );
       }
       const tls = configured ?? defaultFiles(file, options.role);
@@ -81,7 +80,7 @@ async function createAdminCert(
   await createCertificate(tls, { role: "client", name: "admin" });
   io.out(`${tls.cert}\n${tls.key}\n`);
   io.err(
-    `For duckctl:\n  duckctl contexts set ${TIER_NAME} --cacert ${tls.ca} --cert ${tls.cert} --key ${tls.key}\n`,
+    `For duckctl:\n  duckctl contexts set ${DEFAULT_INSTALLATION} --cacert ${tls.ca} --cert ${tls.cert} --key ${tls.key}\n`,
   );
 }
 
@@ -96,7 +95,7 @@ async function createCertificate(
   const files = { cert: tls.ca, key: tls.caKey };
   const wallMs = Date.now();
   if ((await readPem(files.cert)) === null) {
-    const authority = await createAuthority({ cluster: TIER_NAME, wallMs });
+    const authority = await createAuthority({ cluster: DEFAULT_INSTALLATION, wallMs });
     await createKeyPairFiles(
       files,
       authority,

@@ -19,11 +19,9 @@ export function withJoinToken(command: Command, source: string): Command {
         `file that contains the join token from \`${source}\`; - reads standard input`,
       ).conflicts("token"),
     )
-    .addOption(
-      new Option(
-        "--token <token>",
-        `the join token; other users of this host can see it in the process list, unlike --token-file or ${JOIN_TOKEN_VARIABLE}`,
-      ),
+    .option(
+      "--token <token>",
+      `the join token; other users of this host can see it in the process list, unlike --token-file or ${JOIN_TOKEN_VARIABLE}`,
     );
 }
 
@@ -45,8 +43,6 @@ export async function readTokenOption({ token, tokenFile }: TokenFlags): Promise
   throw new ClusterduckError(
     "INVALID_ARGUMENT",
     `Cannot join: ${origin} ${trimmed === "" ? "is empty" : "must contain one join token and nothing else"}`,
-    {
-      hint: "Write a token to a file: duckctl agents add -o name > FILE (for a coordinator: duckctl coordinators add ID -o name > FILE)",
-    },
+    "Write a token to a file: duckctl agents add -o name > FILE (for a coordinator: duckctl coordinators add ID -o name > FILE)",
   );
 }

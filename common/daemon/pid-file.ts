@@ -81,7 +81,7 @@ function claim(path: string, own: ProcessId): ProcessId | null {
   removeQuietly(tempPath);
   try {
     // "wx" does not follow a planted symlink.
-    writeFileSync(tempPath, format(own), { mode: 0o644, flag: "wx" });
+    writeFileSync(tempPath, `${own.pid} ${own.start} ${own.boot}\n`, { mode: 0o644, flag: "wx" });
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       if (linkNew(tempPath, path)) return null;
       const holder = readPidFile(path);
@@ -143,14 +143,10 @@ function removeQuietly(path: string): void {
   tryOr(() => rmSync(path, { force: true }), undefined);
 }
 
-function format({ pid, start, boot }: ProcessId): string {
-  return `${pid} ${start} ${boot}\n`;
-}
-
 function alreadyRunning(program: string, path: string, pid: number): ClusterduckError {
   return new ClusterduckError(
     "ALREADY_RUNNING",
     `Cannot start ${program}: it is already running with pid ${pid} (pid file "${path}")`,
-    { hint: `Stop it first: ${program} stop` },
+    `Stop it first: ${program} stop`,
   );
 }

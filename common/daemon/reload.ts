@@ -69,7 +69,7 @@ export async function requestReload(request: ReloadRequest): Promise<readonly st
         if (response?.kind === "done") return response.remarks;
         if (response !== null) {
           const { code, message, hint } = response;
-          throw new ClusterduckError(code, message, hint === "" ? {} : { hint });
+          throw new ClusterduckError(code, message, hint === "" ? {} : hint);
         }
         if (!isAlive)
           throw new ClusterduckError(
@@ -80,9 +80,7 @@ export async function requestReload(request: ReloadRequest): Promise<readonly st
           throw new ClusterduckError(
             "TIMED_OUT",
             `${program} did not confirm the reload within ${formatDuration(timeoutMs)}`,
-            {
-              hint: `See the log: ${program} log`,
-            },
+            `See the log: ${program} log`,
           );
         }
         await systemClock.sleep(POLL_INTERVAL_MS);

@@ -45,7 +45,7 @@ export async function stopDaemon(request: StopRequest): Promise<StopOutcome> {
     throw new ClusterduckError(
       "TIMED_OUT",
       `Cannot stop ${program}: process ${pid} is still running ${formatDuration(timeoutMs)} after SIGTERM`,
-      { hint: `Try again with a longer --timeout, or run: ${program} stop --force` },
+      `Try again with a longer --timeout, or run: ${program} stop --force`,
     );
   }
   signalDaemon(program, pid, "SIGKILL");
@@ -70,7 +70,7 @@ function assertPidFileOwner(program: string, pidFile: string, pid: number): void
   throw new ClusterduckError(
     "COMMAND_FAILED",
     `Cannot signal ${program}: pid file "${pidFile}" belongs to user ${owner}, but process ${pid} belongs to user ${user}`,
-    { hint: `Check process ${pid}; if it is not ${program}, remove the pid file` },
+    `Check process ${pid}; if it is not ${program}, remove the pid file`,
   );
 }
 

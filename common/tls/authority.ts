@@ -31,8 +31,6 @@ export function signingAuthority(
   throw new ClusterduckError(
     "CONFIG_INVALID",
     `Cannot issue a certificate: ${labels.key} is corrupt, or is not the key of a CA in ${labels.cert}`,
-    {
-      hint: "Restore both files from your backup. To replace the CA, first append the new CA certificate on every host",
-    },
+    "Restore both files from your backup. To replace the CA, first append the new CA certificate on every host",
   );
 }

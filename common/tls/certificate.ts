@@ -1,6 +1,6 @@
 import { X509Certificate, hash } from "node:crypto";
 import ipaddr from "ipaddr.js";
-import { ClusterduckError } from "../errors.js";
+import { ClusterduckError, tryOr } from "../errors.js";
 import { memoizeByObject } from "../memoize.js";
 import { describeIdentity, holdersOf } from "./identity.js";
 import type { Holders } from "./identity.js";
@@ -124,13 +124,8 @@ export function isSignedBy(
 }
 
 export function isSelfSigned({ x509 }: Pick<Certificate, "x509">): boolean {
-  try {
-    // Not checkIssued(), which also requires the right to sign certificates.
-    return x509.issuer === x509.subject && x509.verify(x509.publicKey);
-  } catch {
-    // The public key is invalid.
-    return false;
-  }
+  // Not checkIssued(), which also requires the right to sign certificates. An invalid public key throws.
+  return tryOr(() => x509.issuer === x509.subject && x509.verify(x509.publicKey), false);
 }
 
 export type Validity = "valid" | "notYetValid" | "expired";
@@ -145,12 +140,9 @@ export function validityAt(
 
 /** Node.js writes `DNS:a, IP Address:10.0.0.1, URI:x`, and a value with unusual characters as a JSON string. */
 function splitAltNames(text: string): readonly { readonly kind: string; readonly value: string }[] {
-  const pattern = /([A-Za-z ]+):("(?:[^"\\]|\\.)*"|[^,]*)(?:, |$)/y;
-  const names: { kind: string; value: string }[] = [];
-  for (let match = pattern.exec(text); match !== null; match = pattern.exec(text)) {
-    const [, kind = "", raw = ""] = match;
-    names.push({ kind, value: raw.startsWith('"') ? (JSON.parse(raw) as string) : raw });
-    if (pattern.lastIndex >= text.length) break;
-  }
-  return names;
+  const pattern = /([A-Za-z ]+):("(?:[^"\\]|\\.)*"|[^,]*)(?:, |$)/gy;
+  return [...text.matchAll(pattern)].map(([, kind = "", raw = ""]) => ({
+    kind,
+    value: raw.startsWith('"') ? (JSON.parse(raw) as string) : raw,
+  }));
 }

@@ -1,6 +1,5 @@
 import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
-import type { Stats } from "node:fs";
 import {
   chmod,
   chown,
@@ -79,8 +78,10 @@ export async function createKeyPairFiles(
 export async function replaceFile(file: string, text: string, mode: number): Promise<void> {
   await makeParentFolder(file);
   await withTemporary(file, text, mode, async (temporary) => {
-    const existing = await statOrNull(file);
-    if (existing !== null) {
+    const existing = await stat(file).catch((thrown: unknown) => {
+      if (!hasCode(thrown, "ENOENT")) throw thrown;
+    });
+    if (existing !== undefined) {
       await chmod(temporary, existing.mode & 0o777);
       if (isRootUser()) await chown(temporary, existing.uid, existing.gid);
       else await chown(temporary, -1, existing.gid).catch(() => undefined);
@@ -104,15 +105,6 @@ export async function writeForCaOwner(
   for (const file of created) await lchown(file, uid, gid);
 }
 
-async function statOrNull(file: string): Promise<Stats | null> {
-  try {
-    return await stat(file);
-  } catch (thrown) {
-    if (hasCode(thrown, "ENOENT")) return null;
-    throw thrown;
-  }
-}
-
 /** `cert` has all trusted CAs, and `certificate` is the one that signs. `cluster` is the installation's name. */
 export type SigningCa = KeyPair & { readonly certificate: Certificate; readonly cluster: string };
 
@@ -123,16 +115,14 @@ export async function readAuthority(files: PairFiles): Promise<SigningCa> {
     throw new ClusterduckError(
       "NOT_FOUND",
       `No certificate authority (CA) found: "${files.cert}" does not exist`,
-      {
-        hint: "Create one with `duckctl tls init`, or select its directory with --dir",
-      },
+      "Create one with `duckctl tls init`, or select its directory with --dir",
     );
   }
   if (key === null) {
     throw new ClusterduckError(
       "NOT_FOUND",
       `Cannot issue certificates on this host: the CA key "${files.key}" does not exist`,
-      { hint: "Issue the certificate on the host that has the CA key, and copy the files" },
+      "Issue the certificate on the host that has the CA key, and copy the files",
     );
   }
   const certificate = signingAuthority({ cert, key }, { cert: `"${files.cert}"`, key: `"${files.key}"` });

@@ -96,7 +96,7 @@ export async function issueCertificate(authority: KeyPair, request: LeafRequest)
     throw new ClusterduckError(
       "CONFIG_INVALID",
       `Cannot issue a certificate: the CA certificate expired at ${certificate.notAfter.toISOString()}`,
-      { hint: "duckctl tls renew --authority" },
+      "duckctl tls renew --authority",
     );
   }
   if (request.lifetimeMs !== undefined && !isAutomatic) {
@@ -165,7 +165,7 @@ function assertLifetime(lifetimeMs: number, { leftMs }: { readonly leftMs: numbe
     new ClusterduckError(
       "INVALID_ARGUMENT",
       `Cannot issue a certificate with a lifetime of ${formatDuration(lifetimeMs)}: ${problem}`,
-      { hint },
+      hint,
     );
   if (lifetimeMs < LEAF_LIFETIME_MIN_MS) {
     const shortest = formatDuration(LEAF_LIFETIME_MIN_MS);

@@ -175,5 +175,5 @@ function identityFor(config: TlsConfig, own: Certificate, expected: ExpectedIden
 }
 
 function invalid(problem: string, hint: string): ClusterduckError {
-  return new ClusterduckError("CONFIG_INVALID", `Cannot use TLS: ${problem}`, { hint });
+  return new ClusterduckError("CONFIG_INVALID", `Cannot use TLS: ${problem}`, hint);
 }

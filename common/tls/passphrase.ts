@@ -24,7 +24,7 @@ export async function passphraseKey(passphrase: string, installation: string): P
     throw new ClusterduckError(
       "CONFIG_INVALID",
       `Cannot use the passphrase: it has ${counted(passphrase.length, "character")}, expected at least ${PASSPHRASE_LENGTH_MIN}`,
-      { hint: "Generate one: openssl rand -base64 24" },
+      "Generate one: openssl rand -base64 24",
     );
   }
   return new Promise((resolve, reject) => {

@@ -19,9 +19,7 @@ export function pinnedAuthority(address: string, authorities: string, fingerprin
   throw new ClusterduckError(
     "UNAUTHENTICATED",
     `Cannot trust ${address}: its certificate authority (CA) is not the one in the join token`,
-    {
-      hint: "The token was not sent. Check the address and the token, which must be newer than the CA; if both are right, another server is answering at this address",
-    },
+    "The token was not sent. Check the address and the token, which must be newer than the CA; if both are right, another server is answering at this address",
   );
 }
 

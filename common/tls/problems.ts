@@ -96,14 +96,11 @@ export function peerProblemOf(
       hint: "Both hosts need certificates from the same CA: compare their CA files with `duckctl tls show FILE`",
     };
   }
-  if (code === "INVALID_PURPOSE") {
-    return {
-      message: `the extended key usage of the certificate of ${holder} does not allow this use`,
-      hint: `Issue a new certificate: ${issueCommand(expected)}`,
-    };
-  }
   return {
-    message: `the certificate of ${holder} cannot be trusted: ${code}`,
+    message:
+      code === "INVALID_PURPOSE"
+        ? `the extended key usage of the certificate of ${holder} does not allow this use`
+        : `the certificate of ${holder} cannot be trusted: ${code}`,
     hint: `Issue a new certificate: ${issueCommand(expected)}`,
   };
 }

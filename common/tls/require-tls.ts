@@ -9,8 +9,6 @@ export function assertMayListen(listen: ListenConfig, hasTls: boolean): void {
   throw new ClusterduckError(
     "LISTEN_FAILED",
     `Cannot listen on ${host.includes(":") ? `[${host}]` : host}:${port}: without TLS, only loopback addresses are allowed`,
-    {
-      hint: `Set up mTLS with \`duck-coordinator init\` or \`duckctl tls init\`, or listen on 127.0.0.1:${port} or [::1]:${port}`,
-    },
+    `Set up mTLS with \`duck-coordinator init\` or \`duckctl tls init\`, or listen on 127.0.0.1:${port} or [::1]:${port}`,
   );
 }

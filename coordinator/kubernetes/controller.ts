@@ -93,16 +93,14 @@ function tasksOf(
   { id, log, config: { statefulSet, clusters } }: Options,
   context: TaskContext,
 ): readonly ObjectTask[] {
-  return [
-    ...clusters.flatMap(({ primaryService, replicaService, ...target }) => [
-      ...(primaryService === null
-        ? []
-        : [new PrimaryService({ ...target, service: primaryService }, context)]),
-      ...(replicaService === null
-        ? []
-        : [new ReplicaService({ ...target, service: replicaService }, context)]),
-      serverScaling(target, context),
-    ]),
-    ...(statefulSet === null ? [] : [coordinatorScaling({ id, log, statefulSet }, context)]),
-  ];
+  const tasks: ObjectTask[] = [];
+  for (const { primaryService, replicaService, ...target } of clusters) {
+    if (primaryService !== null)
+      tasks.push(new PrimaryService({ ...target, service: primaryService }, context));
+    if (replicaService !== null)
+      tasks.push(new ReplicaService({ ...target, service: replicaService }, context));
+    tasks.push(serverScaling(target, context));
+  }
+  if (statefulSet !== null) tasks.push(coordinatorScaling({ id, log, statefulSet }, context));
+  return tasks;
 }

@@ -8,7 +8,6 @@ import { KubernetesError } from "./api-error.js";
 import type { ObjectTask, ServiceTarget, TaskContext } from "./object-task.js";
 import { SCALE_RESOURCE } from "./objects.js";
 import { beyondScale, podOfNode, podOrdinal } from "./pods.js";
-import type { PodSet } from "./pods.js";
 
 export function serverScaling(
   { cluster, statefulSet }: Omit<ServiceTarget, "service">,
@@ -23,8 +22,9 @@ export function serverScaling(
     }),
     reconcile: async (signal) => {
       const { metadata, spec } = await api.get(SCALE_RESOURCE, statefulSet, signal);
+      const ordinalOf = (node: NodeRecord) => podOrdinal(metadata.name, podOfNode(metadata, node));
       const surplus = (): readonly NodeRecord[] =>
-        surplusNodes(replica.state, cluster, metadata, spec.replicas);
+        beyondScale(clusterNodes(replica.state, cluster), ordinalOf, spec.replicas);
       for (const { declaredBy: agentId } of surplus()) {
         await confirmLeadership();
         if (agentId === null || !isAgentGone(replica.state, agentId)) continue;
@@ -44,19 +44,6 @@ export function serverScaling(
         );
     },
   };
-}
-
-function surplusNodes(
-  state: StateView,
-  cluster: string,
-  set: PodSet,
-  replicas: number,
-): readonly NodeRecord[] {
-  return beyondScale(
-    clusterNodes(state, cluster),
-    (node) => podOrdinal(set.name, podOfNode(set, node)),
-    replicas,
-  );
 }
 
 /** While a cluster has no working primary, any of its servers may hold the newest data, so all of them stay. */

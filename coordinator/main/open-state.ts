@@ -10,13 +10,12 @@ import { openReplica } from "../replica/log-replica.js";
 import type { OpenReplica } from "../replica/replica.js";
 import { readSkippedEntries } from "../replica/skipped-entries.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
-import { contactFile } from "../members/contact-file.js";
-import { GapRecorder } from "../members/gap-recorder.js";
+import { contactFile, GapRecorder } from "../members/gap-recorder.js";
 import { openLog } from "../members/open-log.js";
 import type { OpenedLog } from "../members/open-log.js";
 import { MemberReadiness } from "../members/member-readiness.js";
 import { rejoinAfterMsOf, rejoinPeersOf, watchForRemoval } from "../members/rejoin.js";
-import { recoverIfRequested } from "../offline/requested-recovery.js";
+import { recoverIfRequested } from "../offline/recover-quorum.js";
 import { memberRosterOf } from "../members/member-roster.js";
 import { ownCertificate } from "../members/own-certificate.js";
 import { TierPassphrase } from "../members/tier-passphrase.js";
@@ -46,7 +45,7 @@ const GAP_COMMIT_WAIT_MS = 3_000;
 
 /** Opens the credentials, the log and the replicated state. @throws ClusterduckError if one of them fails. */
 export async function openState(options: CoordinatorOptions, closers: Closers): Promise<OpenedState> {
-  const { clock, random, logger, file } = options;
+  const { clock, logger, file } = options;
   const { coordinator: config } = file.config;
   const forTls = { clock, logger: logger.child("tls") };
   const forTier = { id: config.id, clock, logger: logger.child("tier") };
@@ -65,13 +64,11 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
   }
   await recoverIfRequested(config, forTier);
   const { log, tier: membership } = await openLog({
+    ...options,
     config,
     tls,
     passphrase,
     version: VERSION,
-    clock,
-    random,
-    logger,
     signal: options.signal ?? new AbortController().signal,
     onWaiting: options.onWaiting ?? (() => undefined),
   });

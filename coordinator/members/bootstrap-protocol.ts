@@ -84,7 +84,7 @@ export function dataLostRefusal(id: string, clusterId: string, witness?: string)
 }
 
 export function refusalError({ problem, remedy }: Refusal): ClusterduckError {
-  return new ClusterduckError("CONFLICT", problem, { hint: remedy });
+  return new ClusterduckError("CONFLICT", problem, remedy);
 }
 
 function stepAfterPromise(

@@ -105,7 +105,7 @@ export function nextConditionCommand(
   inputs: ConditionInputs,
 ): Command | null {
   const current = [
-    ...missingMembersOf(inputs).filter((each) => isMember(members, each)),
+    ...missingMembersOf(inputs).filter((each) => members.get(each.coordinator)?.removedAtMs === null),
     ...expiringCertificatesOf(inputs),
   ];
   const unrecorded = current.find((each) => !isReported(conditions.get(conditionKey(each)), each));
@@ -115,10 +115,6 @@ export function nextConditionCommand(
     ([key, condition]) => !keys.has(key) && mayResolve(condition, inputs),
   );
   return resolved === undefined ? null : { type: "noteCondition", condition: resolved[1], isOver: true };
-}
-
-function isMember(members: StateView["members"], { coordinator }: ConditionRecord): boolean {
-  return members.get(coordinator)?.removedAtMs === null;
 }
 
 function missingMembersOf({ isLeader, members, wallMs }: ConditionInputs): readonly ConditionRecord[] {

@@ -66,7 +66,7 @@ export async function removeFormerMember(options: FormerMemberOptions, joiner: T
       throw new ClusterduckError(
         "CONFLICT",
         `Coordinator "${id}" at ${former.address} is a member with another data directory. This coordinator replaces it once it has been unreachable for ${formatDuration(rejoinAfterMs)}`,
-        { hint: "If both are meant to run, give each a unique coordinator.id" },
+        "If both are meant to run, give each a unique coordinator.id",
       );
     }
     await removeMember({ log, replica }, id, "leader");

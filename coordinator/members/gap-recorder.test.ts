@@ -12,9 +12,8 @@ import { encodeCommand } from "../state/codec.js";
 import type { Command } from "../state/commands.js";
 import { FEATURE_LEVEL, SINCE } from "../state/features.js";
 import { StateMachine } from "../state/machine.js";
-import { contactFile } from "./contact-file.js";
-import type { LeaderContact } from "./contact-file.js";
-import { GapRecorder } from "./gap-recorder.js";
+import { contactFile, GapRecorder } from "./gap-recorder.js";
+import type { LeaderContact } from "./gap-recorder.js";
 
 test("an idle tier and a quick election commit nothing", async () => {
   const tier = await Tier.running("a", "b");

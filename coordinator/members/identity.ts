@@ -1,6 +1,6 @@
 /** How a coordinator describes itself to the others, and the checks of a caller's claimed identity. */
 import { randomUUID } from "node:crypto";
-import { ClusterduckError } from "../../common/errors.js";
+import { ClusterduckError, invalidArgument } from "../../common/errors.js";
 import { canonicalAddress } from "../../common/model/address.js";
 import { networkIdentity } from "../../common/net/host-identity.js";
 import { describeIdentity } from "../../common/tls/identity.js";
@@ -84,10 +84,8 @@ const COORDINATOR_ID = /^[A-Za-z0-9][A-Za-z0-9._:@-]{0,127}$/;
 /** @param label The value's name in the error message. @throws ClusterduckError INVALID_ARGUMENT */
 export function assertCoordinatorId(id: string, label: string): void {
   if (COORDINATOR_ID.test(id)) return;
-  throw new ClusterduckError(
-    "INVALID_ARGUMENT",
-    `Invalid ${label} ${JSON.stringify(id.slice(0, 200))}: expected 1 to 128 letters, digits or any of . _ : @ -`,
-  );
+  const quoted = JSON.stringify(id.slice(0, 200));
+  throw invalidArgument(`${label} ${quoted}`, "1 to 128 letters, digits or any of . _ : @ -");
 }
 
 /**
@@ -99,9 +97,7 @@ export function assertCertifiedAs(id: string, identity: TlsIdentity | null): voi
   throw new ClusterduckError(
     "PERMISSION_DENIED",
     `The certificate was issued to ${describeIdentity(identity)}, but the coordinator's ID is "${id}"`,
-    {
-      hint: `Issue a new certificate with ${issueCommand("member", id)}, or set coordinator.id to ${identity.name}`,
-    },
+    `Issue a new certificate with ${issueCommand("member", id)}, or set coordinator.id to ${identity.name}`,
   );
 }
 
@@ -114,6 +110,6 @@ export function assertIsMember(log: Pick<ReplicatedLog, "status">, identity: Tls
   throw new ClusterduckError(
     "PERMISSION_DENIED",
     `Cannot accept a forwarded request from ${describeIdentity(identity)}: it is not a member of this coordinator tier`,
-    { hint: "List the members: duckctl coordinators list" },
+    "List the members: duckctl coordinators list",
   );
 }

@@ -100,9 +100,7 @@ async function addLearner(
     throw new ClusterduckError(
       "NOT_ADMITTED",
       "A join token is required, because the coordinators have no passphrase",
-      {
-        hint: `Create one: duckctl tokens create ${member.id}`,
-      },
+      `Create one: duckctl tokens create ${member.id}`,
     );
   }
   // A token admits only a new ID, and may turn out to be revoked.
@@ -113,7 +111,7 @@ async function addLearner(
     throw new ClusterduckError(
       "CONFLICT",
       `Coordinator "${member.id}" can rejoin when all members have reported their version`,
-      { hint: "Try again in a moment" },
+      "Try again in a moment",
     );
   }
   await reconciler.record(member, token === null ? { isRejoin } : { token: { id: token.id } });
@@ -155,18 +153,14 @@ function verifiedTokenFor(
     throw new ClusterduckError(
       "NOT_ADMITTED",
       `The join token is for coordinator "${token.coordinatorId}", not for "${member.id}"`,
-      {
-        hint: `Set coordinator.id to "${token.coordinatorId}", or create another token: duckctl tokens create ${member.id}`,
-      },
+      `Set coordinator.id to "${token.coordinatorId}", or create another token: duckctl tokens create ${member.id}`,
     );
   }
   if (!trustsPinnedCa(tls, token.authority)) {
     throw new ClusterduckError(
       "NOT_ADMITTED",
       "The join token was created for a different certificate authority (CA)",
-      {
-        hint: `Create a new token: duckctl tokens create ${member.id}`,
-      },
+      `Create a new token: duckctl tokens create ${member.id}`,
     );
   }
   return token;

@@ -109,7 +109,7 @@ async function requestJoin(options: JoinRequestOptions): Promise<JoinResponse> {
   } finally {
     clients.close();
   }
-  throw new ClusterduckError("UNREACHABLE", `Cannot join: ${problems.join("; ")}`, { hint });
+  throw new ClusterduckError("UNREACHABLE", `Cannot join: ${problems.join("; ")}`, hint);
 }
 
 /** Rejects a token for another coordinator or CA without contacting the tier. */
@@ -124,15 +124,13 @@ function assertTokenMatches(token: string, member: RunningMember, tls: TlsSource
     throw new ClusterduckError(
       "CONFIG_INVALID",
       `The join token is for coordinator "${coordinatorId}", not for "${member.id}"`,
-      { hint: `Set coordinator.id to "${coordinatorId}"` },
+      `Set coordinator.id to "${coordinatorId}"`,
     );
   }
   if (trustsPinnedCa(tls, caFingerprint)) return;
   throw new ClusterduckError(
     "CONFIG_INVALID",
     "This coordinator trusts a different certificate authority (CA) than the coordinators it is joining",
-    {
-      hint: "Issue this coordinator's certificate from their CA: duckctl tls issue member NAME --host HOST",
-    },
+    "Issue this coordinator's certificate from their CA: duckctl tls issue member NAME --host HOST",
   );
 }

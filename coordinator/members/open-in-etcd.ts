@@ -74,9 +74,7 @@ function notMigratedError(id: string, directory: string): ClusterduckError {
   return new ClusterduckError(
     "CONFLICT",
     `Cannot start coordinator "${id}": etcd has no clusterduck state yet, and the existing state is in "${directory}"`,
-    {
-      hint: `To migrate it, start with the old configuration, run duckctl snapshot save FILE, stop all coordinators, then run duck-coordinator snapshot restore FILE with the new configuration. To start empty instead, move "${directory}" away`,
-    },
+    `To migrate it, start with the old configuration, run duckctl snapshot save FILE, stop all coordinators, then run duck-coordinator snapshot restore FILE with the new configuration. To start empty instead, move "${directory}" away`,
   );
 }
 
@@ -84,9 +82,7 @@ function stateMissingError(id: string, tierFile: TierFile, etcd: EtcdConfig): Cl
   return new ClusterduckError(
     "CONFLICT",
     `Cannot start coordinator "${id}": the state of coordinator tier ${tierFile.clusterId} is missing from etcd at ${etcd.prefix}`,
-    {
-      hint: "Check endpoints and prefix in coordinator.store.etcd, or restore a snapshot: duck-coordinator snapshot restore FILE. To start empty instead, use an empty coordinator.data_dir",
-    },
+    "Check endpoints and prefix in coordinator.store.etcd, or restore a snapshot: duck-coordinator snapshot restore FILE. To start empty instead, use an empty coordinator.data_dir",
   );
 }
 
@@ -99,6 +95,6 @@ function otherTierError(
   return new ClusterduckError(
     "CONFLICT",
     `Cannot start coordinator "${id}": its data directory belongs to coordinator tier ${tierFile.clusterId}, but etcd holds ${clusterId} at ${etcd.prefix}`,
-    { hint: "Check endpoints and prefix in coordinator.store.etcd, or use another coordinator.data_dir" },
+    "Check endpoints and prefix in coordinator.store.etcd, or use another coordinator.data_dir",
   );
 }

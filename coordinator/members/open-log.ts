@@ -70,9 +70,7 @@ export async function openLog(options: OpenLogOptions): Promise<OpenedLog> {
     throw new ClusterduckError(
       "CONFIG_INVALID",
       `Cannot start coordinator "${id}": "${dataDir}" belongs to coordinator "${stored.coordinatorId}"`,
-      {
-        hint: `Set coordinator.id to "${stored.coordinatorId}", or coordinator.data_dir to another directory`,
-      },
+      `Set coordinator.id to "${stored.coordinatorId}", or coordinator.data_dir to another directory`,
     );
   }
   if (config.store !== null)
@@ -93,7 +91,7 @@ export function raftAddressOf({ raft, id }: CoordinatorConfig): string {
     throw new ClusterduckError(
       "CONFIG_INVALID",
       `Cannot start coordinator "${id}": the raft transport has port 0, but the other coordinators need a fixed port`,
-      { hint: "Set a port: transports: [{type: raft, address: HOST:9910}]" },
+      "Set a port: transports: [{type: raft, address: HOST:9910}]",
     );
   }
   return advertisedAddress({
@@ -126,7 +124,7 @@ async function openMember(
   const file = wasStandalone
     ? await convertStandalone(dataDir, stored, isLogUsable)
     : stored.clusterId === ""
-      ? await bootstrapOrJoin(options, { file: stored, hasTierFile, address })
+      ? await bootstrapOrJoin(options, stored, address, hasTierFile)
       : stored;
   const own = localIdentityOf(file);
   const transport = createGrpcTransport({
@@ -137,18 +135,17 @@ async function openMember(
     random,
     logger: logger.child("raft"),
   });
-  const initialMembers = file.founders.map((founder) => ({
-    id: founder.id,
-    role: "voter" as const,
-    address: founder.address,
-  }));
+  const initialMembers = file.founders.map(({ id, address }) => ({ id, role: "voter" as const, address }));
   const log = await openRaftLog({
     dir: dataDir,
     memberId: own.memberId,
     clusterId: file.clusterId,
     address,
     founding: initialMembers.length === 0 ? null : initialMembers,
-    onStored: () => recordHasLog(dataDir, file),
+    // From now on the coordinator may have voted, so it must not restart without its log.
+    onStored: async () => {
+      if (!file.hasLog) await writeTierFile(dataDir, { ...file, hasLog: true });
+    },
     timing: { heartbeatMs: raft.heartbeatMs, electionMs: raft.electionMs },
     transport,
     clock,
@@ -174,19 +171,12 @@ async function convertStandalone(
   return file;
 }
 
-/** From now on the coordinator may have voted, so it must not restart without its log. */
-async function recordHasLog(directory: string, file: TierFile): Promise<void> {
-  if (!file.hasLog) await writeTierFile(directory, { ...file, hasLog: true });
-}
-
 /** Bootstraps a tier, alone or with the configured peers. If they already have one, joins it with the passphrase. */
 async function bootstrapOrJoin(
   options: OpenLogOptions,
-  {
-    file,
-    hasTierFile,
-    address,
-  }: { readonly file: TierFile; readonly hasTierFile: boolean; readonly address: string },
+  file: TierFile,
+  address: string,
+  hasTierFile: boolean,
 ): Promise<TierFile> {
   const { config, logger, onWaiting, passphrase } = options;
   const { dataDir, raft, id } = config;
@@ -199,6 +189,13 @@ async function bootstrapOrJoin(
     await writeTierFile(dataDir, alone);
     return alone;
   }
+  // The passphrase replaces a join token.
+  const joinTier = async (addresses: readonly string[], current: TierFile): Promise<TierFile> => {
+    const request = { ...options, directory: dataDir, file: current, address, addresses, token: null };
+    const { joined, members } = await joinDurably(request);
+    logger.info("tier.joined", { cluster_id: joined.clusterId, members: members.map((each) => each.id) });
+    return joined;
+  };
   onWaiting();
   const founded = await bootstrapTier({
     ...options,
@@ -208,9 +205,7 @@ async function bootstrapOrJoin(
     listen: raft.address,
     bootstrap: others,
     expect: others.length + 1,
-    join: passphrase.isSet
-      ? (addresses, current) => joinTier(options, { file: current, address, addresses })
-      : null,
+    join: passphrase.isSet ? joinTier : null,
     acceptsRejoin: rejoinAfterMsOf(config) !== null,
     shouldLinger: false,
     logger: logger.child("tier"),
@@ -225,29 +220,11 @@ async function bootstrapOrJoin(
   return founded;
 }
 
-/** Joins with the passphrase, which replaces a join token. */
-async function joinTier(
-  options: OpenLogOptions,
-  peer: { readonly file: TierFile; readonly address: string; readonly addresses: readonly string[] },
-): Promise<TierFile> {
-  const { config, logger } = options;
-  const { joined, members } = await joinDurably({
-    ...options,
-    ...peer,
-    directory: config.dataDir,
-    token: null,
-  });
-  logger.info("tier.joined", { cluster_id: joined.clusterId, members: members.map(({ id }) => id) });
-  return joined;
-}
-
 function transportMissingError(id: string, file: TierFile): ClusterduckError {
   return new ClusterduckError(
     "CONFIG_INVALID",
     `Cannot start coordinator "${id}" without a raft transport: its data directory belongs to coordinator tier ${file.clusterId}`,
-    {
-      hint: "Set the address where the other coordinators reach it: transports: [{type: raft, address: HOST:PORT}]",
-    },
+    "Set the address where the other coordinators reach it: transports: [{type: raft, address: HOST:PORT}]",
   );
 }
 
@@ -255,9 +232,7 @@ function stateInEtcdError(id: string): ClusterduckError {
   return new ClusterduckError(
     "CONFLICT",
     `Cannot start coordinator "${id}" without coordinator.store.etcd: its state is stored in etcd`,
-    {
-      hint: "Set coordinator.store.etcd again. To migrate from etcd, run duckctl snapshot save FILE while the coordinators still use it, then duck-coordinator snapshot restore FILE",
-    },
+    "Set coordinator.store.etcd again. To migrate from etcd, run duckctl snapshot save FILE while the coordinators still use it, then duck-coordinator snapshot restore FILE",
   );
 }
 
@@ -265,9 +240,7 @@ function joinUnfinishedError(id: string, directory: string): ClusterduckError {
   return new ClusterduckError(
     "CONFLICT",
     `Cannot start coordinator "${id}": an earlier attempt to join other coordinators did not finish`,
-    {
-      hint: `Repeat \`duck-coordinator join\`. To start without joining, remove "${join(directory, "tier.json")}"`,
-    },
+    `Repeat \`duck-coordinator join\`. To start without joining, remove "${join(directory, "tier.json")}"`,
   );
 }
 
@@ -275,8 +248,6 @@ function logLostError(id: string, file: TierFile, directory: string): Clusterduc
   return new ClusterduckError(
     "LOG_CORRUPT",
     `Cannot start coordinator "${id}": its log in "${directory}" is missing, including its election votes in coordinator tier ${file.clusterId}`,
-    {
-      hint: `Run duckctl coordinators remove ${id}. Then remove "${join(directory, "tier.json")}", set a new coordinator.id and add it: duckctl coordinators add NEW_ID`,
-    },
+    `Run duckctl coordinators remove ${id}. Then remove "${join(directory, "tier.json")}", set a new coordinator.id and add it: duckctl coordinators add NEW_ID`,
   );
 }

@@ -41,7 +41,7 @@ async function issueIfNeeded(
     new ClusterduckError(
       "CONFIG_INVALID",
       `Cannot use the CA "${signer.commonName}" in ${tlsFileLabel(config.tls, "ca")}: ${problem}`,
-      { hint },
+      hint,
     );
   if (!isSelfSigned(signer) && !isSignedBy(signer, authorities.filter(isSelfSigned), authorities))
     throw refusal("it is an intermediate CA, and its root CA is missing", "Append the root CA's certificate");

@@ -1,5 +1,5 @@
 import { randomBytes, randomUUID } from "node:crypto";
-import { mkdir, open, readFile } from "node:fs/promises";
+import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import writeFileAtomic from "write-file-atomic";
 import { ClusterduckError, causedBy, hasCode, messageOf } from "../../common/errors.js";
@@ -10,6 +10,7 @@ import type { LocalIdentity } from "../log/transport/peer-auth.js";
 import { quoteList } from "../state/state.js";
 import type { Founder } from "./bootstrap-protocol.js";
 import { newerFormatError } from "../log/log-errors.js";
+import { syncDirectory } from "../../common/system/sync-directory.js";
 
 /** The content of `tier.json`, which records the tier that a data directory belongs to. */
 export type TierFile = {
@@ -122,12 +123,7 @@ export async function writeTierFile(directory: string, file: TierFile): Promise<
     const text = `${JSON.stringify({ format: FORMAT, version: VERSION, ...file }, null, 2)}\n`;
     await writeFileAtomic(path, text, { mode: 0o600 });
     // The rename itself must survive a crash too.
-    const handle = await open(directory, "r");
-    try {
-      await handle.sync();
-    } finally {
-      await handle.close();
-    }
+    await syncDirectory(directory);
   } catch (thrown) {
     throw causedBy(thrown, "DISK_FAILED", `Cannot write "${path}"`);
   }
@@ -174,47 +170,31 @@ function parse(text: string, path: string): TierFile {
 }
 
 /**
- * What a log without a `tier.json` shows. "alone": no other members (standalone, or restored from a snapshot).
- * "member": it lists other members, or waits for the member list. "unusable": it is damaged or belongs to another
- * coordinator, which opening it will report in detail.
- */
-type LogMembership =
-  | { readonly kind: "alone" | "unusable" }
-  | { readonly kind: "member"; readonly clusterId: string; readonly others: readonly string[] };
-
-/**
  * Call this if there is no `tier.json`. It refuses to start a member of a tier, which would otherwise begin a new
  * incarnation that its peers reject.
  * @returns Whether the log appears intact and belongs to this coordinator.
  * @throws ClusterduckError LOG_CORRUPT, DISK_FAILED, VERSION_UNSUPPORTED.
  */
 export async function assertTierFileNotLost(id: string, directory: string): Promise<boolean> {
-  const membership = await readLogMembership(id, directory);
-  if (membership.kind === "member") throw tierFileLostError(id, directory, membership);
-  return membership.kind === "alone";
-}
-
-async function readLogMembership(id: string, directory: string): Promise<LogMembership> {
   const content = await readDirectory(realDisk, directory);
   const { replay, snapshots } = content;
-  if (replay.identity === null && replay.damage === null) return { kind: "alone" };
-  if (replay.damage !== null || replay.identity?.memberId !== id) return { kind: "unusable" };
+  if (replay.identity === null && replay.damage === null) return true;
+  // Opening the log reports damage or another owner in detail.
+  if (replay.damage !== null || replay.identity?.memberId !== id) return false;
   // The snapshot is read only where no entry after it names the members.
   const fromEntries = newestMembers([], replay.entries);
   const members =
     fromEntries.length > 0 || snapshots.length === 0 ? fromEntries : await readMembersOf(directory, content);
-  if (members === null) return { kind: "unusable" };
+  if (members === null) return false;
   const { clusterId } = replay.identity;
   const others = members.filter((member) => member.id !== id).map((member) => coordinatorIdOf(member.id));
   const isWaiting = members.length === 0 && clusterId !== "";
-  return others.length > 0 || isWaiting ? { kind: "member", clusterId, others } : { kind: "alone" };
+  // The coordinator is standalone, or was restored from a snapshot.
+  if (others.length === 0 && !isWaiting) return true;
+  throw tierFileLostError(id, directory, clusterId, others);
 }
 
-function tierFileLostError(
-  id: string,
-  directory: string,
-  { clusterId, others }: Extract<LogMembership, { kind: "member" }>,
-): ClusterduckError {
+function tierFileLostError(id: string, directory: string, clusterId: string, others: string[]): Error {
   const path = join(directory, TIER_FILE);
   const tier = clusterId === "" ? "a coordinator tier" : `coordinator tier ${clusterId}`;
   const members = others.length === 0 ? "" : ` with ${quoteList(others)}`;

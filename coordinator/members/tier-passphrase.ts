@@ -26,6 +26,7 @@ import type {
   PassphraseProofSchema,
 } from "../../proto/gen/clusterduck/v1/passphrase_pb.js";
 import type { TierCalls } from "./member-clients.js";
+import type { ErrorCode } from "../../common/errors.js";
 
 type TierPassphraseOptions = {
   readonly passphrase: SecretConfig | null;
@@ -130,28 +131,28 @@ export class TierPassphrase {
   ): ConfirmationInit | undefined {
     const key = this.#key;
     if (key === null) return undefined;
+    const refusal = (message: string, hint = HINT, code: ErrorCode = "NOT_ADMITTED"): ClusterduckError => {
+      const fields = { coordinator: caller.id, from: context.caller, message };
+      this.#refusals.warn(`${caller.id} ${message.slice(0, 60)}`, "tier.not_admitted", fields);
+      return new ClusterduckError(code, message, hint);
+    };
     const source = sourceOf(context);
     const nowMs = this.#options.clock.monotonicMs();
     const waitMs = this.#wrongProofs.waitMs(source, nowMs);
     if (waitMs > 0) {
       const wait = formatDuration(Math.ceil(waitMs / 1_000) * 1_000);
-      throw this.#logRefusal(
-        caller,
-        context,
+      throw refusal(
         `Too many wrong passphrases from ${source}: further attempts are blocked for ${wait}`,
-        { hint: HINT, code: "OVERLOADED" },
+        HINT,
+        "OVERLOADED",
       );
     }
     if (proof === undefined) {
-      throw this.#logRefusal(
-        caller,
-        context,
-        `A passphrase is required, but coordinator "${caller.id}" has none`,
-      );
+      throw refusal(`A passphrase is required, but coordinator "${caller.id}" has none`);
     }
     if (!this.#challenges.spend(proof.nonce, nowMs)) {
       const message = `Cannot verify the passphrase of coordinator "${caller.id}": the challenge has expired or was already used`;
-      throw this.#logRefusal(caller, context, message, { hint: "Try again" });
+      throw refusal(message, "Try again");
     }
     const handshake = (serverFingerprint: string): PassphraseHandshake => ({
       ...this.#handshake(caller, proof),
@@ -160,11 +161,15 @@ export class TierPassphrase {
     const fingerprint = [...this.#ownFingerprints].find((each) =>
       verifyProof(key, "joiner", handshake(each), proof.proof),
     );
-    if (fingerprint === undefined) {
-      this.#wrongProofs.add(source, nowMs);
-      throw this.#logWrongProof(proof, caller, context);
-    }
-    return { proof: computeProof(key, "coordinator", handshake(fingerprint)) };
+    if (fingerprint !== undefined) return { proof: computeProof(key, "coordinator", handshake(fingerprint)) };
+    this.#wrongProofs.add(source, nowMs);
+    if (this.#ownFingerprints.has(proof.seenFingerprint))
+      throw refusal(`Coordinator "${caller.id}" has the wrong passphrase`);
+    const [own = ""] = this.#ownFingerprints;
+    throw refusal(
+      `Coordinator "${caller.id}" saw a certificate (SHA-256 ${abbreviate(proof.seenFingerprint)}) that is not this coordinator's (${abbreviate(own)}): the connection is intercepted`,
+      "Check what listens at the address that it connected to. TLS must terminate at the coordinator, not at a proxy",
+    );
   }
 
   /**
@@ -185,7 +190,7 @@ export class TierPassphrase {
       throw new ClusterduckError(
         "NOT_ADMITTED",
         `This coordinator has a passphrase, but the coordinator at ${address} has none`,
-        { hint: HINT },
+        HINT,
       );
     }
     const joinerNonce = randomBytes(NONCE_BYTES);
@@ -203,7 +208,7 @@ export class TierPassphrase {
         throw new ClusterduckError(
           "NOT_ADMITTED",
           `The coordinator at ${address} did not prove that it knows the passphrase: it is not a member, or the connection is intercepted`,
-          { hint: "Check the address, and any proxy that forwards connections to it" },
+          "Check the address, and any proxy that forwards connections to it",
         );
       },
     };
@@ -215,36 +220,6 @@ export class TierPassphrase {
   ): Omit<PassphraseHandshake, "serverFingerprint"> {
     const cluster = this.#options.tls?.material.identity.cluster ?? "";
     return { joiner: { role: "member", name: id, cluster }, nonce, joinerNonce, subject };
-  }
-
-  #logWrongProof(
-    { seenFingerprint }: PassphraseProof,
-    caller: PassphraseCaller,
-    context: Pick<CallContext, "caller" | "identity">,
-  ): ClusterduckError {
-    if (this.#ownFingerprints.has(seenFingerprint)) {
-      return this.#logRefusal(caller, context, `Coordinator "${caller.id}" has the wrong passphrase`);
-    }
-    const [own = ""] = this.#ownFingerprints;
-    const message = `Coordinator "${caller.id}" saw a certificate (SHA-256 ${abbreviate(seenFingerprint)}) that is not this coordinator's (${abbreviate(own)}): the connection is intercepted`;
-    return this.#logRefusal(caller, context, message, {
-      hint: "Check what listens at the address that it connected to. TLS must terminate at the coordinator, not at a proxy",
-    });
-  }
-
-  #logRefusal(
-    caller: PassphraseCaller,
-    { caller: from }: Pick<CallContext, "caller">,
-    message: string,
-    options: { readonly hint: string; readonly code?: "OVERLOADED" } = { hint: HINT },
-  ): ClusterduckError {
-    const { code = "NOT_ADMITTED", hint } = options;
-    this.#refusals.warn(`${caller.id} ${message.slice(0, 60)}`, "tier.not_admitted", {
-      coordinator: caller.id,
-      from,
-      message,
-    });
-    return new ClusterduckError(code, message, { hint });
   }
 }
 

@@ -128,7 +128,8 @@ export class TierWatch {
   /** Unix time of the last contact with a leader that had a quorum (the state's age). Null if never. */
   knownAtMs(): number | null {
     const { clock } = this.#options;
-    const agoMs = this.#leaderId === null ? this.#lostContactAgeMs() : this.#contactAgeMs();
+    const lostAgoMs = this.#lastContactMs === null ? null : clock.monotonicMs() - this.#lastContactMs;
+    const agoMs = this.#leaderId === null ? lostAgoMs : this.#contactAgeMs();
     return agoMs === null ? null : Math.round(clock.wallMs() - agoMs);
   }
 
@@ -137,7 +138,7 @@ export class TierWatch {
     const { message, hint } = this.noLeaderReport();
     const { answering, needed } = quorumStatusOf(this.#electors());
     // With a quorum reachable, a retry will succeed after the election.
-    return new ClusterduckError(answering >= needed ? "NOT_LEADER" : "UNREACHABLE", message, { hint });
+    return new ClusterduckError(answering >= needed ? "NOT_LEADER" : "UNREACHABLE", message, hint);
   }
 
   /** The members that an election depends on. With etcd, only this coordinator. */
@@ -188,10 +189,6 @@ export class TierWatch {
       ? { sinceMs: this.#polledAtMs, untilMs: Infinity }
       : this.#lastStall;
     return nowMs - silentMs < untilMs ? Math.max(silentMs, nowMs - sinceMs) : silentMs;
-  }
-
-  #lostContactAgeMs(): number | null {
-    return this.#lastContactMs === null ? null : this.#options.clock.monotonicMs() - this.#lastContactMs;
   }
 
   #poll(): void {

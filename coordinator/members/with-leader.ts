@@ -57,7 +57,11 @@ export async function withLeader<Result>(
     const leaderId = leadership.leaderId ?? "";
     const outcome = await attempt(options, leadership, call);
     if (outcome !== null && ("answer" in outcome || !mayTryAgain(outcome.thrown, call))) {
-      await conclude(call, outcome, uncertain !== null, leaderId);
+      try {
+        await call.conclude?.(outcome, uncertain !== null);
+      } catch (cause) {
+        throw toCallerError(new ClusterduckError("UNREACHABLE", messageOf(cause), { cause }), leaderId);
+      }
       if ("answer" in outcome) return outcome.answer;
       throw toCallerError(outcome.thrown, leaderId);
     }
@@ -83,19 +87,6 @@ async function attempt<Result>(
     return { answer: await whileLeader(options, leaderId, call.signal, invoke) };
   } catch (thrown) {
     return { thrown };
-  }
-}
-
-async function conclude<Result>(
-  call: LeaderCall<Result>,
-  outcome: LeaderCallOutcome<Result>,
-  wasLost: boolean,
-  leaderId: string,
-): Promise<void> {
-  try {
-    await call.conclude?.(outcome, wasLost);
-  } catch (thrown) {
-    throw toCallerError(new ClusterduckError("UNREACHABLE", messageOf(thrown), { cause: thrown }), leaderId);
   }
 }
 

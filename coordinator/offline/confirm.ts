@@ -20,7 +20,7 @@ export async function confirm(prompt: {
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
       "Nothing was changed: this command needs confirmation, and standard input is not a terminal",
-      { hint },
+      hint,
     );
   const lines = createInterface({ input: process.stdin, output: process.stderr });
   try {

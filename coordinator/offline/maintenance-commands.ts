@@ -79,12 +79,7 @@ export function addMaintenanceCommands({ program, io, exit, withCommonFlags }: D
     .action(async (file: string, flags: CommonFlags & { yes?: true }, command: Command) => {
       const { id, dataDir, store } = readFileConfig(configPathOf(command)).coordinator;
       if (store !== null) {
-        const { index, term } = await restoreFileIntoEtcd({
-          etcd: store,
-          file,
-          dataDir,
-          isConfirmed: flags.yes === true,
-        });
+        const { index, term } = await restoreFileIntoEtcd(store, file, dataDir, flags.yes === true);
         io.out(`Restored into etcd up to index ${index} (term ${term})\n`);
         return;
       }
@@ -172,20 +167,16 @@ function describeLog(report: LogReport, belongsToTier: boolean): string {
   return `${lines.join("\n")}\n`;
 }
 
-type RestoreOptions = {
-  readonly etcd: EtcdConfig;
-  readonly file: string;
-  /** The local coordinator's data directory, which is assigned to the restored tier. */
-  readonly dataDir: string;
-  readonly isConfirmed: boolean;
-};
-
 /**
- * Restores a snapshot file into etcd. The snapshot's coordinators remain members.
+ * Restores a snapshot file into etcd, and assigns `dataDir` to its tier. The snapshot's coordinators remain members.
  * @throws ClusterduckError as `readSnapshotFile`, `restoreIntoEtcd` and `confirm`.
  */
-async function restoreFileIntoEtcd(options: RestoreOptions): Promise<LogPosition> {
-  const { etcd, file, dataDir, isConfirmed } = options;
+async function restoreFileIntoEtcd(
+  etcd: EtcdConfig,
+  file: string,
+  dataDir: string,
+  isConfirmed: boolean,
+): Promise<LogPosition> {
   const { restoreIntoEtcd } = await import("../log/etcd/restore-into-etcd.js");
   const { last, data } = await readSnapshotFile(realDisk, file);
   const machine = new StateMachine();

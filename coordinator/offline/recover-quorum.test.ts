@@ -9,9 +9,15 @@ import { realDisk } from "../log/storage/disk.js";
 import { LogStorage } from "../log/storage/log-storage.js";
 import { readNewestMembers } from "../log/storage/read-directory.js";
 import { newTierFile, readTierFile, writeTierFile } from "../members/tier-file.js";
-import { assertQuorumLost, assertOneTier, forceNewTier, bestSurvivor } from "./recover-quorum.js";
+import {
+  assertQuorumLost,
+  assertOneTier,
+  forceNewTier,
+  bestSurvivor,
+  recoverIfRequested,
+  requestRecovery,
+} from "./recover-quorum.js";
 import type { MemberProbe, Survivor } from "./recover-quorum.js";
-import { recoverIfRequested, requestRecovery } from "./requested-recovery.js";
 
 const survivor = (
   coordinatorId: string,

@@ -2,10 +2,11 @@
  * Recovery from a permanent loss of quorum. The survivor with the most up-to-date log becomes the only member. Changes
  * that were stored only on the lost coordinators are lost.
  */
-import { resolve } from "node:path";
+import { resolve, join } from "node:path";
 import { systemClock } from "../../common/async/clock.js";
 import type { Clock } from "../../common/async/clock.js";
 import { withDeadline } from "../../common/async/deadline.js";
+import type { CoordinatorConfig } from "../../common/config/schema/coordinator.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { majorityOf } from "../../common/model/majority.js";
@@ -16,7 +17,7 @@ import { isLogUpToDate } from "../log/raft/entry.js";
 import { encodeMembership } from "../log/raft/membership.js";
 import type { Member, Membership } from "../log/raft/membership.js";
 import type { LogPosition } from "../log/replicated-log.js";
-import { realDisk } from "../log/storage/disk.js";
+import { realDisk, createAtomically } from "../log/storage/disk.js";
 import { LogStorage } from "../log/storage/log-storage.js";
 import { newestMembers } from "../log/storage/read-directory.js";
 import { termBeyond } from "../log/storage/restore-snapshot.js";
@@ -24,6 +25,7 @@ import { verifyLog } from "../log/storage/verify.js";
 import type { LocalIdentity } from "../log/transport/peer-auth.js";
 import { probePeer } from "../log/transport/probe-peer.js";
 import type { PeerProbe } from "../log/transport/probe-peer.js";
+import { raftAddressOf } from "../members/open-log.js";
 import { beginIncarnation, readTierFile } from "../members/tier-file.js";
 
 /** The data directory of a surviving coordinator. */
@@ -114,9 +116,7 @@ export function assertOneTier(survivors: readonly Survivor[]): void {
   throw new ClusterduckError(
     "INVALID_ARGUMENT",
     `The directories belong to ${ids.length} different coordinator tiers: ${ids.join(", ")}`,
-    {
-      hint: "Pass only data directories from the same coordinator tier",
-    },
+    "Pass only data directories from the same coordinator tier",
   );
 }
 
@@ -165,9 +165,7 @@ export function assertQuorumLost(selfId: string, members: Membership, probes: re
     throw new ClusterduckError(
       "CONFLICT",
       `Cannot recover from "${selfId}": ${namesOf(reportingRemoval)} ${reportingRemoval.length === 1 ? "reports" : "report"} that it was removed`,
-      {
-        hint: "No recovery is needed. Give this coordinator a new coordinator.id and an empty data directory, and run: duckctl coordinators add NEW_ID. To create a second, separate coordinator tier anyway, use --despite-answers",
-      },
+      "No recovery is needed. Give this coordinator a new coordinator.id and an empty data directory, and run: duckctl coordinators add NEW_ID. To create a second, separate coordinator tier anyway, use --despite-answers",
     );
   }
   const voters = members.filter(({ role }) => role === "voter");
@@ -179,12 +177,50 @@ export function assertQuorumLost(selfId: string, members: Membership, probes: re
   throw new ClusterduckError(
     "CONFLICT",
     `Cannot recover from "${selfId}": ${namesOf(reachable)} ${reachable.length === 1 ? "is" : "are"} reachable, so the ${counted(voters.length, "voting coordinator")} can still form a quorum`,
-    {
-      hint: `No recovery is needed: start "${selfId}" again. To create a second, separate coordinator tier anyway, use --despite-answers`,
-    },
+    `No recovery is needed: start "${selfId}" again. To create a second, separate coordinator tier anyway, use --despite-answers`,
   );
 }
 
 function namesOf(probes: readonly MemberProbe[]): string {
   return probes.map(({ id, address }) => `${id} (${address})`).join(" and ");
+}
+
+// Quorum recovery in a container, where no command can run while the coordinator is stopped.
+
+const REQUEST_FILE = "recovery.requested";
+
+/** @throws ClusterduckError DISK_FULL, DISK_FAILED. */
+export async function requestRecovery(survivor: Survivor): Promise<void> {
+  const text = new TextEncoder().encode(requestText(survivor));
+  await createAtomically(realDisk, join(survivor.directory, REQUEST_FILE), (file) => file.write(text, 0));
+}
+
+/**
+ * Carries out a request, unless the log has grown since. Every new leader appends an entry, so a request cannot split
+ * coordinators that have regained their quorum. @throws ClusterduckError as `forceNewTier`.
+ */
+export async function recoverIfRequested(
+  config: CoordinatorConfig,
+  { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
+): Promise<void> {
+  const { dataDir } = config;
+  // Opening the log reports an unusable directory in more detail.
+  const files = await realDisk.list(dataDir).catch((): readonly string[] => []);
+  if (!files.includes(REQUEST_FILE)) return;
+  const path = join(dataDir, REQUEST_FILE);
+  const requested = new TextDecoder().decode(await realDisk.read(path));
+  const [survivor] = await readSurvivors([dataDir]);
+  if (survivor !== undefined && requested === requestText(survivor)) {
+    const { lost } = await forceNewTier(survivor, { address: raftAddressOf(config), clock, logger });
+    logger.warn("tier.quorum_recovered", { lost });
+  } else {
+    const message = "The log has changed since recover-quorum was run, so the request is discarded";
+    logger.warn("tier.recovery_discarded", { message });
+  }
+  await realDisk.remove(path);
+  await realDisk.syncDirectory(dataDir);
+}
+
+function requestText({ clusterId, last }: Survivor): string {
+  return `${JSON.stringify({ clusterId, index: last.index, term: last.term })}\n`;
 }

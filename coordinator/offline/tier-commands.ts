@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { InvalidArgumentError, Option } from "commander";
+import { InvalidArgumentError } from "commander";
 
 import { systemClock } from "../../common/async/clock.js";
 import { readFileConfig } from "../../common/config/load.js";
@@ -28,9 +28,9 @@ import {
   forceNewTier,
   bestSurvivor,
   readSurvivors,
+  requestRecovery,
 } from "./recover-quorum.js";
 import type { Survivor } from "./recover-quorum.js";
-import { requestRecovery } from "./requested-recovery.js";
 import { bootstrapTier } from "../members/bootstrap-tier.js";
 import { raftAddressOf } from "../members/open-log.js";
 import { joinDurably } from "../members/join-tier.js";
@@ -54,11 +54,7 @@ export function addTierCommands(context: DaemonCommands): void {
     .description(
       "form a new coordinator tier with the other coordinators listed in transports, then exit; start each one afterwards",
     )
-    .addOption(
-      new Option("--expect <count>", "number of initial coordinators, including this one").argParser(
-        parseExpect,
-      ),
-    )
+    .option("--expect <count>", "number of initial coordinators, including this one", parseExpect)
     .action(async (flags: CommonFlags & { expect?: number }, command: Command) => {
       const config = readFileConfig(configPathOf(command)).coordinator;
       const member = await prepareNewMember(config);
@@ -104,9 +100,7 @@ export async function joinConfigured(
       throw new ClusterduckError(
         "CONFLICT",
         `Cannot join installation ${wanted}: "${config.dataDir}" has the data of installation ${file.clusterId}`,
-        {
-          hint: "Nothing was changed. Stop the coordinator and move the directory away, or set another coordinator.data_dir",
-        },
+        "Nothing was changed. Stop the coordinator and move the directory away, or set another coordinator.data_dir",
       );
     }
     io.out(`Coordinator "${config.id}" already belongs to coordinator tier ${file.clusterId}\n`);
@@ -158,9 +152,7 @@ function addRecoverCommand({ program, io, withCommonFlags }: DaemonCommands): vo
         throw new ClusterduckError(
           "CONFLICT",
           `Coordinator "${best.coordinatorId}" has a newer log than "${own.coordinatorId}": recovering here would lose changes`,
-          {
-            hint: `Run this command with the configuration of "${best.coordinatorId}", on the host that ${best.directory} comes from`,
-          },
+          `Run this command with the configuration of "${best.coordinatorId}", on the host that ${best.directory} comes from`,
         );
       }
       if (flags.despiteAnswers !== true) await assertRecoveryNeeded(config, best);
@@ -221,7 +213,7 @@ async function prepareNewMember(config: CoordinatorConfig) {
     throw new ClusterduckError(
       "CONFIG_INVALID",
       `Coordinator "${id}" has no raft transport, so other coordinators cannot reach it`,
-      { hint: "Add one: transports: [{type: raft, address: HOST:9910}]" },
+      "Add one: transports: [{type: raft, address: HOST:9910}]",
     );
   }
   await assertNoUnfinishedRestore(realDisk, dataDir);

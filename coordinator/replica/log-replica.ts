@@ -2,7 +2,7 @@ import { gunzipSync, gzipSync } from "node:zlib";
 import { ulid } from "ulid";
 import type { Clock } from "../../common/async/clock.js";
 import { Listeners } from "../../common/async/listeners.js";
-import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { ClusterduckError, messageOf, causedBy } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { nextTurn } from "../../common/async/next-turn.js";
 import { encodeCommand } from "../state/codec.js";
@@ -257,9 +257,7 @@ class LogReplica implements OpenReplica {
   #throwIfStopped(): void {
     if (this.#failure === null) return;
     if (this.#failure instanceof ClusterduckError) throw this.#failure;
-    throw new ClusterduckError("STOPPING", `The coordinator has stopped: ${messageOf(this.#failure)}`, {
-      cause: this.#failure,
-    });
+    throw causedBy(this.#failure, "STOPPING", "The coordinator has stopped");
   }
 }
 

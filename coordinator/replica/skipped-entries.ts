@@ -45,7 +45,7 @@ export async function readCommandEntry(directory: string, index: number): Promis
     entry === undefined
       ? `The log in "${directory}" has no entry ${index}: it holds entries ${first} to ${last}`
       : `Cannot skip entry ${index}: it is an internal Raft entry that every version can read`,
-    { hint: "Use the entry number from the error that stopped the coordinator" },
+    "Use the entry number from the error that stopped the coordinator",
   );
 }
 

@@ -62,14 +62,11 @@ export class RestartObserver {
       const { passes, sinceMs } = this.#watchOf(entry);
       if (node === undefined || takenAtMs - observation.latencyMs <= sinceMs) continue;
       const key = passKey(node, check);
+      const count = (passes.get(key) ?? 0) + 1;
       // A check that the agent cannot run never affects the node's state either.
-      if (observation.outcome === "inconclusive") passes.set(key, (passes.get(key) ?? 0) + 1);
+      if (observation.outcome === "inconclusive") passes.set(key, count);
       // `consecutive` reveals a failure whose own report was not delivered.
-      else
-        passes.set(
-          key,
-          observation.outcome === "passed" ? Math.min(consecutive, (passes.get(key) ?? 0) + 1) : 0,
-        );
+      else passes.set(key, observation.outcome === "passed" ? Math.min(consecutive, count) : 0);
     }
   }
 

@@ -98,7 +98,7 @@ function assertFeasible(
     hint: string,
     code: "CONFLICT" | "INVALID_ARGUMENT" = "CONFLICT",
   ): never => {
-    throw new ClusterduckError(code, `Cannot restart cluster "${cluster}": ${problem}`, { hint });
+    throw new ClusterduckError(code, `Cannot restart cluster "${cluster}": ${problem}`, hint);
   };
   const checks = clusterConfig(state, cluster)?.checks ?? [];
   const risingMs = Math.max(0, ...checks.map(({ everyMs, rise }) => everyMs * rise));

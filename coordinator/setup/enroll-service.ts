@@ -100,7 +100,7 @@ function assertMayEnroll(state: Pick<StateView, "members">, token: JoinToken, me
     throw new ClusterduckError(
       "NOT_ADMITTED",
       `The join token was already used by coordinator "${member.id}"`,
-      { hint },
+      hint,
     );
   const other = [...state.members.values()].find(
     ({ id, raftAddress, removedAtMs }) =>
@@ -110,9 +110,7 @@ function assertMayEnroll(state: Pick<StateView, "members">, token: JoinToken, me
   throw new ClusterduckError(
     "CONFLICT",
     `Cannot join: coordinator "${other.id}" has the address ${member.raftAddress}`,
-    {
-      hint: `If this host replaces it, remove it first: duckctl coordinators remove ${other.id}`,
-    },
+    `If this host replaces it, remove it first: duckctl coordinators remove ${other.id}`,
   );
 }
 
@@ -134,8 +132,6 @@ async function readCaKey({ caKey, tls, self }: EnrollOptions): Promise<string> {
   throw new ClusterduckError(
     "CONFIG_INVALID",
     `Coordinator "${self().id}" cannot use its ca_key "${caKey}": ${problem}`,
-    {
-      hint: "The token is still valid: restore the key, or join through another coordinator",
-    },
+    "The token is still valid: restore the key, or join through another coordinator",
   );
 }

@@ -44,9 +44,7 @@ export async function checkExistingConfig(file: string, pinnedCa: string | null)
   throw new ClusterduckError(
     "CONFLICT",
     `Cannot set up a coordinator: the configuration "${file}" already exists`,
-    {
-      hint: "Nothing was changed. If this host is already set up, `duckctl coordinators add ID` prints a join command for another host. Otherwise move the file away, or use --dir",
-    },
+    "Nothing was changed. If this host is already set up, `duckctl coordinators add ID` prints a join command for another host. Otherwise move the file away, or use --dir",
   );
 }
 
@@ -95,9 +93,7 @@ function assertWritable(folder: string): void {
   throw new ClusterduckError(
     "DISK_FAILED",
     `Cannot set up a coordinator: no permission to write to "${folder}"`,
-    {
-      hint: "Run this as root, or choose a directory of your own with --dir",
-    },
+    "Run this as root, or choose a directory of your own with --dir",
   );
 }
 

@@ -23,11 +23,10 @@ import { newTierFile, writeTierFile } from "../members/tier-file.js";
 import type { TierFile } from "../members/tier-file.js";
 import { writeCertificates } from "./certificates.js";
 import { EnrollRefusal, enroll, findTarget } from "./enroll.js";
-import { HostChanges } from "./host-changes.js";
+import { HostChanges, ensureServiceUser } from "./host-changes.js";
 import { configFileIn, configText, onlyAddress, planHost, publicAddress } from "./host-plan.js";
 import type { HostPlan, PlanOptions } from "./host-plan.js";
 import { checkHostIsFree, checkExistingConfig } from "./preflight.js";
-import { ensureServiceUser } from "./service-user.js";
 import {
   ADMIN_CALL,
   connectAsAdmin,
@@ -37,6 +36,7 @@ import {
   usesSystemd,
 } from "./start-up.js";
 import type { AdminClient } from "./start-up.js";
+import { DEFAULT_INSTALLATION } from "../../common/tls/authority.js";
 
 export type SetupFlags = PlanOptions & {
   readonly host?: string;
@@ -45,8 +45,6 @@ export type SetupFlags = PlanOptions & {
 };
 export type InitFlags = SetupFlags & { readonly id: string; readonly peers: readonly string[] };
 
-/** The tier name in certificates, the same as with `duckctl tls init`. */
-const TIER_NAME = "clusterduck";
 const TOKEN_VALID_MS = 3_600_000;
 
 export async function initHost(flags: InitFlags, context: DaemonCommands): Promise<void> {
@@ -61,15 +59,13 @@ export async function initHost(flags: InitFlags, context: DaemonCommands): Promi
     throw new ClusterduckError(
       "CONFLICT",
       `Cannot set up a coordinator: "${plan.dataDir}" has an unfinished join`,
-      {
-        hint: "Run the join command again, or move the directory away",
-      },
+      "Run the join command again, or move the directory away",
     );
   }
   await changeHost(plan, async (changes) => {
     const wallMs = systemClock.wallMs();
-    const ca = await createAuthority({ cluster: TIER_NAME, wallMs });
-    await writeCertificates(plan, { tier: TIER_NAME, ca, wallMs }, changes);
+    const ca = await createAuthority({ cluster: DEFAULT_INSTALLATION, wallMs });
+    await writeCertificates(plan, { tier: DEFAULT_INSTALLATION, ca, wallMs }, changes);
     await changes.replace(plan.configFile, text, { mode: 0o640, service: "reads" });
   });
   const laterSteps =
@@ -139,7 +135,7 @@ async function takeJoinToken(
   const refuse = (
     problem: string,
     hint = "Run `duckctl coordinators add ID` on a coordinator host; it prints the join command",
-  ): ClusterduckError => new ClusterduckError("INVALID_ARGUMENT", `Cannot join: ${problem}`, { hint });
+  ): ClusterduckError => new ClusterduckError("INVALID_ARGUMENT", `Cannot join: ${problem}`, hint);
   if (token === null) throw refuse("no join token was given");
   const { coordinatorId: id, authority } = decodeJoinToken(token);
   if (id === "") throw refuse("the join token is for agents, not for a coordinator");
@@ -158,9 +154,7 @@ async function resolveOwnHost(target: string, given: string | undefined): Promis
   throw new ClusterduckError(
     "INVALID_ARGUMENT",
     `Cannot join: ${target} cannot reach this host at the loopback address ${given}`,
-    {
-      hint: "Omit --host, or pass an address that the other hosts can reach",
-    },
+    "Omit --host, or pass an address that the other hosts can reach",
   );
 }
 

@@ -62,7 +62,7 @@ export async function waitUntilVoter(plan: HostPlan, control: AdminClient): Prom
   throw new ClusterduckError(
     "TIMED_OUT",
     `Coordinator "${plan.id}" is not a voter after ${formatDuration(VOTER_TIMEOUT_MS)}: ${problem}`,
-    { hint: `Check that the other coordinators can reach ${publicAddress(plan, "raft")}. It keeps trying` },
+    `Check that the other coordinators can reach ${publicAddress(plan, "raft")}. It keeps trying`,
   );
 }
 

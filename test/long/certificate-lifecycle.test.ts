@@ -15,7 +15,7 @@ import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis";
 import { systemClock } from "../../common/async/clock.js";
-import { logFilePath } from "../../common/daemon/log-files.js";
+import { logFilePath } from "../../common/daemon/daemonize.js";
 import { messageOf } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import { silentLogger } from "../../common/logging/logger.js";

@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import { test } from "node:test";
 
 import { sendOnce } from "../../cli/sentinels/resp-client.js";
-import { rejectedCommands } from "../../cli/sentinels/sentinel-rights.js";
+import { rejectedCommands } from "../../cli/sentinels/redis-servers.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { runDuckctl, succeed } from "../support/duckctl.js";
 import { startRealSentinel } from "../support/real-sentinel.js";

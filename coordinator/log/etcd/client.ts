@@ -14,6 +14,7 @@ import type { EtcdApi, RequestLimits } from "./connection.js";
 import { EtcdCredentials } from "./credentials.js";
 import { classifyEtcdError, EtcdError, isEtcdError } from "./errors.js";
 import type { KeyRange } from "./keys.js";
+import { untilAborted } from "../../../common/async/any-signal.js";
 
 export type EtcdEvent = Event & { readonly kv: KeyValue };
 
@@ -223,6 +224,5 @@ export class EtcdClient {
 
 async function* singleRequest<Value>(value: Value, keepOpenUntil?: AbortSignal): AsyncGenerator<Value> {
   yield value;
-  if (keepOpenUntil === undefined || keepOpenUntil.aborted) return;
-  await new Promise((resolve) => keepOpenUntil.addEventListener("abort", resolve, { once: true }));
+  if (keepOpenUntil?.aborted === false) await untilAborted(keepOpenUntil);
 }

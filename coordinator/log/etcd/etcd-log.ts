@@ -1,4 +1,4 @@
-import { ClusterduckError, messageOf } from "../../../common/errors.js";
+import { messageOf, causedBy } from "../../../common/errors.js";
 import { ConditionVariable } from "../condition-variable.js";
 import { assertFitsInEntry, stoppingError } from "../log-errors.js";
 import type {
@@ -117,10 +117,7 @@ export class EtcdLog implements ReplicatedLog {
     try {
       await this.#mirror.catchUp();
     } catch (cause) {
-      throw new ClusterduckError("UNREACHABLE", `Cannot read the latest state: ${messageOf(cause)}`, {
-        cause,
-        hint: describeEtcdFailure(cause).hint,
-      });
+      throw causedBy(cause, "UNREACHABLE", "Cannot read the latest state", describeEtcdFailure(cause).hint);
     }
     return this.#mirror.entries.last.index;
   }

@@ -62,7 +62,7 @@ export function selfRegistrationError(id: string): ClusterduckError {
   return new ClusterduckError(
     "CONFLICT",
     `Cannot add coordinator "${id}": when the state is in etcd, a coordinator registers itself at startup`,
-    { hint: "Give it the same coordinator.store.etcd settings as the other coordinators, then start it" },
+    "Give it the same coordinator.store.etcd settings as the other coordinators, then start it",
   );
 }
 

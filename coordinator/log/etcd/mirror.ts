@@ -150,7 +150,7 @@ export class EtcdMirror {
       hasEntry
         ? `etcd's revision fell from ${newestRevision} to ${result.revision}: etcd was restored from a backup`
         : `etcd has lost log entry ${last.index}: clusterduck's keys were deleted, or etcd was restored from a backup`,
-      { hint: "Stop all coordinators, then restore a snapshot: duck-coordinator snapshot restore FILE" },
+      "Stop all coordinators, then restore a snapshot: duck-coordinator snapshot restore FILE",
     );
     this.#committed.close(dataLossError);
     throw dataLossError;

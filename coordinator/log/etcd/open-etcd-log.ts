@@ -64,7 +64,7 @@ const NON_RETRYABLE_CODES: ReadonlySet<ErrorCode> = new Set([
  * @throws ClusterduckError STOPPING, CONFLICT, UNAUTHENTICATED, PERMISSION_DENIED, VERSION_UNSUPPORTED.
  */
 export async function openEtcdLog(options: EtcdLogOptions): Promise<OpenedEtcdLog> {
-  const { etcd, memberId, clock, logger, signal } = options;
+  const { etcd, logger, signal } = options;
   const client = new EtcdClient(etcd);
   const keys = new EtcdKeys(etcd.prefix);
   const record = new TierRecord(keys);
@@ -83,15 +83,12 @@ export async function openEtcdLog(options: EtcdLogOptions): Promise<OpenedEtcdLo
       register(options, { client, keys, record }),
     );
     const log = new EtcdLog({
+      ...options,
       client,
       keys,
       record,
-      memberId,
       registeredRevision,
-      clock,
-      logger,
       presence: encodePresence(options, diskId),
-      leaseTtlMs: options.leaseTtlMs,
       compacts: etcd.compacts ?? true,
       onClosed: options.onClosed ?? (async () => undefined),
       timeoutMs: options.timeoutMs ?? TIMEOUT_MS,
@@ -135,9 +132,7 @@ async function register(
     throw new ClusterduckError(
       "CONFLICT",
       `Coordinator "${memberId}" was removed, and its ID cannot be reused`,
-      {
-        hint: "Set coordinator.id to a new ID",
-      },
+      "Set coordinator.id to a new ID",
     );
   }
   const existing = record.member(memberId);
@@ -153,9 +148,7 @@ async function register(
       throw new ClusterduckError(
         "CONFLICT",
         `Another coordinator is already running with the ID "${memberId}"`,
-        {
-          hint: "Give each coordinator a unique coordinator.id",
-        },
+        "Give each coordinator a unique coordinator.id",
       );
     } else {
       await clock.sleep(RETRY_MS, signal);

@@ -78,7 +78,7 @@ export async function restoreIntoEtcd(options: RestoreOptions): Promise<void> {
       throw new ClusterduckError(
         "CONFLICT",
         "Cannot replace the state in etcd: a coordinator started, or another process replaced the state at the same time",
-        { hint: "Nothing was changed. Stop all coordinators, then try again" },
+        "Nothing was changed. Stop all coordinators, then try again",
       );
     await finishRestore(client, keys, record).catch((cause: unknown) => {
       const { message, hint } = describeEtcdFailure(cause);

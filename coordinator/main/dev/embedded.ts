@@ -22,9 +22,7 @@ export async function startEmbedded(options: CoordinatorOptions): Promise<Runnin
     throw new ClusterduckError(
       "CONFIG_INVALID",
       "Cannot start the embedded agent: coordinator.tls is set and agent.tls is not",
-      {
-        hint: `Issue a certificate for the agent with ${issueCommand("agent", agentConfig.id)}, and set agent.tls to its files`,
-      },
+      `Issue a certificate for the agent with ${issueCommand("agent", agentConfig.id)}, and set agent.tls to its files`,
     );
   }
   const listen = coordinatorConfig.grpc;

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import { existsSync } from "node:fs";
 import { createServer } from "node:net";
-import type { Server } from "node:net";
+import type { AddressInfo, Server } from "node:net";
 import { delimiter, join } from "node:path";
 
 import { canConnect } from "../../../agent/servers/server-connections.js";
@@ -41,14 +41,11 @@ export function installCommand(packages: readonly string[]): string {
 
 /** Returns `preferred` if it is free, or else any free port. */
 export async function choosePort(preferred: number): Promise<number> {
-  return (await tryPort(preferred)) ?? (await tryPort(0)) ?? preferred;
-}
-
-async function tryPort(port: number): Promise<number | null> {
-  const server = createServer((connection) => connection.destroy());
-  const bound = await listenOnPort(server, { host: "127.0.0.1", port }).catch(() => null);
+  const server = (await occupyPort(preferred)) ?? (await occupyPort(0));
+  if (server === null) return preferred;
+  const { port } = server.address() as AddressInfo;
   server.close();
-  return bound;
+  return port;
 }
 
 /** Holds a port until the returned server is closed. Null if the port is in use. */

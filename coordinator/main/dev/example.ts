@@ -3,12 +3,14 @@ import type { Server } from "node:net";
 import { tmpdir } from "node:os";
 import { isAbsolute, join } from "node:path";
 import { isSea } from "node:sea";
+import { setTimeout as delay } from "node:timers/promises";
 import { parseDocument } from "yaml";
-
-import { parseConfigText } from "../../../common/config/load.js";
 import { isWritable, userStateDir } from "../../../common/config/files/state-dir.js";
+import { parseConfigText } from "../../../common/config/load.js";
 import { ClusterduckError, causedBy, messageOf } from "../../../common/errors.js";
+import { createGrpcClient } from "../../../common/grpc/client.js";
 import { exitOf } from "../../../common/process/child.js";
+import { ControlService } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ConfigFile } from "../file-config.js";
 import { findProgram, choosePort, occupyPort, startExampleService } from "./example-services.js";
 import type { ExampleService } from "./example-services.js";
@@ -74,7 +76,7 @@ export async function startExample(root: string, env: Environment): Promise<Exam
     if (programs.redis !== null)
       for (const port of ports.redis) await start("redis", port, prepareRedis(programs.redis, folder, port));
     if (programs.haproxy !== null)
-      await start("haproxy", ports.front.web, prepareHaproxy(programs.haproxy, { folder, sockets, ports }));
+      await start("haproxy", ports.front.web, prepareHaproxy(programs.haproxy, { folder, sockets }, ports));
     const variables = { ...env, ...variablesOf(ports), EXAMPLE_DIR: folder, SOCKET_DIR: sockets };
     const text = configText(readFileSync(join(source, "clusterduck.yaml"), "utf8"), programs);
     return {
@@ -210,11 +212,8 @@ function prepareRedis(program: string, folder: string, port: number): readonly [
 /** HAProxy needs a file to start with; clusterduck replaces it as soon as it knows the servers' states. */
 function prepareHaproxy(
   program: string,
-  {
-    folder,
-    sockets,
-    ports,
-  }: { readonly folder: string; readonly sockets: string; readonly ports: ExamplePorts },
+  { folder, sockets }: { readonly folder: string; readonly sockets: string },
+  ports: ExamplePorts,
 ): readonly [string, ...string[]] {
   const config = join(folder, "haproxy.cfg");
   writeFileSync(
@@ -243,4 +242,31 @@ async function stopServices(services: readonly ExampleService[]): Promise<void> 
       clearTimeout(timer);
     }),
   );
+}
+
+export type RedisReadiness = {
+  /** The primary's address. Empty if there is none. */
+  readonly primary: string;
+  /** Killing the primary now would cause an automatic failover. */
+  readonly isReady: boolean;
+};
+
+const POLL_MS = 250;
+
+/**
+ * Polls the failover checklist of the demo's Redis cluster until it passes, or for `limitMs` milliseconds.
+ * @throws ClusterduckError when the coordinator stops meanwhile.
+ */
+export async function waitForFailoverReadiness(address: string, limitMs: number): Promise<RedisReadiness> {
+  const client = createGrpcClient(ControlService, address);
+  const deadlineMs = performance.now() + limitMs;
+  try {
+    for (;;) {
+      const { primary, isReady } = await client.call.checkFailover({ cluster: REDIS_CLUSTER });
+      if (isReady || performance.now() >= deadlineMs) return { primary, isReady };
+      await delay(POLL_MS);
+    }
+  } finally {
+    client.close();
+  }
 }

@@ -3,9 +3,8 @@ import { isSea } from "node:sea";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import { shellArg } from "../../../common/text/shell-quote.js";
-import type { RedisReadiness } from "./demo-readiness.js";
+import type { RedisReadiness, Example } from "./example.js";
 import { REDIS_CLUSTER } from "./example.js";
-import type { Example } from "./example.js";
 import type { ExampleService } from "./example-services.js";
 
 export type GreetingOptions = {

@@ -4,9 +4,8 @@ import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import type { RunRequest } from "../../../common/daemon/command-line.js";
 import { packageRoot } from "../../../common/package-root.js";
 import { runCoordinatorService } from "../service.js";
-import { waitForFailoverReadiness } from "./demo-readiness.js";
+import { waitForFailoverReadiness, startExample } from "./example.js";
 import { startEmbedded } from "./embedded.js";
-import { startExample } from "./example.js";
 import { installCommand } from "./example-services.js";
 import { greeting } from "./greeting.js";
 
