@@ -68,13 +68,9 @@ async function withConnection(
   candidates: readonly Candidate[],
   clientInfo: string,
 ): Promise<readonly Candidate[]> {
+  const fields = clientInfo.split(" ");
   const [remote, local] = ["addr=", "laddr="].map((key) =>
-    splitHostPort(
-      clientInfo
-        .split(" ")
-        .find((field) => field.startsWith(key))
-        ?.slice(key.length),
-    ),
+    splitHostPort(fields.find((field) => field.startsWith(key))?.slice(key.length)),
   );
   if (remote == null || local == null) return [];
   const owners = await owning(candidates, { local: local.port, remote: remote.port });

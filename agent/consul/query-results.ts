@@ -7,6 +7,7 @@ import type { ConsulServices } from "./consul-services.js";
 import { TurnQueue } from "./turn-queue.js";
 import type { QueuedTask } from "./turn-queue.js";
 
+type BlockingQuery = { readonly query: CatalogQuery; readonly index: number; readonly waitMs: number };
 export type QueryResult = { readonly index: number; readonly body: Buffer };
 
 export type QueryLimits = {
@@ -60,14 +61,7 @@ export class QueryResults {
    * that is higher than ours differs too, so a client of an earlier process misses no change. The catalog must have data.
    * @returns A function that cancels the call.
    */
-  watch(
-    {
-      query,
-      index,
-      waitMs,
-    }: { readonly query: CatalogQuery; readonly index: number; readonly waitMs: number },
-    respond: (result: QueryResult) => void,
-  ): () => void {
+  watch({ query, index, waitMs }: BlockingQuery, respond: (result: QueryResult) => void): () => void {
     // Hashed, because the client chooses the length of a query.
     const key = createHash("sha256").update(JSON.stringify(query)).digest("base64");
     const { entry, tasks } = this.#watchersOf(key, query);

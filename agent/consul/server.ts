@@ -1,18 +1,17 @@
 /** Serves the discovery reads of Consul's HTTP API from the agent's catalog (`docs/how-to/consul.md`). */
-import { once } from "node:events";
 import { createServer } from "node:http";
 import type { Server } from "node:http";
 import type { Clock } from "../../common/async/clock.js";
 import type { ConsulApiConfig } from "../../common/config/schema/consul-api.js";
 import type { ListenConfig } from "../../common/config/schema/values.js";
-import { ClusterduckError, messageOf } from "../../common/errors.js";
+import { causedBy } from "../../common/errors.js";
 import { FailureLogThrottle } from "../../common/logging/failure-log-throttle.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { formatAddress } from "../../common/model/address.js";
 import { limitConnections, openFilesMax } from "../../common/net/connection-limit.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";
 import { admitPipelined } from "../../common/net/pipelining.js";
-import { closeServer } from "../../common/net/server-lifecycle.js";
+import { closeServer, listenOnPort } from "../../common/net/server-lifecycle.js";
 import type { KnownCatalog } from "../discovery/known-catalog.js";
 import { ConsulHandler } from "./handler.js";
 import { QueryResults } from "./query-results.js";
@@ -106,18 +105,9 @@ export async function serveConsulApi(options: ConsulApiOptions): Promise<{ close
 
 /** @param backlog After a restart, all clients reconnect at the same time. */
 async function listen(server: Server, { host, port }: ListenConfig, backlog: number): Promise<void> {
-  try {
-    server.listen({ host, port, backlog });
-    await once(server, "listening");
-  } catch (cause) {
+  await listenOnPort(server, { host, port, backlog }).catch((cause: unknown) => {
     const address = formatAddress({ kind: "tcp", host, port });
-    throw new ClusterduckError(
-      "LISTEN_FAILED",
-      `Cannot listen on ${address} for the Consul API: ${messageOf(cause)}`,
-      {
-        cause,
-        hint: "If Consul runs on this host, stop it. Otherwise set another address in agent.consul_api",
-      },
-    );
-  }
+    const hint = "If Consul runs on this host, stop it. Otherwise set another address in agent.consul_api";
+    throw causedBy(cause, "LISTEN_FAILED", `Cannot listen on ${address} for the Consul API`, hint);
+  });
 }

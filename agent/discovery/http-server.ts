@@ -1,10 +1,9 @@
-import { once } from "node:events";
 import { createServer } from "node:http";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { Clock } from "../../common/async/clock.js";
 import type { ListenConfig } from "../../common/config/schema/values.js";
-import { closeServer } from "../../common/net/server-lifecycle.js";
+import { closeServer, listenOnPort } from "../../common/net/server-lifecycle.js";
 import { parseDuration } from "../../common/text/duration.js";
 import { ClusterduckError, messageOf, tryOr } from "../../common/errors.js";
 import { limitConnections } from "../../common/net/connection-limit.js";
@@ -20,6 +19,11 @@ const WAIT_DEFAULT_MS = 300_000;
 const WAIT_MAX_MS = 600_000;
 /** The version of the cluster's node list. A client passes it back as `index` to wait for a change. */
 const INDEX_HEADER = "clusterduck-index";
+const NO_DATA = problem(
+  503,
+  "This agent has not received any service data from a coordinator yet",
+  "duck-agent status",
+);
 
 type Deps = {
   readonly services: KnownServices;
@@ -40,8 +44,7 @@ export async function serveDiscoveryHttp(
     });
   });
   limitConnections(server, { isLoopback: isLoopbackHost(host) });
-  server.listen({ host, port });
-  await once(server, "listening");
+  await listenOnPort(server, { host, port });
   return { close: () => closeServer(server) };
 }
 
@@ -61,7 +64,7 @@ async function handleRequest(
     return problem(405, `Method ${request.method} is not allowed: the agent's API is read-only`, "Use GET");
   const [path = "/", query = ""] = (request.url ?? "/").split("?");
   if (path === "/v1/clusters") {
-    return services.hasData ? { status: 200, body: [...services.all.keys()].sort() } : noDataYet();
+    return services.hasData ? { status: 200, body: [...services.all.keys()].sort() } : NO_DATA;
   }
   const cluster = clusterNameIn(path);
   if (cluster === null)
@@ -77,7 +80,7 @@ async function handleRequest(
   if (index !== 0 && services.indexOf(cluster) === index)
     await waitForChange(cluster, { services, clock, waitMs, socket: request.socket });
   if (request.socket.destroyed) return null;
-  if (!services.hasData) return noDataYet();
+  if (!services.hasData) return NO_DATA;
   if (!services.all.has(cluster))
     return problem(404, `Cluster "${cluster}" does not exist`, "GET /v1/clusters lists the clusters");
   noteQuery?.(cluster, httpClientName(request));
@@ -149,14 +152,6 @@ function send(response: ServerResponse, { status, body, index }: JsonResponse): 
     ...(index === undefined ? {} : { [INDEX_HEADER]: String(index) }),
   });
   response.end(`${JSON.stringify(body)}\n`);
-}
-
-function noDataYet(): JsonResponse {
-  return problem(
-    503,
-    "This agent has not received any service data from a coordinator yet",
-    "duck-agent status",
-  );
 }
 
 function problem(status: number, detail: string, hint: string): JsonResponse {

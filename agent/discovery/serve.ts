@@ -14,15 +14,13 @@ import { localAddresses } from "../../common/net/host-identity.js";
 import type { Random } from "../../common/async/random.js";
 import type { KnownServices } from "./known-services.js";
 import type { NoteQuery } from "./client-tracker.js";
+import type { DnsResponderOptions } from "./dns-responder.js";
 
 /** How long a DNS query waits for the host name of a node to resolve. */
 const NAME_TIMEOUT_MS = 1_000;
 
 type Options = {
-  readonly config: Pick<
-    AgentConfig,
-    "dns" | "http" | "recursors" | "dnsTrustedClients" | "datacenter" | "dnsConsulDomain"
-  >;
+  readonly config: DnsResponderOptions["config"] & Pick<AgentConfig, "dns" | "http">;
   readonly services: KnownServices;
   readonly noteQuery?: NoteQuery;
   readonly clock: Clock;
@@ -39,12 +37,8 @@ export async function serveDiscovery(options: Options): Promise<readonly { close
   const servers = [
     await listen("dns", config.dns, options, async (listener) => {
       const { serveDns } = await import("./dns-server.js");
-      return serveDns(listener, {
-        zone: { services, noteQuery, ownIps: ipsOfListener(listener), ipsOf, random },
-        config,
-        clock,
-        logger,
-      });
+      const zone = { services, noteQuery, ownIps: ipsOfListener(listener), ipsOf, random };
+      return serveDns(listener, { zone, config, clock, logger });
     }),
   ];
   try {

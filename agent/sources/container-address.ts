@@ -47,16 +47,10 @@ export function containerAddress(details: ContainerDetails, labels: AddressLabel
   );
   const ports = published.map(({ containerPort }) => containerPort);
   if (ports.length > 0) {
-    const chosen = onlyPort(
-      ports,
-      "publishes",
-      ports.find((port) => port === labels.preferredPort),
-    );
-    return publishedAddress(
-      published.filter(({ containerPort }) => containerPort === chosen),
-      labels.host,
-      ownHost,
-    );
+    const preferred = ports.find((port) => port === labels.preferredPort);
+    const chosen = onlyPort(ports, "publishes", preferred);
+    const bindings = published.filter(({ containerPort }) => containerPort === chosen);
+    return publishedAddress(bindings, labels.host, ownHost);
   }
   const outer = bindingsOf(details).find(({ port }) => port === labels.port);
   if (outer !== undefined) {

@@ -131,15 +131,8 @@ function candidateOf(
   if (!isLive && !(startedMs > 0))
     return before === undefined ? null : { node: { ...before, ...STOPPED }, isLive, startedMs: -1 };
 
-  const {
-    cluster = "",
-    port,
-    network,
-    host,
-    instance,
-    tag_labels: tagPrefixes,
-    ...rest
-  } = labelsUnder("clusterduck.", container.labels);
+  const ownLabels = labelsUnder("clusterduck.", container.labels);
+  const { cluster = "", port, network, host, instance, tag_labels: tagPrefixes, ...rest } = ownLabels;
   parseLabel(CLUSTER_LABEL, cluster, clusterName);
   if (instance !== undefined) parseLabel("clusterduck.instance", instance, textLabel);
   const tagLabels = selectLabels(tagPrefixes, container.labels);

@@ -1,5 +1,5 @@
 import { createHmac, timingSafeEqual } from "node:crypto";
-import { ClusterduckError } from "../errors.js";
+import { ClusterduckError, tryOr } from "../errors.js";
 import { isSelfSigned, isSignedBy, parseCertificates } from "../tls/certificate.js";
 import type { TlsSource } from "../tls/source.js";
 
@@ -99,18 +99,14 @@ function sign(body: string, secret: string): string {
 }
 
 function parse(content: string): JoinToken | null {
-  try {
-    const fields: unknown = JSON.parse(Buffer.from(content, "base64url").toString("utf8"));
-    if (!Array.isArray(fields)) return null;
-    const [id, coordinatorId, clusterId, authority, expiresAtMs] = fields as readonly unknown[];
-    const isComplete =
-      typeof id === "string" &&
-      typeof coordinatorId === "string" &&
-      typeof clusterId === "string" &&
-      typeof authority === "string" &&
-      typeof expiresAtMs === "number";
-    return isComplete ? { id, coordinatorId, clusterId, authority, expiresAtMs } : null;
-  } catch {
-    return null;
-  }
+  const fields = tryOr((): unknown => JSON.parse(Buffer.from(content, "base64url").toString("utf8")), null);
+  if (!Array.isArray(fields)) return null;
+  const [id, coordinatorId, clusterId, authority, expiresAtMs] = fields as readonly unknown[];
+  const isComplete =
+    typeof id === "string" &&
+    typeof coordinatorId === "string" &&
+    typeof clusterId === "string" &&
+    typeof authority === "string" &&
+    typeof expiresAtMs === "number";
+  return isComplete ? { id, coordinatorId, clusterId, authority, expiresAtMs } : null;
 }

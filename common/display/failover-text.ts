@@ -70,16 +70,15 @@ export function formatLoss(lostBytes: number): string {
   return lostBytes === 0 ? "none" : `${formatBytes(lostBytes)} of writes never reached the new primary`;
 }
 
-export function formatBackup(backup: FailoverReport["backups"][number]): string {
+type Backup = FailoverReport["backups"][number];
+
+export function formatBackup(backup: Backup): string {
   const { addr, keys, bytes, path } = backup;
   const size = `${counted(keys, "key")}, ${formatBytes(bytes)}`;
   return `the dataset of ${addr} (${size}) was saved to ${path} on ${backupHostName(backup)}`;
 }
 
-export function backupHostName({
-  coordinator,
-  agent = "",
-}: Pick<FailoverReport["backups"][number], "coordinator" | "agent">): string {
+export function backupHostName({ coordinator, agent = "" }: Pick<Backup, "coordinator" | "agent">): string {
   return agent === "" ? `coordinator ${coordinator}` : `agent ${agent}`;
 }
 

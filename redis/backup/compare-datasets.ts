@@ -40,11 +40,8 @@ export async function measureDifference(
 
 async function* differingKeys(servers: Servers, keys: readonly ScannedKey[]): AsyncIterable<ScannedKey> {
   const { fenced, primary } = servers;
-  const others = await inspectKeys(
-    primary,
-    keys.map(({ name }) => name),
-    "estimated",
-  );
+  const names = keys.map(({ name }) => name);
+  const others = await inspectKeys(primary, names, "estimated");
   const small = keys.filter((key, index) => isSmall(key) && isSmall(others[index] as ScannedKey));
   const dumps = small.map(({ name }) => ["DUMP", name]);
   const [own, theirs] = await Promise.all([fenced.pipeline(dumps), primary.pipeline(dumps)]);

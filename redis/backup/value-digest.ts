@@ -83,11 +83,8 @@ async function* readSortedSet(server: BinaryConnection, key: Buffer): Pages {
 async function* readHash(server: BinaryConnection, key: Buffer): Pages {
   for await (const page of scanElements(server, "HSCAN", key)) {
     const fields = pairs(page);
-    const expiries = await fieldExpiries(
-      server,
-      key,
-      fields.map(([name]) => name),
-    );
+    const names = fields.map(([name]) => name);
+    const expiries = await fieldExpiries(server, key, names);
     yield fields.map((field, index) => [field, expiries[index] ?? -1]);
   }
 }

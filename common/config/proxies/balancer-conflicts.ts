@@ -5,6 +5,7 @@ import { bindListenersOf } from "./listeners.js";
 import type { BindListener } from "./listeners.js";
 import type { ReplicatedConfig } from "../model.js";
 import type { BalancerConfig } from "../schema/balancer.js";
+import { memoizeByObject } from "../../memoize.js";
 
 /*
  * Settings of a load balancer that contradict each other, such as two frontends on one address. They are not checked
@@ -19,18 +20,12 @@ export type BalancerConflict = {
   readonly keys: readonly string[];
 };
 
-const conflictCache = new WeakMap<ReplicatedConfig, readonly BalancerConflict[]>();
-
-export function balancerConflicts(config: ReplicatedConfig): readonly BalancerConflict[] {
-  const conflicts =
-    conflictCache.get(config) ??
-    Object.values(config.balancers).flatMap((balancer) => [
-      ...addressConflicts(balancer, bindListenersOf(balancer, config)),
-      ...upstreamConflicts(balancer),
-    ]);
-  conflictCache.set(config, conflicts);
-  return conflicts;
-}
+export const balancerConflicts = memoizeByObject((config: ReplicatedConfig): readonly BalancerConflict[] =>
+  Object.values(config.balancers).flatMap((balancer) => [
+    ...addressConflicts(balancer, bindListenersOf(balancer, config)),
+    ...upstreamConflicts(balancer),
+  ]),
+);
 
 const SHOWN_MAX = 10;
 

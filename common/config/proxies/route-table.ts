@@ -24,6 +24,10 @@ export type RoutedFrontend = {
   readonly certificates: NonNullable<FrontendConfig["certificates"]>;
 };
 
+type Binds = {
+  readonly bind: readonly string[];
+  readonly certificates?: readonly { readonly file: string }[] | undefined;
+};
 type WithFrontends = { readonly frontends: Readonly<Record<string, FrontendConfig>> };
 
 /** The frontends that have routes, sorted by name. */
@@ -90,13 +94,7 @@ export function coversHost({ host: pattern }: RouteRow, host: string): boolean {
 }
 
 /** A frontend's binds with its first certificate: on those that have `ssl`, or on all if none has. */
-export function effectiveBindsOf({
-  bind,
-  certificates = [],
-}: {
-  readonly bind: readonly string[];
-  readonly certificates?: readonly { readonly file: string }[] | undefined;
-}): readonly string[] {
+export function effectiveBindsOf({ bind, certificates = [] }: Binds): readonly string[] {
   const [first] = certificates;
   if (first === undefined) return bind;
   const marked = bind.some(isTlsBind) ? bind : bind.map((text) => `${text} ssl`);
@@ -108,10 +106,7 @@ export function isTlsBind(text: string): boolean {
 }
 
 /** The certificate files of a frontend, from `certificates` or from its binds. */
-export function certificateFilesOf({
-  bind,
-  certificates = [],
-}: Parameters<typeof effectiveBindsOf>[0]): readonly string[] {
+export function certificateFilesOf({ bind, certificates = [] }: Binds): readonly string[] {
   const words = bind.flatMap(haproxyWords);
   return [...certificates.map(({ file }) => file), ...words.filter((_, at) => words[at - 1] === "crt")];
 }
