@@ -3,14 +3,16 @@ import { after, before, test } from "node:test";
 
 import type { CliIo } from "../../cli/io.js";
 import type { CloudEvent } from "../../common/events/cloud-event.js";
-import { runDuckctl, startTestTier } from "../support/test-tier.js";
+import { runDuckctl, startTestTier, testLogger } from "../support/test-tier.js";
 import type { TestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 
+const logger = testLogger();
 let tier: TestTier;
 
 before(async () => {
   tier = await startTestTier({
+    logger,
     yaml: `
 clusters:
   web: {type: tcp, pass_without_checks: true, nodes: ["10.0.0.1:80"]}
@@ -163,4 +165,29 @@ test("nodes list --watch prints the nodes, then one row for each change, also af
       ["out", true],
     ],
   );
+});
+
+test("coordinators log exits after the recent lines, and with --follow also prints new ones", async (t) => {
+  const recent = await tier.duckctl("coordinators", "log", "-o", "json");
+  assert.equal(recent.code, 0);
+  assert.match(recent.out, /"level":"info"/);
+  const follow = running(["coordinators", "log", "--follow", "-o", "json"]);
+  t.after(follow.interrupt);
+  await until(() => follow.seen.out.startsWith(recent.out), "the recent lines");
+
+  logger.info("config.postponed", { message: "a new line" });
+
+  await until(() => follow.seen.out.includes("a new line"), "the new line");
+  follow.interrupt();
+  assert.equal(await follow.code(), 130);
+});
+
+test("completion offers the coordinator's cluster names", async () => {
+  // Completion has a short timeout, which a busy host can exceed.
+  const { out } = await tier.eventually(
+    ["__complete", "--", "nodes", "list", "ca"],
+    (result) => result.out !== "",
+  );
+
+  assert.match(out, /^cache\t.*\n$/);
 });

@@ -6,7 +6,7 @@ import { z } from "zod";
 import type { CloudEvent } from "../../common/events/cloud-event.js";
 import { succeed } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
-import { startTestTier } from "../support/test-tier.js";
+import { startTestTier, testLogger } from "../support/test-tier.js";
 import type { TestTier } from "../support/test-tier.js";
 
 type Schema = Parameters<typeof z.fromJSONSchema>[0];
@@ -22,12 +22,14 @@ type Description = {
 };
 
 const NODE = "127.0.0.1:9";
+const logger = testLogger();
 let tier: TestTier;
 let token: string;
 let description: Description;
 
 before(async () => {
   tier = await startTestTier({
+    logger,
     withAgent: true,
     yaml: `
 clusters:
@@ -199,3 +201,29 @@ async function follow(since: number) {
   };
   return { changes, until, lastIndex: () => changes.at(-1)?.index ?? since, stop: () => end.abort() };
 }
+
+test("/history accepts one time as since, and rejects other values", async () => {
+  const time = "2026-03-05T03:10:00Z";
+  assert.match(await (await callApi(`/history?since=${time}`)).text(), /"cluster":"web"/);
+
+  for (const since of ["5", "2026-13-45T00:00:00Z", `${time}&since=${time}`]) {
+    const response = await callApi(`/history?since=${since}`);
+    assert.equal(response.status, 400, since);
+    assert.match(await response.text(), /a time like/);
+  }
+});
+
+test("/log streams the lines that are logged after the client has connected", async () => {
+  const { body } = await callApi("/log", { headers: { accept: "text/event-stream" } });
+  assert.ok(body);
+  const line = /^data: \{.*a new line.*\}\n\n/m;
+
+  logger.info("config.postponed", { message: "a new line" });
+
+  let text = "";
+  for await (const chunk of body.pipeThrough(new TextDecoderStream())) {
+    text += chunk;
+    if (line.test(text)) break;
+  }
+  assert.match(text, line);
+});

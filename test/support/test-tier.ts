@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { systemClock } from "../../common/async/clock.js";
 import { parseConfigText } from "../../common/config/load.js";
 import { createLogger } from "../../common/logging/logger.js";
+import type { Logger } from "../../common/logging/logger.js";
 import { systemRandom } from "../../common/async/random.js";
 import { startCoordinator } from "../../coordinator/main/coordinator.js";
 import type { RunningCoordinator } from "../../coordinator/main/coordinator.js";
@@ -36,6 +37,7 @@ type TierOptions = {
   /** The `clusters:` section. `FOLDER` is replaced by the tier's folder. */
   readonly yaml: string;
   readonly withAgent?: boolean;
+  readonly logger?: Logger;
   /** Further keys of the `agent:` section, in YAML flow style. */
   readonly agent?: string;
   readonly env?: Readonly<Record<string, string | undefined>>;
@@ -75,6 +77,10 @@ export async function startTestTier(options: TierOptions): Promise<TestTier> {
   };
 }
 
+export function testLogger(): Logger {
+  return createLogger({ program: "test", write: showError });
+}
+
 /** Prints only errors. Tests can query the coordinator for the other log lines. */
 function showError(line: string): void {
   if (line.startsWith('{"level":"error"')) process.stderr.write(line);
@@ -95,7 +101,7 @@ agent: {id: a1, state_dir: ${folder}/agent, ${(options.agent ?? "").replaceAll("
     file: { text, config: parseConfigText(text, join(folder, "clusterduck.yaml"), env) },
     clock: systemClock,
     random: systemRandom,
-    logger: createLogger({ program: "test", write: showError }),
+    logger: options.logger ?? testLogger(),
     env,
     onFailure: (error) => {
       throw error;
