@@ -155,6 +155,9 @@ function describeCluster(cluster: DiscoveredCluster, yaml: string): readonly str
     policy[key] === value ? `${key} ${value}` : `${key} ${String(policy[key])} (already configured)`,
   );
   const access = [...Object.keys(authOptions(login)), ...(tls === false ? [] : ["TLS"])].join(", ");
+  const carried = isNew
+    ? `carried over to the health check: ${access}`
+    : `not carried over: ${access} (the configured health checks stay)`;
   return [
     ...[...duplicates].map(([addr, kept]) => `${addr} is left out: it is the same Redis server as ${kept}`),
     ...down.map((addr) =>
@@ -163,12 +166,6 @@ function describeCluster(cluster: DiscoveredCluster, yaml: string): readonly str
         : `${addr} is left out: it is down, and not in the configured cluster`,
     ),
     `down-after-milliseconds ${downAfterMs} becomes failover_policy: ${timeouts.join(", ")}`,
-    ...(access === ""
-      ? []
-      : [
-          isNew
-            ? `carried over to the health check: ${access}`
-            : `not carried over: ${access} (the configured health checks stay)`,
-        ]),
+    ...(access === "" ? [] : [carried]),
   ];
 }

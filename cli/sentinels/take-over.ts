@@ -165,13 +165,10 @@ async function runChecklists(
 }
 
 async function changesSincePlan({ sentinels, watches }: Takeover): Promise<readonly Obstacle[]> {
+  const isPlanned = (now: SentinelWatch): boolean =>
+    watches.some(({ sentinel, primary }) => sentinel === now.sentinel && isSameServer(primary, now.primary));
   return (await listWatches(sentinels))
-    .filter(
-      (now) =>
-        !watches.some(
-          ({ sentinel, primary }) => sentinel === now.sentinel && isSameServer(primary, now.primary),
-        ),
-    )
+    .filter((now) => !isPlanned(now))
     .map(({ primary }) => ({
       message: `the primary of ${primary.name} has just changed`,
       hint: "Run the command again",

@@ -37,7 +37,11 @@ export function claimPidFile(path: string, program: string, pid: number = proces
     throw causedBy(thrown, "DISK_FAILED", `Cannot write pid file "${path}"`, hint);
   }
   if (holder !== null) throw alreadyRunning(program, path, holder.pid);
-  return { path, remove: () => removeIfOwn(path, own) };
+  const remove = (): void => {
+    const current = readPidFile(path);
+    if (current?.pid === own.pid && current.start === own.start) rmSync(path, { force: true });
+  };
+  return { path, remove };
 }
 
 /** The process that the pid file names. Null if the file is missing or in another format. */
@@ -131,11 +135,6 @@ function runIfStale(path: string, action: () => void): boolean {
   } finally {
     rmSync(lock, { force: true });
   }
-}
-
-function removeIfOwn(path: string, own: ProcessId): void {
-  const holder = readPidFile(path);
-  if (holder?.pid === own.pid && holder.start === own.start) rmSync(path, { force: true });
 }
 
 /** Ignores all errors: `force` still throws if a path component is a file, which would hide the original error. */

@@ -67,20 +67,19 @@ export function initService(options: ServiceOptions): Service {
     // The listener alone would keep the process alive.
     process.channel?.unref();
   }
+  // Serialized, so that an older configuration is never applied after a newer one.
   let reloading = Promise.resolve();
+  const enqueue = (task: () => Promise<void>): Promise<void> => (reloading = reloading.then(task));
   const manager = createServiceManager({ logger });
   const stopListening = handleSignals({
     onStop: (signal) => {
       void manager.stopping(options.stopWithinMs);
       options.onStop(signal);
     },
-    onReload: () => {
-      // Serialized, so that an older configuration is never applied after a newer one.
-      reloading = reloading.then(reload);
-    },
+    onReload: () => void enqueue(reload),
   });
   return {
-    betweenReloads: (task) => (reloading = reloading.then(task)),
+    betweenReloads: enqueue,
     ready: async (status) => {
       // Without a callback, a send to a dead watchdog would be an uncaught error.
       if (role !== null) process.send?.({ kind: "ready" } satisfies DaemonMessage, () => undefined);

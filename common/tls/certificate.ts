@@ -78,13 +78,10 @@ export function readCertificate(x509: X509Certificate): Certificate {
   return {
     ...holdersOf(x509.ca ? [] : uris),
     commonName: /^CN=(.*)$/m.exec(subject)?.[1] ?? "",
-    hosts: names.flatMap(({ kind, value }) =>
-      kind === "DNS"
-        ? [value]
-        : kind === "IP Address" && ipaddr.isValid(value)
-          ? [ipaddr.parse(value).toString()]
-          : [],
-    ),
+    hosts: names.flatMap(({ kind, value }) => {
+      if (kind === "DNS") return value;
+      return kind === "IP Address" && ipaddr.isValid(value) ? ipaddr.parse(value).toString() : [];
+    }),
     uris,
     notBeforeMs: Date.parse(x509.validFrom) || 0,
     // An invalid date counts as expired. NaN would never expire.
@@ -111,16 +108,10 @@ export function isSignedBy(
   const isIssuer = (issuer: Certificate): boolean =>
     certificate.x509.checkIssued(issuer.x509) && certificate.x509.verify(issuer.x509.publicKey);
   if (authorities.some(isIssuer)) return true;
-  return intermediates.some(
-    (issuer) =>
-      issuer.isAuthority &&
-      isIssuer(issuer) &&
-      isSignedBy(
-        issuer,
-        authorities,
-        intermediates.filter((each) => each !== issuer),
-      ),
-  );
+  return intermediates.some((issuer) => {
+    const others = intermediates.filter((each) => each !== issuer);
+    return issuer.isAuthority && isIssuer(issuer) && isSignedBy(issuer, authorities, others);
+  });
 }
 
 export function isSelfSigned({ x509 }: Pick<Certificate, "x509">): boolean {

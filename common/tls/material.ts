@@ -1,7 +1,7 @@
 import { constants, createPrivateKey } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import type { TlsConfig } from "../config/schema/tls.js";
-import { ClusterduckError, messageOf } from "../errors.js";
+import { ClusterduckError, messageOf, hasCode } from "../errors.js";
 import { isKeyOf } from "./authority.js";
 import { describeCertificate, isSelfSigned, isSignedBy, parseCertificates } from "./certificate.js";
 import type { Certificate } from "./certificate.js";
@@ -98,19 +98,14 @@ async function readPart(config: TlsConfig, part: keyof TlsConfig): Promise<strin
   try {
     return await readFile(value, "utf8");
   } catch (cause) {
-    const code = (cause as NodeJS.ErrnoException).code;
-    const reason =
-      code === "ENOENT"
-        ? "the file does not exist"
-        : code === "EACCES"
-          ? "permission denied"
-          : messageOf(cause);
+    const isMissing = hasCode(cause, "ENOENT");
+    const failure = hasCode(cause, "EACCES") ? "permission denied" : messageOf(cause);
+    const reason = isMissing ? "the file does not exist" : failure;
     throw new ClusterduckError("CONFIG_UNREADABLE", `Cannot use TLS: tls.${part} "${value}": ${reason}`, {
       cause,
-      hint:
-        code === "ENOENT"
-          ? "Correct the path, or create certificates with `duckctl tls init`"
-          : "Make the file readable for the user that runs the program",
+      hint: isMissing
+        ? "Correct the path, or create certificates with `duckctl tls init`"
+        : "Make the file readable for the user that runs the program",
     });
   }
 }

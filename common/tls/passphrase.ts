@@ -27,17 +27,12 @@ export async function passphraseKey(passphrase: string, installation: string): P
       "Generate one: openssl rand -base64 24",
     );
   }
+  const salt = `clusterduck passphrase ${installation}`;
   return new Promise((resolve, reject) => {
-    scrypt(
-      passphrase.normalize("NFC"),
-      `clusterduck passphrase ${installation}`,
-      KEY_BYTES,
-      SCRYPT,
-      (error, key) => {
-        if (error === null) resolve(key);
-        else reject(error);
-      },
-    );
+    scrypt(passphrase.normalize("NFC"), salt, KEY_BYTES, SCRYPT, (error, key) => {
+      if (error === null) resolve(key);
+      else reject(error);
+    });
   });
 }
 

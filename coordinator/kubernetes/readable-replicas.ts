@@ -25,13 +25,8 @@ export function readableReplicas(
         return [{ addr, ip, runId: status.runId }];
       const known = before.find((each) => each.addr === addr);
       if (known === undefined) return [];
-      return (
-        status === null
-          ? isProbablyRunning(view, server, known)
-          : status.runId === known.runId && isCurrent(view, server, primary)
-      )
-        ? [known]
-        : [];
+      if (status === null) return isProbablyRunning(view, server, known) ? [known] : [];
+      return status.runId === known.runId && isCurrent(view, server, primary) ? [known] : [];
     })
     .sort((left, right) => compareText(left.addr, right.addr));
 }

@@ -55,7 +55,7 @@ export class ReplicaService implements ObjectTask {
     const replicas = (await this.#updateReplicas()).filter(({ addr }) =>
       pods.some((node) => node.addr === addr),
     );
-    const patch = slicePatch(service, slice, { statefulSet, term, replicas });
+    const patch = slicePatch(service, slice, statefulSet, term, replicas);
     if (patch !== null) {
       await confirmLeadership();
       await api.patch(SLICE_RESOURCE, name, patch, signal);
@@ -146,11 +146,9 @@ function hasAddressType({ ip }: ReadableReplica, { addressType }: SliceObject): 
 function slicePatch(
   service: ServiceObject,
   slice: SliceObject,
-  {
-    statefulSet,
-    term,
-    replicas,
-  }: { readonly statefulSet: string; readonly term: number; readonly replicas: readonly ReadableReplica[] },
+  statefulSet: string,
+  term: number,
+  replicas: readonly ReadableReplica[],
 ): object | null {
   const { labels, annotations, ownerReferences } = emptySlice(service, statefulSet).metadata;
   const wanted: SliceObject = {

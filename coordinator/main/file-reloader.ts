@@ -47,13 +47,11 @@ export class FileReloader {
   }
 
   /** Rereads and applies the file. @returns Messages for the operator. @throws ClusterduckError (also logged). */
-  async reload(consent: ReloadConsent): Promise<readonly string[]> {
-    try {
-      return await this.#load(consent);
-    } catch (error) {
+  reload(consent: ReloadConsent): Promise<readonly string[]> {
+    return this.#load(consent).catch((error: unknown) => {
       this.#onRejected(error);
       throw error;
-    }
+    });
   }
 
   async #load(consent: Parameters<RunningCoordinator["reload"]>[1]): Promise<readonly string[]> {

@@ -9,7 +9,6 @@ import { handleJoin } from "../members/join-handler.js";
 import { handleForwarded } from "../api/rpc/forward-to-leader.js";
 import type { FoundingView } from "../members/bootstrap-protocol.js";
 import { founderOf } from "../members/identity.js";
-import type { OwnIdentity } from "../members/identity.js";
 import { bootId } from "../../common/process/processes.js";
 import { localProxiesToWire } from "../deliver/local-proxies.js";
 import { LeaderHistory } from "../members/leader-history.js";
@@ -23,18 +22,13 @@ import { probeFromThisHost } from "../readiness/host-probe.js";
 import { enrollService } from "../setup/enroll-service.js";
 import type { ReportedProxies } from "../decide/loop/vote-receiver.js";
 import type { Closers } from "./closers.js";
-import type { ControlLoops, TierHooks } from "./control-loops.js";
+import type { TierHooks } from "./control-loops.js";
 import type { OpenedState } from "./open-state.js";
-import type { CoordinatorOptions } from "./options.js";
-import type { RunningServers } from "./serve.js";
+import type { RunningServers, ServerOptions } from "./serve.js";
 
-type TierOptions = {
-  readonly options: CoordinatorOptions;
-  readonly opened: OpenedState;
+type TierOptions = Pick<ServerOptions, "options" | "opened" | "loops" | "identity"> & {
   readonly membership: NonNullable<OpenedState["membership"]>;
-  readonly loops: ControlLoops;
   readonly servers: RunningServers;
-  readonly identity: OwnIdentity;
   /** The problem with this coordinator's configuration file, if any. */
   readonly fileTrouble: () => FileTrouble | null;
 };

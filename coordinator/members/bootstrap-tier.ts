@@ -1,16 +1,19 @@
+import type { Clock } from "../../common/async/clock.js";
 import type { ListenConfig } from "../../common/config/schema/values.js";
-import { ClusterduckError } from "../../common/errors.js";
+import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { ErrorCode } from "../../common/errors.js";
 import { createGrpcServer } from "../../common/grpc/server.js";
 import type { BoundService } from "../../common/grpc/service.js";
-import { BootstrapPeers } from "./bootstrap-peers.js";
-import type { BootstrapPeersOptions } from "./bootstrap-peers.js";
+import type { Logger } from "../../common/logging/logger.js";
+import type { TlsSource } from "../../common/tls/source.js";
+import { bootstrapRaftService, bootstrapTierService } from "./before-bootstrap.js";
 import { nextBootstrapStep, refusalError } from "./bootstrap-protocol.js";
 import type { Founder, FoundingView } from "./bootstrap-protocol.js";
-import { introduceHandler } from "./introduction.js";
+import { introduceHandler, introduceTo } from "./introduction.js";
+import { MemberClients } from "./member-clients.js";
 import { writeTierFile } from "./tier-file.js";
 import type { TierFile } from "./tier-file.js";
-import { bootstrapRaftService, bootstrapTierService } from "./before-bootstrap.js";
+import type { TierPassphrase } from "./tier-passphrase.js";
 
 export type BootstrapTierOptions = BootstrapPeersOptions & {
   readonly directory: string;
@@ -95,7 +98,7 @@ class Bootstrap {
       const step = nextBootstrapStep(this.#view(), this.#peers.views);
       switch (step.kind) {
         case "wait":
-          this.#reportProgress(step.missing);
+          this.#report(this.#describeWait(step.missing));
           await clock.sleep(POLL_MS, signal);
           break;
         case "promise":
@@ -134,10 +137,8 @@ class Bootstrap {
   ): Promise<TierFile | null> {
     const members = this.#peers.views.filter((view) => view.clusterId === clusterId);
     try {
-      return await join(
-        members.map(({ self }) => self.address),
-        this.#file,
-      );
+      const addresses = members.map(({ self }) => self.address);
+      return await join(addresses, this.#file);
     } catch (thrown) {
       if (!(thrown instanceof ClusterduckError) || FINAL_CODES.has(thrown.code)) throw thrown;
       this.#report(
@@ -159,24 +160,18 @@ class Bootstrap {
     this.#file = file;
   }
 
-  #reportProgress(missing: number): void {
-    const message =
-      missing === 0
-        ? "all coordinators found; waiting for each to confirm the member list"
-        : `waiting for ${missing} more of ${this.#options.expect} coordinators; ${this.#describePeers()}`;
-    this.#report(message);
-  }
-
   #report(message: string): void {
     if (message === this.#progress) return;
     this.#progress = message;
     this.#options.onProgress(message);
   }
 
-  #describePeers(): string {
+  #describeWait(missing: number): string {
+    if (missing === 0) return "all coordinators found; waiting for each to confirm the member list";
     const { views, silent, refusals } = this.#peers;
     const present = [this.#self, ...views.map(({ self }) => self)].map(({ id }) => id).sort();
     return [
+      `waiting for ${missing} more of ${this.#options.expect} coordinators`,
       `found: ${present.join(", ")}`,
       ...(silent.length === 0 ? [] : [`no response from ${silent.join(", ")}`]),
       ...refusals.map(([address, reason]) => `${address}: ${reason}`),
@@ -205,5 +200,110 @@ class Bootstrap {
       for (const other of others) if (isDone(other)) done.add(other.id);
       if (done.size < others.length) await clock.sleep(POLL_MS, signal);
     }
+  }
+}
+
+const REQUEST_TIMEOUT_MS = 2_000;
+/** Long enough that a wrong passphrase does not trigger the peer's lockout. */
+const REFUSAL_BACKOFF_MS = 15_000;
+/** A stale name may lead to another server, whose certificate is not trusted. No lockout applies to that. */
+const UNTRUSTED_BACKOFF_MS = 1_000;
+/** The errors that mean that the peer is unreachable, as opposed to refusing. */
+const UNREACHABLE_CODES: ReadonlySet<ErrorCode> = new Set(["UNREACHABLE", "TIMED_OUT", "STOPPING"]);
+
+type BootstrapPeersOptions = {
+  /** The addresses of some or all other founders. The rest are discovered through them. */
+  readonly bootstrap: readonly string[];
+  readonly tls: TlsSource | null;
+  readonly passphrase: TierPassphrase;
+  readonly version: string;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly signal: AbortSignal;
+};
+
+/**
+ * Exchanges views with the other founders during bootstrap and keeps the latest of each. A peer that stops responding
+ * is forgotten. A peer that refuses is reported, and retried after a backoff.
+ */
+class BootstrapPeers {
+  readonly #options: BootstrapPeersOptions;
+  readonly #self: Founder;
+  readonly #clients: MemberClients;
+  /** Key: address. */
+  readonly #views = new Map<string, FoundingView>();
+  /** Peers that refuse this coordinator or that it refuses. Key: address. */
+  readonly #refusals = new Map<string, { readonly reason: string; readonly untilMs: number }>();
+
+  constructor(options: BootstrapPeersOptions, self: Founder) {
+    this.#options = options;
+    this.#self = self;
+    this.#clients = new MemberClients(() => null, options.tls);
+  }
+
+  /** The peers' latest views. Excludes this coordinator's own, which may arrive through another of its addresses. */
+  get views(): readonly FoundingView[] {
+    return [...this.#views.values()].filter(({ self }) => self.diskId !== this.#self.diskId);
+  }
+
+  /** The latest view of the peer at this address. Undefined while it does not respond. */
+  viewAt(address: string): FoundingView | undefined {
+    return this.#views.get(address);
+  }
+
+  /** The bootstrap addresses that neither respond nor refuse. */
+  get silent(): readonly string[] {
+    return this.#options.bootstrap.filter(
+      (peer) => peer !== this.#self.address && !this.#views.has(peer) && !this.#refusals.has(peer),
+    );
+  }
+
+  get refusals(): readonly (readonly [address: string, reason: string])[] {
+    return [...this.#refusals].map(([address, { reason }]) => [address, reason] as const);
+  }
+
+  recordView(view: FoundingView): void {
+    this.#views.set(view.self.address, view);
+  }
+
+  /** Sends `own` to all known peers concurrently, and records their views. Never rejects. */
+  async exchangeViews(own: FoundingView): Promise<void> {
+    const { bootstrap, clock } = this.#options;
+    const mentioned = [...this.#views.values()].flatMap(({ self, known }) => [self, ...known]);
+    const promised = own.promised ?? [];
+    const peers = new Set([...bootstrap, ...[...mentioned, ...promised].map(({ address }) => address)]);
+    peers.delete(this.#self.address);
+    const nowMs = clock.monotonicMs();
+    const isPastBackoff = (peer: string): boolean => (this.#refusals.get(peer)?.untilMs ?? nowMs) <= nowMs;
+    await Promise.all([...peers].filter(isPastBackoff).map((peer) => this.#exchangeWith(peer, own)));
+  }
+
+  close(): void {
+    this.#clients.close();
+  }
+
+  async #exchangeWith(peer: string, own: FoundingView): Promise<void> {
+    const { version, passphrase, signal, logger } = this.#options;
+    const call = { signal, timeoutMs: REQUEST_TIMEOUT_MS };
+    try {
+      const view = await introduceTo(this.#clients.at(peer), peer, own, { version, passphrase, call });
+      if (view !== null) this.recordView(view);
+      this.#refusals.delete(peer);
+    } catch (thrown) {
+      // Its earlier view must not count as proof that it is running.
+      this.#views.delete(peer);
+      this.#recordFailure(peer, thrown);
+      logger.debug("tier.founder_away", { address: peer, message: messageOf(thrown) });
+    }
+  }
+
+  #recordFailure(peer: string, thrown: unknown): void {
+    if (!(thrown instanceof ClusterduckError) || UNREACHABLE_CODES.has(thrown.code)) {
+      this.#refusals.delete(peer);
+      return;
+    }
+    const backoffMs = thrown.code === "UNAUTHENTICATED" ? UNTRUSTED_BACKOFF_MS : REFUSAL_BACKOFF_MS;
+    const untilMs = this.#options.clock.monotonicMs() + backoffMs;
+    this.#refusals.set(peer, { reason: `${thrown.message}. ${thrown.hint ?? ""}`.trim(), untilMs });
   }
 }

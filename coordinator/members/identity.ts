@@ -20,12 +20,8 @@ export type TierMember = Extract<Command, { type: "setMember" }>["member"];
 /** One process of a coordinator. `bootId` changes at every start. */
 export type RunningMember = TierMember & { readonly bootId: string };
 
-export function founderOf({
-  id,
-  raftAddress,
-  diskId,
-}: Pick<TierMember, "id" | "raftAddress" | "diskId">): Founder {
-  return { id, address: raftAddress, diskId };
+export function founderOf(member: Pick<TierMember, "id" | "raftAddress" | "diskId">): Founder {
+  return { id: member.id, address: member.raftAddress, diskId: member.diskId };
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT, naming the field and its valid values. */

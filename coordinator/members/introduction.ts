@@ -1,13 +1,12 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import type { CallContext, CallOptions } from "../../common/grpc/service.js";
+import type { CallOptions, ServiceHandlers } from "../../common/grpc/service.js";
 import { canonicalAddress } from "../../common/model/address.js";
 import { fromName, invalidMessage } from "../../common/wire/values.js";
 import type {
   Founder as WireFounder,
   FoundingView as WireView,
   FoundingViewSchema,
-  IntroduceRequest,
-  IntroduceResponseSchema,
+  TierService,
 } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import type { Founder, FoundingView } from "./bootstrap-protocol.js";
 import { assertCertifiedAs } from "./identity.js";
@@ -35,10 +34,7 @@ export function introduceHandler(
     readonly view: (callerId: string) => FoundingView;
     readonly onView: (view: FoundingView) => void;
   },
-): (
-  request: IntroduceRequest,
-  context: CallContext,
-) => Promise<MessageInitShape<typeof IntroduceResponseSchema>> {
+): ServiceHandlers<typeof TierService>["introduce"] {
   const { view, onView, version, passphrase } = options;
   return async (request, context) => {
     if (request.view === undefined) throw invalidMessage("the coordinator's identity is missing");

@@ -1,5 +1,5 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { ClusterduckError } from "../../common/errors.js";
+import { ClusterduckError, hasCode } from "../../common/errors.js";
 import type { CallContext } from "../../common/grpc/service.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import type {
@@ -127,8 +127,7 @@ async function addLearner(
       logger.info("tier.member_added", { coordinator: member.id, address: member.raftAddress });
     } catch (thrown) {
       // A duplicate of this request may have added the member first.
-      const isConflict = thrown instanceof ClusterduckError && thrown.code === "CONFLICT";
-      if (!isConflict || !isMember()) throw thrown;
+      if (!hasCode(thrown, "CONFLICT") || !isMember()) throw thrown;
     }
   }
   const { state } = replica;

@@ -17,18 +17,14 @@ export function membershipKeyOf(tierSecret: string): Uint8Array {
  * Decides from which coordinators the Raft transport accepts messages. A member that was down or has just joined may
  * not know the current leader, which then proves its membership. A proof is bound to the name in a certificate.
  */
-export function memberRosterOf({
-  log,
-  state,
-  file,
-  passphrase,
-}: {
+export function memberRosterOf(options: {
   readonly log: Pick<ReplicatedLog, "status">;
   readonly state: Pick<Replica["state"], "members" | "joinSecret">;
   readonly file: Pick<TierFile, "introducedTo" | "membershipKey">;
   /** Null if coordinators may not rejoin. */
   readonly passphrase: Pick<TierPassphrase, "bind"> | null;
 }): MemberRoster {
+  const { log, state, file, passphrase } = options;
   const isInLog = (id: string): boolean => log.status().members.some(({ raftId }) => raftId === id);
   const standingOf = (id: string): "member" | "removed" | "unknown" => {
     const record = state.members.get(coordinatorIdOf(id));

@@ -137,8 +137,10 @@ export class MembershipReconciler {
     if (members.every(({ id }) => replica.state.members.has(id)))
       await raiseFeatureLevel(replica, self().version, logger);
     for (const member of members) {
-      if (member.role === "learner" && this.#isReadyToVote(member, commitIndex))
-        await this.#promote(member.id);
+      if (member.role !== "learner" || !this.#isReadyToVote(member, commitIndex)) continue;
+      await log.changeMembership({ kind: "promote", id: member.id });
+      this.#caughtUpRounds.delete(member.id);
+      logger.info("tier.member_promoted", { coordinator: member.id });
     }
     await this.#removeReplacedVoter();
     for (const id of this.#trackOrphans(members))
@@ -154,13 +156,6 @@ export class MembershipReconciler {
         : 0;
     this.#caughtUpRounds.set(member.id, rounds);
     return rounds >= ROUNDS_BEFORE_PROMOTION;
-  }
-
-  async #promote(id: string): Promise<void> {
-    const { log, logger } = this.#options;
-    await log.changeMembership({ kind: "promote", id });
-    this.#caughtUpRounds.delete(id);
-    logger.info("tier.member_promoted", { coordinator: id });
   }
 
   /** Removes at most one dead voter, so that the next round sees the new number of voters. */

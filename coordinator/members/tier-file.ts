@@ -58,12 +58,8 @@ export function newTierFile(coordinatorId: string): TierFile {
   };
 }
 
-export function localIdentityOf({
-  coordinatorId,
-  rejoinIndex,
-  clusterId,
-  incarnation,
-}: TierFile): LocalIdentity {
+export function localIdentityOf(file: TierFile): LocalIdentity {
+  const { coordinatorId, rejoinIndex, clusterId, incarnation } = file;
   return { memberId: raftIdOf(coordinatorId, rejoinIndex), clusterId, incarnation };
 }
 

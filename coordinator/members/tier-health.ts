@@ -95,16 +95,10 @@ export function isImpaired({ state, isSelf, trouble }: MemberHealth): boolean {
   return trouble !== undefined && (isSelf || state === "missing");
 }
 
-function lacksEtcd({ trouble }: MemberHealth): boolean {
-  return trouble?.kind === "etcd-away";
-}
-
 /** `c2 (10.0.0.2:9910) has been unreachable since 19:24:05 UTC`. `nowMs`: Unix milliseconds. */
 export function describeMissing(members: readonly MemberHealth[], nowMs: number): string {
-  return describeSilent(
-    members.filter(({ state }) => state === "missing"),
-    nowMs,
-  );
+  const missing = members.filter(({ state }) => state === "missing");
+  return describeSilent(missing, nowMs);
 }
 
 const TROUBLE_LABELS: ReadonlyMap<string, string> = new Map([
@@ -144,7 +138,8 @@ export function describeConsequence(members: readonly MemberHealth[], selfId: st
   const { answering, needed } = quorumStatusOf(members);
   if (answering >= needed)
     return "Until a leader is elected, no decisions are made and load balancers keep their configuration";
-  const condition = members.some(lacksEtcd) ? "use etcd" : "reach each other";
+  const lacksEtcd = members.some(({ trouble }) => trouble?.kind === "etcd-away");
+  const condition = lacksEtcd ? "use etcd" : "reach each other";
   return `Without a leader, ${selfId} makes no decisions and accepts no changes, and load balancers keep their configuration. If the other coordinators can ${condition}, they continue without ${selfId}`;
 }
 
@@ -187,10 +182,8 @@ export function describeNoLeader(
           : `${ownProblem.hint}. Also check the unreachable coordinators. ${CHECK_EACH_HINT}`,
     };
   }
-  const silent = describeSilent(
-    members.filter(({ state }) => state !== "answers"),
-    nowMs,
-  );
+  const unresponsive = members.filter(({ state }) => state !== "answers");
+  const silent = describeSilent(unresponsive, nowMs);
   const reachable = `${answering} of ${counted(voters, "voting coordinator")} ${answering === 1 ? "is" : "are"} reachable`;
   if (answering >= needed) {
     return {

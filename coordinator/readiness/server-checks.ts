@@ -79,23 +79,17 @@ function checkVersion(server: InspectedServer): CheckFinding | [] {
 
 function checkCommands(server: InspectedServer): CheckFinding[] {
   const { rights, info } = server;
+  const roleChange: ProbedCommand[] = isDenied(rights.SLAVEOF) ? ["REPLICAOF"] : [];
+  const pausing: ProbedCommand[] = isOlderThan(server, 6, 2) ? [] : ["CLIENT PAUSE", "CLIENT UNPAUSE"];
   const findings = [
     ...(rights.REPLICAOF === "unverified" ? [unverifiedRights(server)] : []),
-    ...(isDenied(rights.SLAVEOF)
-      ? denied(
-          server,
-          ["REPLICAOF"],
-          "nodes cannot be promoted, demoted or fenced (SLAVEOF is denied too)",
-          blocker,
-        )
-      : []),
-    ...(isOlderThan(server, 6, 2)
-      ? []
-      : denied(
-          server,
-          ["CLIENT PAUSE", "CLIENT UNPAUSE"],
-          "clients get READONLY errors during a switchover",
-        )),
+    ...denied(
+      server,
+      roleChange,
+      "nodes cannot be promoted, demoted or fenced (SLAVEOF is denied too)",
+      blocker,
+    ),
+    ...denied(server, pausing, "clients get READONLY errors during a switchover"),
     ...denied(server, ["CLIENT KILL"], "clients stay connected to the former primary"),
     ...denied(server, ["CONFIG GET", "CONFIG SET"], "masterauth and replica-read-only cannot be managed"),
     ...denied(server, ["CONFIG REWRITE"], "a restarted server returns to the role in its configuration file"),

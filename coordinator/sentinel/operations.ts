@@ -17,18 +17,14 @@ type Promote = Pick<ServiceHandlers<typeof ControlService>, "promoteNode">["prom
 const CALLER = "client of Redis Sentinel";
 
 /** Runs SENTINEL FAILOVER and RESET. As with `duckctl`, the leader fails over, and both are audited. */
-export function sentinelOperations({
-  state,
-  control,
-  audit,
-  checkNow,
-}: {
+export function sentinelOperations(options: {
   readonly state: StateView;
   /** The control service as API clients reach it. */
   readonly control: BoundService;
   readonly audit: (caller: Pick<Caller, "name" | "from">, action: string, reason: string) => void;
   readonly checkNow: (nodes: readonly NodeRef[]) => void;
 }): SentinelOperations {
+  const { state, control, audit, checkNow } = options;
   const promote = control.handlers["promoteNode"] as Promote;
   return {
     failOver: async (cluster, candidates, from) => {

@@ -88,19 +88,14 @@ export class RedisClusters {
 const PROGRESS_EVERY_MS = 5_000;
 
 /** The state that is streamed to agents, so that they can serve Sentinel clients. */
-export function primariesSource({
-  clusters,
-  replica,
-  log,
-  identity,
-  clock,
-}: {
+export function primariesSource(options: {
   readonly clusters: RedisClusters;
   readonly replica: Pick<Replica, "state" | "onApplied">;
   readonly log: Pick<ReplicatedLog, "members" | "onLeadership">;
   readonly identity: OwnIdentity;
   readonly clock: Clock;
 }): PrimariesSource {
+  const { clusters, replica, log, identity, clock } = options;
   const { state } = replica;
   return {
     current: () =>

@@ -18,17 +18,13 @@ export function sentinelsOf(state: Pick<StateView, "members">, self: RunningMemb
 }
 
 /** The coordinators as Sentinels, as seen from this one. */
-export function sentinelTierOf({
-  self,
-  state,
-  log,
-  watch,
-}: {
+export function sentinelTierOf(options: {
   readonly self: RunningMember;
   readonly state: Pick<StateView, "members">;
   readonly log: Pick<ReplicatedLog, "leadership">;
   readonly watch: Pick<TierWatch, "members">;
 }): SentinelTier {
+  const { self, state, log, watch } = options;
   const members = watch.members();
   const { answering, voters, missing, needed } = quorumStatusOf(members);
   // A follower has contact only with the leader, which implies a quorum. So count all voters not known to be missing.

@@ -28,8 +28,6 @@ export type EnrollOptions = JoinHandlerOptions & {
   readonly notes: Pick<AuditNotes, "add">;
 };
 
-const AUDITED_AS = "join as a coordinator";
-
 /**
  * Admits a new coordinator that has a join token and no certificate. The CA key is returned only after the leader has
  * committed the use of the token, so a token yields the key to one host.
@@ -46,6 +44,8 @@ export function enrollService(options: EnrollOptions): BoundService {
 
       enroll: async (request, context) => {
         const { from } = context.who;
+        const audit = (name: string, outcome: { readonly why: string; readonly isRefused: boolean }) =>
+          notes.add({ by: auditCallerOf({ name, from }), what: "join as a coordinator", ...outcome });
         rateLimiter.chargeRequest(context.who);
         try {
           const token = verifyJoinToken(request.token, replica.state.joinSecret, clock.wallMs());
@@ -55,13 +55,8 @@ export function enrollService(options: EnrollOptions): BoundService {
           const authorityKey = await readCaKey(options);
           const join = create(JoinRequestSchema, { member: request.member, token: request.token });
           const joined = await handleJoin(options, join, { ...context, identity: null });
-          const by = auditCallerOf({ name: `coordinator "${member.id}"`, from });
-          notes.add({
-            by,
-            what: AUDITED_AS,
-            why: `received the CA key for token ${token.id}`,
-            isRefused: false,
-          });
+          const why = `received the CA key for token ${token.id}`;
+          audit(`coordinator "${member.id}"`, { why, isRefused: false });
           const { identity, ca } = tls.material;
           return {
             joined,
@@ -72,12 +67,7 @@ export function enrollService(options: EnrollOptions): BoundService {
           };
         } catch (thrown) {
           // Not logged under the claimed name, which is unverified: the audit log reserves space for each name.
-          notes.add({
-            by: auditCallerOf({ name: "unknown", from }),
-            what: AUDITED_AS,
-            why: messageOf(thrown),
-            isRefused: true,
-          });
+          audit("unknown", { why: messageOf(thrown), isRefused: true });
           throw thrown;
         }
       },

@@ -108,12 +108,8 @@ export async function finishRestore(client: EtcdClient, keys: EtcdKeys, record: 
   const { pendingMembers, ...finished } = identity;
   const revision = record.revisionOf(keys.identity);
   const compare = [isUnchanged(keys.identity, revision)];
-  const stored = await readParts(
-    client,
-    keys,
-    ["snapshots", snapshot.index, pendingMembers.name],
-    pendingMembers.parts,
-  );
+  const { name, parts } = pendingMembers;
+  const stored = await readParts(client, keys, ["snapshots", snapshot.index, name], parts);
   if (stored !== null) {
     const { members, removed } = JSON.parse(Buffer.from(stored).toString()) as MemberList;
     const puts = [

@@ -65,10 +65,8 @@ export class EtcdSession {
         this.#recordAttempt(thrown);
       }
       const tookMs = clock.monotonicMs() - startedAtMs;
-      await clock.sleep(
-        Math.max(leaseTtlMs / RENEWALS_PER_TTL / 2, leaseTtlMs / RENEWALS_PER_TTL - tookMs),
-        signal,
-      );
+      const intervalMs = leaseTtlMs / RENEWALS_PER_TTL;
+      await clock.sleep(Math.max(intervalMs / 2, intervalMs - tookMs), signal);
     }
   }
 

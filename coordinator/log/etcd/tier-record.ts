@@ -66,10 +66,14 @@ export class TierRecord {
 
   /** Sorted by ID. */
   members(): readonly (MemberRegistration & { readonly id: string })[] {
-    return this.#withPrefix(this.#keys.member("")).map(({ key, value }) => ({
-      id: this.#keys.nameOf(key),
-      ...(JSON.parse(textOf(value)) as MemberRegistration),
-    }));
+    const prefix = textOf(this.#keys.member(""));
+    return [...this.#values]
+      .flatMap(([key, value]) => (value !== null && key.startsWith(prefix) ? [value] : []))
+      .sort((left, right) => Buffer.compare(left.key, right.key))
+      .map(({ key, value }) => ({
+        id: this.#keys.nameOf(key),
+        ...(JSON.parse(textOf(value)) as MemberRegistration),
+      }));
   }
 
   member(id: string): MemberRegistration | null {
@@ -105,13 +109,6 @@ export class TierRecord {
     this.#revisions.set(key, revision);
     if (revision > this.#newestRevision) this.#newestRevision = revision;
     this.#values.set(key, value);
-  }
-
-  #withPrefix(prefix: Uint8Array): readonly KeyValue[] {
-    const start = textOf(prefix);
-    return [...this.#values]
-      .flatMap(([key, value]) => (value !== null && key.startsWith(start) ? [value] : []))
-      .sort((left, right) => Buffer.compare(left.key, right.key));
   }
 
   #read<Value>(key: Uint8Array): Value | null {

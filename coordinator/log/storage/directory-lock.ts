@@ -1,7 +1,7 @@
 import { link, readFile, rename, rm, unlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { randomUUID } from "node:crypto";
-import { ClusterduckError, hasCode, messageOf } from "../../../common/errors.js";
+import { ClusterduckError, hasCode, causedBy } from "../../../common/errors.js";
 import { bootId, identifyProcess, isRunning } from "../../../common/process/processes.js";
 
 export interface DiskLock {
@@ -27,7 +27,8 @@ const LOCK_FILE = "LOCK";
  */
 export async function lockDirectory(directory: string): Promise<DiskLock> {
   const path = join(directory, LOCK_FILE);
-  const self = describeSelf();
+  const { pid } = process;
+  const self = { pid, startedAt: identifyProcess(pid)?.start ?? "", bootId: bootId(), nonce: randomUUID() };
   const text = JSON.stringify(self);
   for (;;) {
     if (await createExclusively(path, text)) return { release: () => release(path, self) };
@@ -80,17 +81,11 @@ async function createExclusively(path: string, text: string): Promise<boolean> {
     return true;
   } catch (thrown) {
     if (hasCode(thrown, "EEXIST")) return false;
-    const isFull = hasCode(thrown, "ENOSPC");
-    throw new ClusterduckError(
-      isFull ? "DISK_FULL" : "DISK_FAILED",
-      `Cannot create lock "${path}": ${messageOf(thrown)}`,
-      {
-        cause: thrown,
-        hint: isFull
-          ? "Free space on that file system, then start the coordinator again"
-          : "The directory must exist and be writable by this user",
-      },
-    );
+    const action = `Cannot create lock "${path}"`;
+    if (!hasCode(thrown, "ENOSPC"))
+      throw causedBy(thrown, "DISK_FAILED", action, "The directory must exist and be writable by this user");
+    const hint = "Free space on that file system, then start the coordinator again";
+    throw causedBy(thrown, "DISK_FULL", action, hint);
   }
 }
 
@@ -101,9 +96,7 @@ async function readHolder(path: string): Promise<Holder | "unreadable" | null> {
     text = await readFile(path, "utf8");
   } catch (thrown) {
     if (hasCode(thrown, "ENOENT")) return null;
-    throw new ClusterduckError("DISK_FAILED", `Cannot read lock "${path}": ${messageOf(thrown)}`, {
-      cause: thrown,
-    });
+    throw causedBy(thrown, "DISK_FAILED", `Cannot read lock "${path}"`);
   }
   try {
     const parsed = JSON.parse(text) as Partial<Holder> | null;
@@ -118,15 +111,10 @@ function isAlive({ pid, startedAt, bootId: boot }: Holder): boolean {
   return isRunning({ pid, start: startedAt, boot });
 }
 
-function describeSelf(): Holder {
-  const { pid } = process;
-  return { pid, startedAt: identifyProcess(pid)?.start ?? "", bootId: bootId(), nonce: randomUUID() };
-}
-
 function lockedError(directory: string, pid: number): ClusterduckError {
   return new ClusterduckError(
     "LOG_LOCKED",
     `Cannot open log "${directory}": it is locked by process ${pid}`,
-    { hint: "Stop that process, or set coordinator.data_dir to another directory" },
+    "Stop that process, or set coordinator.data_dir to another directory",
   );
 }

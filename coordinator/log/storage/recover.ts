@@ -90,12 +90,8 @@ async function createEmptyLog(options: RecoverOptions, content: DirectoryContent
   const { disk, directory, memberId, clusterId } = options;
   const snapshot = content.snapshots.at(-1);
   if (snapshot !== undefined) {
-    const damage = {
-      file: join(directory, snapshot.file),
-      offset: 0,
-      found: "a snapshot, but no log segment",
-    };
-    throw corruptionError(damage, content, options);
+    const found = "a snapshot, but no log segment";
+    throw corruptionError({ file: join(directory, snapshot.file), offset: 0, found }, content, options);
   }
   const segment = await createSegment({
     disk,
@@ -126,14 +122,14 @@ function assertSameIdentity(options: RecoverOptions, content: DirectoryContent):
     throw new ClusterduckError(
       "CONFIG_INVALID",
       `Cannot open log "${directory}": it belongs to coordinator "${identity.memberId}", not to "${memberId}"`,
-      { hint: `Set coordinator.id to "${identity.memberId}", or coordinator.data_dir to another directory` },
+      `Set coordinator.id to "${identity.memberId}", or coordinator.data_dir to another directory`,
     );
   }
   if (identity.clusterId !== "" && clusterId !== "" && identity.clusterId !== clusterId) {
     throw new ClusterduckError(
       "CONFIG_INVALID",
       `Cannot open log "${directory}": it belongs to coordinator tier ${identity.clusterId}, not to ${clusterId}`,
-      { hint: "Set coordinator.data_dir to another directory" },
+      "Set coordinator.data_dir to another directory",
     );
   }
 }
@@ -227,6 +223,6 @@ function corruptionError(
   return new ClusterduckError(
     "LOG_CORRUPT",
     `Log "${directory}" is damaged at offset ${damage.offset} of "${damage.file}": found ${damage.found}`,
-    { hint },
+    hint,
   );
 }

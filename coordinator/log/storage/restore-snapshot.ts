@@ -52,7 +52,10 @@ export async function restoreSnapshot(
     };
     // Copy the snapshot first, because its source may be one of the files that are moved aside.
     const pending = await stageSnapshotFile(disk, directory, origin, data);
-    await beginRestore(disk, directory, term);
+    // The marker records the highest term of the log being replaced.
+    const marker = join(directory, UNFINISHED_RESTORE);
+    const text = new TextEncoder().encode(`${JSON.stringify({ term })}\n`);
+    await createAtomically(disk, marker, (file) => file.write(text, 0));
     await options.beforeReplacing?.();
     const movedTo = await moveAside(disk, directory, clock.wallMs());
     await pending.publish();
@@ -66,7 +69,8 @@ export async function restoreSnapshot(
       bytes: options.segmentBytes ?? SEGMENT_BYTES,
     });
     await segment.file.close();
-    await endRestore(disk, directory);
+    await disk.remove(marker);
+    await disk.syncDirectory(directory);
     return { last, movedTo };
   } finally {
     await lock.release();
@@ -118,18 +122,6 @@ export async function moveAside(disk: Disk, directory: string, nowMs: number): P
  */
 export const UNFINISHED_RESTORE = "restore.unfinished";
 
-/** Durably creates the marker file. It records `term`, the highest term of the log being replaced. */
-async function beginRestore(disk: Disk, directory: string, term: number): Promise<void> {
-  const text = new TextEncoder().encode(`${JSON.stringify({ term })}\n`);
-  await createAtomically(disk, join(directory, UNFINISHED_RESTORE), (file) => file.write(text, 0));
-}
-
-/** Durably removes the marker file. */
-async function endRestore(disk: Disk, directory: string): Promise<void> {
-  await disk.remove(join(directory, UNFINISHED_RESTORE));
-  await disk.syncDirectory(directory);
-}
-
 /** The term in the marker file of an interrupted restore, or 0 if there is no readable marker. */
 async function unfinishedRestoreTerm(disk: Disk, directory: string): Promise<number> {
   if (!(await disk.list(directory)).includes(UNFINISHED_RESTORE)) return 0;
@@ -143,9 +135,7 @@ export async function assertNoUnfinishedRestore(disk: Disk, directory: string): 
   throw new ClusterduckError(
     "LOG_CORRUPT",
     `Cannot use the log in "${directory}": a snapshot restore was interrupted, so the log may be incomplete`,
-    {
-      hint: `Repeat the restore: duck-coordinator snapshot restore FILE. The previous log is in "${join(directory, "replaced-*")}"`,
-    },
+    `Repeat the restore: duck-coordinator snapshot restore FILE. The previous log is in "${join(directory, "replaced-*")}"`,
   );
 }
 

@@ -4,10 +4,11 @@ import type { LogPosition } from "../replicated-log.js";
 import { realDisk } from "./disk.js";
 import type { Disk } from "./disk.js";
 import { readDirectory } from "./read-directory.js";
-import type { LogDamage, DirectoryContent } from "./read-directory.js";
+import type { LogDamage } from "./read-directory.js";
 import { checkSnapshotFile } from "./snapshot-file.js";
 import { UNFINISHED_RESTORE } from "./restore-snapshot.js";
 import { ZERO_POSITION } from "../raft/entry.js";
+import type { SnapshotName } from "./snapshot-file.js";
 
 /** What `duck-coordinator log verify` prints. */
 export type LogReport = {
@@ -25,11 +26,7 @@ export type LogReport = {
     readonly lastIndex: number;
     readonly end: "clean" | "torn" | "corrupt";
   }[];
-  readonly snapshots: readonly {
-    readonly file: string;
-    readonly last: LogPosition;
-    readonly isIntact: boolean;
-  }[];
+  readonly snapshots: readonly (SnapshotName & { readonly isIntact: boolean })[];
   /** Position of the last complete entry. */
   readonly last: LogPosition;
   /** A torn last write. It was never acknowledged, and the next startup discards it. */
@@ -45,9 +42,17 @@ export type LogReport = {
 export async function verifyLog(directory: string, disk: Disk = realDisk): Promise<LogReport> {
   const content = await readDirectory(disk, directory);
   const { replay } = content;
-  const { snapshots, damages: snapshotDamages } = await checkSnapshots(directory, disk, content);
   const lastSegment = content.segments.at(-1);
-  const damages = [...(replay.damage === null ? [] : [replay.damage]), ...snapshotDamages];
+  const damages = replay.damage === null ? [] : [replay.damage];
+  const snapshots: LogReport["snapshots"][number][] = [];
+  for (const { file, last } of content.snapshots) {
+    const path = join(directory, file);
+    const checked = await checkSnapshotFile(disk, path).catch(
+      (thrown: unknown) => ({ isIntact: false, offset: 0, found: messageOf(thrown) }) as const,
+    );
+    if (!checked.isIntact) damages.push({ file: path, offset: checked.offset, found: checked.found });
+    snapshots.push({ file, last, isIntact: checked.isIntact });
+  }
   if ((await disk.list(directory)).includes(UNFINISHED_RESTORE)) {
     const found = "the marker of an interrupted restore, so the log may be incomplete";
     damages.push({ file: join(directory, UNFINISHED_RESTORE), offset: 0, found });
@@ -89,22 +94,4 @@ export async function verifyLog(directory: string, disk: Disk = realDisk): Promi
         : null,
     damages,
   };
-}
-
-async function checkSnapshots(
-  directory: string,
-  disk: Disk,
-  content: DirectoryContent,
-): Promise<{ readonly snapshots: LogReport["snapshots"]; readonly damages: readonly LogDamage[] }> {
-  const snapshots: LogReport["snapshots"][number][] = [];
-  const damages: LogDamage[] = [];
-  for (const { file, last } of content.snapshots) {
-    const path = join(directory, file);
-    const checked = await checkSnapshotFile(disk, path).catch(
-      (thrown: unknown) => ({ isIntact: false, offset: 0, found: messageOf(thrown) }) as const,
-    );
-    if (!checked.isIntact) damages.push({ file: path, offset: checked.offset, found: checked.found });
-    snapshots.push({ file, last, isIntact: checked.isIntact });
-  }
-  return { snapshots, damages };
 }
