@@ -80,7 +80,10 @@ export class StreamSession {
   /** Aborts when the stream is cancelled or the agent stops. */
   readonly #sending = new AbortController();
   isWelcomed = false;
+  /** The longer heartbeat interval that the last acknowledgement allowed, or 0. */
+  slowHeartbeatMs = 0;
   failure: ClusterduckError | null = null;
+  #isFencing = false;
   #heartbeatSequence = 0;
   #fenceChallengeMs = 0;
   readonly #time: RunningTime;
@@ -93,6 +96,7 @@ export class StreamSession {
   readonly #outbox = new Outbox<AgentRequest>({ isPaused: true });
   readonly requestLease = this.#outbox.addFlag(() => {
     const value = this.#options.leaseRequest();
+    this.#isFencing ||= (value?.nodes?.length ?? 0) > 0;
     return value === null ? null : { message: { case: "leaseRequest", value } };
   });
   readonly switchovers = new SwitchoverRequests(
@@ -129,7 +133,11 @@ export class StreamSession {
     options.signal.addEventListener("abort", this.#onStop, { once: true });
     this.#time = new RunningTime(clock, Infinity);
     this.#lastReceivedMs = this.#time.nowMs();
-    this.#cancelTimer = clock.deadline(WELCOME_TIMEOUT_MS, () =>
+    this.#cancelTimer = this.#awaitWelcome();
+  }
+
+  #awaitWelcome(): () => void {
+    return this.#options.clock.deadline(WELCOME_TIMEOUT_MS, () =>
       this.#fail(
         `The coordinator did not complete the handshake within ${formatDuration(WELCOME_TIMEOUT_MS)}`,
       ),
@@ -138,7 +146,14 @@ export class StreamSession {
 
   /** The outgoing messages: first the hello, then everything else after the first acknowledgement. */
   requests(): AsyncGenerator<AgentRequest> {
-    const hello = (): AgentRequest => ({ message: { case: "hello", value: this.#options.hello } });
+    const hello = (): AgentRequest => {
+      // The connection may have waited behind thousands of others. Giving up now would waste its turn.
+      if (!this.isWelcomed && !this.#sending.signal.aborted) {
+        this.#cancelTimer();
+        this.#cancelTimer = this.#awaitWelcome();
+      }
+      return { message: { case: "hello", value: this.#options.hello } };
+    };
     return this.#outbox.messages(this.#sending.signal, hello);
   }
 
@@ -229,19 +244,25 @@ export class StreamSession {
   }
 
   /** Sends heartbeats, and fails the session if the coordinator's acknowledgements stop. */
-  #runHeartbeat(intervalMs: number): void {
-    const { clock } = this.#options;
-    this.#time.tick(intervalMs);
-    this.sendFences();
-    this.#sendHeartbeat();
-    // Waiting reports leave with the heartbeat, so their timer need not wake the process.
-    this.#flush();
-    this.#cancelTimer = clock.after(intervalMs, () => {
+  #runHeartbeat(usualMs: number, intervalMs = usualMs, waitedMs = 0): void {
+    this.#time.tick(usualMs);
+    if (waitedMs === 0) {
+      this.sendFences();
+      this.#sendHeartbeat();
+      // Waiting reports leave with the heartbeat, so their timer need not wake the process.
+      this.#flush();
+    }
+    this.#cancelTimer = this.#options.clock.after(usualMs, () => {
+      // Failover depends on noticing quickly that a fencing agent is silent.
+      const isSlow = this.slowHeartbeatMs > usualMs && !this.#isFencing;
+      const nextMs = isSlow ? this.slowHeartbeatMs : usualMs;
+      // The coordinator had nothing to acknowledge during the longer interval.
+      if (nextMs < intervalMs) this.onMessage();
       const silentMs = this.#time.nowMs() - this.#lastReceivedMs;
-      if (silentMs > Math.max(SILENCE_MIN_MS, HEARTBEATS_MISSED * intervalMs)) {
+      if (silentMs > Math.max(SILENCE_MIN_MS, HEARTBEATS_MISSED * nextMs)) {
         this.#fail(`No message from the coordinator for ${Math.round(silentMs)} ms`);
       } else {
-        this.#runHeartbeat(intervalMs);
+        this.#runHeartbeat(usualMs, nextMs, waitedMs + usualMs < nextMs ? waitedMs + usualMs : 0);
       }
     });
   }

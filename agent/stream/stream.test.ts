@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { ClusterduckError } from "../../common/errors.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
+import { StreamSession } from "./stream-session.js";
 import { CoordinatorStream } from "./stream.js";
 import type { StreamHandlers } from "./stream.js";
 
@@ -42,4 +43,17 @@ test("after a long outage, a single refusal is retried within seconds", async ()
 
   const next = attemptsMs.find((atMs) => atMs > refusedAtMs) ?? Infinity;
   assert.ok(next - refusedAtMs <= 5_000, `${next - refusedAtMs} ms`);
+});
+
+test("a connection that opened late has the whole timeout for its welcome", async () => {
+  const clock = new VirtualClock();
+  const session = new StreamSession({ clock, signal: new AbortController().signal, hello: {} } as never);
+  const requests = session.requests();
+
+  await clock.advance(29_000);
+  await requests.next();
+  await clock.advance(29_000);
+  assert.equal(session.signal.aborted, false);
+  await clock.advance(2_000);
+  assert.equal(session.failure?.code, "TIMED_OUT");
 });

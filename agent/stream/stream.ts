@@ -362,6 +362,7 @@ export class CoordinatorStream {
       }
       case "acknowledgement":
         this.#isLeaderless = message.value.isLeaderless;
+        session.slowHeartbeatMs = message.value.slowHeartbeatMs;
         session.onAcknowledgement(
           fromUint64(message.value.sequence, "the acknowledged sequence number"),
           handlers.latest,

@@ -16,6 +16,7 @@ import type { FleetAgent } from "./agent.js";
 import { decodeHello } from "./agent-hello.js";
 import type { AgentHello } from "./agent-hello.js";
 import type { FleetTuning } from "./fleet.js";
+import { isResponsive } from "./silence.js";
 
 type AgentAdmissionOptions = {
   readonly coordinatorId: string;
@@ -159,9 +160,7 @@ export function assertMayConnect(
   nowMs: number,
   tuning: Pick<FleetTuning, "heartbeatsMissed">,
 ): void {
-  const isAlive =
-    existing.connection !== null &&
-    nowMs - existing.lastMessageAtMs <= tuning.heartbeatsMissed * existing.heartbeatIntervalMs;
+  const isAlive = existing.connection !== null && isResponsive(existing, nowMs, tuning);
   if (!isAlive || hello.bootId === existing.hello.bootId) return;
   const isSameHost = hello.networkIdentity !== "" && hello.networkIdentity === existing.hello.networkIdentity;
   if (isSameHost && hello.isStandby !== true && !existing.replacedBoots.has(hello.bootId)) return;

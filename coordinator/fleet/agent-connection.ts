@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { ScheduledNode } from "../../checks/schedule.js";
 import { Outbox } from "../../common/async/outbox.js";
@@ -20,11 +21,13 @@ import { encodeRunOrder } from "../../triggers/order.js";
 import type { RunOrder } from "../../triggers/order.js";
 import { sizeOf } from "../state/bounds.js";
 import type {
+  AcknowledgementSchema,
   ConnectResponseSchema,
   ObservationBatch,
   Repeats,
 } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 
+type Acknowledgement = MessageInitShape<typeof AcknowledgementSchema>;
 export type AgentResponse = MessageInitShape<typeof ConnectResponseSchema>;
 
 /** Limits the queue of an agent that does not read. Older leases have expired anyway. */
@@ -37,7 +40,11 @@ export type MessageSources = Readonly<
     "primaries" | "poolOrders" | "services" | "catalog" | "assignment" | "members",
     () => AgentResponse | null
   >
-> & { readonly hasLeader: () => boolean; readonly tls?: () => AgentResponse | null };
+> & {
+  readonly hasLeader: () => boolean;
+  grantSlowHeartbeatMs?: () => number;
+  readonly tls?: () => AgentResponse | null;
+};
 
 /** One open stream to an agent. Unsent messages are coalesced, so an agent that does not read costs bounded memory. */
 export class AgentConnection {
@@ -46,7 +53,7 @@ export class AgentConnection {
   readonly #ended = new AbortController();
   readonly #leases: LeaseResponse[] = [];
   #sequenceToAcknowledge = 0;
-  #lastAcknowledgement: { readonly sequence: number; readonly hasLeader: boolean } | null = null;
+  #lastAcknowledgement: Acknowledgement | null = null;
 
   /** The lanes below are in order of priority: write safety, then routing, then work, then bookkeeping. */
   readonly #outbox = new Outbox<AgentResponse>();
@@ -87,10 +94,8 @@ export class AgentConnection {
   readonly sendTls = this.#outbox.addFlag(() => this.#sources.tls?.() ?? null);
   readonly sendMembers = this.#outbox.addFlag(() => this.#sources.members());
   readonly #sendAcknowledgement = this.#outbox.addFlag(() => {
-    const sequence = this.#sequenceToAcknowledge;
-    const hasLeader = this.#sources.hasLeader();
-    this.#lastAcknowledgement = { sequence, hasLeader };
-    const value = { sequence: toUint64(sequence), isLeaderless: !hasLeader };
+    const value = this.#acknowledgementOf(this.#sequenceToAcknowledge);
+    this.#lastAcknowledgement = value;
     return { message: { case: "acknowledgement", value } };
   });
 
@@ -136,11 +141,14 @@ export class AgentConnection {
     this.#sendAcknowledgement();
   }
 
-  /** Whether the last acknowledgement that was sent had these values. */
-  hasAcknowledged(sequence: number, hasLeader: boolean): boolean {
-    return (
-      this.#lastAcknowledgement?.sequence === sequence && this.#lastAcknowledgement.hasLeader === hasLeader
-    );
+  /** Whether the last acknowledgement that was sent equals the one that would be sent now. */
+  hasAcknowledged(sequence: number): boolean {
+    return isDeepStrictEqual(this.#lastAcknowledgement, this.#acknowledgementOf(sequence));
+  }
+
+  #acknowledgementOf(sequence: number): Acknowledgement {
+    const slowHeartbeatMs = this.#sources.grantSlowHeartbeatMs?.() ?? 0;
+    return { sequence: toUint64(sequence), isLeaderless: !this.#sources.hasLeader(), slowHeartbeatMs };
   }
 }
 

@@ -1,7 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Clock } from "../../common/async/clock.js";
-import { TokenBucket } from "../../common/async/rate-limit.js";
 import { RefusalLog } from "../../common/grpc/refusal-log.js";
 import { publicPem } from "../../common/tls/certificate.js";
 import type { TlsView } from "../../common/tls/source.js";
@@ -25,6 +24,7 @@ import { reconnectTimeMs, scanPauseMs } from "./fleet.js";
 import { mayAccessCluster } from "./declaration-rules.js";
 import type { Declarer } from "./declaration-rules.js";
 import { CATALOG_FORMAT, SERVICES_FORMAT, SentDiscovery } from "./sent-discovery.js";
+import { Storm } from "./storm.js";
 
 export interface ServicesSource {
   readonly current: () => Services;
@@ -58,10 +58,6 @@ type Topic = "assignment" | "members" | "poolOrders" | "primaries" | "services" 
 /** After a renewal, agents replace their streams at 50 per second, so that none waits for admission. */
 const RECONNECT_PER_AGENT_MS = 20;
 const RECONNECT_WITHIN_MIN_MS = 1_000;
-/** Agents that join faster than this are a join storm. Those that only reconnect do not count. */
-const STORM_RATE = { perSecond: 20, burst: 100 };
-/** A storm outlasts its joins, because the new nodes enter rotation only after their first checks. */
-const STORM_LASTS_MS = 15_000;
 /**
  * During a storm, discovery updates go to 1,000 agents per second. Each new agent changes the services of all others,
  * and sending every change would delay heartbeats until agents are dropped.
@@ -75,8 +71,8 @@ export class AgentPublisher {
   readonly #agents: ReadonlyMap<string, FleetAgent>;
   readonly #broadcasts: Readonly<Record<Topic, Broadcast<FleetAgent>>>;
   readonly #warnings: RefusalLog;
-  readonly #joins = new TokenBucket(STORM_RATE);
-  #stormEndsAtMs = -Infinity;
+  /** Agents that only reconnect do not count, because they change no service. */
+  readonly #joins: Storm;
   readonly #closing = new AbortController();
   /** New connections that wait for their first list of services. */
   readonly #awaitingServices = new Map<AgentConnection, AgentHello>();
@@ -89,11 +85,11 @@ export class AgentPublisher {
     this.#options = options;
     this.#plan = plan;
     this.#agents = agents;
+    this.#joins = new Storm(options.clock);
     this.#warnings = new RefusalLog(options.logger);
     const toAll = (send: (agent: FleetAgent) => unknown, pauseMs?: () => number): Broadcast<FleetAgent> =>
       new Broadcast(options.clock, () => agents.values(), send, pauseMs);
-    const stormPauseMs = (): number =>
-      options.clock.monotonicMs() < this.#stormEndsAtMs ? agents.size * STORM_PAUSE_PER_AGENT_MS : 0;
+    const stormPauseMs = (): number => (this.#joins.isActive ? agents.size * STORM_PAUSE_PER_AGENT_MS : 0);
     this.#broadcasts = {
       assignment: toAll(({ connection }) => connection?.sendAssignment()),
       members: toAll(({ connection }) => connection?.sendMembers()),
@@ -183,9 +179,7 @@ export class AgentPublisher {
   /** Sends the members and the pool orders if `applied` changed them. It is null if a snapshot replaced the state. */
   onStateChange(applied: AppliedEntry | null): void {
     const command = applied?.result.isAccepted === true ? applied.command : null;
-    const nowMs = this.#options.clock.monotonicMs();
-    if (command?.type === "agentFound" && !this.#joins.take(nowMs))
-      this.#stormEndsAtMs = nowMs + STORM_LASTS_MS;
+    if (command?.type === "agentFound") this.#joins.recordArrival();
     if (applied === null || command?.type === "setMember" || command?.type === "removeMember")
       this.#broadcasts.members.send();
     if (applied === null || (command !== null && definitionOf(command).updates.includes("pools")))

@@ -35,6 +35,7 @@ import type { Declarer } from "./declaration-rules.js";
 import { ObserverRing } from "./observers.js";
 import type { ObserverCandidate } from "./observers.js";
 import { watchSilence } from "./silence.js";
+import { Storm } from "./storm.js";
 import type { ServeAgent } from "./workers/relayed-call.js";
 
 export type FleetOptions = PublisherOptions & {
@@ -60,6 +61,7 @@ export class FleetServer implements Fleet {
   readonly #plan: AssignmentPlan;
   readonly #publisher: AgentPublisher;
   readonly #admission: AgentAdmission;
+  readonly #connects: Storm;
   readonly #stopSilenceWatch: () => void;
   /** Connected agents, and lost ones until they are forgotten. */
   readonly #agents = new Map<string, FleetAgent>();
@@ -74,6 +76,7 @@ export class FleetServer implements Fleet {
     const { replica, clock } = options;
     this.#options = options;
     this.#tuning = { ...FLEET_TUNING, ...options.tuning };
+    this.#connects = new Storm(clock);
     this.#plan = new AssignmentPlan(replica, options.networkIdentity);
     this.#publisher = new AgentPublisher(options, this.#plan, this.#agents);
     this.#admission = new AgentAdmission({
@@ -230,7 +233,11 @@ export class FleetServer implements Fleet {
     const nowMs = this.#options.clock.monotonicMs();
     const existing = this.#agents.get(id);
     const agent = existing ?? new FleetAgent(hello, location, nowMs);
-    const connection = new AgentConnection(this.#publisher.sourcesFor(agent, hello, location));
+    this.#connects.recordArrival();
+    const connection = new AgentConnection({
+      ...this.#publisher.sourcesFor(agent, hello, location),
+      grantSlowHeartbeatMs: () => this.#grantSlowHeartbeatMs(agent),
+    });
     const previous = agent.connection;
     const hasChanged =
       agent.isAnnounced && !isDeepStrictEqual(announcedFieldsOf(agent.hello), announcedFieldsOf(hello));
@@ -241,7 +248,7 @@ export class FleetServer implements Fleet {
     // Does not wait for the stream's last message to be sent, because a stalled agent reads none.
     connection.ended.addEventListener("abort", () => this.#disconnect(agent, connection), { once: true });
     this.#agents.set(id, agent);
-    agent.heartbeatIntervalMs = this.#heartbeatIntervalMs();
+    agent.heartbeatIntervalMs = this.#heartbeatIntervalMs(this.#tuning);
     this.#observers.set(id, agent);
     this.#publisher.sendAssignments(this.#plan.setAgent(id, agent.toPlannedAgent()));
     this.#options.logger.info("agent.connected", { agent: id, host, boot: bootId, version });
@@ -285,14 +292,27 @@ export class FleetServer implements Fleet {
   #onRepeatedHeartbeat(agent: FleetAgent, connection: AgentConnection): boolean {
     if (agent.connection !== connection) return false;
     agent.lastMessageAtMs = this.#options.clock.monotonicMs();
-    if (connection.hasAcknowledged(agent.lastSequence, this.#options.hasLeader())) return true;
+    if (connection.hasAcknowledged(agent.lastSequence)) return true;
     agent.acknowledge();
     return false;
   }
 
+  /**
+   * While many agents connect, the others use the default interval for the fleet's size if theirs is shorter. Their
+   * heartbeats would slow the handshakes, and arrive too late themselves.
+   * @returns That interval, or 0 for the agent's usual one.
+   */
+  #grantSlowHeartbeatMs(agent: FleetAgent): number {
+    if (!this.#connects.isActive || agent.guardedRunIds.length > 0) return 0;
+    // Whole seconds, so that a stream worker can repeat most acknowledgements.
+    const intervalMs = Math.floor(this.#heartbeatIntervalMs(FLEET_TUNING) / 1_000) * 1_000;
+    if (intervalMs <= agent.heartbeatIntervalMs) return 0;
+    agent.mayBeSilentUntilMs = this.#options.clock.monotonicMs() + this.#tuning.heartbeatsMissed * intervalMs;
+    return intervalMs;
+  }
+
   /** Grows with the fleet, so that all heartbeats together take a small share of a core. */
-  #heartbeatIntervalMs(): number {
-    const { heartbeatMinMs, heartbeatMaxMs, heartbeatPerAgentMs } = this.#tuning;
+  #heartbeatIntervalMs({ heartbeatMinMs, heartbeatMaxMs, heartbeatPerAgentMs }: FleetTuning): number {
     // After a start, the agents that have not reconnected yet count too.
     const agents = Math.max(this.#agents.size, this.#options.replica.state.agents.size);
     return Math.min(heartbeatMaxMs, Math.max(heartbeatMinMs, agents * heartbeatPerAgentMs));

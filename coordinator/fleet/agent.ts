@@ -49,6 +49,8 @@ export class FleetAgent {
   /** `onFound` was called for this agent, and `onLost` has not been called since. */
   isAnnounced = false;
   heartbeatIntervalMs = 0;
+  /** Later than now while the agent may be using a slower heartbeat than `heartbeatIntervalMs`. */
+  mayBeSilentUntilMs = -Infinity;
   certificate: AgentSession["certificate"] | undefined;
   /** Sequence number of the newest batch received. */
   lastSequence = 0;

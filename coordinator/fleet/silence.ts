@@ -11,6 +11,16 @@ type SilenceHandlers = {
   readonly onExpired: (agent: FleetAgent) => void;
 };
 
+export function isResponsive(
+  agent: FleetAgent,
+  nowMs: number,
+  { heartbeatsMissed }: Pick<FleetTuning, "heartbeatsMissed">,
+): boolean {
+  // An agent that fences a server never slows its heartbeat.
+  const isExcused = nowMs < agent.mayBeSilentUntilMs && agent.guardedRunIds.length === 0;
+  return isExcused || nowMs - agent.lastMessageAtMs <= heartbeatsMissed * agent.heartbeatIntervalMs;
+}
+
 /**
  * Detects agents that miss their heartbeats. Time during which this coordinator was stalled does not count. Returns a
  * function that stops the watch.
@@ -30,10 +40,11 @@ export function watchSilence(
     for (const agent of [...agents()]) {
       // Capped at now if a message arrived since the stall. Otherwise the next silence would be detected late.
       agent.lastMessageAtMs = Math.min(nowMs, agent.lastMessageAtMs + extensionMs);
+      agent.mayBeSilentUntilMs += extensionMs;
       const silentMs = nowMs - agent.lastMessageAtMs;
       if (agent.connection === null) {
         if (silentMs > tuning.forgetAfterMs) onExpired(agent);
-      } else if (silentMs > tuning.heartbeatsMissed * agent.heartbeatIntervalMs) {
+      } else if (!isResponsive(agent, nowMs, tuning)) {
         onSilent(agent, `it missed ${counted(tuning.heartbeatsMissed, "heartbeat")}`);
       }
     }

@@ -2112,6 +2112,13 @@ export declare type Acknowledgement = Message<"clusterduck.v1.Acknowledgement"> 
    * @generated from field: bool is_leaderless = 2;
    */
   isLeaderless: boolean;
+
+  /**
+   * While many agents connect: a heartbeat interval that the agent may use instead of the welcome's. Otherwise 0.
+   *
+   * @generated from field: uint32 slow_heartbeat_ms = 3;
+   */
+  slowHeartbeatMs: number;
 };
 
 /**

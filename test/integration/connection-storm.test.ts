@@ -1,0 +1,124 @@
+/** Real agent streams and a real fleet server, connected in memory and on a virtual clock. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { TestContext } from "node:test";
+import { create } from "@bufbuild/protobuf";
+import { CoordinatorStream } from "../../agent/stream/stream.js";
+import { fleetHelloOf } from "../../bench/support/fleet-agent.js";
+import { silentLogger } from "../../common/logging/logger.js";
+import { VERSION } from "../../common/version.js";
+import { FleetServer } from "../../coordinator/fleet/agent-streams.js";
+import { ConnectRequestSchema, ConnectResponseSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import { longTest } from "../support/effort.js";
+import { ManualState } from "../support/fleet-harness.js";
+import { VirtualClock } from "../support/virtual-clock.js";
+
+const ignore = () => undefined;
+
+/** A coordinator with `agent_heartbeat: 1s` that knows 2,000 agents, of which `count` connect together. */
+function startFleet(t: TestContext, count: number) {
+  const clock = new VirtualClock();
+  const state = {
+    ...new ManualState().state,
+    agents: new Map(Array.from({ length: 2_000 }, (_, at) => [`k${at}`, {}])),
+  };
+  const fleet = new FleetServer({
+    coordinatorId: "c1",
+    version: VERSION,
+    networkIdentity: "",
+    replica: { state, onApplied: () => ignore, onReplaced: () => ignore } as never,
+    members: () => [],
+    hasLeader: () => true,
+    primaries: {} as never,
+    services: {} as never,
+    onDeclared: ignore,
+    clock,
+    logger: silentLogger,
+    tuning: { heartbeatMinMs: 1_000, heartbeatMaxMs: 1_000 },
+  });
+  const [lost, beats, muted] = [[] as string[], [] as string[], new Set<string>()];
+  fleet.listen({ onLost: ({ id }) => lost.push(id), onHeartbeat: (id) => beats.push(id) });
+  const leaseRequest = { nodes: [{ node: { cluster: "cache", addr: "127.0.0.1:6379" }, state: 1 }] };
+  const streams = Array.from({ length: count }, (_, at) => {
+    const id = `a${at}`;
+    const stream = new CoordinatorStream({
+      address: "127.0.0.1:7400",
+      clock,
+      random: () => 1,
+      logger: silentLogger,
+      connect: async function* (_address, requests, signal) {
+        async function* delivered() {
+          for await (const request of requests)
+            if (!muted.has(id)) yield create(ConnectRequestSchema, request);
+        }
+        const context = { signal, identity: null, caller: id, who: {} };
+        for await (const response of fleet.serve(delivered(), context as never))
+          yield create(ConnectResponseSchema, response);
+      },
+      handlers: {
+        hello: () => ({ ...fleetHelloOf({ id, nodes: [] }), answersDiscovery: false }),
+        heartbeat: () => ({
+          selfDoubt: { level: 0 },
+          fileTrouble: null,
+          proxies: new Map(),
+          poolReports: null,
+        }),
+        latest: () => [],
+        services: () => null,
+        catalog: () => null,
+        leaseRequest: () => (id === "a1" ? leaseRequest : null),
+        onWelcome: ignore,
+        onMembers: ignore,
+        onAssignment: ignore,
+      } as never,
+    });
+    void stream.run(new AbortController().signal);
+    return stream;
+  });
+  t.after(() => fleet.close());
+  /** The heartbeats of a plain agent and of a fencing agent in the next ten seconds. */
+  const countBeats = async () => {
+    beats.length = 0;
+    await clock.advance(10_000);
+    return ["a0", "a1"].map((id) => beats.filter((each) => each === id).length);
+  };
+  return { clock, lost, muted, streams, countBeats };
+}
+
+longTest(
+  "heartbeats slow down while many agents connect, except beside Redis, and recover without a lost stream",
+  async (t) => {
+    const { clock, lost, streams, countBeats } = startFleet(t, 110);
+    await clock.advance(2_500);
+    streams[1]?.session?.requestLease();
+
+    assert.deepEqual(await countBeats(), [1, 10]);
+    await clock.advance(25_000);
+    assert.deepEqual(await countBeats(), [10, 10]);
+    assert.deepEqual(lost, []);
+  },
+);
+
+longTest(
+  "an agent that falls silent while many connect is lost after three of the longer intervals",
+  async (t) => {
+    const { clock, lost, muted } = startFleet(t, 110);
+    await clock.advance(2_500);
+    muted.add("a0");
+
+    await clock.advance(25_000);
+    assert.deepEqual(lost, []);
+    await clock.advance(6_000);
+    assert.deepEqual(lost, ["a0"]);
+  },
+);
+
+test("a few connections leave the configured heartbeat alone", async (t) => {
+  const { clock, lost, muted, countBeats } = startFleet(t, 5);
+  await clock.advance(2_500);
+
+  assert.deepEqual(await countBeats(), [10, 10]);
+  muted.add("a0");
+  await clock.advance(4_000);
+  assert.deepEqual(lost, ["a0"]);
+});
