@@ -75,9 +75,7 @@ export async function requestAgentJoin(
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
       `The join token is for coordinator "${coordinatorId}", not for an agent`,
-      {
-        hint: "Create a token for an agent: duckctl agents add",
-      },
+      "Create a token for an agent: duckctl agents add",
     );
   }
   for (let attempt = 1; ; attempt++) {

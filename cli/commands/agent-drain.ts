@@ -108,7 +108,7 @@ async function waitForDrain(
       throw new ClusterduckError(
         "CONFLICT",
         `The drain of the host of agent "${id}" was cancelled or has expired`,
-        { hint: "duckctl audit list" },
+        "duckctl audit list",
       );
     for (const node of drain?.nodes ?? []) {
       const progress = describeProgress(node);
@@ -121,9 +121,7 @@ async function waitForDrain(
       throw new ClusterduckError(
         "COMMAND_FAILED",
         `The host of agent "${id}" is still draining after ${formatDuration(timeoutMs)}: ${remaining.map((node) => `${nodeKey(node)} ${describeProgress(node)}`).join("; ")}`,
-        {
-          hint: `the drain continues; repeat the command to wait longer, or cancel it with duckctl agents undrain ${id}`,
-        },
+        `the drain continues; repeat the command to wait longer, or cancel it with duckctl agents undrain ${id}`,
       );
     }
     await systemClock.sleep(POLL_INTERVAL_MS, io.signal);

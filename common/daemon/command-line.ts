@@ -1,7 +1,8 @@
 /** The subcommands that duck-agent and duck-coordinator share: run, stop, reload, validate, log and version. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { Command, CommanderError, InvalidArgumentError, Option } from "commander";
+import type { Option } from "commander";
+import { Command, CommanderError, InvalidArgumentError } from "commander";
 
 import { sanitize } from "../text/sanitize.js";
 import { systemClock } from "../async/clock.js";

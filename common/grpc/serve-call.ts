@@ -207,9 +207,7 @@ export function errorForCaller(thrown: unknown, { name }: DescMethod, logger: Lo
   return new ClusterduckError(
     "COMMAND_FAILED",
     `${name} failed with an internal server error: ${messageOf(thrown)}`,
-    {
-      hint: "See the server's log for details",
-    },
+    "See the server's log for details",
   );
 }
 

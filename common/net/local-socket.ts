@@ -42,9 +42,7 @@ export function ensurePrivateFolder(): string {
   throw new ClusterduckError(
     "LISTEN_FAILED",
     `Cannot use ${folder}: ${problem ?? "it belongs to another user, or other users can write to it"}`,
-    {
-      hint: `Remove ${folder}, or create ${SYSTEM_FOLDER} and make the user that runs this program its owner`,
-    },
+    `Remove ${folder}, or create ${SYSTEM_FOLDER} and make the user that runs this program its owner`,
   );
 }
 

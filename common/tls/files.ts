@@ -191,9 +191,11 @@ async function createFile(
       await link(temporary, file);
     } catch (cause) {
       if (!hasCode(cause, "EEXIST")) throw cause;
-      throw new ClusterduckError("CONFLICT", `Cannot create ${conflict.what}: "${file}" already exists`, {
-        hint: conflict.hint,
-      });
+      throw new ClusterduckError(
+        "CONFLICT",
+        `Cannot create ${conflict.what}: "${file}" already exists`,
+        conflict.hint,
+      );
     } finally {
       await rm(temporary, { force: true });
     }

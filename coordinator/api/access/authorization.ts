@@ -36,11 +36,8 @@ export function authorizationError(
   return new ClusterduckError(
     "PERMISSION_DENIED",
     `Permission denied: ${method} requires the role ${tokenRole}${scopeText}, and you are ${describeGrant(grant)}`,
-    {
-      hint:
-        grant.role === "guest"
-          ? socketHint()
-          : `Ask an admin for a token with that role: duckctl access create NAME --role ${tokenRole}`,
-    },
+    grant.role === "guest"
+      ? socketHint()
+      : `Ask an admin for a token with that role: duckctl access create NAME --role ${tokenRole}`,
   );
 }

@@ -62,9 +62,7 @@ export function accessMethods(context: ControlContext): AccessMethods {
         throw new ClusterduckError(
           "CONFLICT",
           `Coordinator "${context.coordinatorId}" does not serve the web UI: HTTP is disabled`,
-          {
-            hint: "Enable it with `coordinator: {http: HOST:PORT}`, or choose another coordinator with --server",
-          },
+          "Enable it with `coordinator: {http: HOST:PORT}`, or choose another coordinator with --server",
         );
       }
       return { code: sessions.createCode(who), httpAddress, isHttps };

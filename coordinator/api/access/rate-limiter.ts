@@ -106,9 +106,6 @@ function rateLimitError({ name, role }: Caller, violation: string): ClusterduckE
   return new ClusterduckError(
     "OVERLOADED",
     `Rate limit exceeded: ${name} ${violation}; the request was not executed`,
-    {
-      hint:
-        role === "guest" ? "Try again in a moment, or sign in to get higher limits" : "Try again in a moment",
-    },
+    role === "guest" ? "Try again in a moment, or sign in to get higher limits" : "Try again in a moment",
   );
 }

@@ -63,9 +63,7 @@ export function addEventRoutes(server: FastifyInstance, options: EventRoutesOpti
       throw new ClusterduckError(
         "OVERLOADED",
         `This coordinator has reached its limit of ${SUBSCRIBERS_MAX} event streams`,
-        {
-          hint: "Connect to another coordinator",
-        },
+        "Connect to another coordinator",
       );
     const raw = openEventStream(reply, caller, credentialWatcher);
     raw.once("close", () => feed.remove(raw));

@@ -50,9 +50,7 @@ export function failoverMethods(context: ControlContext): FailoverMethods {
           if (record?.end?.isDone === false)
             throw (
               firstError ??
-              new ClusterduckError("CONFLICT", `The primary was not changed: ${record.end.note}`, {
-                hint: "Try again",
-              })
+              new ClusterduckError("CONFLICT", `The primary was not changed: ${record.end.note}`, "Try again")
             );
           return record === undefined ? {} : { failover: failoverView(record, context) };
         },

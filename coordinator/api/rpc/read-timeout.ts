@@ -49,9 +49,7 @@ export function withReadTimeout(
       throw new ClusterduckError(
         "UNREACHABLE",
         "Cannot read the latest state: the leader did not confirm it in time",
-        {
-          hint: "Try again, or use --stale to read this coordinator's copy",
-        },
+        "Try again, or use --stale to read this coordinator's copy",
       );
     },
   };
