@@ -21,6 +21,7 @@ import { fileURLToPath } from "node:url";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { KEY_EXCHANGES, readTlsMaterial, tlsServerOptions } from "../common/tls/material.js";
+import { FLEET_TUNING } from "../coordinator/fleet/fleet.js";
 import { buildPatchedPrograms } from "../test/support/patched-programs.js";
 import { startCoordinatorTier } from "../test/support/coordinator-tier.js";
 import type { CoordinatorTier } from "../test/support/coordinator-tier.js";
@@ -62,7 +63,8 @@ const BETWEEN_KILLS_MS = 5_000;
 const AGENTS_PER_CLUSTER = 100;
 
 const cleanups: (() => Promise<void> | void)[] = [];
-const owner = { after: (cleanup: () => Promise<void> | void) => void cleanups.push(cleanup) };
+/** Each build needs its own: the test helpers register their cleanups once per owner. */
+const newOwner = () => ({ after: (cleanup: () => Promise<void> | void) => void cleanups.push(cleanup) });
 const emulators: (() => ConnectionCounts)[] = [];
 const emulatorPids: number[] = [];
 const tls = await createTlsTier();
@@ -92,7 +94,7 @@ async function measureBuild(build: Build) {
   const coordinator = (): string =>
     `, agent_heartbeat: ${numbers.heartbeat}s, stream_workers: ${numbers.workers}`;
   const folder = numbers.simulated > 0 ? await simulatingPrograms() : build.checkout;
-  const tier = await startCoordinatorTier(owner, {
+  const tier = await startCoordinatorTier(newOwner(), {
     yaml,
     tls,
     coordinator,
@@ -126,7 +128,8 @@ async function measureFloor() {
     clients: Array.from({ length: numbers.agents }, (_, at) =>
       createSecureContext({ ...emulatedAgentOf(at).tls, ca: [], ecdhCurve: KEY_EXCHANGES }),
     ),
-    heartbeatMs: numbers.heartbeat * 1_000,
+    // A coordinator allows this interval while many agents connect.
+    heartbeatMs: Math.max(numbers.heartbeat * 1_000, FLEET_TUNING.heartbeatMaxMs),
   };
   const times = [];
   while (times.length < numbers.floor) times.push(await connectBareFleetMs(options));
@@ -134,7 +137,7 @@ async function measureFloor() {
 }
 
 function simulatingPrograms(): Promise<string> {
-  return buildPatchedPrograms(owner, {
+  return buildPatchedPrograms(newOwner(), {
     name: "simulated",
     setup: (build) =>
       build.onResolve({ filter: /grpc\/server\.js$/ }, ({ importer }) =>
