@@ -465,7 +465,9 @@ export class Agent {
       throw new ClusterduckError(
         "CONFLICT",
         `The coordinator at ${address} belongs to installation ${welcome.clusterId}, but this agent belongs to installation ${this.#clusterId}`,
-        `To move the agent to these coordinators, stop it and run duck-agent join, or move "${this.#options.config.stateDir}" away`,
+        {
+          hint: `To move the agent to these coordinators, stop it and run duck-agent join, or move "${this.#options.config.stateDir}" away`,
+        },
       );
     }
     this.#coordinators.onWelcome(address, welcome);

@@ -38,11 +38,9 @@ export function unattendedChange(
 /** @throws ClusterduckError CONFIG_INVALID */
 export function assertHasCoordinators({ coordinators }: AgentConfig): void {
   if (coordinators.length > 0) return;
-  throw new ClusterduckError(
-    "CONFIG_INVALID",
-    "Cannot start the agent: agent.coordinators is empty",
-    "List the gRPC address of every coordinator, for example coordinators: [10.0.0.1:7400]",
-  );
+  throw new ClusterduckError("CONFIG_INVALID", "Cannot start the agent: agent.coordinators is empty", {
+    hint: "List the gRPC address of every coordinator, for example coordinators: [10.0.0.1:7400]",
+  });
 }
 
 function snakeCase(name: string): string {

@@ -285,7 +285,9 @@ export class StateStore {
         throw new ClusterduckError(
           "VERSION_UNSUPPORTED",
           `Cannot read "${path}": it has format ${stored.version}, but this agent supports only format ${FORMAT}`,
-          "Start the newer agent version that wrote it, or delete the file: the coordinators will resend the agent's checks",
+          {
+            hint: "Start the newer agent version that wrote it, or delete the file: the coordinators will resend the agent's checks",
+          },
         );
       }
       throw new ClusterduckError("LOG_CORRUPT", `Cannot parse "${path}"`, {

@@ -123,11 +123,9 @@ async function respondToPreStop(
 
 /** Two agents with one state directory would displace each other's streams and confuse the server supervisors. */
 function alreadyRunning(stateDir: string): ClusterduckError {
-  return new ClusterduckError(
-    "ALREADY_RUNNING",
-    `An agent is already running with state_dir "${stateDir}"`,
-    "To start a supervised server on this host, give its command: duck-agent run -- COMMAND",
-  );
+  return new ClusterduckError("ALREADY_RUNNING", `An agent is already running with state_dir "${stateDir}"`, {
+    hint: "To start a supervised server on this host, give its command: duck-agent run -- COMMAND",
+  });
 }
 
 /** Goes through the directory's file descriptor, because a socket path is limited to 107 bytes. */

@@ -93,5 +93,5 @@ export function assertNever(value: never): never {
 
 /** `Invalid limit 0: expected 1 to 100`. `what` names the argument, usually with its value. */
 export function invalidArgument(what: string, expected: string, hint?: string): ClusterduckError {
-  return new ClusterduckError("INVALID_ARGUMENT", `Invalid ${what}: expected ${expected}`, hint);
+  return new ClusterduckError("INVALID_ARGUMENT", `Invalid ${what}: expected ${expected}`, { hint });
 }

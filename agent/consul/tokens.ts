@@ -21,11 +21,9 @@ export async function openTokenCheck(
   if (tokenFile === null) return null;
   let tokens = await readTokens(tokenFile);
   if (tokens.length === 0)
-    throw new ClusterduckError(
-      "CONFIG_INVALID",
-      `Cannot use token_file "${tokenFile}": it is empty`,
-      "Write one token per line. To generate one: openssl rand -hex 24 > FILE",
-    );
+    throw new ClusterduckError("CONFIG_INVALID", `Cannot use token_file "${tokenFile}": it is empty`, {
+      hint: "Write one token per line. To generate one: openssl rand -hex 24 > FILE",
+    });
   let reading = Promise.resolve();
   let nextReadMs = clock.monotonicMs() + REREAD_MS;
   const reread = async (): Promise<void> => {

@@ -159,5 +159,5 @@ function problem(status: number, detail: string, hint: string): JsonResponse {
 }
 
 function badParam(name: string, value: string, hint: string): ClusterduckError {
-  return new ClusterduckError("INVALID_ARGUMENT", `Invalid ${name} ${JSON.stringify(value)}`, hint);
+  return new ClusterduckError("INVALID_ARGUMENT", `Invalid ${name} ${JSON.stringify(value)}`, { hint });
 }

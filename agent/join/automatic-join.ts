@@ -163,7 +163,7 @@ export class AutomaticJoin {
     throw new ClusterduckError(
       "CONFLICT",
       `Cannot move from installation ${agent.clusterId()} to ${clusterId}, which has ${count} of the ${tiers.length} addresses in agent.coordinators`,
-      "The agent moves once the new installation has most of them, and the old one has no leader",
+      { hint: "The agent moves once the new installation has most of them, and the old one has no leader" },
     );
   }
 

@@ -22,7 +22,9 @@ export async function findFormerInstallation(stateDir: string, clusterId: string
     new ClusterduckError(
       "CONFLICT",
       `Cannot join installation ${clusterId}: ${what} is running for installation ${former}, with state_dir "${stateDir}"`,
-      `Nothing was changed, and the token is unused. ${hint}, then run this command again with --move`,
+      {
+        hint: `Nothing was changed, and the token is unused. ${hint}, then run this command again with --move`,
+      },
     );
   // The agent may be fencing a Redis primary for that installation, so only an operator may stop it.
   if (await isAgentRunning(stateDir))

@@ -75,7 +75,9 @@ export async function requestAgentJoin(
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
       `The join token is for coordinator "${coordinatorId}", not for an agent`,
-      "Create a token for an agent: duckctl agents add",
+      {
+        hint: "Create a token for an agent: duckctl agents add",
+      },
     );
   }
   for (let attempt = 1; ; attempt++) {

@@ -77,7 +77,9 @@ export function addJoinCommand({ program, io, withCommonFlags, launch }: DaemonC
         throw new ClusterduckError(
           "CONFLICT",
           `Cannot join installation ${clusterId}: "${agent.stateDir}" has the state of installation ${former}`,
-          "Nothing was changed, and the token is unused. To leave that installation, add --move: it sets the state and backups aside",
+          {
+            hint: "Nothing was changed, and the token is unused. To leave that installation, add --move: it sets the state and backups aside",
+          },
         );
       }
       const reported = token === null ? null : await requestAgentJoin(options, token);
@@ -122,11 +124,9 @@ async function requireToken(agentId: string, flags: TokenFlags): Promise<string>
   const token = await readTokenOption(flags);
   if (token !== null) return token;
   const name = agentId === hostname() ? "" : ` ${agentId}`;
-  throw new ClusterduckError(
-    "INVALID_ARGUMENT",
-    "Cannot join: no join token was given",
-    `Run \`duckctl agents add${name}\` on a coordinator host; it prints the join command with a token`,
-  );
+  throw new ClusterduckError("INVALID_ARGUMENT", "Cannot join: no join token was given", {
+    hint: `Run \`duckctl agents add${name}\` on a coordinator host; it prints the join command with a token`,
+  });
 }
 
 /** The addresses given on the command line come first, because they are known to work. */

@@ -41,12 +41,10 @@ export function addPreStopCommand({ program, io, withCommonFlags }: DaemonComman
         call,
       )) as Partial<PreStopReply>;
       if (message === undefined)
-        throw new ClusterduckError(
-          "VERSION_UNSUPPORTED",
-          "The running agent is too old for pre-stop",
-          "Restart the agent, so that it runs this version",
-        );
-      if (code !== undefined) throw new ClusterduckError(code, message, hint);
+        throw new ClusterduckError("VERSION_UNSUPPORTED", "The running agent is too old for pre-stop", {
+          hint: "Restart the agent, so that it runs this version",
+        });
+      if (code !== undefined) throw new ClusterduckError(code, message, { hint });
       io.out(`${message}\n`);
     });
 }

@@ -86,7 +86,7 @@ async function switchOverFrom(
             message: `it reports the primary role, but is not the working primary of ${cluster}`,
             hint: "duckctl status",
           };
-    throw new ClusterduckError("CONFLICT", `Cannot switch over from ${addr}: ${message}`, hint);
+    throw new ClusterduckError("CONFLICT", `Cannot switch over from ${addr}: ${message}`, { hint });
   }
 }
 
@@ -104,7 +104,7 @@ export async function requestFromLeader(
       throw new ClusterduckError(
         "VERSION_UNSUPPORTED",
         `Cannot switch over from ${node.addr}: the coordinators are too old for pre-stop`,
-        UPGRADE_HINT,
+        { hint: UPGRADE_HINT },
       );
     for (const each of coordinators()) if (each?.isSupported === true) each.request(node, onResponse);
     await clock.sleep(POLL_MS, signal);
@@ -118,6 +118,6 @@ export async function requestFromLeader(
   throw new ClusterduckError(
     "TIMED_OUT",
     `No switchover from ${node.addr} was confirmed within ${formatDuration(timeoutMs)}: ${cause}`,
-    hint,
+    { hint },
   );
 }

@@ -51,19 +51,19 @@ export async function selectServer(
       throw new ClusterduckError(
         "INVALID_ARGUMENT",
         "Several Redis servers match: specify the port or address of the one that stops",
-        hint,
+        { hint },
       );
     if (first !== undefined) return [first, ...others];
     // A server that is busy may be the one with this PID.
     const silent = observed.find(({ state }) => state === "unknown");
     if (silent === undefined)
-      throw new ClusterduckError("NOT_FOUND", "No Redis server of this agent matches", hint);
+      throw new ClusterduckError("NOT_FOUND", "No Redis server of this agent matches", { hint });
     await clock.sleep(RETRY_MS, signal);
     if (signal.aborted)
       throw new ClusterduckError(
         "TIMED_OUT",
         `Cannot find the server with PID ${pid}: ${silent.assigned.node.addr} does not respond to INFO`,
-        hint,
+        { hint },
       );
   }
 }

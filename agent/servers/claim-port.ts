@@ -22,11 +22,9 @@ export async function claimPort(
     if (await isFree(port)) return { port, claim };
     claim.remove();
   }
-  throw new ClusterduckError(
-    "LISTEN_FAILED",
-    `All ports from ${first} to ${last} are in use`,
-    'Use a wider range: --ports FIRST-LAST, or "ports" of the command in agent.commands',
-  );
+  throw new ClusterduckError("LISTEN_FAILED", `All ports from ${first} to ${last} are in use`, {
+    hint: 'Use a wider range: --ports FIRST-LAST, or "ports" of the command in agent.commands',
+  });
 }
 
 /** Binds to all addresses, so that a listener on any one of them counts as a conflict. */

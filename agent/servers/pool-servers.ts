@@ -193,7 +193,7 @@ function assertSameAgent({ agentId, addr, cluster }: ServerNote, id: string): vo
   throw new ClusterduckError(
     "CONFLICT",
     `Cannot start as agent "${id}": pool server ${addr} of cluster "${cluster}" is running on this host and belongs to agent "${agentId}"`,
-    `Set agent.id to ${agentId}, or stop that agent's servers first if you do not need their data`,
+    { hint: `Set agent.id to ${agentId}, or stop that agent's servers first if you do not need their data` },
   );
 }
 

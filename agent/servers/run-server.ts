@@ -130,7 +130,7 @@ export async function runServer(argv: readonly string[], request: RunServerReque
       throw new ClusterduckError(
         "COMMAND_FAILED",
         `Server "${name}" was killed: it did not exit within ${formatDuration(stopTimeoutMs)} of SIGTERM`,
-        `Raise ${timeouts.stop.setting} if the server needs more time`,
+        { hint: `Raise ${timeouts.stop.setting} if the server needs more time` },
       );
   } finally {
     claim.remove();
@@ -177,11 +177,9 @@ export function claimServerName(
     const claim = notes.claim(name);
     if (claim !== null) return { name, claim };
   }
-  throw new ClusterduckError(
-    "ALREADY_RUNNING",
-    `Server "${baseName}" is already running on this host`,
-    "Use another --name, or stop that server; duck-agent status shows its cluster and address",
-  );
+  throw new ClusterduckError("ALREADY_RUNNING", `Server "${baseName}" is already running on this host`, {
+    hint: "Use another --name, or stop that server; duck-agent status shows its cluster and address",
+  });
 }
 
 function readTimeout(flag: string, text: string | undefined): number | undefined {

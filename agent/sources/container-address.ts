@@ -168,5 +168,5 @@ function addressOf(host: string, port: number): string {
 }
 
 function noAddress(problem: string, hint: string): ClusterduckError {
-  return new ClusterduckError("INVALID_ARGUMENT", problem, hint);
+  return new ClusterduckError("INVALID_ARGUMENT", problem, { hint });
 }

@@ -153,7 +153,9 @@ function candidateOf(
     if (isLive) throw thrown;
     if (before === undefined) {
       const hint = "Start the container, or remove it";
-      throw new ClusterduckError("INVALID_ARGUMENT", "it is not running, and its address is unknown", hint);
+      throw new ClusterduckError("INVALID_ARGUMENT", "it is not running, and its address is unknown", {
+        hint,
+      });
     }
     return {
       node: { cluster, addr: before.addr, attributes, ...tagsField(before.tags), ...STOPPED },

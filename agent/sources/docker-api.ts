@@ -67,7 +67,7 @@ export class DockerApi {
     const { ApiVersion: newest, MinAPIVersion: oldest = 0 } = await this.#json("/version", versionReply);
     if (newest < VERSIONS.oldest) {
       const problem = `the daemon has API version 1.${newest}, but at least 1.${VERSIONS.oldest} is required`;
-      throw new ClusterduckError("VERSION_UNSUPPORTED", problem, "Upgrade Docker or Podman");
+      throw new ClusterduckError("VERSION_UNSUPPORTED", problem, { hint: "Upgrade Docker or Podman" });
     }
     this.#prefix = `/v1.${Math.max(oldest, Math.min(newest, VERSIONS.newest))}`;
   }
@@ -107,7 +107,9 @@ export class DockerApi {
     });
     response.on("error", () => undefined);
     response.on("close", () =>
-      handlers.onEnd(new ClusterduckError("UNREACHABLE", "the daemon's event stream ended", DAEMON_HINT)),
+      handlers.onEnd(
+        new ClusterduckError("UNREACHABLE", "the daemon's event stream ended", { hint: DAEMON_HINT }),
+      ),
     );
   }
 
@@ -150,7 +152,7 @@ export class DockerApi {
           if (thrown instanceof ClusterduckError) throw thrown;
           if (!expired.aborted) throw connectionError(thrown);
           const problem = `the daemon did not respond within ${formatDuration(TIMEOUT_MS)}`;
-          throw new ClusterduckError("TIMED_OUT", problem, DAEMON_HINT);
+          throw new ClusterduckError("TIMED_OUT", problem, { hint: DAEMON_HINT });
         }
       }),
     );
@@ -167,7 +169,7 @@ function mayChangeNodes(line: string): boolean {
 }
 
 function unusable(path: string, what: string, code: ErrorCode = "INVALID_ARGUMENT"): ClusterduckError {
-  return new ClusterduckError(code, `GET ${path.split("?")[0]} returned ${what}`, DAEMON_HINT);
+  return new ClusterduckError(code, `GET ${path.split("?")[0]} returned ${what}`, { hint: DAEMON_HINT });
 }
 
 function connectionError(cause: unknown): ClusterduckError {

@@ -88,5 +88,5 @@ async function detectHost(coordinators: readonly string[]): Promise<string> {
     }
   }
   if (failures.length === 0) return "127.0.0.1";
-  throw new ClusterduckError("UNREACHABLE", messageOf(failures[0]), "Set host in agent.sources");
+  throw new ClusterduckError("UNREACHABLE", messageOf(failures[0]), { hint: "Set host in agent.sources" });
 }

@@ -105,5 +105,5 @@ export function invalidTargetFile(
   problem: string,
   hint = 'Write a list such as [{"targets": ["10.0.0.1:80"]}], or [] for no nodes',
 ): ClusterduckError {
-  return new ClusterduckError("INVALID_ARGUMENT", problem, hint);
+  return new ClusterduckError("INVALID_ARGUMENT", problem, { hint });
 }

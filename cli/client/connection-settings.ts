@@ -143,6 +143,8 @@ export function resolveTlsConfig(
   throw new ClusterduckError(
     "INVALID_ARGUMENT",
     `Cannot connect with TLS: ${missing.join(" and ")} ${missing.length === 1 ? "is" : "are"} missing`,
-    "issue a certificate with duckctl tls issue client NAME and give all three files; with an access token (--token), --cacert is enough",
+    {
+      hint: "issue a certificate with duckctl tls issue client NAME and give all three files; with an access token (--token), --cacert is enough",
+    },
   );
 }

@@ -106,7 +106,7 @@ export function requireContext(contexts: CliContexts, name: string): CliContext 
   throw new ClusterduckError(
     "NOT_FOUND",
     `No context ${JSON.stringify(name)} (available: ${names.join(", ") || "none"})`,
-    `duckctl contexts set ${name} --server HOST:PORT`,
+    { hint: `duckctl contexts set ${name} --server HOST:PORT` },
   );
 }
 
@@ -121,9 +121,7 @@ async function parseYaml(raw: string, file: string): Promise<unknown> {
 }
 
 function invalidFileError(file: string, problem: string): ClusterduckError {
-  return new ClusterduckError(
-    "CONFIG_INVALID",
-    `Invalid contexts file ${file}: ${problem}`,
-    "fix or remove the file, then run duckctl contexts set NAME --server HOST:PORT",
-  );
+  return new ClusterduckError("CONFIG_INVALID", `Invalid contexts file ${file}: ${problem}`, {
+    hint: "fix or remove the file, then run duckctl contexts set NAME --server HOST:PORT",
+  });
 }

@@ -108,7 +108,7 @@ async function waitForDrain(
       throw new ClusterduckError(
         "CONFLICT",
         `The drain of the host of agent "${id}" was cancelled or has expired`,
-        "duckctl audit list",
+        { hint: "duckctl audit list" },
       );
     for (const node of drain?.nodes ?? []) {
       const progress = describeProgress(node);
@@ -121,7 +121,9 @@ async function waitForDrain(
       throw new ClusterduckError(
         "COMMAND_FAILED",
         `The host of agent "${id}" is still draining after ${formatDuration(timeoutMs)}: ${remaining.map((node) => `${nodeKey(node)} ${describeProgress(node)}`).join("; ")}`,
-        `the drain continues; repeat the command to wait longer, or cancel it with duckctl agents undrain ${id}`,
+        {
+          hint: `the drain continues; repeat the command to wait longer, or cancel it with duckctl agents undrain ${id}`,
+        },
       );
     }
     await systemClock.sleep(POLL_INTERVAL_MS, io.signal);

@@ -66,7 +66,7 @@ async function confirm(
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
       `Not applied: confirmation is required because this removes ${plan.losses.join(", ")}`,
-      "review the changes with --dry-run, then repeat the command with --yes",
+      { hint: "review the changes with --dry-run, then repeat the command with --yes" },
     );
   }
   printPlan(session, plan);

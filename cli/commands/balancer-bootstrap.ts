@@ -37,7 +37,7 @@ export function defineBootstrap(bootstrap: DuckctlCommand): void {
         throw new ClusterduckError(
           balancer === undefined ? "NOT_FOUND" : "INVALID_ARGUMENT",
           `Cannot print an Envoy bootstrap file for load balancer ${JSON.stringify(name)}: ${problem}`,
-          "duckctl balancers list",
+          { hint: "duckctl balancers list" },
         );
       }
       // Older coordinators leave `deliver` empty, and support only ADS for Envoy.

@@ -227,9 +227,7 @@ async function resolveRevision({ control, call }: CliSession, when: When): Promi
   const active = revisions.find(({ at }) => at !== undefined && timestampMs(at) <= when.atMs);
   if (active !== undefined) return active.revision;
   const time = new Date(when.atMs).toISOString();
-  throw new ClusterduckError(
-    "NOT_FOUND",
-    `The history has no configuration that was active at ${time}`,
-    "duckctl config history",
-  );
+  throw new ClusterduckError("NOT_FOUND", `The history has no configuration that was active at ${time}`, {
+    hint: "duckctl config history",
+  });
 }

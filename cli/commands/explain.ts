@@ -86,7 +86,7 @@ async function findServer(
   throw new ClusterduckError(
     "NOT_FOUND",
     `Load balancer "${name}" has no server ${JSON.stringify(serverName)}`,
-    `duckctl balancers config ${name}`,
+    { hint: `duckctl balancers config ${name}` },
   );
 }
 

@@ -47,7 +47,7 @@ async function findOpenId({ control, call }: CliSession): Promise<string> {
   if (only !== undefined && other === undefined) return only.id;
   const message = only === undefined ? "No incident is open" : "Several incidents are open: give an ID";
   const code = only === undefined ? "NOT_FOUND" : "INVALID_ARGUMENT";
-  throw new ClusterduckError(code, message, "duckctl incidents list");
+  throw new ClusterduckError(code, message, { hint: "duckctl incidents list" });
 }
 
 function printIncident({ io, format }: CliSession, incident: Incident): void {

@@ -22,11 +22,9 @@ export function printNamed<Desc extends DescMessage>(
 export function notFound(kind: string, name: string, known: readonly string[]): ClusterduckError {
   const available =
     known.length === 0 ? "" : `: the ${kind}s are ${known.map((each) => JSON.stringify(each)).join(", ")}`;
-  return new ClusterduckError(
-    "NOT_FOUND",
-    `No ${kind} ${JSON.stringify(name)}${available}`,
-    `duckctl ${kind}s list`,
-  );
+  return new ClusterduckError("NOT_FOUND", `No ${kind} ${JSON.stringify(name)}${available}`, {
+    hint: `duckctl ${kind}s list`,
+  });
 }
 
 /** Finds the item with `id`, or the newest one if `id` is undefined. @throws ClusterduckError NOT_FOUND */
@@ -39,5 +37,5 @@ export function byId<Item extends { readonly id: string }>(
   if (found !== undefined) return found;
   const message =
     id === undefined ? none : `No ${kind} ${id}: the ID is wrong, or the record is no longer retained`;
-  throw new ClusterduckError("NOT_FOUND", message, `duckctl ${kind}s list`);
+  throw new ClusterduckError("NOT_FOUND", message, { hint: `duckctl ${kind}s list` });
 }

@@ -185,9 +185,7 @@ function print({ io, format }: CliSession, restart: Restart, toText: (restart: R
 /** @throws ClusterduckError NOT_FOUND */
 function present(restart: Restart | undefined, cluster: string): Restart {
   if (restart !== undefined) return restart;
-  throw new ClusterduckError(
-    "NOT_FOUND",
-    `No rolling restart of cluster "${cluster}" is recorded`,
-    `duckctl clusters restart ${cluster} --command NAME`,
-  );
+  throw new ClusterduckError("NOT_FOUND", `No rolling restart of cluster "${cluster}" is recorded`, {
+    hint: `duckctl clusters restart ${cluster} --command NAME`,
+  });
 }

@@ -63,18 +63,16 @@ async function assertValidTarget(file: string): Promise<void> {
     return stats?.isDirectory() === true;
   };
   if (file.endsWith("/") || (await isFolder(file))) {
-    throw new ClusterduckError(
-      "INVALID_ARGUMENT",
-      `Cannot write "${file}": it is a directory`,
-      `give a file name, such as ${file.replace(/(?<!\/)\/+$/, "")}/clusterduck.snapshot`,
-    );
+    throw new ClusterduckError("INVALID_ARGUMENT", `Cannot write "${file}": it is a directory`, {
+      hint: `give a file name, such as ${file.replace(/(?<!\/)\/+$/, "")}/clusterduck.snapshot`,
+    });
   }
   const fileKind = describeIrregularFile(file);
   if (fileKind !== null) {
     throw new ClusterduckError(
       "INVALID_ARGUMENT",
       `Cannot write "${file}": it is ${fileKind}, which a snapshot would replace`,
-      "give the path of a new or regular file",
+      { hint: "give the path of a new or regular file" },
     );
   }
   const folder = dirname(file);

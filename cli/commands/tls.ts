@@ -80,7 +80,7 @@ function grantFor(role: TlsRole, options: Partial<GrantOptions>): { readonly gra
   throw new ClusterduckError(
     "INVALID_ARGUMENT",
     `--role applies only to clients, and --cluster only to clients and agents`,
-    "duckctl tls issue client NAME --role viewer",
+    { hint: "duckctl tls issue client NAME --role viewer" },
   );
 }
 

@@ -89,11 +89,9 @@ async function findTrigger(
   const found = triggers.filter(({ cluster, id }) => id === name || `${cluster}/${id}` === name);
   const [only] = found;
   if (only === undefined) {
-    throw new ClusterduckError(
-      "NOT_FOUND",
-      `No trigger ${JSON.stringify(name)} in any cluster`,
-      "duckctl triggers list",
-    );
+    throw new ClusterduckError("NOT_FOUND", `No trigger ${JSON.stringify(name)} in any cluster`, {
+      hint: "duckctl triggers list",
+    });
   }
   if (found.length === 1) return { cluster: only.cluster, trigger: only.id };
   const names = found.map(({ cluster, id }) => `${cluster}/${id}`).join(" or ");

@@ -19,11 +19,9 @@ export async function editText(
 ): Promise<void> {
   const editor = io.env["VISUAL"] ?? io.env["EDITOR"];
   if (editor === undefined || editor === "") {
-    throw new ClusterduckError(
-      "COMMAND_FAILED",
-      "Cannot edit: neither VISUAL nor EDITOR is set",
-      "EDITOR=vi duckctl config edit",
-    );
+    throw new ClusterduckError("COMMAND_FAILED", "Cannot edit: neither VISUAL nor EDITOR is set", {
+      hint: "EDITOR=vi duckctl config edit",
+    });
   }
   const folder = await mkdtemp(join(tmpdir(), "duckctl-"));
   const file = join(folder, "clusterduck.yaml");

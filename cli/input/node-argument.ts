@@ -21,11 +21,9 @@ export async function resolveNode(session: CliSession, first: string, second?: s
   const [only] = nodes;
   if (only !== undefined && nodes.length === 1) return { cluster: only.cluster, addr: only.addr };
   if (only === undefined) {
-    throw new ClusterduckError(
-      "NOT_FOUND",
-      `No node ${JSON.stringify(parsed.addr)} in any cluster`,
-      "duckctl nodes list",
-    );
+    throw new ClusterduckError("NOT_FOUND", `No node ${JSON.stringify(parsed.addr)} in any cluster`, {
+      hint: "duckctl nodes list",
+    });
   }
   throw new ClusterduckError(
     "INVALID_ARGUMENT",

@@ -93,7 +93,7 @@ function pathNotFound(rest: string, at: readonly string[], names: readonly strin
   return new ClusterduckError(
     "NOT_FOUND",
     `Nothing named ${JSON.stringify(rest)}${location} (available: ${available})`,
-    ["duckctl ls", ...at].join(" "),
+    { hint: ["duckctl ls", ...at].join(" ") },
   );
 }
 

@@ -29,11 +29,9 @@ export function serverLogin(confs: readonly SentinelConf[], primary: string): Re
     if (login.password === undefined) continue;
     if (!JSON.stringify(login).includes("\uFFFD")) return login;
     const place = settings.findLast(({ name }) => name === "auth-pass")?.place;
-    throw new ClusterduckError(
-      "CONFIG_INVALID",
-      `${place}: the login for ${primary} is not UTF-8 text`,
-      `Add a text password with ACL SETUSER on each server, and run SENTINEL SET ${primary} auth-pass PASSWORD`,
-    );
+    throw new ClusterduckError("CONFIG_INVALID", `${place}: the login for ${primary} is not UTF-8 text`, {
+      hint: `Add a text password with ACL SETUSER on each server, and run SENTINEL SET ${primary} auth-pass PASSWORD`,
+    });
   }
   return undefined;
 }

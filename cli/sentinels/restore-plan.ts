@@ -52,11 +52,9 @@ export async function planHandback(
   const node = nodes.find(({ addr, role }) => addr === primary && role === "primary");
   const target = node === undefined ? undefined : parseAddress(primary);
   if (node === undefined || target?.kind !== "tcp")
-    throw new ClusterduckError(
-      "CONFLICT",
-      `Cluster "${name}" has no primary now`,
-      `duckctl nodes list ${name}`,
-    );
+    throw new ClusterduckError("CONFLICT", `Cluster "${name}" has no primary now`, {
+      hint: `duckctl nodes list ${name}`,
+    });
   const watches = saved.map(async ({ sentinel, watch }) => {
     const entry = await monitoredAs(sentinel, name);
     const isAt = ({ addr, facts }: Node): boolean =>

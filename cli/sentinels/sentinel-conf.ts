@@ -56,11 +56,9 @@ export function directivesIn(text: string, file: string): SentinelConf {
     const place = `${file}:${at + 1}`;
     const words = line.trim().startsWith("#") ? [] : wordsOf(line);
     if (words === null)
-      throw new ClusterduckError(
-        "CONFIG_INVALID",
-        `${place}: a quote is not closed, or text follows it`,
-        "Put the whole value in one pair of quotes",
-      );
+      throw new ClusterduckError("CONFIG_INVALID", `${place}: a quote is not closed, or text follows it`, {
+        hint: "Put the whole value in one pair of quotes",
+      });
     const length = words[0]?.toLowerCase() === "sentinel" ? 2 : 1;
     const name = words.slice(0, length).join(" ").toLowerCase();
     return words.length === 0 ? [] : { name, args: words.slice(length), place };

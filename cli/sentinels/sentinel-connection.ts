@@ -70,11 +70,9 @@ async function identify(client: RespClient, target: RespTarget): Promise<Sentine
     await client.send("INFO", "server").then(String, ignoring(/^(NOPERM|ERR unknown)/i)),
   );
   if (info.size > 0 && info.get("redis_mode") !== "sentinel")
-    throw new ClusterduckError(
-      "COMMAND_FAILED",
-      `${address} is a Redis server, not a Sentinel`,
-      "Use the address of a Sentinel. Its default port is 26379",
-    );
+    throw new ClusterduckError("COMMAND_FAILED", `${address} is a Redis server, not a Sentinel`, {
+      hint: "Use the address of a Sentinel. Its default port is 26379",
+    });
   // Every Redis and Valkey reports this field, and no version of clusterduck does.
   if (info.size > 0 && !info.has("process_id"))
     throw new ClusterduckError(

@@ -38,11 +38,9 @@ export function failOn(
 ): void {
   if (obstacles.length === 0) return;
   const distinct = (key: keyof Obstacle): string[] => [...new Set(obstacles.map((each) => each[key]))];
-  throw new ClusterduckError(
-    code,
-    `${outcome}: ${distinct("message").join("; ")}`,
-    distinct("hint").join(". "),
-  );
+  throw new ClusterduckError(code, `${outcome}: ${distinct("message").join("; ")}`, {
+    hint: distinct("hint").join(". "),
+  });
 }
 
 export type Gate = (obstacles: readonly Obstacle[]) => void;

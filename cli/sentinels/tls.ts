@@ -61,11 +61,9 @@ function toTlsOption(settings: ReadonlyMap<string, string>, flags: TlsFlags): Tl
     settings.has("tls-ca-cert-dir") &&
     flags.tlsSkipVerify !== true
   )
-    throw new ClusterduckError(
-      "INVALID_ARGUMENT",
-      "tls-ca-cert-dir in sentinel.conf is not supported",
-      "Pass a PEM file with the CA certificates: --tls-ca FILE",
-    );
+    throw new ClusterduckError("INVALID_ARGUMENT", "tls-ca-cert-dir in sentinel.conf is not supported", {
+      hint: "Pass a PEM file with the CA certificates: --tls-ca FILE",
+    });
   // Sentinel presents its server certificate unless it has one for outgoing connections.
   const prefix = settings.has("tls-client-cert-file") ? "tls-client" : "tls";
   if (

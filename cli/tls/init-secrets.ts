@@ -42,7 +42,7 @@ export async function initSecrets(
 
 async function assertCompletable(dir: string, missing: readonly string[]): Promise<void> {
   const conflict = (problem: string, hint: string): ClusterduckError =>
-    new ClusterduckError("CONFLICT", `Cannot create the secrets: ${problem}`, hint);
+    new ClusterduckError("CONFLICT", `Cannot create the secrets: ${problem}`, { hint });
   for (const name of ALL_FILES.filter((each) => !missing.includes(each))) {
     const file = join(dir, name);
     const stats = await stat(file);

@@ -61,5 +61,5 @@ export async function pairFilesOf(file: string, { role, name }: TlsIdentity): Pr
 }
 
 function refusal(file: string, problem: string, hint: string): ClusterduckError {
-  return new ClusterduckError("INVALID_ARGUMENT", `Cannot renew "${file}": ${problem}`, hint);
+  return new ClusterduckError("INVALID_ARGUMENT", `Cannot renew "${file}": ${problem}`, { hint });
 }

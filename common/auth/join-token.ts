@@ -59,11 +59,9 @@ export function decodeJoinToken(text: string): JoinToken {
   const [prefix, content, signature, ...rest] = text.slice(0, TOKEN_CHARS_MAX).trim().split(".");
   const fields = prefix === PREFIX && rest.length === 0 ? parse(content ?? "") : null;
   if (fields === null || signature === undefined) {
-    throw new ClusterduckError(
-      "INVALID_ARGUMENT",
-      "Invalid join token: it is incomplete or malformed",
-      "Copy the whole token, or create a new one: duckctl agents add (for an agent), duckctl tokens create ID (for a coordinator)",
-    );
+    throw new ClusterduckError("INVALID_ARGUMENT", "Invalid join token: it is incomplete or malformed", {
+      hint: "Copy the whole token, or create a new one: duckctl agents add (for an agent), duckctl tokens create ID (for a coordinator)",
+    });
   }
   return fields;
 }
@@ -81,10 +79,12 @@ export function verifyJoinToken(text: string, secret: string, nowMs: number): Jo
     secret !== "" && given.length === expected.length && timingSafeEqual(given, expected);
   const hint = `Create a new token: ${createTokenCommand(token)}`;
   if (!isSignatureValid)
-    throw new ClusterduckError("NOT_ADMITTED", "The join token was not issued by these coordinators", hint);
+    throw new ClusterduckError("NOT_ADMITTED", "The join token was not issued by these coordinators", {
+      hint,
+    });
   if (token.expiresAtMs <= nowMs) {
     const expiry = new Date(token.expiresAtMs).toISOString();
-    throw new ClusterduckError("NOT_ADMITTED", `The join token expired at ${expiry}`, hint);
+    throw new ClusterduckError("NOT_ADMITTED", `The join token expired at ${expiry}`, { hint });
   }
   return token;
 }

@@ -22,11 +22,9 @@ export function readTokenFile(file: string, key: string): readonly string[] {
     throw new ClusterduckError("CONFIG_UNREADABLE", `Cannot read ${key} "${file}": ${reason}`, { cause });
   }
   const invalid = (problem: string): ClusterduckError =>
-    new ClusterduckError(
-      "CONFIG_INVALID",
-      `Cannot use ${key} "${file}": ${problem}`,
-      "Write one random token per line, for example from `openssl rand -hex 24`",
-    );
+    new ClusterduckError("CONFIG_INVALID", `Cannot use ${key} "${file}": ${problem}`, {
+      hint: "Write one random token per line, for example from `openssl rand -hex 24`",
+    });
   const lines = text.split("\n").map((line) => line.trim());
   for (const [at, line] of lines.entries()) {
     if (/[^!-~]/.test(line))

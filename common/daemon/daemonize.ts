@@ -93,7 +93,7 @@ function untilReady(watchdog: ChildProcess, request: LaunchRequest, logs: OpenLo
     const cancel = systemClock.deadline(readyTimeoutMs, () => {
       watchdog.kill("SIGTERM");
       const message = `Cannot start ${program}: it was not ready within ${formatDuration(readyTimeoutMs)}`;
-      settle(new ClusterduckError("TIMED_OUT", message, hint));
+      settle(new ClusterduckError("TIMED_OUT", message, { hint }));
       if (watchdog.connected) watchdog.disconnect();
       watchdog.unref();
     });

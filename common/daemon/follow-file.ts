@@ -25,11 +25,9 @@ export async function* followFile(options: FollowOptions): AsyncGenerator<Buffer
   const { path, lines, isFollowing, signal, clock } = options;
   let file = await openIfExists(path);
   if (file === null && !isFollowing) {
-    throw new ClusterduckError(
-      "NOT_FOUND",
-      `Cannot read log "${path}": the file does not exist`,
-      "Only a process started with -d writes this file; under systemd, use journalctl",
-    );
+    throw new ClusterduckError("NOT_FOUND", `Cannot read log "${path}": the file does not exist`, {
+      hint: "Only a process started with -d writes this file; under systemd, use journalctl",
+    });
   }
   try {
     let offset = file === null ? 0 : await startOfLastLines(file, lines);

@@ -74,11 +74,9 @@ function parsePidFile(text: string): ProcessId | null {
 function assertRegular(path: string): void {
   const irregular = describeIrregularFile(path);
   if (irregular === null) return;
-  throw new ClusterduckError(
-    "DISK_FAILED",
-    `Cannot write pid file "${path}": it is ${irregular}`,
-    "Set pid_file to a regular file, or to a path that does not exist yet",
-  );
+  throw new ClusterduckError("DISK_FAILED", `Cannot write pid file "${path}": it is ${irregular}`, {
+    hint: "Set pid_file to a regular file, or to a path that does not exist yet",
+  });
 }
 
 /** Tries to create the pid file. Returns null on success, or else the running process that holds it. */

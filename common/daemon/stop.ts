@@ -87,11 +87,9 @@ export function findRunningDaemon(
   }
   const reason =
     pid === null ? `no running process in pid file "${pidFile}"` : `process ${pid} does not exist`;
-  throw new ClusterduckError(
-    "NOT_RUNNING",
-    `Cannot reload ${program}: ${reason}`,
-    "A process started without -d has a pid file only if pid_file is set: use --pid PID, or systemctl reload",
-  );
+  throw new ClusterduckError("NOT_RUNNING", `Cannot reload ${program}: ${reason}`, {
+    hint: "A process started without -d has a pid file only if pid_file is set: use --pid PID, or systemctl reload",
+  });
 }
 
 /** Signals the process, unless it has exited. @throws ClusterduckError COMMAND_FAILED if that is not permitted. */

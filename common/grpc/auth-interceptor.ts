@@ -120,11 +120,9 @@ function isCompressed(call: object): boolean {
 }
 
 function compressedError(): ClusterduckError {
-  return new ClusterduckError(
-    "INVALID_ARGUMENT",
-    "Compressed requests are not supported",
-    "Send the request without grpc-encoding",
-  );
+  return new ClusterduckError("INVALID_ARGUMENT", "Compressed requests are not supported", {
+    hint: "Send the request without grpc-encoding",
+  });
 }
 
 function tokenRefusal(read: () => unknown): ClusterduckError | null {

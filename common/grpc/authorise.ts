@@ -65,5 +65,5 @@ function withArticle(roles: readonly TlsRole[]): string {
 }
 
 function denied(message: string, hint: string): ClusterduckError {
-  return new ClusterduckError("PERMISSION_DENIED", message, hint);
+  return new ClusterduckError("PERMISSION_DENIED", message, { hint });
 }

@@ -30,6 +30,6 @@ export function withSocketAdvice(refusal: ClusterduckError, untried: string): Cl
   return new ClusterduckError(
     refusal.code,
     `${refusal.message}. The port is read-only without TLS, and this client did not try the control socket, so it is probably an older version`,
-    `Upgrade duckctl, or run it as the coordinator's user with --server unix:${untried}`,
+    { hint: `Upgrade duckctl, or run it as the coordinator's user with --server unix:${untried}` },
   );
 }

@@ -207,7 +207,9 @@ export function errorForCaller(thrown: unknown, { name }: DescMethod, logger: Lo
   return new ClusterduckError(
     "COMMAND_FAILED",
     `${name} failed with an internal server error: ${messageOf(thrown)}`,
-    "See the server's log for details",
+    {
+      hint: "See the server's log for details",
+    },
   );
 }
 

@@ -164,9 +164,7 @@ function resolveGroupId(group: string): number {
   const lines = readFileSync("/etc/group", "utf8").split("\n");
   const gid = lines.map((line) => line.split(":")).find(([name]) => name === group)?.[2];
   if (gid !== undefined) return Number(gid);
-  throw new ClusterduckError(
-    "LISTEN_FAILED",
-    `Group "${group}" is not in /etc/group`,
-    "Set coordinator.control_group to an existing group name or a numeric group ID",
-  );
+  throw new ClusterduckError("LISTEN_FAILED", `Group "${group}" is not in /etc/group`, {
+    hint: "Set coordinator.control_group to an existing group name or a numeric group ID",
+  });
 }

@@ -110,7 +110,7 @@ function checkServer(
 ): ClusterduckError | undefined {
   const { identity, names, commonName, hosts } = parsePeerCertificate(given.raw);
   const untrusted = (reason: string, hint: string): ClusterduckError =>
-    new ClusterduckError("UNAUTHENTICATED", `Cannot trust ${address}: ${reason}`, hint);
+    new ClusterduckError("UNAUTHENTICATED", `Cannot trust ${address}: ${reason}`, { hint });
   if (identity?.role !== "member") {
     const subject = identity === null ? JSON.stringify(commonName) : describeIdentity(identity);
     return untrusted(

@@ -110,7 +110,7 @@ export function createTlsListener(server: Server, options: TlsListenOptions): Tl
   const refuse = (socket: TLSSocket, certificate: Certificate | null): void => {
     const context = { wallMs: tls.wallMs(), expected: "client" } as const;
     const { message, hint } = peerProblemOf(String(socket.authorizationError), certificate, context);
-    const error = new ClusterduckError("UNAUTHENTICATED", message, hint);
+    const error = new ClusterduckError("UNAUTHENTICATED", message, { hint });
     logRefusal(socket, {
       certificate: certificate === null ? "none" : describeCertificate(certificate),
       error,

@@ -42,7 +42,9 @@ export function ensurePrivateFolder(): string {
   throw new ClusterduckError(
     "LISTEN_FAILED",
     `Cannot use ${folder}: ${problem ?? "it belongs to another user, or other users can write to it"}`,
-    `Remove ${folder}, or create ${SYSTEM_FOLDER} and make the user that runs this program its owner`,
+    {
+      hint: `Remove ${folder}, or create ${SYSTEM_FOLDER} and make the user that runs this program its owner`,
+    },
   );
 }
 

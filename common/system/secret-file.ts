@@ -27,11 +27,9 @@ export async function readSecretFile(file: string, key: string): Promise<string>
 
 function invalidFile(file: string, key: string, problem: string): ClusterduckError {
   const secret = key.replace(/_file$/, "");
-  return new ClusterduckError(
-    "CONFIG_INVALID",
-    `Cannot use ${key} "${file}": ${problem}`,
-    `Use a file that contains only the ${secret}. To generate one: openssl rand -base64 24 > FILE`,
-  );
+  return new ClusterduckError("CONFIG_INVALID", `Cannot use ${key} "${file}": ${problem}`, {
+    hint: `Use a file that contains only the ${secret}. To generate one: openssl rand -base64 24 > FILE`,
+  });
 }
 
 function unreadable(file: string, key: string, cause: unknown): ClusterduckError {

@@ -30,11 +30,9 @@ function parseLength(text: string): number {
   try {
     return parseDuration(text, { minMs: 1_000, maxMs: LONGEST_DURATION_MS });
   } catch (thrown) {
-    throw new ClusterduckError(
-      "INVALID_ARGUMENT",
-      `Invalid since: ${messageOf(thrown)}`,
-      `Use a duration such as 24h or 30d, or a time such as ${TIME_EXAMPLES}`,
-    );
+    throw new ClusterduckError("INVALID_ARGUMENT", `Invalid since: ${messageOf(thrown)}`, {
+      hint: `Use a duration such as 24h or 30d, or a time such as ${TIME_EXAMPLES}`,
+    });
   }
 }
 

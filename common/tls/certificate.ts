@@ -30,11 +30,9 @@ const BLOCK = /-----BEGIN CERTIFICATE-----[\s\S]*?-----END CERTIFICATE-----/g;
 export function parseCertificates(pem: string, source: string): readonly [Certificate, ...Certificate[]] {
   const [first, ...others] = pem.match(BLOCK) ?? [];
   if (first === undefined) {
-    throw new ClusterduckError(
-      "CONFIG_INVALID",
-      `Cannot use ${source}: it contains no PEM certificate`,
-      "A certificate starts with -----BEGIN CERTIFICATE-----; check that this is not the key file",
-    );
+    throw new ClusterduckError("CONFIG_INVALID", `Cannot use ${source}: it contains no PEM certificate`, {
+      hint: "A certificate starts with -----BEGIN CERTIFICATE-----; check that this is not the key file",
+    });
   }
   const parse = (block: string): Certificate => {
     try {

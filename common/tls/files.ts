@@ -191,11 +191,9 @@ async function createFile(
       await link(temporary, file);
     } catch (cause) {
       if (!hasCode(cause, "EEXIST")) throw cause;
-      throw new ClusterduckError(
-        "CONFLICT",
-        `Cannot create ${conflict.what}: "${file}" already exists`,
-        conflict.hint,
-      );
+      throw new ClusterduckError("CONFLICT", `Cannot create ${conflict.what}: "${file}" already exists`, {
+        hint: conflict.hint,
+      });
     } finally {
       await rm(temporary, { force: true });
     }

@@ -168,7 +168,7 @@ export function requireTls(tls: TlsSource | null): TlsSource {
   throw new ClusterduckError(
     "CONFLICT",
     "Agents cannot join: this coordinator has no TLS certificates and accepts only local connections",
-    "Create certificates with duckctl tls init, and set coordinator: {tls: …}",
+    { hint: "Create certificates with duckctl tls init, and set coordinator: {tls: …}" },
   );
 }
 
@@ -180,7 +180,7 @@ function verifySharedTokens(tokens: readonly string[], { tokenFiles }: AgentJoin
     tokenFiles.isConfigured("agent")
       ? "The token in agent.join_token_file is not in coordinator.agent_token_file"
       : "The coordinator accepts no shared token: coordinator.agent_token_file is not set",
-    "Give the agents and all coordinators the same token file",
+    { hint: "Give the agents and all coordinators the same token file" },
   );
 }
 
@@ -190,7 +190,9 @@ function verifyAgentToken(text: string, { replica, tls, clock }: AgentJoinServic
   throw new ClusterduckError(
     "NOT_ADMITTED",
     "The join token is for a CA that this coordinator does not trust",
-    `Create a new token: ${createTokenCommand(token)}`,
+    {
+      hint: `Create a new token: ${createTokenCommand(token)}`,
+    },
   );
 }
 
@@ -199,7 +201,7 @@ function requireAgentToken(token: JoinToken): JoinToken {
   throw new ClusterduckError(
     "NOT_ADMITTED",
     `The join token is for coordinator "${token.coordinatorId}", not for an agent`,
-    `Create a token for agents: ${createTokenCommand({ coordinatorId: "" })}`,
+    { hint: `Create a token for agents: ${createTokenCommand({ coordinatorId: "" })}` },
   );
 }
 
@@ -207,7 +209,7 @@ function notJoinedError(): ClusterduckError {
   return new ClusterduckError(
     "PERMISSION_DENIED",
     "Only an agent that joined with a token can renew its certificate at a coordinator",
-    "For a certificate signed by the CA, run duckctl tls renew on the host that has the CA key",
+    { hint: "For a certificate signed by the CA, run duckctl tls renew on the host that has the CA key" },
   );
 }
 
@@ -225,7 +227,7 @@ function parseSelfSigned(
     new ClusterduckError(
       "INVALID_ARGUMENT",
       `Cannot register the certificate of agent ${JSON.stringify(identity.name)}: ${problem}`,
-      hint,
+      { hint },
     );
   if (!isTlsName(identity.name))
     throw invalid("expected a name of up to 128 letters, digits or any of _ . : @ -");

@@ -121,5 +121,5 @@ export function foreignDataset(
 }
 
 export function failoverConflict(message: string, hint?: string): ClusterduckError {
-  return new ClusterduckError("CONFLICT", message, hint);
+  return new ClusterduckError("CONFLICT", message, { hint });
 }

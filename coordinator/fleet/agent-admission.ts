@@ -118,7 +118,9 @@ export class AgentAdmission {
     const error = new ClusterduckError(
       "CONFLICT",
       `Coordinator "${coordinatorId}" and agent "${id}" belong to different installations (cluster IDs "${replica.state.clusterId}" and ${JSON.stringify(clusterId)})`,
-      "To move the agent to these coordinators, stop it and run duck-agent join, or move its state_dir away",
+      {
+        hint: "To move the agent to these coordinators, stop it and run duck-agent join, or move its state_dir away",
+      },
     );
     if (this.#foreignAgents.get(id) !== clusterId) {
       if (this.#foreignAgents.size >= FOREIGN_AGENTS_MAX) this.#foreignAgents.clear();
@@ -166,9 +168,11 @@ export function assertMayConnect(
   throw new ClusterduckError(
     "CONFLICT",
     `Agent ID "${hello.id}" is in use by ${where} (boot ${existing.hello.bootId})`,
-    isSameHost
-      ? "Stop one of the two agents"
-      : "Give each agent a unique ID (agent: id: …) in its configuration file",
+    {
+      hint: isSameHost
+        ? "Stop one of the two agents"
+        : "Give each agent a unique ID (agent: id: …) in its configuration file",
+    },
   );
 }
 
@@ -181,7 +185,9 @@ function assertCertifiedId(hello: Pick<AgentHello, "id">, identity: TlsIdentity 
   throw new ClusterduckError(
     "PERMISSION_DENIED",
     `the certificate is for ${describeIdentity(identity)}, but the agent's ID is "${hello.id}"`,
-    `Issue a new certificate with ${issueCommand("agent", hello.id)}, or set agent.id to ${identity.name}`,
+    {
+      hint: `Issue a new certificate with ${issueCommand("agent", hello.id)}, or set agent.id to ${identity.name}`,
+    },
   );
 }
 
@@ -192,6 +198,6 @@ export function assertSameMajorVersion(agentVersion: string, ownVersion: string)
   throw new ClusterduckError(
     "VERSION_UNSUPPORTED",
     `Agent version ${JSON.stringify(agentVersion)} is incompatible with coordinator version ${ownVersion}: the major versions must match`,
-    "Upgrade the coordinators first, then the agents",
+    { hint: "Upgrade the coordinators first, then the agents" },
   );
 }

@@ -334,7 +334,7 @@ export class FleetServer implements Fleet {
   /** Ends the stream of a removed agent, whose certificate is revoked. */
   #evict(agentId: string): void {
     const hint = `To add it again: duckctl agents add ${agentId}`;
-    const error = new ClusterduckError("PERMISSION_DENIED", `Agent "${agentId}" was removed`, hint);
+    const error = new ClusterduckError("PERMISSION_DENIED", `Agent "${agentId}" was removed`, { hint });
     this.#connectionOf(agentId)?.end(error);
   }
 

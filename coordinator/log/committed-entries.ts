@@ -61,6 +61,6 @@ function compactedError(index: number, baseIndex: number): ClusterduckError {
   return new ClusterduckError(
     "CONFLICT",
     `Cannot read log entry ${index}: a snapshot has replaced the entries up to ${baseIndex}`,
-    "Load the snapshot, then continue reading from its index",
+    { hint: "Load the snapshot, then continue reading from its index" },
   );
 }

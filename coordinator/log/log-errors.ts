@@ -23,7 +23,7 @@ export function noLeaderError(action: string, waitedMs: number): ClusterduckErro
   return new ClusterduckError(
     "NOT_LEADER",
     `${action}: no leader was elected within ${formatDuration(waitedMs)}`,
-    NO_QUORUM_HINT,
+    { hint: NO_QUORUM_HINT },
   );
 }
 
@@ -31,7 +31,7 @@ export function unconfirmedReadError(action: string, waitedMs: number): Clusterd
   return new ClusterduckError(
     "UNREACHABLE",
     `${action}: no leader was confirmed by a quorum within ${formatDuration(waitedMs)}`,
-    NO_QUORUM_HINT,
+    { hint: NO_QUORUM_HINT },
   );
 }
 
@@ -39,17 +39,17 @@ export function outcomeUnknownError(action: string, reason: string): Clusterduck
   return new ClusterduckError(
     "UNREACHABLE",
     `${action}: ${reason}. The outcome is unknown: it may still take effect`,
-    "Check whether it took effect before you try again",
+    {
+      hint: "Check whether it took effect before you try again",
+    },
   );
 }
 
 /** The request had no effect. @param backlog The queued work, such as "100000 reads". */
 export function overloadedError(action: string, backlog: string): ClusterduckError {
-  return new ClusterduckError(
-    "OVERLOADED",
-    `${action}: ${backlog} are already waiting`,
-    "Try again in a moment. Requests pile up while the coordinators have no quorum",
-  );
+  return new ClusterduckError("OVERLOADED", `${action}: ${backlog} are already waiting`, {
+    hint: "Try again in a moment. Requests pile up while the coordinators have no quorum",
+  });
 }
 
 /** For a write that is retried until the disk has space, so the change may still be committed. */
@@ -73,5 +73,5 @@ export function logFailedError(action: string, failure: unknown): ClusterduckErr
 /** For stored data in a format that this version cannot read. */
 export function newerFormatError(message: string): ClusterduckError {
   const hint = "A newer version of clusterduck wrote it. Upgrade this coordinator";
-  return new ClusterduckError("VERSION_UNSUPPORTED", message, hint);
+  return new ClusterduckError("VERSION_UNSUPPORTED", message, { hint });
 }

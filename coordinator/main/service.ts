@@ -57,11 +57,9 @@ export async function runCoordinatorService(request: ServiceRequest): Promise<vo
     stateDir: () => file.config.coordinator.dataDir,
     onReload: async (consent) => {
       if (coordinator === null) {
-        throw new ClusterduckError(
-          "UNREACHABLE",
-          "Cannot reload: the coordinator is still starting",
-          "Try again in a moment",
-        );
+        throw new ClusterduckError("UNREACHABLE", "Cannot reload: the coordinator is still starting", {
+          hint: "Try again in a moment",
+        });
       }
       if (reloader === null) return ["The demo has no configuration file to reload"];
       return reloader.reload(consent);

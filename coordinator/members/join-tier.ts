@@ -116,11 +116,9 @@ async function requestJoin(options: JoinRequestOptions): Promise<JoinResponse> {
 function assertTokenMatches(token: string, member: RunningMember, tls: TlsSource | null): void {
   const { coordinatorId, authority: caFingerprint } = decodeJoinToken(token);
   if (coordinatorId === "") {
-    throw new ClusterduckError(
-      "INVALID_ARGUMENT",
-      "The join token is for agents, not for a coordinator",
-      `Create a token for this coordinator: duckctl tokens create ${member.id}`,
-    );
+    throw new ClusterduckError("INVALID_ARGUMENT", "The join token is for agents, not for a coordinator", {
+      hint: `Create a token for this coordinator: duckctl tokens create ${member.id}`,
+    });
   }
   if (coordinatorId !== member.id) {
     throw new ClusterduckError(

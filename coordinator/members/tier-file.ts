@@ -127,11 +127,9 @@ export async function writeTierFile(directory: string, file: TierFile): Promise<
 
 function parse(text: string, path: string): TierFile {
   const corruptError = (problem: string): ClusterduckError =>
-    new ClusterduckError(
-      "LOG_CORRUPT",
-      `Cannot read "${path}": ${problem}`,
-      "If the other coordinators are healthy, remove this one and add a new one: see docs/how-to/high-availability.md",
-    );
+    new ClusterduckError("LOG_CORRUPT", `Cannot read "${path}": ${problem}`, {
+      hint: "If the other coordinators are healthy, remove this one and add a new one: see docs/how-to/high-availability.md",
+    });
   let json: Partial<TierFile> & { readonly format?: unknown; readonly version?: unknown };
   try {
     json = JSON.parse(text) as typeof json;
@@ -200,8 +198,11 @@ function tierFileLostError(id: string, directory: string, clusterId: string, oth
     "LOG_CORRUPT",
     `Cannot start coordinator "${id}": "${path}" is missing, ` +
       `but the log shows that it is a member of ${tier}${members}`,
-    `Restore this coordinator's "${TIER_FILE}" from a backup. Or replace the coordinator: run duckctl coordinators remove ${id}, ` +
-      `move "${directory}" away, set a new coordinator.id, and run duckctl coordinators add NEW_ID. ` +
-      "Only if the others are permanently lost: duck-coordinator recover-quorum",
+    {
+      hint:
+        `Restore this coordinator's "${TIER_FILE}" from a backup. Or replace the coordinator: run duckctl coordinators remove ${id}, ` +
+        `move "${directory}" away, set a new coordinator.id, and run duckctl coordinators add NEW_ID. ` +
+        "Only if the others are permanently lost: duck-coordinator recover-quorum",
+    },
   );
 }

@@ -144,11 +144,9 @@ function addRecoverCommand({ program, io, withCommonFlags }: DaemonCommands): vo
       const best = bestSurvivor(survivors);
       const own = survivors[0];
       if (best === null || own === undefined) {
-        throw new ClusterduckError(
-          "LOG_CORRUPT",
-          "None of these logs is usable",
-          "Restore a snapshot into an empty data directory: duck-coordinator snapshot restore FILE",
-        );
+        throw new ClusterduckError("LOG_CORRUPT", "None of these logs is usable", {
+          hint: "Restore a snapshot into an empty data directory: duck-coordinator snapshot restore FILE",
+        });
       }
       if (best.directory !== own.directory) {
         throw new ClusterduckError(
@@ -223,11 +221,9 @@ async function prepareNewMember(config: CoordinatorConfig) {
   if (existing === null) await assertTierFileNotLost(id, dataDir);
   const hasLog = await hasSegments(dataDir);
   if (hasLog && (existing === null || existing.clusterId === "")) {
-    throw new ClusterduckError(
-      "CONFLICT",
-      `"${dataDir}" already holds the log of a standalone coordinator`,
-      "To keep that data, start this coordinator with a raft transport and let the others join it. Otherwise use an empty coordinator.data_dir",
-    );
+    throw new ClusterduckError("CONFLICT", `"${dataDir}" already holds the log of a standalone coordinator`, {
+      hint: "To keep that data, start this coordinator with a raft transport and let the others join it. Otherwise use an empty coordinator.data_dir",
+    });
   }
   const logger = errorLogger();
   const environment = { tls: await loadTls(config, logger), clock: systemClock, logger, version: VERSION };
@@ -253,11 +249,9 @@ function errorLogger(): Logger {
 }
 
 function missingCredentialsError(id: string): ClusterduckError {
-  return new ClusterduckError(
-    "INVALID_ARGUMENT",
-    "Cannot join: a join token or a passphrase is required",
-    `Pass the token from \`duckctl tokens create ${id}\` with --token-file or DUCK_JOIN_TOKEN. If the coordinators use a passphrase, set it instead: transports: [{type: raft, passphrase_file: PATH}]`,
-  );
+  return new ClusterduckError("INVALID_ARGUMENT", "Cannot join: a join token or a passphrase is required", {
+    hint: `Pass the token from \`duckctl tokens create ${id}\` with --token-file or DUCK_JOIN_TOKEN. If the coordinators use a passphrase, set it instead: transports: [{type: raft, passphrase_file: PATH}]`,
+  });
 }
 
 export function parseRaftAddress(text: string): string {

@@ -45,11 +45,9 @@ export function prepareRestart(view: PreflightView, settings: RestartSettings): 
   const { cluster } = settings;
   const conflict = restartConflict(state, cluster);
   if (conflict !== null)
-    throw new ClusterduckError(
-      "CONFLICT",
-      conflict,
-      `duckctl restarts show ${cluster}, or duckctl restarts cancel ${cluster}`,
-    );
+    throw new ClusterduckError("CONFLICT", conflict, {
+      hint: `duckctl restarts show ${cluster}, or duckctl restarts cancel ${cluster}`,
+    });
   const config = clusterConfig(state, cluster);
   const all = clusterNodes(state, cluster);
   const isReplicated =

@@ -59,11 +59,9 @@ async function isHandWritten(file: string): Promise<boolean> {
   if (text === null || isAgentOnly(text)) return false;
   const { id, caKey, dataDir } = readFileConfig(file).coordinator;
   if (caKey === null || ((await readTierFile(dataDir))?.clusterId ?? "") === "") return true;
-  throw new ClusterduckError(
-    "CONFLICT",
-    `Cannot join: this host is already set up as coordinator "${id}"`,
-    "Nothing was changed. Check it with: duckctl coordinators list",
-  );
+  throw new ClusterduckError("CONFLICT", `Cannot join: this host is already set up as coordinator "${id}"`, {
+    hint: "Nothing was changed. Check it with: duckctl coordinators list",
+  });
 }
 
 function setupOptions(defaultHost: string): readonly Option[] {

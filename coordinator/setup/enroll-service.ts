@@ -80,7 +80,9 @@ export function enrollService(options: EnrollOptions): BoundService {
 function assertMayEnroll(state: Pick<StateView, "members">, token: JoinToken, member: RunningMember): void {
   const hint = "Create a token for a new coordinator: duckctl coordinators add NEW_ID";
   if (token.coordinatorId === "")
-    throw new ClusterduckError("NOT_ADMITTED", "The join token is for agents, not for a coordinator", hint);
+    throw new ClusterduckError("NOT_ADMITTED", "The join token is for agents, not for a coordinator", {
+      hint,
+    });
   if (token.coordinatorId !== member.id)
     throw new ClusterduckError("NOT_ADMITTED", `The join token is for coordinator "${token.coordinatorId}"`);
   // A coordinator reports this address when it starts. After that, the token is rejected even with the same disk ID.

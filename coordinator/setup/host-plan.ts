@@ -67,11 +67,9 @@ export function onlyAddress(addresses: readonly string[]): string {
   if (only !== undefined && others.length === 0) return only;
   const problem =
     only === undefined ? "it has only loopback addresses" : `it has several: ${addresses.join(", ")}`;
-  throw new ClusterduckError(
-    "INVALID_ARGUMENT",
-    `Cannot choose the address of this host: ${problem}`,
-    "Pass the name or address that the other hosts use to reach it: --host HOST",
-  );
+  throw new ClusterduckError("INVALID_ARGUMENT", `Cannot choose the address of this host: ${problem}`, {
+    hint: "Pass the name or address that the other hosts use to reach it: --host HOST",
+  });
 }
 
 /** Where other hosts reach one of the coordinator's ports. */

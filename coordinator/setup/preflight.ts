@@ -103,9 +103,7 @@ async function assertEmpty(folder: string, what: string, allowed: readonly strin
     throw causedBy(cause, "DISK_FAILED", `Cannot read "${folder}"`);
   });
   if (names.every((name) => name === "lost+found" || allowed.includes(name))) return;
-  throw new ClusterduckError(
-    "CONFLICT",
-    `Cannot set up a coordinator: ${what} "${folder}" is not empty`,
-    "Nothing was changed. If it is not in use, move it away; or use --dir",
-  );
+  throw new ClusterduckError("CONFLICT", `Cannot set up a coordinator: ${what} "${folder}" is not empty`, {
+    hint: "Nothing was changed. If it is not in use, move it away; or use --dir",
+  });
 }

@@ -49,5 +49,5 @@ function migrateCommand(stored: Command): Command {
 /** The error for stored data that this version cannot read. */
 export function newerDataError(message: string): ClusterduckError {
   const hint = "A newer version of clusterduck wrote this data. Upgrade this coordinator to that version";
-  return new ClusterduckError("VERSION_UNSUPPORTED", message, hint);
+  return new ClusterduckError("VERSION_UNSUPPORTED", message, { hint });
 }

@@ -203,7 +203,7 @@ export function assertLevelSupported(required: FeatureLevel): void {
   throw new ClusterduckError(
     "VERSION_UNSUPPORTED",
     `Cannot run version ${VERSION} (feature level ${FEATURE_LEVEL}): the coordinators' data requires feature level ${level}, from version ${version}`,
-    `Upgrade this coordinator to version ${version} or newer`,
+    { hint: `Upgrade this coordinator to version ${version} or newer` },
   );
 }
 

@@ -22,5 +22,5 @@ export function projectionTimeOf(path: string): number | null {
 /** An empty file is valid, but usually comes from a broken template. @throws ClusterduckError CONFIG_INVALID */
 export function assertHasSettings(text: string, path: string): void {
   if (text.split("\n").some((line) => !/^(#|(---|\{\}|null)?$)/.test(line.trim()))) return;
-  throw new ClusterduckError("CONFIG_INVALID", `${path}: the file is empty`, "Restore its content");
+  throw new ClusterduckError("CONFIG_INVALID", `${path}: the file is empty`, { hint: "Restore its content" });
 }

@@ -42,11 +42,9 @@ export function assertNoNewConflicts(config: ReplicatedConfig, running?: Replica
   const shown = added.slice(0, SHOWN_MAX);
   const problems = shown.map(({ balancer, message }) => `load balancer "${balancer}": ${message}`);
   if (added.length > shown.length) problems.push(`and ${added.length - shown.length} more`);
-  throw new ClusterduckError(
-    "CONFIG_INVALID",
-    `Cannot use the configuration: ${problems.join("; ")}`,
-    [...new Set(shown.map(({ hint }) => hint))].join(". "),
-  );
+  throw new ClusterduckError("CONFIG_INVALID", `Cannot use the configuration: ${problems.join("; ")}`, {
+    hint: [...new Set(shown.map(({ hint }) => hint))].join(". "),
+  });
 }
 
 /** Warns about local load balancers that share an address, which works only in separate network namespaces. */

@@ -57,7 +57,7 @@ export function unmaskSecrets(text: string, texts: readonly string[], key: strin
       throw new ClusterduckError(
         "CONFIG_INVALID",
         `Cannot use the configuration: ${mask} does not match a secret in any stored revision`,
-        "replace it with the real secret, or start again from the output of: duckctl config show",
+        { hint: "replace it with the real secret, or start again from the output of: duckctl config show" },
       );
     }
     const [start, end] = rangeOf(node);

@@ -36,8 +36,11 @@ export function authorizationError(
   return new ClusterduckError(
     "PERMISSION_DENIED",
     `Permission denied: ${method} requires the role ${tokenRole}${scopeText}, and you are ${describeGrant(grant)}`,
-    grant.role === "guest"
-      ? socketHint()
-      : `Ask an admin for a token with that role: duckctl access create NAME --role ${tokenRole}`,
+    {
+      hint:
+        grant.role === "guest"
+          ? socketHint()
+          : `Ask an admin for a token with that role: duckctl access create NAME --role ${tokenRole}`,
+    },
   );
 }

@@ -105,11 +105,9 @@ function redactError(
 ): unknown {
   const isUnknown = cluster !== null && clusterConfig(replica.state, cluster) === undefined;
   if (who.clusters !== null && isUnknown && hasCode(thrown, "NOT_FOUND"))
-    return new ClusterduckError(
-      "NOT_FOUND",
-      `No cluster ${JSON.stringify(cluster)}`,
-      "duckctl clusters list",
-    );
+    return new ClusterduckError("NOT_FOUND", `No cluster ${JSON.stringify(cluster)}`, {
+      hint: "duckctl clusters list",
+    });
   return who.role === "admin" ? thrown : maskThrown(thrown, secrets);
 }
 

@@ -138,7 +138,9 @@ export function createHttpAuth(options: HttpAuthOptions): HttpAuth {
         hasStaleCookie
           ? "The session has expired or was revoked: sign in again"
           : `Authentication is required${reason}`,
-        "Sign in with duckctl dashboard, or create an access token: duckctl access create NAME --role viewer",
+        {
+          hint: "Sign in with duckctl dashboard, or create an access token: duckctl access create NAME --role viewer",
+        },
       );
     },
 
@@ -166,11 +168,9 @@ export function createHttpAuth(options: HttpAuthOptions): HttpAuth {
       } catch (thrown) {
         // The limit applies only after a failure, so other clients on the host cannot lock out a valid code.
         if (failures.waitMs(hostOf(from), clock.monotonicMs()) > 0)
-          throw new ClusterduckError(
-            "OVERLOADED",
-            "Too many failed sign-in attempts",
-            "Try again in a minute",
-          );
+          throw new ClusterduckError("OVERLOADED", "Too many failed sign-in attempts", {
+            hint: "Try again in a minute",
+          });
         failures.add(hostOf(from), clock.monotonicMs());
         notes.add(refusalNote({ name: "unknown", from }, "sign in", messageOf(thrown)));
         throw thrown;

@@ -124,7 +124,7 @@ export function maskThrown(thrown: unknown, secrets: MaskContext["secrets"]): un
     return thrown;
   const { code, hint } = thrown;
   const message = secrets.mask(thrown.message);
-  return message === thrown.message ? thrown : new ClusterduckError(code, message, hint);
+  return message === thrown.message ? thrown : new ClusterduckError(code, message, { hint });
 }
 
 function freeTextMask(secrets: MaskContext["secrets"], isAllText: boolean): (value: unknown) => unknown {

@@ -62,7 +62,9 @@ export function accessMethods(context: ControlContext): AccessMethods {
         throw new ClusterduckError(
           "CONFLICT",
           `Coordinator "${context.coordinatorId}" does not serve the web UI: HTTP is disabled`,
-          "Enable it with `coordinator: {http: HOST:PORT}`, or choose another coordinator with --server",
+          {
+            hint: "Enable it with `coordinator: {http: HOST:PORT}`, or choose another coordinator with --server",
+          },
         );
       }
       return { code: sessions.createCode(who), httpAddress, isHttps };

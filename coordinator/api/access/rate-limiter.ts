@@ -106,6 +106,9 @@ function rateLimitError({ name, role }: Caller, violation: string): ClusterduckE
   return new ClusterduckError(
     "OVERLOADED",
     `Rate limit exceeded: ${name} ${violation}; the request was not executed`,
-    role === "guest" ? "Try again in a moment, or sign in to get higher limits" : "Try again in a moment",
+    {
+      hint:
+        role === "guest" ? "Try again in a moment, or sign in to get higher limits" : "Try again in a moment",
+    },
   );
 }

@@ -91,7 +91,7 @@ export class Sessions {
       throw new ClusterduckError(
         "UNAUTHENTICATED",
         `Invalid ${tokenFiles?.isConfigured("admin") === true ? "admin token or " : ""}sign-in code: a code works only once and expires after 1 minute`,
-        "duckctl dashboard",
+        { hint: "duckctl dashboard" },
       );
     const { id: tokenId, name, role, clusters, expiresAtMs } = verifyAccessToken(state, code, wallMs);
     const untilMs = Math.min(expiresAtMs, wallMs + SESSION_MAX_MS);

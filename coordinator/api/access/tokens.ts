@@ -54,9 +54,7 @@ export function callerOfAdminToken(
 }
 
 function unauthenticated(message: string): ClusterduckError {
-  return new ClusterduckError(
-    "UNAUTHENTICATED",
-    message,
-    "Ask an admin for a new token: duckctl access create NAME --role viewer",
-  );
+  return new ClusterduckError("UNAUTHENTICATED", message, {
+    hint: "Ask an admin for a new token: duckctl access create NAME --role viewer",
+  });
 }

@@ -42,7 +42,7 @@ export function assertEventsRetained(
   if (index > eventsLostTo || (index === eventsLostTo && (ordinal === Infinity || isNextRetained))) return;
   const sinceText = oldest === undefined ? "" : ` (${new Date(oldest.atMs).toISOString()})`;
   const message = `Some events after ${formatEventPosition(position)} have been discarded: the history is complete after log index ${eventsLostTo}${sinceText}`;
-  throw new ClusterduckError("NOT_FOUND", message, hint);
+  throw new ClusterduckError("NOT_FOUND", message, { hint });
 }
 
 /**
@@ -53,7 +53,9 @@ export function assertEventsRetained(
 export function assertPositionExists({ index }: Pick<StateView, "index">, position: EventPosition): void {
   if (position.index <= index) return;
   const message = `Event ${formatEventPosition(position)} does not exist: the log ends at index ${index}. The coordinators may have been restored from an older snapshot`;
-  throw new ClusterduckError("NOT_FOUND", message, `List recent events: duckctl events --since 1h`);
+  throw new ClusterduckError("NOT_FOUND", message, {
+    hint: `List recent events: duckctl events --since 1h`,
+  });
 }
 
 /** Unix milliseconds from which the history is complete, or 0 if no event was ever discarded. */

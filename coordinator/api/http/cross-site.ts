@@ -56,5 +56,5 @@ function crossSiteError(
 }
 
 function denied(message: string, hint: string): ClusterduckError {
-  return new ClusterduckError("PERMISSION_DENIED", message, hint);
+  return new ClusterduckError("PERMISSION_DENIED", message, { hint });
 }

@@ -63,7 +63,9 @@ export function addEventRoutes(server: FastifyInstance, options: EventRoutesOpti
       throw new ClusterduckError(
         "OVERLOADED",
         `This coordinator has reached its limit of ${SUBSCRIBERS_MAX} event streams`,
-        "Connect to another coordinator",
+        {
+          hint: "Connect to another coordinator",
+        },
       );
     const raw = openEventStream(reply, caller, credentialWatcher);
     raw.once("close", () => feed.remove(raw));

@@ -22,11 +22,9 @@ export function addPrometheusDiscovery(
     const { state } = context.replica;
     // Prometheus keeps its targets after an error, but drops them all for an empty list.
     if (state.config.revision === 0)
-      throw new ClusterduckError(
-        "UNREACHABLE",
-        "This coordinator has not received the configuration yet",
-        "Try again, or ask another coordinator",
-      );
+      throw new ClusterduckError("UNREACHABLE", "This coordinator has not received the configuration yet", {
+        hint: "Try again, or ask another coordinator",
+      });
     const { cluster: named, clusters: allowed } = readSubscription(request.query, context, caller);
     const clusters = Object.values(state.config.value.clusters).filter(
       ({ name }) => (named === "" || name === named) && (allowed === null || allowed.includes(name)),

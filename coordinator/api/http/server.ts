@@ -230,5 +230,5 @@ function authorizeMetrics(
 }
 
 function notFoundError({ url }: FastifyRequest): ClusterduckError {
-  return new ClusterduckError("NOT_FOUND", `No such path: ${url}`, "/api/v1/openapi.json");
+  return new ClusterduckError("NOT_FOUND", `No such path: ${url}`, { hint: "/api/v1/openapi.json" });
 }

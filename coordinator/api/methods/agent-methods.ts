@@ -74,11 +74,9 @@ export function agentMethods(context: ControlContext): AgentMethods {
           if (request.isDryRun) return { ...plan, losses: [...losses], index: BigInt(replica.state.index) };
           const { isForced } = request;
           if (losses.length > 0 && !isForced)
-            throw new ClusterduckError(
-              "CONFLICT",
-              drainRefusalText(agentId, losses),
-              `Add nodes on other hosts first, or drain anyway: duckctl agents drain ${agentId} --force`,
-            );
+            throw new ClusterduckError("CONFLICT", drainRefusalText(agentId, losses), {
+              hint: `Add nodes on other hosts first, or drain anyway: duckctl agents drain ${agentId} --force`,
+            });
           const command = {
             type: "drainAgent",
             agentId,
@@ -126,15 +124,13 @@ function requireAgent({ replica }: ControlContext, name: string): AgentRecord {
     throw new ClusterduckError(
       "NOT_FOUND",
       `No agent has the ID or host ${JSON.stringify(name)}; known agents: ${quoteList([...agents.keys()].sort())}`,
-      "duckctl agents list",
+      { hint: "duckctl agents list" },
     );
   if (more.length === 0) return agent;
   const ids = [agent, ...more].flatMap((each) => each?.id ?? []);
-  throw new ClusterduckError(
-    "INVALID_ARGUMENT",
-    `Several agents run on ${name}: ${quoteList(ids)}`,
-    "Run the command once for each agent ID",
-  );
+  throw new ClusterduckError("INVALID_ARGUMENT", `Several agents run on ${name}: ${quoteList(ids)}`, {
+    hint: "Run the command once for each agent ID",
+  });
 }
 
 /** @throws ClusterduckError UNREACHABLE if the agent has no session here, so its local nodes are unknown. */
@@ -143,7 +139,7 @@ function nodesOnHost({ replica, fleet }: ControlContext, agentId: string) {
     throw new ClusterduckError(
       "UNREACHABLE",
       `Cannot drain agent "${agentId}": it has not connected to the current leader, so the nodes on its host are not known`,
-      "Try again in a moment, or drain its nodes one by one: duckctl nodes drain",
+      { hint: "Try again in a moment, or drain its nodes one by one: duckctl nodes drain" },
     );
   return [...replica.state.nodes.values()]
     .filter((node) => node.declaredBy === agentId || fleet.localAgentOf(node) === agentId)

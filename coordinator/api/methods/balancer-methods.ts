@@ -42,7 +42,7 @@ export function balancerMethods(context: ControlContext): BalancerMethods {
           const revision = replica.state.rollouts.get(name)?.revision;
           if (revision === undefined) {
             const message = `Cannot roll back load balancer "${name}": its settings have not changed since its type, mode and clusters were set`;
-            throw new ClusterduckError("CONFLICT", message, "duckctl events --type config");
+            throw new ClusterduckError("CONFLICT", message, { hint: "duckctl events --type config" });
           }
           const step: RolloutStep = isUndone
             ? { kind: "settled" }
@@ -66,11 +66,9 @@ async function reloadProxies(
   signal: AbortSignal,
 ): Promise<Omit<ProxyReload, "$typeName">[]> {
   const refusal = (reason: string): ClusterduckError =>
-    new ClusterduckError(
-      "CONFLICT",
-      `Cannot reload load balancer "${name}": ${reason}`,
-      `duckctl balancers get ${name}`,
-    );
+    new ClusterduckError("CONFLICT", `Cannot reload load balancer "${name}": ${reason}`, {
+      hint: `duckctl balancers get ${name}`,
+    });
   const config = replica.state.config.value.balancers[name];
   if (config === undefined || !balancers.reload(name))
     throw refusal("no configuration has been rendered for it yet");

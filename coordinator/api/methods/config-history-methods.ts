@@ -52,11 +52,9 @@ export function requireConfig(state: StateView, revision: bigint | undefined): F
         ? "the history is empty"
         : `the history has only revision ${revisions[0]?.revision}`
       : `the history has ${revisions.length} revisions, from ${revisions.at(-1)?.revision} to ${revisions[0]?.revision}`;
-  throw new ClusterduckError(
-    "NOT_FOUND",
-    `No configuration revision ${revision}: ${historyText}`,
-    "duckctl config history",
-  );
+  throw new ClusterduckError("NOT_FOUND", `No configuration revision ${revision}: ${historyText}`, {
+    hint: "duckctl config history",
+  });
 }
 
 /** @throws ClusterduckError NOT_FOUND */
@@ -66,7 +64,9 @@ function configBefore(state: StateView, { revision }: FormerConfig): FormerConfi
   throw new ClusterduckError(
     "NOT_FOUND",
     `Cannot compare revision ${revision}: the history has no earlier revision`,
-    "duckctl config history",
+    {
+      hint: "duckctl config history",
+    },
   );
 }
 

@@ -110,13 +110,15 @@ async function apply(
     throw new ClusterduckError(
       "CONFLICT",
       `Cannot apply the configuration: it is based on revision ${ifRevision}, but the current revision is ${before.revision}`,
-      "duckctl config diff",
+      { hint: "duckctl config diff" },
     );
   }
   const clusters = Object.keys(before.value.clusters);
   if (isBlank(request.yaml) && clusters.length > 0) {
     const message = `The configuration is empty, and would remove ${quoteList(clusters)}`;
-    throw new ClusterduckError("INVALID_ARGUMENT", message, 'To remove all clusters, apply "clusters: {}"');
+    throw new ClusterduckError("INVALID_ARGUMENT", message, {
+      hint: 'To remove all clusters, apply "clusters: {}"',
+    });
   }
   const changes = diffConfig(before.value, replicated).map(configChangeView);
   const losses = [...configLossesOf(replica.state, replicated)];

@@ -50,7 +50,9 @@ export function failoverMethods(context: ControlContext): FailoverMethods {
           if (record?.end?.isDone === false)
             throw (
               firstError ??
-              new ClusterduckError("CONFLICT", `The primary was not changed: ${record.end.note}`, "Try again")
+              new ClusterduckError("CONFLICT", `The primary was not changed: ${record.end.note}`, {
+                hint: "Try again",
+              })
             );
           return record === undefined ? {} : { failover: failoverView(record, context) };
         },

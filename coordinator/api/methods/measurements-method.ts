@@ -75,11 +75,9 @@ function namedAddrs(state: StateView, { cluster, addrs }: GetMeasurementsRequest
     throw new ClusterduckError("INVALID_ARGUMENT", "addrs requires cluster: name the cluster of these nodes");
   if (addrs.length > DETAILED_MAX) {
     const message = `addrs has ${addrs.length} addresses, expected at most ${DETAILED_MAX}`;
-    throw new ClusterduckError(
-      "INVALID_ARGUMENT",
-      message,
-      "Send several requests, or set withNodes for the summaries of all nodes",
-    );
+    throw new ClusterduckError("INVALID_ARGUMENT", message, {
+      hint: "Send several requests, or set withNodes for the summaries of all nodes",
+    });
   }
   return new Set(addrs.map(canonicalAddress).filter((addr) => state.nodes.has(nodeKey({ cluster, addr }))));
 }

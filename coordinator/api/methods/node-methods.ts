@@ -68,7 +68,9 @@ export function nodeMethods(context: ControlContext): NodeMethods {
             throw new ClusterduckError(
               "CONFLICT",
               `Cannot add a node: cluster "${node.cluster}" already has ${length} nodes`,
-              "Remove nodes with duckctl nodes remove, or list further nodes in the configuration file",
+              {
+                hint: "Remove nodes with duckctl nodes remove, or list further nodes in the configuration file",
+              },
             );
           return added(await proposeNodeChange(context, requester, command));
         },

@@ -77,7 +77,7 @@ export async function removeAfterSwitchovers(
     if (problem === "" || request.isForced) return;
     const message = `Cannot remove ${removal.subject}: ${from} is the primary of cluster "${cluster}" and cannot be replaced: ${problem}`;
     const hint = `duckctl failovers check ${cluster}; --force removes it anyway, and writes to the cluster may stop`;
-    throw new ClusterduckError("CONFLICT", message, hint);
+    throw new ClusterduckError("CONFLICT", message, { hint });
   };
   const plan = await Promise.all(
     removal.primaries.map((primary) => planSwitchover(context, removal, primary)),

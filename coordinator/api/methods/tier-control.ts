@@ -49,7 +49,9 @@ export function tierControl(options: TierControlOptions): TierControl {
     throw new ClusterduckError(
       "NOT_FOUND",
       `No coordinator ${JSON.stringify(id)}: the coordinators are ${names}`,
-      "duckctl coordinators list",
+      {
+        hint: "duckctl coordinators list",
+      },
     );
   };
 
@@ -60,11 +62,9 @@ export function tierControl(options: TierControlOptions): TierControl {
     if (existing === undefined) return;
     const reason =
       existing.removedAtMs === null ? "is already a member" : "was removed, and IDs cannot be reused";
-    throw new ClusterduckError(
-      "CONFLICT",
-      `Cannot add coordinator "${id}": it ${reason}`,
-      "Give the new coordinator another ID",
-    );
+    throw new ClusterduckError("CONFLICT", `Cannot add coordinator "${id}": it ${reason}`, {
+      hint: "Give the new coordinator another ID",
+    });
   };
 
   const issuedToken = (tokenId: string): IssuedJoinToken => {
@@ -154,9 +154,7 @@ function tokenIdOf(requestId: string): string {
 /** @throws ClusterduckError CONFLICT if other coordinators could not reach this one. */
 function requireTransport(log: Pick<ReplicatedLog, "status">): void {
   if (log.status().members.every(({ address }) => address !== "")) return;
-  throw new ClusterduckError(
-    "CONFLICT",
-    "Cannot add coordinators: this coordinator has no Raft address",
-    "Set `transports: [{type: raft, address: HOST:PORT}]` and restart the coordinator",
-  );
+  throw new ClusterduckError("CONFLICT", "Cannot add coordinators: this coordinator has no Raft address", {
+    hint: "Set `transports: [{type: raft, address: HOST:PORT}]` and restart the coordinator",
+  });
 }

@@ -91,11 +91,9 @@ function requireConfiguredTrigger(
   const found = triggers.find(({ id }) => id === request.trigger);
   if (found !== undefined) return { ...found, cluster: name };
   requireTrigger(state, name, request.trigger);
-  throw new ClusterduckError(
-    "NOT_FOUND",
-    `Trigger "${request.trigger}" was removed from the configuration`,
-    `duckctl triggers list ${name}`,
-  );
+  throw new ClusterduckError("NOT_FOUND", `Trigger "${request.trigger}" was removed from the configuration`, {
+    hint: `duckctl triggers list ${name}`,
+  });
 }
 
 async function testAction(

@@ -65,7 +65,9 @@ function assertResponseSize(rows: number, buckets: number): void {
   throw new ClusterduckError(
     "INVALID_ARGUMENT",
     `Cannot return ${counted(buckets, "bucket")} for each of ${rows} clusters and nodes: the limit is ${MAX_RESPONSE_BUCKETS} buckets in total`,
-    `Request at most ${counted(Math.floor(MAX_RESPONSE_BUCKETS / rows), "bucket")}, or fewer rows with clusters or addrs`,
+    {
+      hint: `Request at most ${counted(Math.floor(MAX_RESPONSE_BUCKETS / rows), "bucket")}, or fewer rows with clusters or addrs`,
+    },
   );
 }
 

@@ -139,13 +139,13 @@ export async function requireFeature(
       throw new ClusterduckError(
         "VERSION_UNSUPPORTED",
         `Cannot use ${description} until all coordinators are upgraded: ${quoteList(older)} ${older.length === 1 ? "runs" : "run"} an older version`,
-        "Upgrade all coordinators; duckctl coordinators list shows their versions",
+        { hint: "Upgrade all coordinators; duckctl coordinators list shows their versions" },
       );
     if (clock.monotonicMs() >= deadlineMs)
       throw new ClusterduckError(
         "UNREACHABLE",
         `Cannot use ${description} yet: not all coordinators have reported their feature level`,
-        "Try again when duckctl coordinators list shows that all coordinators are responding",
+        { hint: "Try again when duckctl coordinators list shows that all coordinators are responding" },
       );
     await clock.sleep(POLL_INTERVAL_MS);
   }

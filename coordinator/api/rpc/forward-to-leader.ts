@@ -173,9 +173,7 @@ function forwardRequestOf(method: string, request: Uint8Array, context: CallCont
 function methodOf(localName: string): DescMethod {
   const found = ControlService.methods.find((method) => method.localName === localName);
   if (found !== undefined) return found;
-  throw new ClusterduckError(
-    "INVALID_ARGUMENT",
-    `The control service has no method ${localName}`,
-    "Upgrade all coordinators to the same version",
-  );
+  throw new ClusterduckError("INVALID_ARGUMENT", `The control service has no method ${localName}`, {
+    hint: "Upgrade all coordinators to the same version",
+  });
 }

@@ -18,7 +18,7 @@ export function requireCluster(state: StateView, name: string): ClusterConfig {
   throw new ClusterduckError(
     "NOT_FOUND",
     `No cluster ${JSON.stringify(name)}: ${alternatives(name, Object.keys(state.config.value.clusters), "cluster")}`,
-    "duckctl clusters list",
+    { hint: "duckctl clusters list" },
   );
 }
 
@@ -60,7 +60,7 @@ export function requireNode(state: StateView, node: NodeRef): NodeRecord {
   throw new ClusterduckError(
     "NOT_FOUND",
     `No node ${JSON.stringify(node.addr)} in cluster "${node.cluster}": ${listNames(addrs, "it has no nodes", "it has")}`,
-    `duckctl nodes list ${node.cluster}`,
+    { hint: `duckctl nodes list ${node.cluster}` },
   );
 }
 
@@ -93,7 +93,7 @@ export function requireTrigger(state: StateView, cluster: string, trigger: strin
   throw new ClusterduckError(
     "NOT_FOUND",
     `No trigger ${JSON.stringify(trigger)}${where}: ${alternatives(trigger, [...new Set(configured)], "trigger")}`,
-    `duckctl triggers list${cluster === "" ? "" : ` ${cluster}`}`,
+    { hint: `duckctl triggers list${cluster === "" ? "" : ` ${cluster}`}` },
   );
 }
 
@@ -103,7 +103,7 @@ export function requireBalancer(state: StateView, name: string): void {
   throw new ClusterduckError(
     "NOT_FOUND",
     `No load balancer ${JSON.stringify(name)}: ${alternatives(name, Object.keys(balancers), "load balancer")}`,
-    "duckctl balancers list",
+    { hint: "duckctl balancers list" },
   );
 }
 

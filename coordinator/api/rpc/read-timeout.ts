@@ -49,7 +49,9 @@ export function withReadTimeout(
       throw new ClusterduckError(
         "UNREACHABLE",
         "Cannot read the latest state: the leader did not confirm it in time",
-        "Try again, or use --stale to read this coordinator's copy",
+        {
+          hint: "Try again, or use --stale to read this coordinator's copy",
+        },
       );
     },
   };

@@ -152,11 +152,9 @@ export class VoteReceiver {
       const removedAtMs = state.members.get(member.id)?.removedAtMs ?? null;
       const removalNote =
         removedAtMs === null ? "" : `: it was removed at ${new Date(removedAtMs).toISOString()}`;
-      throw new ClusterduckError(
-        "CONFLICT",
-        `Coordinator "${member.id}" is not a member${removalNote}`,
-        "Stop it, remove its data directory, give it a new ID and join it again",
-      );
+      throw new ClusterduckError("CONFLICT", `Coordinator "${member.id}" is not a member${removalNote}`, {
+        hint: "Stop it, remove its data directory, give it a new ID and join it again",
+      });
     }
     await admit(member);
     assertIsLeader(this.#options, term);

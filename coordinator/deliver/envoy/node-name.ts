@@ -7,6 +7,6 @@ export function assertValidEnvoyNode(id: string, cluster: string): void {
   throw new ClusterduckError(
     "INVALID_ARGUMENT",
     `Invalid Envoy node (id ${JSON.stringify(id)}, cluster ${JSON.stringify(cluster)}): node.id must be the name of this Envoy, and node.cluster the name of its load balancer`,
-    "Generate a bootstrap file with: duckctl balancers bootstrap BALANCER",
+    { hint: "Generate a bootstrap file with: duckctl balancers bootstrap BALANCER" },
   );
 }

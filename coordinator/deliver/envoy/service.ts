@@ -238,7 +238,7 @@ export class EnvoyService {
         throw new ClusterduckError(
           "PERMISSION_DENIED",
           `The certificate is for load balancer "${identity.name}", but Envoy "${id}" requested "${cluster}"`,
-          `duckctl tls issue balancer ${cluster}`,
+          { hint: `duckctl tls issue balancer ${cluster}` },
         );
       }
       await this.#catchUp();
@@ -296,7 +296,9 @@ export class EnvoyService {
       throw new ClusterduckError(
         "OVERLOADED",
         `Load balancer "${balancer}" has reached its limit of ${known} Envoys`,
-        "Reuse the same node ID when an Envoy restarts. Disconnected Envoys are removed after one hour",
+        {
+          hint: "Reuse the same node ID when an Envoy restarts. Disconnected Envoys are removed after one hour",
+        },
       );
   }
 
@@ -372,7 +374,7 @@ function pushSnapshot(stream: EnvoyStream, wanted: DesiredConfig): void {
 
 function unknownBalancer(name: string): ClusterduckError {
   const message = `No load balancer "${name}" with type: envoy and mode: ads exists`;
-  return new ClusterduckError("NOT_FOUND", message, "duckctl balancers list");
+  return new ClusterduckError("NOT_FOUND", message, { hint: "duckctl balancers list" });
 }
 
 function noLeaderError(): ClusterduckError {

@@ -62,7 +62,7 @@ export class StreamRelay {
         return void this.#calls.get(ipc[1])?.stream.resume();
       case "fail": {
         const [, id, code, message, hint] = ipc;
-        this.#calls.get(id)?.fail(new ClusterduckError(code, message, hint));
+        this.#calls.get(id)?.fail(new ClusterduckError(code, message, hint === undefined ? {} : { hint }));
         return void this.#calls.delete(id);
       }
       case "connection":

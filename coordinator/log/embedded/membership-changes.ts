@@ -63,11 +63,9 @@ export class MembershipChanges {
     const isDone = await this.#waitForNewLeader(electionMs * 2);
     throwIfStopped(action);
     if (isDone) return;
-    throw new ClusterduckError(
-      "CONFLICT",
-      `${action}: "${result.to}" did not take over in time`,
-      "Try again, or choose another coordinator",
-    );
+    throw new ClusterduckError("CONFLICT", `${action}: "${result.to}" did not take over in time`, {
+      hint: "Try again, or choose another coordinator",
+    });
   }
 
   /**
@@ -164,11 +162,9 @@ function transferError(
 function notLeaderError(action: string, leaderId: string | null): ClusterduckError {
   const leader =
     leaderId === null ? "no leader is elected" : `the leader is "${leaderId}", not this coordinator`;
-  return new ClusterduckError(
-    "NOT_LEADER",
-    `${action}: ${leader}`,
-    leaderId === null ? "Try again in a moment" : `Send the request to "${leaderId}"`,
-  );
+  return new ClusterduckError("NOT_LEADER", `${action}: ${leader}`, {
+    hint: leaderId === null ? "Try again in a moment" : `Send the request to "${leaderId}"`,
+  });
 }
 
 function conflictError(action: string, [problem, hint]: RefusalText): ClusterduckError {

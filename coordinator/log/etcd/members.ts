@@ -24,11 +24,9 @@ export async function changeMembership(context: LeaderContext, change: Membershi
   const registration = record.member(id);
   if (registration === null) throw new ClusterduckError("CONFLICT", `${action}: it is not a member`);
   if (kind === "remove" && record.members().length === 1)
-    throw new ClusterduckError(
-      "CONFLICT",
-      `${action}: it is the only coordinator`,
-      "Add another coordinator first",
-    );
+    throw new ClusterduckError("CONFLICT", `${action}: it is the only coordinator`, {
+      hint: "Add another coordinator first",
+    });
   const { succeeded } = await client.transact({
     compare: [isUnchanged(keys.leader, leader.revision), isPresent(keys.member(id))],
     success:
@@ -70,16 +68,12 @@ export function selfRegistrationError(id: string): ClusterduckError {
 
 function noSuccessorError(action: string, to: string | null): ClusterduckError {
   if (to === null)
-    return new ClusterduckError(
-      "CONFLICT",
-      `${action}: no other coordinator is running`,
-      "Start or add another coordinator first",
-    );
-  return new ClusterduckError(
-    "CONFLICT",
-    `${action} to "${to}": it is not running`,
-    "Start it, or choose another coordinator",
-  );
+    return new ClusterduckError("CONFLICT", `${action}: no other coordinator is running`, {
+      hint: "Start or add another coordinator first",
+    });
+  return new ClusterduckError("CONFLICT", `${action} to "${to}": it is not running`, {
+    hint: "Start it, or choose another coordinator",
+  });
 }
 
 function requireLeadership({ leader, memberId }: LeaderContext, action: string): LeaderKey {
@@ -88,9 +82,7 @@ function requireLeadership({ leader, memberId }: LeaderContext, action: string):
 }
 
 function notLeaderError(action: string): ClusterduckError {
-  return new ClusterduckError(
-    "NOT_LEADER",
-    `${action}: this coordinator is not the leader`,
-    "Try again in a moment",
-  );
+  return new ClusterduckError("NOT_LEADER", `${action}: this coordinator is not the leader`, {
+    hint: "Try again in a moment",
+  });
 }

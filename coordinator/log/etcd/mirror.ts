@@ -95,7 +95,7 @@ export class EtcdMirror {
     const { record, keys } = this.#options;
     if (record.revisionOf(keys.identity) === this.#identityRevision) return;
     const message = "The state in etcd was replaced or deleted while this coordinator was running";
-    this.#committed.close(new ClusterduckError("LOG_CORRUPT", message, "Restart this coordinator"));
+    this.#committed.close(new ClusterduckError("LOG_CORRUPT", message, { hint: "Restart this coordinator" }));
   }
 
   /** Ends all readers after the last committed entry. */

@@ -49,11 +49,9 @@ export async function restoreIntoEtcd(options: RestoreOptions): Promise<void> {
     const running = record.members().filter(({ id }) => record.presence(id) !== null);
     if (running.length > 0) {
       const names = running.map(({ id }) => id).join(", ");
-      throw new ClusterduckError(
-        "CONFLICT",
-        `Cannot replace the state in etcd: it is in use by ${names}`,
-        "Stop all coordinators first. A killed coordinator counts as running for a few seconds, until its etcd lease expires",
-      );
+      throw new ClusterduckError("CONFLICT", `Cannot replace the state in etcd: it is in use by ${names}`, {
+        hint: "Stop all coordinators first. A killed coordinator counts as running for a few seconds, until its etcd lease expires",
+      });
     }
     if (oldIdentity !== null) await confirm(oldIdentity.clusterId);
     const snapshotRef = await writeSnapshot(client, keys, snapshot);
@@ -136,11 +134,9 @@ export async function finishRestore(client: EtcdClient, keys: EtcdKeys, record: 
   }
   record.reset(await client.range(keys.tier));
   if (record.revisionOf(keys.identity) === revision)
-    throw new ClusterduckError(
-      "LOG_CORRUPT",
-      "The member list of an unfinished restore is missing in etcd",
-      "Restore the snapshot again: duck-coordinator snapshot restore FILE",
-    );
+    throw new ClusterduckError("LOG_CORRUPT", "The member list of an unfinished restore is missing in etcd", {
+      hint: "Restore the snapshot again: duck-coordinator snapshot restore FILE",
+    });
   // Another restore may have replaced this one.
   return finishRestore(client, keys, record);
 }

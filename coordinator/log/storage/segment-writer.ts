@@ -137,7 +137,9 @@ export class SegmentWriter {
     throw new ClusterduckError(
       "DISK_FULL",
       `Cannot extend the log in "${directory}": ${formatBytes(free)} free, ${formatBytes(bytes + reserve)} needed (including ${formatBytes(reserve)} reserved for snapshots)`,
-      "Free space on that file system. The coordinator then accepts changes again without a restart",
+      {
+        hint: "Free space on that file system. The coordinator then accepts changes again without a restart",
+      },
     );
   }
 }

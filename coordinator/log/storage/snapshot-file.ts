@@ -140,7 +140,7 @@ export function snapshotCorruptError(
   return new ClusterduckError(
     "LOG_CORRUPT",
     `Snapshot "${path}" is damaged at offset ${damage.offset}: found ${damage.found}`,
-    hint,
+    { hint },
   );
 }
 

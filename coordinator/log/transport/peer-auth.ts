@@ -71,14 +71,14 @@ export function verifySender(
     throw new ClusterduckError(
       "PERMISSION_DENIED",
       `Rejected coordinator "${from}": its certificate was issued to "${identity.name}"`,
-      `Give coordinator "${from}" its own certificate`,
+      { hint: `Give coordinator "${from}" its own certificate` },
     );
   }
   if (own.clusterId !== "" && clusterId !== "" && clusterId !== own.clusterId) {
     throw new ClusterduckError(
       "CONFLICT",
       `Rejected coordinator "${from}": it belongs to coordinator tier ${clusterId}, but "${own.memberId}" belongs to ${own.clusterId}`,
-      `Check the address that "${from}" uses for "${to}", and the data directory of "${from}"`,
+      { hint: `Check the address that "${from}" uses for "${to}", and the data directory of "${from}"` },
     );
   }
   const [theirs, ours] = [incarnationOf(sender), incarnationOf(own)];
@@ -89,14 +89,14 @@ export function verifySender(
     throw new ClusterduckError(
       "CONFLICT",
       `Rejected messages for coordinator "${to}": this is coordinator "${own.memberId}"`,
-      `Check the Raft address of "${to}": duckctl coordinators list -o wide`,
+      { hint: `Check the Raft address of "${to}": duckctl coordinators list -o wide` },
     );
   }
   if (from === own.memberId) {
     throw new ClusterduckError(
       "CONFLICT",
       `Rejected coordinator "${from}": this coordinator has the same ID`,
-      "Give each coordinator a unique coordinator.id",
+      { hint: "Give each coordinator a unique coordinator.id" },
     );
   }
 }
@@ -120,7 +120,9 @@ export function refuseOutsider(id: string, proof: Uint8Array, roster: MemberRost
   throw new ClusterduckError(
     "PERMISSION_DENIED",
     `Coordinator "${id}" is not a member of this coordinator tier`,
-    `Add it: duckctl coordinators add ${coordinatorIdOf(id)}`,
+    {
+      hint: `Add it: duckctl coordinators add ${coordinatorIdOf(id)}`,
+    },
   );
 }
 
@@ -130,11 +132,9 @@ function refuseRemoved(id: string, { isRemoved }: Pick<MemberRoster, "isRemoved"
 }
 
 export function memberRemovedError(id: string): ClusterduckError {
-  return new ClusterduckError(
-    "PERMISSION_DENIED",
-    `Coordinator "${coordinatorIdOf(id)}" ${REMOVED_SUFFIX}`,
-    "Stop it. To add it again, give it a new coordinator.id and an empty data directory, and run: duckctl coordinators add NEW_ID. With a passphrase and replace_dead_after, a restart suffices",
-  );
+  return new ClusterduckError("PERMISSION_DENIED", `Coordinator "${coordinatorIdOf(id)}" ${REMOVED_SUFFIX}`, {
+    hint: "Stop it. To add it again, give it a new coordinator.id and an empty data directory, and run: duckctl coordinators add NEW_ID. With a passphrase and replace_dead_after, a restart suffices",
+  });
 }
 
 /** Whether a peer rejected a request because the caller was removed. Older peers send only this text, so it is fixed. */

@@ -242,10 +242,8 @@ export class PeerConnection {
 
   #wrongPeerError(found: string): ClusterduckError {
     const { id, address } = this.#peer;
-    return new ClusterduckError(
-      "CONFLICT",
-      `${address} belongs to coordinator "${found}", not to "${id}"`,
-      `Check the Raft address of "${id}": duckctl coordinators list -o wide`,
-    );
+    return new ClusterduckError("CONFLICT", `${address} belongs to coordinator "${found}", not to "${id}"`, {
+      hint: `Check the Raft address of "${id}": duckctl coordinators list -o wide`,
+    });
   }
 }
