@@ -100,3 +100,20 @@ test("after a stall longer than one rotation, only the due entries run", async (
   await clock.advance(1_000);
   assert.equal(ran.at(-1), 31_000);
 });
+
+test("cancelling an entry of a later revolution does not delay the due entries of its slot", async () => {
+  const clock = new VirtualClock({ startMs: 0, turns: 1 });
+  const wheel = new TimingWheel(clock);
+  const ran: string[] = [];
+  const later = wheelEntry(() => ran.push("later"));
+  const cancelling = wheelEntry(() => wheel.cancel(later));
+  const due = wheelEntry(() => ran.push("due"));
+  wheel.set(later, 80 + 2 ** 16 * SLOT_MS);
+  wheel.set(cancelling, 80);
+  wheel.set(due, 80);
+
+  await clock.advance(100);
+
+  assert.deepEqual(ran, ["due"]);
+  assert.equal(wheel.size, 0);
+});

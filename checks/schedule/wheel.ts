@@ -123,16 +123,18 @@ export class TimingWheel {
   #runSlot(tick: number, nowTick: number): void {
     this.#processedTick = tick;
     const slot = this.#slotOf(tick);
-    for (let index = 0; index < slot.length;) {
-      const entry = slot[index];
-      if (entry === undefined) break;
-      if (entry.tick > nowTick) {
-        index += 1;
-        continue;
+    // A run that cancels a skipped entry moves another one behind the index, so one pass can miss a due entry.
+    while (slot.some((entry) => entry.tick <= nowTick)) {
+      for (let index = 0; index < slot.length;) {
+        const entry = slot[index] as WheelEntry;
+        if (entry.tick > nowTick) {
+          index += 1;
+          continue;
+        }
+        // cancel() moves the last entry to this index, so the index does not advance.
+        this.cancel(entry);
+        entry.run();
       }
-      // cancel() moves the last entry to this index, so the index does not advance.
-      this.cancel(entry);
-      entry.run();
     }
   }
 

@@ -15,6 +15,8 @@ const ABSENT = -1;
 const DISPUTED = /\r(?!\n)|^ *\t|^[ ?-]*:\s|^\.\.\./m;
 /** A value below a comment line. `yaml` can take the comment's indentation for that of the value. */
 const VALUE_AFTER_COMMENT = /^ *#.*[\r\n]\s*(?!#|-\s|[\w"'./<-]+:\s)\S/m;
+/** An empty line after an escaped line break, which js-yaml drops. */
+const EMPTY_LINE_AFTER_ESCAPE = /\\\r?\n *\r?\n/;
 /** YAML's limit for the distance from the start of a key to its colon, which only `yaml` enforces. */
 const KEY_LENGTH_MAX = 1_024;
 
@@ -24,7 +26,8 @@ const KEY_LENGTH_MAX = 1_024;
  * tags and directives.
  */
 export function parseYamlFast(text: string): Document | null {
-  if (DISPUTED.test(text) || VALUE_AFTER_COMMENT.test(text)) return null;
+  if ([DISPUTED, VALUE_AFTER_COMMENT, EMPTY_LINE_AFTER_ESCAPE].some((pattern) => pattern.test(text)))
+    return null;
   try {
     const events = parseEvents(text, { maxDepth: CONFIG_LIMITS.depth / 2 });
     return events.every((event, index) => isCommon(text, event, index))
@@ -42,6 +45,9 @@ function isCommon(text: string, event: Event, index: number): boolean {
   if (event.anchorEnd !== ABSENT && /^(:|.[[{])/.test(text.slice(event.anchorEnd - 1))) return false;
   if (event.type !== EVENT_ID.ALIAS && event.tagStart !== ABSENT) return false;
   if (event.type !== EVENT_ID.SCALAR) return true;
+  // The libraries keep different parts of a block scalar that has only whitespace.
+  const isBlock = event.style === SCALAR_STYLE.LITERAL_BLOCK || event.style === SCALAR_STYLE.FOLDED_BLOCK;
+  if (isBlock && text.slice(event.valueStart, event.valueEnd).trim() === "") return false;
   const length = event.valueEnd - event.valueStart;
   const isLongKey = length > KEY_LENGTH_MAX / 2 && /^["']?\s*:/.test(text.slice(event.valueEnd));
   return !isLongKey && length < CONFIG_LIMITS.valueLength / 2;
