@@ -68,6 +68,7 @@ test("the fast parser declines what the two libraries read differently", () => {
     'a: "b\\\n\n  c"\n',
     "a: |2\n   \nb: 1\n",
     "a: |+\n  \n ",
+    "a: |2\n    x\n   \nb: 1\n",
     "a: !!str 1\n",
     "%YAML 1.1\n---\na: yes\n",
     `${"k".repeat(1_100)}: 1\n`,

@@ -45,9 +45,9 @@ function isCommon(text: string, event: Event, index: number): boolean {
   if (event.anchorEnd !== ABSENT && /^(:|.[[{])/.test(text.slice(event.anchorEnd - 1))) return false;
   if (event.type !== EVENT_ID.ALIAS && event.tagStart !== ABSENT) return false;
   if (event.type !== EVENT_ID.SCALAR) return true;
-  // The libraries keep different parts of a block scalar that has only whitespace.
+  // The libraries keep different parts of a block scalar that is empty or has a line of spaces.
   const isBlock = event.style === SCALAR_STYLE.LITERAL_BLOCK || event.style === SCALAR_STYLE.FOLDED_BLOCK;
-  if (isBlock && text.slice(event.valueStart, event.valueEnd).trim() === "") return false;
+  if (isBlock && /^\s*$|\n +(\r?\n|$)/.test(text.slice(event.valueStart, event.valueEnd))) return false;
   const length = event.valueEnd - event.valueStart;
   const isLongKey = length > KEY_LENGTH_MAX / 2 && /^["']?\s*:/.test(text.slice(event.valueEnd));
   return !isLongKey && length < CONFIG_LIMITS.valueLength / 2;
