@@ -76,7 +76,7 @@ longTest(
     assert.equal(removed.code, 0, removed.err);
     await eventually("three are left", async () => (await rowsOf(tier)).length === 3);
     const again = await tier.duckctl("coordinators", "add", "c1");
-    assert.equal(again.code, 6);
+    assert.equal(again.code, 6, again.err);
     assert.match(again.err, /was removed, and IDs cannot be reused/);
 
     const third = tier.of("c3");

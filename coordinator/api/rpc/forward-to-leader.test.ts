@@ -1,15 +1,20 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create, toBinary } from "@bufbuild/protobuf";
+import { ClusterduckError } from "../../../common/errors.js";
 import { bindService } from "../../../common/grpc/service.js";
 import type { ServiceHandlers } from "../../../common/grpc/service.js";
 import type { TlsIdentity } from "../../../common/tls/identity.js";
-import { AddNodeRequestSchema, ControlService } from "../../../proto/gen/clusterduck/v1/control_pb.js";
+import {
+  AddNodeRequestSchema,
+  ControlService,
+  TransferLeadershipRequestSchema,
+} from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { ForwardCallRequestSchema } from "../../../proto/gen/clusterduck/v1/tier_pb.js";
 import type { MemberStatus, ReplicatedLog } from "../../log/replicated-log.js";
 import { ADMIN_GRANT } from "../../../common/auth/roles.js";
 import type { Grant } from "../../../common/auth/roles.js";
-import { handleForwarded } from "./forward-to-leader.js";
+import { forwardToLeader, handleForwarded } from "./forward-to-leader.js";
 
 const member = (name: string): TlsIdentity => ({ role: "member", name, cluster: "prod" });
 
@@ -102,3 +107,30 @@ function callBy(identity: TlsIdentity | null) {
 function memberOf(id: string): MemberStatus {
   return { id, role: "voter", address: `${id}:9910`, silentMs: 0, matchIndex: null };
 }
+
+/** Requests a transfer whose first attempt gets no response. */
+function transfer(to: string) {
+  let attempts = 0;
+  const transferLeadership = async () => {
+    if (++attempts === 1) throw new ClusterduckError("STOPPING", "lost leadership before it responded");
+    return { leaderId: "c2" };
+  };
+  const { handlers } = forwardToLeader(
+    { handlers: { transferLeadership } } as never,
+    {
+      log: { leadership: () => ({ leaderId: "c2", isLeader: true }), onLeadership: () => () => undefined },
+      clock: { monotonicMs: () => 0, sleep: async () => undefined },
+      watch: { isQuorumLost: () => false },
+    } as never,
+  );
+  const handler = handlers["transferLeadership"] as (request: object, context: object) => Promise<unknown>;
+  return handler(create(TransferLeadershipRequestSchema, { to }), { signal: new AbortController().signal });
+}
+
+test("a transfer to a named coordinator is confirmed although the first response is lost", async () => {
+  assert.deepEqual(await transfer("c2"), { leaderId: "c2" });
+});
+
+test("a transfer to any follower is not repeated, which would move the leadership twice", async () => {
+  await assert.rejects(transfer(""), { code: "OUTCOME_UNKNOWN" });
+});

@@ -48,10 +48,12 @@ export function forwardToLeader(local: BoundService, options: LeaderForwardOptio
       const isDeduplicated = isChange && requestId !== undefined && options.deduplicatesRequests();
       // A request that arrived with an ID may already have been sent to another coordinator.
       const mayBeRetry = requestId === (original as typeof request).requestId;
+      // The leader steps down before it responds to a transfer. A named successor can confirm it instead.
+      const isNamedTransfer = name === "transferLeadership" && "to" in request && request.to !== "";
       return withLeader(options, {
         local: () => (handler as UnaryControlHandler)(request, context),
         remote: (leader, signal) => forwardTo(leader, method, request, { ...context, signal }, options.id),
-        isRepeatable: !isChange || isDeduplicated,
+        isRepeatable: !isChange || isDeduplicated || isNamedTransfer,
         isChange,
         ...(isDeduplicated
           ? {
