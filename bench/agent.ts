@@ -14,6 +14,7 @@ import { startCheckTargets } from "./support/check-targets.js";
 import { startAgentChecker, startHaproxyChecker, startMinimalChecker } from "./support/checkers.js";
 import type { Checker } from "./support/checkers.js";
 import { median, readComparison, rounded, textTable } from "./support/figures.js";
+import type { Build } from "./support/figures.js";
 import { exactCpuMs, loadAverage, usageOf } from "./support/process-usage.js";
 import { ALONE_ON_CPU } from "./support/program.js";
 
@@ -56,8 +57,12 @@ const redis = await startCheckTargets("redis", numbers.redis);
 const http = await startCheckTargets("http", numbers.http);
 try {
   const samples: Sample[] = [];
-  if (numbers.together === 1) samples.push(...(await runRounds(numbers.rounds)));
-  else for (let round = 0; round < numbers.rounds; round++) samples.push(...(await runRounds(1)));
+  if (numbers.together === 1) samples.push(...(await runRounds(builds, numbers.rounds)));
+  else {
+    // Builds take turns. Two busy agents saturate two cores, and then check less often.
+    for (let round = 0; round < numbers.rounds; round++)
+      for (const build of builds) samples.push(...(await runRounds([build], 1)));
+  }
   report(samples);
 } finally {
   await redis.program.stop();
@@ -65,12 +70,12 @@ try {
 }
 
 /** Starts each program `count` times, and measures all of them during the same seconds. */
-async function runRounds(count: number): Promise<readonly Sample[]> {
+async function runRounds(agents: readonly Build[], count: number): Promise<readonly Sample[]> {
   const options = { redis: redis.ports, http: http.ports, prefix };
   const checkers: Checker[] = [];
   try {
     for (let round = 0; round < count; round++) {
-      for (const build of builds) checkers.push(await startAgentChecker(build, options));
+      for (const build of agents) checkers.push(await startAgentChecker(build, options));
       checkers.push(await startMinimalChecker(options));
       checkers.push(await startHaproxyChecker(options));
     }
