@@ -513,10 +513,11 @@ test("a reconfigured agent opens a second stream without being lost, and its obs
 
 test("a reconfigured agent connects to added coordinators and disconnects from removed ones", async (t) => {
   const state = new ManualState();
-  const one = await startCoordinator(t, { state, id: "c1" });
+  // The agent would stay connected to a coordinator that is still a member.
+  const one = await startCoordinator(t, { state, id: "c1", members: () => [] });
   const two = await startCoordinator(t, { state, id: "c2" });
   const { config, running } = await startAgent(t, { coordinators: [one.address] });
-  await until(() => one.heard.events.length === 1, "the first coordinator");
+  await until(() => running.isConnected(), "the first coordinator's welcome");
 
   running.reconfigure({ ...config, coordinators: [two.address] });
   await until(() => two.heard.events.length === 1 && one.heard.events.length === 2, "the change");
