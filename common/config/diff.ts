@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 
 import { isObject } from "./yaml/preprocess.js";
-import { toFileFormWithEmptyValues, toFileForm } from "./file-form.js";
+import { toFileForm } from "./file-form.js";
 import type { JsonValue, KeyPath } from "./json.js";
 import type { ReplicatedConfig } from "./model.js";
 import { formatPath } from "./problems/problem.js";
@@ -21,9 +21,7 @@ export type ConfigChange =
  * and triggers by id, so reordering a list is not a change.
  */
 export function diffConfig(before: ReplicatedConfig, after: ReplicatedConfig): ConfigChange[] {
-  const changes: ConfigChange[] = [];
-  compare(sideOf(before), sideOf(after), [], changes);
-  return changes;
+  return compare(sideOf(before), sideOf(after), []);
 }
 
 /**
@@ -33,28 +31,24 @@ export function diffConfig(before: ReplicatedConfig, after: ReplicatedConfig): C
 type Side = { readonly complete: JsonValue | undefined; readonly shown: JsonValue | undefined };
 
 function sideOf(config: ReplicatedConfig): Side {
-  return { complete: toFileFormWithEmptyValues(config), shown: toFileForm(config) };
+  return { complete: toFileForm(config, { showsUnset: true }), shown: toFileForm(config) };
 }
 
-function compare(before: Side, after: Side, path: KeyPath, changes: ConfigChange[]): void {
+function compare(before: Side, after: Side, path: KeyPath): ConfigChange[] {
   if (isObject(before.complete) && isObject(after.complete)) {
     const keys = new Set([...Object.keys(before.complete), ...Object.keys(after.complete)]);
     // The default order compares code units, so it does not depend on the locale.
-    for (const key of [...keys].sort())
-      compare(childSide(before, key), childSide(after, key), [...path, key], changes);
-    return;
+    const sorted = [...keys].sort();
+    return sorted.flatMap((key) => compare(childSide(before, key), childSide(after, key), [...path, key]));
   }
-  if (isDeepStrictEqual(before.shown, after.shown)) return;
+  if (isDeepStrictEqual(before.shown, after.shown)) return [];
   const name = formatPath(path);
   const show = (side: Side): JsonValue => describeWithoutSecrets(side.shown ?? side.complete ?? null, path);
   const [oldValue, newValue] = [show(before), show(after)];
-  if (before.complete === undefined) changes.push({ kind: "add", path: name, before: null, after: newValue });
-  else if (after.complete === undefined)
-    changes.push({ kind: "remove", path: name, before: oldValue, after: null });
-  else {
-    const shown = isDeepStrictEqual(oldValue, newValue) ? "(changed, not shown)" : newValue;
-    changes.push({ kind: "change", path: name, before: oldValue, after: shown });
-  }
+  if (before.complete === undefined) return [{ kind: "add", path: name, before: null, after: newValue }];
+  if (after.complete === undefined) return [{ kind: "remove", path: name, before: oldValue, after: null }];
+  const shown = isDeepStrictEqual(oldValue, newValue) ? "(changed, not shown)" : newValue;
+  return [{ kind: "change", path: name, before: oldValue, after: shown }];
 }
 
 function childSide({ complete, shown }: Side, key: string): Side {

@@ -19,20 +19,10 @@ type Mapping = Readonly<Record<string, unknown>>;
 /**
  * The file form, with defaults filled in and every load balancer at the top level. Unlike in a file, nodes are keyed by
  * address, and health checks and triggers by name, so that their order does not matter.
+ * With `showsUnset`, an unset option has its empty value, so that a diff shows setting it as a change.
  */
-export function toFileForm(config: ReplicatedConfig): JsonObject {
-  return toJson(config, () => undefined);
-}
-
-/** As `toFileForm`, but an unset option has its empty value, so that a diff shows setting it as a change. */
-export function toFileFormWithEmptyValues(config: ReplicatedConfig): JsonObject {
-  return toJson(config, (empty) => empty);
-}
-
-function toJson(
-  { clusters, balancers, notifications = {} }: ReplicatedConfig,
-  replaceUnset: (empty: unknown) => unknown,
-): JsonObject {
+export function toFileForm(config: ReplicatedConfig, { showsUnset = false } = {}): JsonObject {
+  const { clusters, balancers, notifications = {} } = config;
   const form = {
     clusters: mapValues(clusters, (cluster) => clusterForm(cluster, Object.keys(notifications))),
     balancers: mapValues(balancers, printBalancer),
@@ -40,7 +30,7 @@ function toJson(
   };
   // Also drops the keys whose value is undefined.
   const text = JSON.stringify(form, (_key, value: unknown) =>
-    value instanceof Unset ? replaceUnset(value.empty) : value,
+    value instanceof Unset ? (showsUnset ? value.empty : undefined) : value,
   );
   return JSON.parse(text) as JsonObject;
 }

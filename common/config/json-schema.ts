@@ -29,17 +29,14 @@ export function configJsonSchema(): JsonObject {
     patternProperties: { "^x-": { description: "Holds YAML anchors" } },
     // The original clusterduck allows clusters at the top level of the file.
     additionalProperties: { $ref: "#/$defs/cluster" },
-    $defs: {
-      ...(file["$defs"] as JsonObject | undefined),
-      cluster: withoutDialect(toJsonSchema(cluster.schema)),
-    },
+    $defs: { ...(file["$defs"] as JsonObject | undefined), cluster: subschema(cluster.schema) },
   };
 }
 
 /** The JSON Schema of a node's attributes, without its address. */
 export function attributesJsonSchema(): JsonObject {
   const names = { propertyNames: { pattern: ATTRIBUTE_NAME.source } };
-  return { ...withoutDialect(toJsonSchema(nodeAttributes)), ...names };
+  return { ...subschema(nodeAttributes), ...names };
 }
 
 function toJsonSchema(schema: z.ZodType): JsonObject {
@@ -55,7 +52,7 @@ function toJsonSchema(schema: z.ZodType): JsonObject {
   return json as JsonObject;
 }
 
-function withoutDialect(schema: JsonObject): JsonObject {
-  const { $schema: _, ...rest } = schema;
+function subschema(schema: z.ZodType): JsonObject {
+  const { $schema: _, ...rest } = toJsonSchema(schema);
   return rest;
 }

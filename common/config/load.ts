@@ -3,7 +3,7 @@ import { dirname, isAbsolute, resolve } from "node:path";
 import { setFlagsFromString } from "node:v8";
 import type { Document } from "yaml";
 import { homeDirectory } from "../system/current-user.js";
-import { preprocess, isExtensionKey, isObject } from "./yaml/preprocess.js";
+import { isExtensionKey, isObject, objectOf, preprocess } from "./yaml/preprocess.js";
 import { secretVariableValues, withSecretValues } from "./secrets/variables.js";
 import { crossCheck } from "./problems/cross-checks.js";
 import { CONFIG_DEFAULTS } from "./defaults.js";
@@ -14,7 +14,7 @@ import type { JsonObject, KeyPath } from "./json.js";
 import type { FileConfig } from "./model.js";
 import { normalise } from "./normalise.js";
 import { ConfigError, formatPath } from "./problems/problem.js";
-import type { ConfigProblem } from "./problems/problem.js";
+import type { ConfigProblem, ConfigWarning } from "./problems/problem.js";
 import { assertConfigSize, readConfigText } from "./files/read-file.js";
 import { fileSchema, TOP_LEVEL_KEYS } from "./schema.js";
 import { CLUSTER_KEYS } from "./schema/cluster.js";
@@ -54,10 +54,10 @@ export function readDaemonSections(path: string, env: Environment = process.env)
       sections: ["coordinator", "agent"],
       errorsBefore: 0,
     });
-    const config = isObject(source.data) ? validate(source, source.data, problems, fileName, env) : undefined;
+    const config = isObject(source.data) ? validate(source, source.data, problems, env) : undefined;
     if (config !== undefined && problems.problems.length === 0) return config;
     const paths = daemonPathsOf(source.data, problems);
-    const located = validate(source, paths, new YamlProblems(text, fileName), fileName, env);
+    const located = validate(source, paths, new YamlProblems(text, fileName), env);
     if (located !== undefined) return located;
   } catch {
     // Fall back to the defaults.
@@ -67,14 +67,12 @@ export function readDaemonSections(path: string, env: Environment = process.env)
 
 /** The valid settings that locate a daemon's files, so that a mistake in another setting does not hide them. */
 function daemonPathsOf(data: YamlSource["data"], { problems }: YamlProblems): JsonObject {
-  const pathsIn = (name: string): JsonObject => {
-    const section = isObject(data) ? data[name] : undefined;
-    return Object.fromEntries(
-      Object.entries(isObject(section) ? section : {}).filter(
+  const pathsIn = (name: string): JsonObject =>
+    Object.fromEntries(
+      Object.entries(objectOf(objectOf(data)[name])).filter(
         ([key]) => DAEMON_PATH_KEYS.has(key) && !problems.some(({ path }) => path === `${name}.${key}`),
       ),
     );
-  };
   return { coordinator: pathsIn("coordinator"), agent: pathsIn("agent") };
 }
 
@@ -94,7 +92,7 @@ export function parseConfigText(text: string, fileName: string, env: Environment
   if (fast !== undefined) return fast;
   if (isCheckDeferred) assertYamlLimits(yaml, fileName);
   const collector = new YamlProblems(yaml, fileName);
-  const config = read(yaml, yaml, collector, fileName, env);
+  const config = read(yaml, yaml, collector, env);
   if (config === undefined) throw new ConfigError(fileName, collector.problems.sort(byPosition));
   return config;
 }
@@ -114,9 +112,7 @@ function readFast(yaml: string, fileName: string, env: Environment): FileConfig 
   // In a long list, V8 mistakes the schema's temporary objects for long-lived ones, which costs 1 kB per node.
   setFlagsFromString("--no-allocation-site-pretenuring");
   const document = parseYamlFast(yaml);
-  return document === null
-    ? undefined
-    : read(document, yaml, new YamlProblems(yaml, fileName), fileName, env);
+  return document === null ? undefined : read(document, yaml, new YamlProblems(yaml, fileName), env);
 }
 
 /** @returns Undefined if there are problems, which `collector` then has. */
@@ -124,22 +120,17 @@ function read(
   input: string | Document,
   yaml: string,
   collector: YamlProblems,
-  fileName: string,
   env: Environment,
 ): FileConfig | undefined {
   try {
     const source = new YamlSource(input, env, collector);
     const data = source.data === undefined ? undefined : (yamlValue(source.data) ?? {});
     if (data !== undefined && !isObject(data)) collector.report([], NOT_A_MAPPING);
-    const config = isObject(data) ? validate(source, data, collector, fileName, env) : undefined;
-    if (collector.problems.length === 0 && config !== undefined)
-      return {
-        ...withSecretValues(
-          config,
-          new Set([...secretVariableValues(yaml, env), ...source.secretAttributes]),
-        ),
-        ...(collector.warnings.length > 0 && { warnings: collector.warnings.sort(byPosition) }),
-      };
+    const config = isObject(data) ? validate(source, data, collector, env) : undefined;
+    if (collector.problems.length > 0 || config === undefined) return undefined;
+    const secrets = new Set([...secretVariableValues(yaml, env), ...source.secretAttributes]);
+    const warnings = collector.warnings.sort(byPosition);
+    return { ...withSecretValues(config, secrets), ...(warnings.length > 0 && { warnings }) };
   } catch (thrown) {
     if (!(thrown instanceof TooManyProblems)) throw thrown;
   }
@@ -162,11 +153,7 @@ function problemsOfSample(sample: string, fileName: string, env: Environment): C
 }
 
 /** Converts the data to the layout and types that the schema expects. @throws TooManyProblems */
-function prepare(
-  source: YamlSource,
-  data: JsonObject,
-  collector: YamlProblems,
-): { readonly typed: JsonObject; readonly report: ReportProblem } {
+function prepare(source: YamlSource, data: JsonObject, collector: YamlProblems) {
   const { data: preprocessed, pathInFile, topLevelClusterNames } = preprocess(data, source.anchorKeys);
   source.reportDeferred(topLevelClusterNames);
   for (const name of topLevelClusterNames.filter(isExtensionKey))
@@ -191,7 +178,6 @@ function validate(
   source: YamlSource,
   data: JsonObject,
   collector: YamlProblems,
-  fileName: string,
   env: Environment,
 ): FileConfig | undefined {
   const { typed, report } = prepare(source, data, collector);
@@ -199,7 +185,7 @@ function validate(
   if (!parsed.success) reportIssues(parsed.error.issues, typed, report);
   crossCheck(typed, report);
   if (!parsed.success || collector.problems.length > 0) return undefined;
-  const baseDirectory = isAbsolute(fileName) ? dirname(fileName) : null;
+  const baseDirectory = isAbsolute(collector.fileName) ? dirname(collector.fileName) : null;
   const stateDirs = {
     coordinator: defaultStateDir(CONFIG_DEFAULTS.coordinator.dataDir, "coordinator", env),
     agent: defaultStateDir(CONFIG_DEFAULTS.agent.stateDir, "agent", env),
@@ -219,8 +205,6 @@ function isStrayClusterKey(path: KeyPath): boolean {
   return path.length === 1 && !TOP_LEVEL_KEYS.includes(String(key)) && CLUSTER_KEYS.includes(String(key));
 }
 
-type Position = { readonly line: number; readonly column: number };
-
-function byPosition(left: Position, right: Position): number {
+function byPosition(left: ConfigWarning, right: ConfigWarning): number {
   return left.line - right.line || left.column - right.column;
 }

@@ -3,6 +3,7 @@ import type { BalancerConfig } from "./schema/balancer.js";
 import type { ClusterConfig } from "./schema/cluster.js";
 import type { CoordinatorConfig } from "./schema/coordinator.js";
 import type { SharedReceiver } from "./schema/notify.js";
+import type { ConfigWarning } from "./problems/problem.js";
 
 /*
  * The validated configuration: defaults are filled in, durations are in milliseconds and addresses canonical.
@@ -28,12 +29,4 @@ export type FileConfig = {
   /** The values of secret variables that `replicated` contains. Absent if there are none. */
   readonly secretValues?: readonly string[];
   readonly warnings?: readonly ConfigWarning[];
-};
-
-/** A valid setting that is probably a mistake. The fields have the same meaning as in `ConfigProblem`. */
-export type ConfigWarning = {
-  readonly line: number;
-  readonly column: number;
-  readonly path: string;
-  readonly message: string;
 };

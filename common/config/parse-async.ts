@@ -5,9 +5,10 @@ import { nextTurn } from "../async/next-turn.js";
 import { forkHelper } from "../process/child.js";
 import { parseConfigText } from "./load.js";
 import type { FileConfig } from "./model.js";
-import type { ParseResponse, ParseRequest } from "./parse-messages.js";
+import type { ParseResponse, ParseRequest } from "./parse-program.js";
 import { ConfigError } from "./problems/problem.js";
 import type { Environment } from "./yaml/expand.js";
+import { serialQueue } from "../async/serial-queue.js";
 
 const PROGRAM = import.meta.url.endsWith(".ts") ? "./parse-program.ts" : "./duck-config-parser.js";
 /** Shorter texts (in characters) are parsed in this process, which takes tens of milliseconds at worst. */
@@ -29,17 +30,11 @@ export async function parseConfigAsync(
     await nextTurn();
     return parseConfigText(text, fileName, env);
   }
-  const response = await enqueue({ text, fileName, env: { ...env } });
-  switch (response.kind) {
-    case "config":
-      return response.config;
-    case "problems":
-      throw new ConfigError(fileName, response.problems);
-    case "refused": {
-      const { code, message, hint } = response;
-      throw new ClusterduckError(code, message, hint === null ? {} : { hint });
-    }
-  }
+  const request = { text, fileName, env: { ...env } };
+  const response = await enqueue(() => sendToParser(request));
+  if (response.kind === "config") return response.config;
+  if (response.kind === "problems") throw new ConfigError(fileName, response.problems);
+  throw new ClusterduckError(response.code, response.message, response.hint ?? undefined);
 }
 
 /** Starting the parser costs about ten milliseconds, so it is kept for later requests. */
@@ -47,14 +42,8 @@ const PARSER_IDLE_MS = 5_000;
 
 let parser: ChildProcess | null = null;
 let idleTimer: NodeJS.Timeout | undefined;
-/** Settles when all earlier requests have completed. The parser handles one at a time. */
-let queue: Promise<unknown> = Promise.resolve();
-
-function enqueue(request: ParseRequest): Promise<ParseResponse> {
-  const response = queue.then(() => sendToParser(request));
-  queue = response.catch(() => undefined);
-  return response;
-}
+/** The parser handles one request at a time. */
+const enqueue = serialQueue();
 
 async function sendToParser(request: ParseRequest): Promise<ParseResponse> {
   clearTimeout(idleTimer);

@@ -43,15 +43,11 @@ export function parseJsonPath(path: string): readonly (string | number)[] | null
     const [segment, name, index, quoted] = match;
     // Every name except the first needs a leading dot.
     if (name !== undefined && !segment.startsWith(".") && segments.length > 0) return null;
-    if (quoted !== undefined) segments.push(unquote(quoted));
+    if (quoted !== undefined) segments.push(tryOr(() => String(JSON.parse(quoted)), quoted.slice(1, -1)));
     else segments.push(index === undefined ? (name ?? "") : Number(index));
     rest = rest.slice(segment.length);
   }
   return segments;
-}
-
-function unquote(quoted: string): string {
-  return tryOr(() => String(JSON.parse(quoted)), quoted.slice(1, -1));
 }
 
 /** Validates and compiles a condition. `exists` takes no value, or `false` to require absence. @throws Error */
@@ -121,8 +117,7 @@ export function jsonMismatch(document: unknown, matcher: JsonMatcher): string | 
       ? `${subject} is absent`
       : `${subject} is ${brief(actual)}, expected it to be absent`;
   }
-  const found = actual === ABSENT ? "absent" : brief(actual);
-  return `${subject} is ${found}, expected ${matcher.operator} ${brief(matcher.expected)}`;
+  return `${subject} is ${brief(actual)}, expected ${matcher.operator} ${brief(matcher.expected)}`;
 }
 
 function isMatch(actual: unknown, { operator, expected, pattern }: JsonMatcher): boolean {
@@ -143,7 +138,9 @@ function isMatch(actual: unknown, { operator, expected, pattern }: JsonMatcher):
     case "lte":
       return typeof actual === "number" && actual <= (expected as number);
     case "matches":
-      return isScalar(actual) && pattern !== null && pattern.test(String(actual));
+      return (
+        ["string", "number", "boolean"].includes(typeof actual) && pattern?.test(String(actual)) === true
+      );
     case "contains":
       return contains(actual, expected);
   }
@@ -161,10 +158,6 @@ function contains(actual: unknown, expected: unknown): boolean {
   );
 }
 
-function isScalar(value: unknown): value is string | number | boolean {
-  return typeof value === "string" || typeof value === "number" || typeof value === "boolean";
-}
-
 function valueAt(document: unknown, segments: readonly (string | number)[]): unknown {
   let value = document;
   for (const segment of segments) {
@@ -178,6 +171,6 @@ function valueAt(document: unknown, segments: readonly (string | number)[]): unk
 
 /** Truncates an untrusted value for a message. */
 function brief(value: unknown): string {
-  const text = typeof value === "symbol" ? "absent" : (JSON.stringify(value) ?? "undefined");
+  const text = value === ABSENT ? "absent" : (JSON.stringify(value) ?? "undefined");
   return text.length > 80 ? `${text.slice(0, 79)}…` : text;
 }

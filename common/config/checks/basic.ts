@@ -1,5 +1,6 @@
 import * as z from "zod";
 import { redisConnectionShape, regexText } from "./common-options.js";
+import { refuseValue } from "../schema/issues.js";
 
 const argument = z.union([z.string(), z.number(), z.boolean()]).transform(String);
 
@@ -31,11 +32,8 @@ const commandLine = z
   ])
   .superRefine(([name = ""], context) => {
     const advice = REFUSED_COMMANDS[name.toUpperCase()];
-    if (advice === undefined) return;
-    context.addIssue({
-      code: "custom",
-      message: `${name} would disrupt the health check's connection: ${advice}`,
-    });
+    if (advice !== undefined)
+      refuseValue(context, `${name} would disrupt the health check's connection: ${advice}`);
   });
 
 /** The reply types that a check can expect. `string` includes status replies; `nil` is a missing value. */

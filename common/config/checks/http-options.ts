@@ -2,7 +2,7 @@ import * as z from "zod";
 import { compileJsonMatcher } from "../../text/json-match.js";
 import { byteSize } from "../schema/byte-size.js";
 import { absolutePath, expiryWarningDays } from "./common-options.js";
-import { tryParse } from "../schema/issues.js";
+import { checkedText, refuseKey, tryParse } from "../schema/issues.js";
 
 /* Options shared by the `http` and `websocket` checks. Their output is valid input for the same schema. */
 
@@ -14,24 +14,19 @@ export const byteCount = byteSize({
 
 /** A path or a full URL. The check always connects to the node; a URL's host sets Host and SNI. */
 export function targetUrl(schemes: readonly string[]) {
-  return z.string().superRefine((text, context) => {
-    const problem = problemOfUrl(text, schemes);
-    if (problem !== null) context.addIssue({ code: "custom", message: problem });
-  });
-}
-
-function problemOfUrl(text: string, schemes: readonly string[]): string | null {
   const advice = `use a path such as /health, or ${schemes.map((scheme) => `${scheme}://`).join(" or ")} with host and path`;
-  if (text !== text.trim() || /[\s\u0000-\u001f\u007f]/.test(text))
-    return `contains spaces or control characters: ${advice}`;
-  if (!URL.canParse(text, "http://node/")) return `is not a valid URL: ${advice}`;
-  if (text.startsWith("/") && !text.startsWith("//")) return null;
-  if (!URL.canParse(text)) return `is neither a path nor a URL: ${advice}`;
-  const url = new URL(text);
-  if (!schemes.includes(url.protocol.slice(0, -1)) || url.hostname === "")
-    return `has an unsupported scheme or no host: ${advice}`;
-  if (url.username !== "" || url.password !== "") return "must not contain credentials: use basic_auth";
-  return null;
+  return checkedText((text) => {
+    if (text !== text.trim() || /[\s\u0000-\u001f\u007f]/.test(text))
+      return `contains spaces or control characters: ${advice}`;
+    if (!URL.canParse(text, "http://node/")) return `is not a valid URL: ${advice}`;
+    if (text.startsWith("/") && !text.startsWith("//")) return null;
+    if (!URL.canParse(text)) return `is neither a path nor a URL: ${advice}`;
+    const url = new URL(text);
+    if (!schemes.includes(url.protocol.slice(0, -1)) || url.hostname === "")
+      return `has an unsupported scheme or no host: ${advice}`;
+    if (url.username !== "" || url.password !== "") return "must not contain credentials: use basic_auth";
+    return null;
+  });
 }
 
 const HEADER_NAME = /^[A-Za-z0-9!#$%&'*+.^_`|~-]+$/;
@@ -45,18 +40,14 @@ export const requestHeaders = z
   .record(z.string(), z.union([z.string(), z.number(), z.boolean()]).transform(String))
   .superRefine((headers, context) => {
     for (const [name, value] of Object.entries(headers)) {
-      const problem = problemOfHeader(name, value);
-      if (problem !== null) context.addIssue({ code: "custom", path: [name], message: problem });
+      const refuse = (message: string) => refuseKey(context, name, message);
+      if (!HEADER_NAME.test(name)) refuse("is not a valid header name: use letters, digits and -");
+      else if (RESERVED_HEADERS.test(name))
+        refuse("is a reserved header that clusterduck controls: remove it");
+      else if (!HEADER_VALUE.test(value))
+        refuse("contains characters that are not allowed in a header: use printable Latin-1 text");
     }
   });
-
-function problemOfHeader(name: string, value: string): string | null {
-  if (!HEADER_NAME.test(name)) return "is not a valid header name: use letters, digits and -";
-  if (RESERVED_HEADERS.test(name)) return "is a reserved header that clusterduck controls: remove it";
-  return HEADER_VALUE.test(value)
-    ? null
-    : "contains characters that are not allowed in a header: use printable Latin-1 text";
-}
 
 export const basicAuth = z
   .strictObject({
@@ -98,8 +89,7 @@ type Connection = { readonly url: string } & Partial<
 export function checkConnection(scheme: "http" | "ws") {
   const [article, schemes] = scheme === "http" ? ["an", ["http"]] : ["a", ["ws", "http"]];
   return ({ url, tls, basic_auth, bearer_token_file }: Connection, context: z.RefinementCtx): void => {
-    const report = (key: string, message: string) =>
-      context.addIssue({ code: "custom", path: [key], message });
+    const report = (key: string, message: string) => refuseKey(context, key, message);
     if (tls !== undefined && tls !== false && schemes.some((each) => url.startsWith(`${each}:`)))
       report("tls", `cannot be used with ${article} ${scheme}:// URL: use ${scheme}s:// or a path`);
     if (tls === false && schemes.some((each) => url.startsWith(`${each}s:`)))

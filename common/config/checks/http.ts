@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { ATTRIBUTE_NAME } from "../schema/node.js";
+import { ATTRIBUTE_NAME, INVALID_ATTRIBUTE_NAME } from "../schema/node.js";
 import { absolutePath, durationMs, regexText, tlsOption } from "./common-options.js";
 import {
   basicAuth,
@@ -10,6 +10,7 @@ import {
   requestHeaders,
   targetUrl,
 } from "./http-options.js";
+import { refuseKey } from "../schema/issues.js";
 
 const code = z.int().min(100).max(599);
 const range = z
@@ -40,9 +41,7 @@ const bodyExpectation = z.union(
         message: "is empty: set contains, not_contains, equals, regex or json",
       }),
   ],
-  {
-    error: "expected text, or a mapping with contains, not_contains, equals, regex or json",
-  },
+  "expected text, or a mapping with contains, not_contains, equals, regex or json",
 );
 
 /** YAML reads `1.1` and `2` as numbers. */
@@ -65,10 +64,7 @@ export const httpOptions = z
     /** Connect to this port instead of the node's, or the one in `url`. */
     port: z.int().min(1).max(65_535).optional(),
     /** The node attribute that overrides `port`. Coordinators resolve it (node-checks.ts). */
-    port_attribute: z
-      .string()
-      .regex(ATTRIBUTE_NAME, "is not a valid attribute name: use letters, digits, _ . and -")
-      .optional(),
+    port_attribute: z.string().regex(ATTRIBUTE_NAME, INVALID_ATTRIBUTE_NAME).optional(),
     /** Requested instead of `url`. The node has the role whose path returns a passing status. */
     roles: z
       .strictObject(
@@ -83,7 +79,7 @@ export const httpOptions = z
       .string()
       .regex(/^[A-Za-z]{1,20}$/, "is not an HTTP method: use one such as GET, HEAD or POST")
       .transform((text) => text.toUpperCase())
-      .refine((text) => text !== "CONNECT", { message: "CONNECT is not supported: use GET or HEAD" })
+      .refine((text) => text !== "CONNECT", "CONNECT is not supported: use GET or HEAD")
       .default("GET"),
     headers: requestHeaders.default({}),
     body: z.string().optional(),
@@ -109,20 +105,21 @@ export const httpOptions = z
     fresh_every: z.int().min(0).max(1_000_000).default(30),
   })
   .superRefine(checkConnection("http"))
-  .refine((options) => options.body === undefined || !["GET", "HEAD"].includes(options.method), {
-    path: ["body"],
-    message: "cannot be sent with GET or HEAD: use method: POST",
-  })
-  .refine((options) => options.roles === undefined || options.url === "/", {
-    path: ["url"],
-    message: "cannot be combined with roles, which has the paths: remove it, and use port, tls or headers",
-  })
-  .refine((options) => options.roles === undefined || options.degraded_status === undefined, {
-    path: ["degraded_status"],
-    message: "cannot be combined with roles, because the status determines the role: remove it",
-  })
-  .refine((options) => options.method !== "HEAD" || options.expect_body === undefined, {
-    path: ["expect_body"],
-    message: "cannot be used with HEAD, because the response has no body: use method: GET",
+  .superRefine(({ method, body, expect_body, roles, url, degraded_status }, context) => {
+    const report = (key: string, message: string) => refuseKey(context, key, message);
+    if (body !== undefined && ["GET", "HEAD"].includes(method))
+      report("body", "cannot be sent with GET or HEAD: use method: POST");
+    if (roles !== undefined && url !== "/")
+      report(
+        "url",
+        "cannot be combined with roles, which has the paths: remove it, and use port, tls or headers",
+      );
+    if (roles !== undefined && degraded_status !== undefined)
+      report(
+        "degraded_status",
+        "cannot be combined with roles, because the status determines the role: remove it",
+      );
+    if (method === "HEAD" && expect_body !== undefined)
+      report("expect_body", "cannot be used with HEAD, because the response has no body: use method: GET");
   });
 export type HttpOptions = z.infer<typeof httpOptions>;

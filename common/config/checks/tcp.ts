@@ -1,5 +1,6 @@
 import * as z from "zod";
 import { expiryWarningDays, regexText, tlsOption } from "./common-options.js";
+import { refuseValue } from "../schema/issues.js";
 
 const hexText = z
   .string()
@@ -15,11 +16,7 @@ const escapedText = z
   );
 
 const payload = z.union([escapedText, z.strictObject({ hex: hexText })]);
-const expectation = z.union([
-  escapedText,
-  z.strictObject({ hex: hexText }),
-  z.strictObject({ regex: regexText.min(1) }),
-]);
+const expectation = z.union([...payload.options, z.strictObject({ regex: regexText.min(1) })]);
 
 /** Options of the check `tcp`, which connects and can exchange bytes. */
 export const tcpOptions = z
@@ -40,28 +37,19 @@ export const tcpOptions = z
     /** Reuse the connection between checks. Only for protocols that allow several requests on it. */
     persistent: z.boolean().default(false),
   })
-  .refine(
-    (options) => options.flow === undefined || (options.send === undefined && options.expect === undefined),
-    {
-      message: "flow cannot be combined with send or expect: use one of the two forms",
-    },
-  )
-  .refine((options) => !options.persistent || (options.expect ?? options.flow) !== undefined, {
-    message: "persistent requires expect: an open connection alone does not show that the service responds",
-  })
-  .refine((options) => !options.persistent || !startsWithExpect(options), {
-    message:
-      "persistent requires send before expect, because a service sends its greeting only once per connection: start with send, or remove persistent",
+  .superRefine(({ send, expect, flow, persistent }, context) => {
+    const refuse = (message: string): void => refuseValue(context, message);
+    if (flow !== undefined && (send ?? expect) !== undefined)
+      refuse("flow cannot be combined with send or expect: use one of the two forms");
+    if (!persistent) return;
+    if ((expect ?? flow) === undefined)
+      refuse("persistent requires expect: an open connection alone does not show that the service responds");
+    const startsWithExpect = flow?.[0] ? "expect" in flow[0] : expect !== undefined && send === undefined;
+    if (startsWithExpect)
+      refuse(
+        "persistent requires send before expect, because a service sends its greeting only once per connection: start with send, or remove persistent",
+      );
   });
-
-function startsWithExpect(options: {
-  readonly send?: unknown;
-  readonly expect?: unknown;
-  readonly flow?: readonly object[] | undefined;
-}): boolean {
-  const [first] = options.flow ?? [];
-  return first === undefined ? options.expect !== undefined && options.send === undefined : "expect" in first;
-}
 
 export type TcpOptions = z.infer<typeof tcpOptions>;
 export type TcpPayload = z.infer<typeof payload>;

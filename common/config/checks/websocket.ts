@@ -36,7 +36,7 @@ const step = z.union(
     /** A WebSocket ping, which must get a pong. */
     z.strictObject({ ping: z.literal(true) }),
   ],
-  { error: "is not a valid step: use send, send_json, expect, expect_json or ping" },
+  "is not a valid step: use send, send_json, expect, expect_json or ping",
 );
 
 /** A subprotocol is a token (RFC 6455, section 4.1). */

@@ -125,8 +125,6 @@ function decodeWide(bytes: Buffer, encoding: Encoding, name: string): string {
 }
 
 function unreadable(path: string, reason: string, hint?: string, cause?: unknown): ClusterduckError {
-  return new ClusterduckError("CONFIG_UNREADABLE", `Cannot read configuration "${path}": ${reason}`, {
-    ...(hint === undefined ? {} : { hint }),
-    cause,
-  });
+  const message = `Cannot read configuration "${path}": ${reason}`;
+  return new ClusterduckError("CONFIG_UNREADABLE", message, { hint, cause });
 }

@@ -4,6 +4,7 @@ import type { BalancerConfig } from "../schema/balancer.js";
 import type { ClusterConfig } from "../schema/cluster.js";
 import { protocolOf } from "../proxies/protocol.js";
 import { PROXY_RULES } from "../proxies/proxy-rules.js";
+import { commaList } from "../../text/name-list.js";
 
 /** Returns a node attribute under either spelling, such as `send-proxy` or `send_proxy`. */
 export function attributeOf(attributes: NodeAttributes, name: string): string | number | boolean | undefined {
@@ -23,21 +24,17 @@ export function attributeWarnings({ clusters, balancers }: ReplicatedConfig): re
   );
 }
 
-function warningsOf(
-  balancer: BalancerConfig,
-  { type: clusterType, nodes }: ClusterConfig,
-): readonly string[] {
+function warningsOf(balancer: BalancerConfig, cluster: ClusterConfig): readonly string[] {
   const { name, type, mode } = balancer;
-  const supportsTls = mode === "file" && protocolOf(balancer, clusterType) !== "tcp";
+  const supportsTls = mode === "file" && protocolOf(balancer, cluster.type) !== "tcp";
   return Object.entries(PROXY_RULES[type].attributes).flatMap(([attribute, { above, warning }]) => {
     if (attribute === "ssl" && supportsTls) return [];
-    const affected = nodes.filter(({ attributes }) => {
+    const affected = cluster.nodes.filter(({ attributes }) => {
       const value = attributeOf(attributes, attribute) ?? false;
       return above === undefined ? value !== false : Number(value) > above;
     });
-    const [first] = affected;
-    if (first === undefined) return [];
-    const more = affected.length === 1 ? "" : ` and ${affected.length - 1} more`;
-    return [`load balancer ${name}: attribute "${attribute}" of ${first.addr}${more}: ${warning}`];
+    if (affected.length === 0) return [];
+    const addresses = affected.map(({ addr }) => addr);
+    return [`load balancer ${name}: attribute "${attribute}" of ${commaList(addresses, 1)}: ${warning}`];
   });
 }

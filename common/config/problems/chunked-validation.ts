@@ -1,7 +1,7 @@
 import * as z from "zod";
 import { isObject } from "../yaml/preprocess.js";
 import { CONFIG_LIMITS } from "../defaults.js";
-import type { JsonValue, KeyPath, PathSegment } from "../json.js";
+import type { JsonValue, KeyPath } from "../json.js";
 import type { SchemaShape } from "../yaml/shape.js";
 import { PARSE_OPTIONS } from "./zod-problems.js";
 
@@ -52,7 +52,8 @@ function* chunksOf(shape: SchemaShape, value: JsonValue, path: KeyPath): Iterabl
     yield { kind: "wrongType", shape, value: isList ? [] : {}, path };
   else {
     const variant = shape.variantFor(value);
-    for (const [segment, item] of entriesOf(value)) {
+    const entries = isObject(value) ? Object.entries(value) : (value as readonly JsonValue[]).entries();
+    for (const [segment, item] of entries) {
       const child = variant.child(segment);
       if (child.schemas.length > 0) yield* chunksOf(child, item, [...path, segment]);
       else yield { kind: "unknownKey", shape: variant, value: { [segment]: null }, path };
@@ -77,8 +78,4 @@ function countValues(value: JsonValue, limit: number): number {
     count += countValues(item, limit - count);
   }
   return count;
-}
-
-function entriesOf(value: JsonValue): Iterable<readonly [PathSegment, JsonValue]> {
-  return isObject(value) ? Object.entries(value) : (value as readonly JsonValue[]).entries();
 }

@@ -2,7 +2,6 @@ import { ClusterduckError } from "../../errors.js";
 import { counted } from "../../text/plural.js";
 import { CONFIG_LIMITS } from "../defaults.js";
 import type { JsonValue, KeyPath } from "../json.js";
-import type { FileConfig } from "../model.js";
 
 /** One error in a configuration, with its position. */
 export type ConfigProblem = {
@@ -26,6 +25,9 @@ export type ConfigProblem = {
   /** Characters to underline. */
   readonly length: number;
 };
+
+/** A valid setting that is probably a mistake. */
+export type ConfigWarning = Pick<ConfigProblem, "line" | "column" | "path" | "message">;
 
 /** An invalid configuration. Lists all problems that were found. */
 export class ConfigError extends ClusterduckError {
@@ -68,7 +70,10 @@ function formatProblem(problem: ConfigProblem): string {
 }
 
 /** One line per warning, in the format of a problem's first line. */
-export function formatWarnings({ warnings = [] }: Pick<FileConfig, "warnings">, fileName: string): string[] {
+export function formatWarnings(
+  { warnings = [] }: { readonly warnings?: readonly ConfigWarning[] },
+  fileName: string,
+): string[] {
   const shown = warnings
     .slice(0, SHOWN_MAX)
     .map(({ line, column, path, message }) =>
@@ -107,8 +112,8 @@ export function showValue(value: JsonValue): string {
   return shorten(JSON.stringify(value));
 }
 
-function shorten(text: string): string {
-  return text.length > 80 ? `${text.slice(0, 79)}…` : text;
+export function shorten(text: string, lengthMax = 80): string {
+  return text.length > lengthMax ? `${text.slice(0, lengthMax - 1)}…` : text;
 }
 
 /** Replaces control characters with spaces, which keeps the columns and prevents terminal escape injection. */

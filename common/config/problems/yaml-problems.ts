@@ -3,9 +3,8 @@ import type { Document, Pair, YAMLError } from "yaml";
 import { isExtensionKey } from "../yaml/preprocess.js";
 import { CONFIG_LIMITS } from "../defaults.js";
 import type { JsonValue, KeyPath } from "../json.js";
-import type { ConfigWarning } from "../model.js";
 import { formatPath, showValue } from "./problem.js";
-import type { ConfigProblem } from "./problem.js";
+import type { ConfigProblem, ConfigWarning } from "./problem.js";
 import { isInSecretContext, redactMessage, redactValue } from "../secrets/redact.js";
 import { secretsIn } from "../secrets/masks.js";
 import { describeSyntaxError, findInvisible, QUOTE_SECRET, quotingAdvice } from "./syntax-advice.js";
@@ -40,31 +39,27 @@ export class YamlProblems {
   readonly secretValues = new Set<string>();
   /** Set once the text has parsed without errors. */
   document: Document | undefined;
+  readonly fileName: string;
   readonly #text: string;
-  readonly #fileName: string;
   readonly #lines = new LineCounter();
   #secretRanges: readonly TextRange[] | undefined;
   #warningCount = 0;
 
   constructor(text: string, fileName: string) {
     this.#text = text.trimEnd();
-    this.#fileName = fileName;
+    this.fileName = fileName;
     this.#lines.addNewLine(0);
   }
 
   /** Adds a problem about the value at `path`, or about its nearest parent that exists. @throws TooManyProblems */
   report(path: KeyPath, message: string, details: ProblemDetails = {}): void {
     const { range, pair } = this.#find(path, details.isAboutKey === true);
-    const { start, text } = this.#lineAt(range[0]);
     // In `{password: a,b}`, `{password:ab}` and `{PASSWORD=ab}`, the key without a value is a part of the secret.
-    const isKeySecret = pair?.value === null && isInSecretContext(this.#text, start, start + text.length);
+    const isKeySecret = pair?.value === null && this.#isNearSecret(range[0]);
     if (isKeySecret || containsSecret(String(path.at(-1)))) {
       const advice = `has an invalid entry: write KEY: VALUE with a space after the colon, or ${QUOTE_SECRET}`;
       this.add(range, path.slice(0, -1), advice, { isLineHidden: true });
-    } else if (
-      details.ifMisplacedSecret !== undefined &&
-      isInSecretContext(this.#text, start, start + text.length)
-    ) {
+    } else if (details.ifMisplacedSecret !== undefined && this.#isNearSecret(range[0])) {
       this.add(range, path, details.ifMisplacedSecret, { ...details, isLineHidden: true });
     } else this.add(range, path, message, details);
   }
@@ -79,19 +74,18 @@ export class YamlProblems {
 
   /** One mistake causes follow-up errors, so only the first few are reported, at most one per line. */
   addSyntaxErrors(errors: readonly YAMLError[]): void {
-    const first = errors.slice(0, SYNTAX_ERRORS_MAX);
     const invisible = findInvisible(this.#text);
     const invisibleLine = invisible === null ? Infinity : this.#lineAt(invisible.offset).line;
     const reported = new Set<number>();
-    for (const error of first) {
-      const { line, start, text } = this.#lineAt(error.pos[0]);
+    for (const error of errors.slice(0, SYNTAX_ERRORS_MAX)) {
+      const { line, text } = this.#lineAt(error.pos[0]);
       if (invisible !== null && Math.abs(line - invisibleLine) <= 1) {
         this.add([invisible.offset, invisible.offset + 1], [], `not valid YAML: ${invisible.message}`);
         return;
       }
       if (reported.has(line)) continue;
       reported.add(line);
-      const isSecretLine = isInSecretContext(this.#text, start, start + text.length);
+      const isSecretLine = this.#isNearSecret(error.pos[0]);
       this.add(error.pos, [], `not valid YAML: ${describeSyntaxError(error, text, isSecretLine)}`);
     }
   }
@@ -133,7 +127,7 @@ export class YamlProblems {
     const short =
       redacted.length > MESSAGE_LENGTH_MAX ? `${redacted.slice(0, MESSAGE_LENGTH_MAX)}…` : redacted;
     this.problems.push({
-      file: this.#fileName,
+      file: this.fileName,
       line,
       column,
       path: formatPath(path),
@@ -148,6 +142,11 @@ export class YamlProblems {
 
   lineOf(node: unknown): number {
     return this.#lineAt(rangeOf(node)[0]).line;
+  }
+
+  #isNearSecret(offset: number): boolean {
+    const { start, text } = this.#lineAt(offset);
+    return isInSecretContext(this.#text, start, start + text.length);
   }
 
   #isSecretLine(offset: number): boolean {

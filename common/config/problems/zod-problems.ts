@@ -4,6 +4,7 @@ import type { JsonValue, KeyPath, PathSegment } from "../json.js";
 import { closestMatch } from "./suggest.js";
 import type { ReportProblem } from "./yaml-problems.js";
 import { isHiddenValue } from "../secrets/patterns.js";
+import { shorten } from "./problem.js";
 
 /*
  * Converts Zod's issues to configuration problems. Zod omits the allowed keys from an issue, so the error map encodes
@@ -31,13 +32,7 @@ function allowedBy(issue: z.core.$ZodRawIssue): string[] {
   );
 }
 
-type Definition = {
-  readonly shape?: Readonly<Record<string, unknown>>;
-  readonly discriminator?: string;
-  readonly options?: readonly {
-    readonly _zod: { readonly propValues?: Readonly<Record<string, Set<unknown>>> };
-  }[];
-};
+type Definition = Partial<Pick<z.core.$ZodObjectDef, "shape"> & z.core.$ZodDiscriminatedUnionDef>;
 
 export function reportIssues(issues: readonly Issue[], data: JsonValue, report: ReportProblem): void {
   for (const issue of issues) reportIssue(issue, issue.path as PathSegment[], data, report);
@@ -45,46 +40,33 @@ export function reportIssues(issues: readonly Issue[], data: JsonValue, report: 
 
 function reportIssue(issue: Issue, path: KeyPath, data: JsonValue, report: ReportProblem): void {
   const value = displayValueAt(data, path);
-  const custom = issue.message.startsWith(MARKER) ? null : issue.message;
+  const custom = customMessageOf(issue);
   const allowed = custom === null ? (JSON.parse(issue.message.slice(1)) as string[]) : [];
+  const reportChoice = (choices: readonly string[]): void => {
+    if (value === undefined) return report(path, "is missing", { allowed: choices });
+    const suggestion = typeof value === "string" ? closestMatch(value, choices) : null;
+    report(path, custom ?? `${show(value)} is not an allowed value`, { value, allowed: choices, suggestion });
+  };
   switch (issue.code) {
     case "unrecognized_keys":
       for (const key of issue.keys) {
         const message = custom ?? `unknown key ${show(key)}`;
-        report([...path, key], message, {
-          ifMisplacedSecret: message,
-          allowed,
-          suggestion: closestMatch(
-            key,
-            allowed.filter((candidate) => !has(value, candidate)),
-          ),
-          isAboutKey: true,
-        });
+        const unused = allowed.filter((candidate) => !has(value, candidate));
+        const details = { allowed, suggestion: closestMatch(key, unused), isAboutKey: true };
+        report([...path, key], message, { ...details, ifMisplacedSecret: message });
       }
       return;
-    case "invalid_union":
-      reportUnion(issue, path, data, { custom, allowed }, report);
-      return;
-    case "invalid_key": {
-      const [inner] = issue.issues;
-      report(
-        path,
-        inner === undefined || inner.message.startsWith(MARKER) ? "is not a valid name" : inner.message,
-        { isAboutKey: true },
-      );
+    case "invalid_union": {
+      if (issue.errors.length === 0) return reportChoice(allowed);
+      const branch = closestBranch(issue.errors);
+      if (branch === undefined) return report(path, describeUnion(issue, value), { value });
+      for (const inner of branch) reportIssue(inner, [...path, ...(inner.path as KeyPath)], data, report);
       return;
     }
-    case "invalid_value": {
-      const values = issue.values.map(String);
-      if (value === undefined) report(path, "is missing", { allowed: values });
-      else
-        report(path, custom ?? `${show(value)} is not an allowed value`, {
-          value,
-          allowed: values,
-          suggestion: suggestFor(value, values),
-        });
-      return;
-    }
+    case "invalid_key":
+      return report(path, customMessageOf(issue.issues[0]) ?? "is not a valid name", { isAboutKey: true });
+    case "invalid_value":
+      return reportChoice(issue.values.map(String));
     default: {
       const isStrayItem =
         issue.code === "invalid_type" && issue.expected === "object" && typeof path.at(-1) === "number";
@@ -96,49 +78,30 @@ function reportIssue(issue: Issue, path: KeyPath, data: JsonValue, report: Repor
   }
 }
 
-function reportUnion(
-  issue: z.core.$ZodIssueInvalidUnion,
-  path: KeyPath,
-  data: JsonValue,
-  info: { readonly custom: string | null; readonly allowed: readonly string[] },
-  report: ReportProblem,
-): void {
-  const value = displayValueAt(data, path);
-  if (issue.errors.length === 0) {
-    if (value === undefined) return report(path, "is missing", { allowed: info.allowed });
-    return report(path, info.custom ?? `${show(value)} is not an allowed value`, {
-      value,
-      allowed: info.allowed,
-      suggestion: suggestFor(value, info.allowed),
-    });
-  }
-  // Report the inner issues of the union member whose outer type matches and that has the fewest issues.
-  const matching = issue.errors.filter((branch) => !branch.some(isOuterMismatch));
+function customMessageOf(issue: Issue | undefined): string | null {
+  return issue === undefined || issue.message.startsWith(MARKER) ? null : issue.message;
+}
+
+/** The issues of the union member whose outer type matches and that has the fewest issues. Undefined for a tie. */
+function closestBranch(branches: readonly Issue[][]): readonly Issue[] | undefined {
+  const matching = branches.filter((branch) => !branch.some(isOuterMismatch));
   const fewest = Math.min(...matching.map((branch) => branch.length));
   const [best, tied] = matching.filter((branch) => branch.length === fewest);
-  if (best !== undefined && tied === undefined) {
-    for (const inner of best) reportIssue(inner, [...path, ...(inner.path as PathSegment[])], data, report);
-    return;
-  }
-  if (info.custom !== null)
-    return report(path, value === undefined ? `is missing: ${info.custom}` : info.custom, { value });
-  const expected = new Set(expectations({ ...issue, path: [] }));
-  const list = [...expected].join(", or ");
-  report(
-    path,
-    value === undefined ? `is missing: expected ${list}` : `expected ${list}, found ${describeKind(value)}`,
-    { value },
-  );
+  return tied === undefined ? best : undefined;
+}
+
+function describeUnion(issue: Issue, value: JsonValue | undefined): string {
+  const custom = customMessageOf(issue);
+  const expected = `expected ${[...new Set(expectations({ ...issue, path: [] }))].join(", or ")}`;
+  if (value === undefined) return `is missing: ${custom ?? expected}`;
+  return custom ?? `${expected}, found ${describeKind(value)}`;
 }
 
 /** Whether the value has the wrong type altogether, such as text instead of a list. */
-function isMismatch(issue: Issue): boolean {
+function isOuterMismatch(issue: Issue): boolean {
+  if (issue.path.length > 0) return false;
   if (issue.code !== "invalid_union") return issue.code === "invalid_type" || issue.code === "invalid_value";
   return issue.errors.length > 0 && issue.errors.every((branch) => branch.some(isOuterMismatch));
-}
-
-function isOuterMismatch(issue: Issue): boolean {
-  return issue.path.length === 0 && isMismatch(issue);
 }
 
 function expectations(issue: Issue | undefined): string[] {
@@ -165,8 +128,6 @@ function describe(issue: Issue, value: JsonValue | undefined): string {
       return `${describeSize(issue.origin, value)} must be at most ${String(issue.maximum)}`;
     case "invalid_format":
       return `${show(value)} has an invalid format`;
-    case "not_multiple_of":
-      return `must be a multiple of ${issue.divisor}`;
     default:
       return `${show(value)} is not allowed here`;
   }
@@ -201,15 +162,10 @@ function describeKind(value: JsonValue): string {
   return typeof value === "string" ? `the text ${show(value)}` : show(value);
 }
 
-function suggestFor(value: JsonValue, candidates: readonly string[]): string | null {
-  return typeof value === "string" ? closestMatch(value, candidates) : null;
-}
-
 function show(value: JsonValue | undefined): string {
   // A list or mapping can have a secret inside.
   if (typeof value === "object" && value !== null) return describeKind(value);
-  const text = JSON.stringify(value ?? null);
-  return text.length > 60 ? `${text.slice(0, 59)}…` : text;
+  return shorten(JSON.stringify(value ?? null), 60);
 }
 
 function has(value: JsonValue | undefined, key: string): boolean {
@@ -220,15 +176,10 @@ const HIDDEN = "(hidden)";
 
 /** The value at `path` for use in messages. A secret scalar is replaced by `HIDDEN`. */
 function displayValueAt(data: JsonValue, path: KeyPath): JsonValue | undefined {
-  const value = valueAt(data, path);
-  return typeof value !== "object" && value !== undefined && isHiddenValue(path, value) ? HIDDEN : value;
-}
-
-function valueAt(data: JsonValue, path: KeyPath): JsonValue | undefined {
   let value: JsonValue | undefined = data;
   for (const segment of path) {
     if (!has(value, String(segment))) return undefined;
     value = (value as Readonly<Record<string, JsonValue>>)[String(segment)];
   }
-  return value;
+  return typeof value !== "object" && value !== undefined && isHiddenValue(path, value) ? HIDDEN : value;
 }

@@ -23,15 +23,7 @@ export function parseAlgorithm(text: string): Algorithm | null {
   // The number of draws in `random(2)` is ignored: other proxies use their own.
   if (keyword === "random" && (name === undefined || /^\d+$/.test(name))) return { kind: "random" };
   if (name !== undefined) return null;
-  switch (keyword) {
-    case "roundrobin":
-    case "leastconn":
-      return { kind: keyword };
-    case "source":
-      return { kind: "hash", key: { kind: "source" } };
-    case "uri":
-      return { kind: "hash", key: { kind: "path" } };
-    default:
-      return null;
-  }
+  if (keyword === "source") return { kind: "hash", key: { kind: "source" } };
+  if (keyword === "uri") return { kind: "hash", key: { kind: "path" } };
+  return keyword === "roundrobin" || keyword === "leastconn" ? { kind: keyword } : null;
 }

@@ -22,7 +22,7 @@ export type BalancerConflict = {
 
 export const balancerConflicts = memoizeByObject((config: ReplicatedConfig): readonly BalancerConflict[] =>
   Object.values(config.balancers).flatMap((balancer) => [
-    ...addressConflicts(balancer, bindListenersOf(balancer, config)),
+    ...addressConflicts(balancer, config),
     ...upstreamConflicts(balancer),
   ]),
 );
@@ -64,13 +64,10 @@ export function sharedAddressWarnings(config: ReplicatedConfig): readonly string
   });
 }
 
-function addressConflicts(
-  balancer: BalancerConfig,
-  listeners: readonly BindListener[],
-): readonly BalancerConflict[] {
+function addressConflicts(balancer: BalancerConfig, config: ReplicatedConfig): readonly BalancerConflict[] {
   const conflicts: BalancerConflict[] = [];
   const earlier: BindListener[] = [];
-  for (const second of listeners) {
+  for (const second of bindListenersOf(balancer, config)) {
     for (const first of earlier) {
       const clash = sharePort(first, second) ? findClash(balancer, first, second) : null;
       if (clash === null) continue;
@@ -136,13 +133,9 @@ function findClash(balancer: BalancerConfig, first: BindListener, second: BindLi
 }
 
 /** HAProxy binds with SO_REUSEPORT, so it reports no error, and the kernel distributes the connections. */
-function haproxyClash(
-  { globalOptions }: BalancerConfig,
-  first: BindListener,
-  second: BindListener,
-): Clash | null {
+function haproxyClash(balancer: BalancerConfig, first: BindListener, second: BindListener): Clash | null {
   if (differIn(["interface", "namespace"], first, second)) return null;
-  if (globalOptions.some((line) => line.trim() === "noreuseport"))
+  if (balancer.globalOptions.some((line) => line.trim() === "noreuseport"))
     return { reason: "but with noreuseport HAProxy can bind an address only once" };
   if (first.host !== second.host) return null;
   const isIdentical =

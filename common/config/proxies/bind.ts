@@ -57,13 +57,9 @@ export function parseBind(text: string): BindParseResult {
   if (isTls !== (certificate !== "")) return invalid('needs both "ssl" and "crt FILE" for TLS');
   if (isTls && !CERTIFICATE_PATH.test(certificate))
     return invalid("has an invalid certificate path: use an absolute path without control characters");
-  const endpoints: BindAddress[] = [];
-  for (const address of addressList.split(",")) {
-    const endpoint = parseBindAddress(address, isIpv6Only);
-    if (endpoint === null)
-      return invalid("is not a valid listen address: use :80, 127.0.0.1:80, [::1]:80 or unix@/run/x.sock");
-    endpoints.push(endpoint);
-  }
+  const endpoints = addressList.split(",").map((address) => parseBindAddress(address, isIpv6Only));
+  if (!endpoints.every((endpoint) => endpoint !== null))
+    return invalid("is not a valid listen address: use :80, 127.0.0.1:80, [::1]:80 or unix@/run/x.sock");
   return {
     kind: "parsed",
     bind: { endpoints, tls: isTls ? { certificate } : null, hasHttp2, isBehindProxy },

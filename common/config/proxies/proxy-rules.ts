@@ -26,7 +26,7 @@ export type ProxyRules = {
   readonly directiveProblem: (line: string) => string | null;
 };
 
-const HASH_ALGORITHMS = ["source", "uri", "url_param", "hdr"];
+const COMMON_ALGORITHMS = ["roundrobin", "leastconn", "random", "source", "uri", "url_param", "hdr"];
 
 export const PROXY_RULES: Readonly<Record<ProxyType, ProxyRules>> = {
   haproxy: {
@@ -34,10 +34,7 @@ export const PROXY_RULES: Readonly<Record<ProxyType, ProxyRules>> = {
     program: "haproxy",
     modes: ["include", "file", "marker"],
     reloadSignal: "SIGUSR2",
-    algorithms: [
-      ...["roundrobin", "leastconn", "random", ...HASH_ALGORITHMS],
-      ...["static-rr", "first", "hash", "rdp-cookie", "sticky"],
-    ],
+    algorithms: [...COMMON_ALGORITHMS, "static-rr", "first", "hash", "rdp-cookie", "sticky"],
     unsupportedKeys: {},
     attributes: { weight: { above: 256, warning: "reduced to 256, the maximum in HAProxy" } },
     directiveProblem: (line) =>
@@ -48,7 +45,7 @@ export const PROXY_RULES: Readonly<Record<ProxyType, ProxyRules>> = {
     program: "nginx",
     modes: ["include", "file", "marker"],
     reloadSignal: "SIGHUP",
-    algorithms: ["roundrobin", "leastconn", "random", ...HASH_ALGORITHMS],
+    algorithms: COMMON_ALGORITHMS,
     unsupportedKeys: {
       check: 'is not supported by nginx: use the node attributes "max_fails" and "fail_timeout" instead',
       agent_check:
@@ -80,7 +77,7 @@ export const PROXY_RULES: Readonly<Record<ProxyType, ProxyRules>> = {
     program: "envoy",
     modes: ["ads", "file"],
     reloadSignal: null,
-    algorithms: ["roundrobin", "leastconn", "random", ...HASH_ALGORITHMS],
+    algorithms: COMMON_ALGORITHMS,
     unsupportedKeys: {
       agent_check: "is not supported by Envoy: use check: true instead",
       stats_socket: 'is not supported by Envoy: use "admin" instead',
@@ -114,52 +111,32 @@ export function isProxyType(name: string): name is ProxyType {
   return Object.hasOwn(PROXY_RULES, name);
 }
 
-/** Common HAProxy directives, with advice on their nginx and Envoy equivalents. */
-const EQUIVALENTS: readonly (readonly [RegExp, Readonly<Record<"nginx" | "envoy", string>>])[] = [
-  [/^option\s+httpchk\b/, forBoth(`use the cluster's "health_checks" instead`)],
-  [/^balance\b/, forBoth('use "algorithm" instead')],
-  [/^mode\b/, forBoth('use "protocol" instead')],
-  [/^bind\b/, forBoth('use "bind" or "frontends" instead')],
-  [/^server\b/, forBoth(`use the cluster's "nodes" instead`)],
+/** Common HAProxy directives, with advice on their equivalents. Envoy has its own advice only where it differs. */
+const EQUIVALENTS: readonly (readonly [directive: RegExp, advice: string, envoyAdvice?: string])[] = [
+  [/^option\s+httpchk\b/, `use the cluster's "health_checks" instead`],
+  [/^balance\b/, 'use "algorithm" instead'],
+  [/^mode\b/, 'use "protocol" instead'],
+  [/^bind\b/, 'use "bind" or "frontends" instead'],
+  [/^server\b/, `use the cluster's "nodes" instead`],
   [
     /^retries\b/,
-    {
-      nginx: 'use "proxy_next_upstream_tries N;" instead',
-      envoy: "remove it: failed connections are retried on another node",
-    },
+    'use "proxy_next_upstream_tries N;" instead',
+    "remove it: failed connections are retried on another node",
   ],
-  [
-    /^timeout\s+connect\b/,
-    { nginx: 'use "proxy_connect_timeout TIME;" instead', envoy: 'use "connect_timeout" instead' },
-  ],
-  [
-    /^timeout\s+server\b/,
-    { nginx: 'use "proxy_read_timeout TIME;" instead', envoy: "remove it: responses have no timeout" },
-  ],
-  [
-    /^timeout\s+client\b/,
-    { nginx: 'use "client_body_timeout TIME;" instead', envoy: "remove it: clients have no timeout" },
-  ],
+  [/^timeout\s+connect\b/, 'use "proxy_connect_timeout TIME;" instead', 'use "connect_timeout" instead'],
+  [/^timeout\s+server\b/, 'use "proxy_read_timeout TIME;" instead', "remove it: responses have no timeout"],
+  [/^timeout\s+client\b/, 'use "client_body_timeout TIME;" instead', "remove it: clients have no timeout"],
   [
     /^maxconn\b/,
-    {
-      nginx: 'use "worker_connections N;" in "events" instead',
-      envoy: 'use the node attribute "maxconn" instead',
-    },
+    'use "worker_connections N;" in "events" instead',
+    'use the node attribute "maxconn" instead',
   ],
-  [
-    /^nbthread\b/,
-    { nginx: 'use "worker_processes N;" instead', envoy: 'start Envoy with "--concurrency N" instead' },
-  ],
-  [/^http-reuse\b/, forBoth("remove it: connections to nodes are always reused")],
-  [/^option\s+forwardfor\b/, forBoth("remove it: X-Forwarded-For is always sent")],
+  [/^nbthread\b/, 'use "worker_processes N;" instead', 'start Envoy with "--concurrency N" instead'],
+  [/^http-reuse\b/, "remove it: connections to nodes are always reused"],
+  [/^option\s+forwardfor\b/, "remove it: X-Forwarded-For is always sent"],
 ];
 
-function forBoth(advice: string): Readonly<Record<"nginx" | "envoy", string>> {
-  return { nginx: advice, envoy: advice };
-}
-
 function equivalentOf(line: string, kind: "nginx" | "envoy"): string {
-  const found = EQUIVALENTS.find(([pattern]) => pattern.test(line.trim()));
-  return found === undefined ? "" : `; ${found[1][kind]}`;
+  const [, advice, envoyAdvice = advice] = EQUIVALENTS.find(([pattern]) => pattern.test(line.trim())) ?? [];
+  return advice === undefined ? "" : `; ${kind === "envoy" ? envoyAdvice : advice}`;
 }

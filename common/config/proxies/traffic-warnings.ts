@@ -45,17 +45,12 @@ function keptConnections({ balancer, frontend, cluster, protocol }: TrafficPath)
   return `Envoy does not close open connections to a node that leaves rotation, such as ${example}; limit the lifetime of connections in the clients' pools, or use HAProxy or nginx`;
 }
 
-function frontendAlpn({
-  balancer,
-  frontend: { bind },
-  cluster: { type },
-  protocol,
-}: TrafficPath): string | null {
-  if (balancer.type === "nginx" && protocol === "tcp" && sharedAlpnOf(bind, type) === null)
+function frontendAlpn({ balancer, frontend, cluster: { type }, protocol }: TrafficPath): string | null {
+  if (balancer.type === "nginx" && protocol === "tcp" && sharedAlpnOf(frontend.bind, type) === null)
     return '"alpn" is ignored, because nginx needs the same value on all TLS binds in TCP mode; use one frontend for each value';
   const followsBind = balancer.type === "haproxy" || protocol === "tcp";
   if (!followsBind || CLUSTER_TYPES[type].protocol !== "grpc") return null;
-  const wrong = bind.find(
+  const wrong = frontend.bind.find(
     (text) => isTlsBind(text) && !text.startsWith("quic") && !alpnOf(text, type).includes("h2"),
   );
   return wrong === undefined

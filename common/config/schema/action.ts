@@ -6,7 +6,17 @@ import type { ModelOf } from "./codec.js";
 import { defaulted, key, nullable, optional, optionalOr, section } from "./keys.js";
 import type { FieldsOf } from "./keys.js";
 import { notifyAction } from "./notify.js";
-import { environment, line, name, oneOrMore, opaqueOptions, timer, userOrUid, webUrl } from "./values.js";
+import {
+  environment,
+  line,
+  name,
+  nonEmptyList,
+  oneOrMore,
+  opaqueOptions,
+  timer,
+  userOrUid,
+  webUrl,
+} from "./values.js";
 
 const retries = z.int().min(0).max(100).describe("Number of retries after a failed attempt");
 
@@ -25,11 +35,12 @@ const processKeys = {
 };
 const PRINTED_FIRST = "type commands path options cwd env inherit_env user";
 
-const commands = oneOrMore(z.string().min(1).max(65_536))
-  .refine((commands) => commands.length > 0, { message: "is empty: list at least one command" })
-  .refine((commands) => !commands.some((command) => command.includes("\0")), {
+const commands = nonEmptyList(z.string().min(1).max(65_536), "list at least one command").refine(
+  (commands) => !commands.some((command) => command.includes("\0")),
+  {
     message: "must not contain a NUL character",
-  });
+  },
+);
 
 const shellKeys = {
   type: key("type", z.literal("shell")).describe("Run commands in a shell"),

@@ -8,10 +8,8 @@ import { delay, environment, oneOrMore, portRange, timer, userOrUid } from "./va
 
 /** Arguments may be empty, as in `redis-server --save ""`. */
 const argv = oneOrMore(z.string())
-  .refine(([program = ""]) => program !== "", { message: "is empty: list the program and its arguments" })
-  .refine((words) => !words.some((word) => word.includes("\0")), {
-    message: "must not contain a NUL character",
-  });
+  .refine(([program = ""]) => program !== "", "is empty: list the program and its arguments")
+  .refine((words) => !words.some((word) => word.includes("\0")), "must not contain a NUL character");
 
 const execKeys = {
   command: key("command", argv).describe("Program and arguments, run without a shell"),

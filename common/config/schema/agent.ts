@@ -17,7 +17,7 @@ import { proxyTarget } from "./proxy-target.js";
 import { sentinel } from "./sentinel.js";
 import { nodeSource } from "./sources.js";
 import { resolveTls, tls } from "./tls.js";
-import { labels, line, name, oneOrMore } from "./values.js";
+import { labels, line, name, nonEmptyList } from "./values.js";
 
 type AgentNode = NodeConfig & { readonly cluster: string; readonly secretValues?: readonly string[] };
 
@@ -25,9 +25,9 @@ const agentNode = nodeObject
   .safeExtend({ cluster: z.string().describe("The cluster to register the node in") })
   .transform(({ cluster, ...rest }): AgentNode => ({ ...toNode(rest), cluster }));
 
-const coordinators = oneOrMore(peer)
-  .refine((list) => list.length > 0, { message: "is empty: list at least one coordinator as host:port" })
-  .transform((list) => [...new Set(list)]);
+const coordinators = nonEmptyList(peer, "list at least one coordinator as host:port").transform((list) => [
+  ...new Set(list),
+]);
 
 const datacenter = z.string().regex(/^[a-z0-9][a-z0-9_-]{0,62}$/, {
   error: "is not a valid datacenter name: use up to 63 lower-case letters, digits, _ and -, such as dc1",

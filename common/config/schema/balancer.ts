@@ -4,7 +4,7 @@ import { parseAlgorithm } from "../proxies/algorithm.js";
 import { parseBind } from "../proxies/bind.js";
 import { PROXY_RULES } from "../proxies/proxy-rules.js";
 import { certificateFilesOf, effectiveBindsOf } from "../proxies/route-table.js";
-import { Codec, byName } from "./codec.js";
+import { byName, printedAs } from "./codec.js";
 import type { ModelOf } from "./codec.js";
 import { checkFrontend } from "./frontend-rules.js";
 import { frontendBind, frontendKeys } from "./frontend.js";
@@ -44,16 +44,13 @@ const agentSelector = labels.refine((value) => Object.keys(value).length > 0, {
 });
 const frontends = byName(section(frontendKeys).check(checkFrontend), z.string());
 
+const adminAddress = printedAs(listen, (at) => formatAddress({ kind: "tcp", ...at }));
+
 /** The uppercase values are Envoy's own enum names. */
 const envoyKeys = {
-  admin: nullable(
-    "admin",
-    new Codec(
-      listen,
-      (at) => at,
-      (at) => formatAddress({ kind: "tcp", ...at }),
-    ),
-  ).describe("Envoy: address of the admin interface, such as 127.0.0.1:9901"),
+  admin: nullable("admin", adminAddress).describe(
+    "Envoy: address of the admin interface, such as 127.0.0.1:9901",
+  ),
   /** Raise it for nodes with high latency. */
   connectTimeoutMs: optionalOr("connect_timeout", timer, 1_000).describe(
     "Envoy: connection timeout, after which another node is tried. Default: 1s",

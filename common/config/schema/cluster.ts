@@ -13,28 +13,16 @@ import { trigger } from "./trigger.js";
 import type { TriggerConfig } from "./trigger.js";
 import { TIMER, duration, durationOr, fraction, name, oneOrMore, timer } from "./values.js";
 
-export type ClusterType = "redis" | "http" | "tcp" | "grpc";
-
 /** The accepted values of `type`: each cluster type, and the aliases from the original clusterduck. */
-const TYPE_NAMES = {
-  redis: "redis",
-  http: "http",
-  tcp: "tcp",
-  grpc: "grpc",
-  "clusterduck-redis": "redis",
-  "clusterduck-http": "http",
-} as const satisfies Record<ClusterType, ClusterType> & Record<string, ClusterType>;
+const TYPE_NAMES = ["redis", "http", "tcp", "grpc", "clusterduck-redis", "clusterduck-http"] as const;
+export type ClusterType = Exclude<(typeof TYPE_NAMES)[number], `clusterduck-${string}`>;
 
-type TypeName = keyof typeof TYPE_NAMES;
+const clusterType = z.enum(TYPE_NAMES).transform((name) => name.replace("clusterduck-", "") as ClusterType);
 
 /** Resolves the `type` of a cluster that has not been validated yet. Null if it is not a cluster type. */
 export function parseClusterType(name: unknown): ClusterType | null {
-  return typeof name === "string" && Object.hasOwn(TYPE_NAMES, name) ? TYPE_NAMES[name as TypeName] : null;
+  return TYPE_NAMES.some((each) => each === name) ? clusterType.parse(name) : null;
 }
-
-const clusterType = z
-  .enum(Object.keys(TYPE_NAMES) as [TypeName, ...TypeName[]])
-  .transform((word): ClusterType => TYPE_NAMES[word]);
 
 const quorum = z.union([z.enum(["majority", "any", "all"]), z.int().min(1).max(99)], {
   error: "is not a valid quorum: use majority, any, all or a number of coordinators",
@@ -100,9 +88,7 @@ const receiverNames = new Codec(
 
 const [listed, named] = [listOf(listedBalancer), byName(namedBalancer)];
 const balancers = new Codec(
-  z.union([listed.schema, named.schema], {
-    error: "expected a list of load balancers, or a mapping by name",
-  }),
+  z.union([listed.schema, named.schema], "expected a list of load balancers, or a mapping by name"),
   (value, place) => (Array.isArray(value) ? listed.load(value, place) : withNames(named.load(value, place))),
 );
 

@@ -3,6 +3,7 @@ import { mapValues } from "../../map-values.js";
 import { formats } from "./hints.js";
 import type { Place, ReportKey } from "./place.js";
 import { name, path } from "./values.js";
+import { refuseKey } from "./issues.js";
 
 /** A type of value whose form in the model differs from its form in the file. */
 export class Codec<Schema extends z.ZodType, Model> {
@@ -25,7 +26,7 @@ export class Codec<Schema extends z.ZodType, Model> {
   /** Adds a rule that involves several keys. It gets them by their YAML names. */
   check(rule: (value: z.output<Schema>, report: ReportKey) => void): Codec<Schema, Model> {
     const schema = this.schema.superRefine((value, context) =>
-      rule(value, (key, message) => context.addIssue({ code: "custom", path: [key].flat(), message })),
+      rule(value, (key, message) => refuseKey(context, key, message)),
     );
     return new Codec(schema, this.load, this.print);
   }
@@ -59,6 +60,11 @@ export function printValue(schema: z.core.$ZodType, value: unknown): unknown {
 /** Prints options that keep their YAML names in the model. */
 export function printOptions(shape: z.ZodRawShape, options: Readonly<Record<string, unknown>>) {
   return mapValues(options, (value, key) => (shape[key] ? printValue(shape[key], value) : value));
+}
+
+/** A schema whose output is already the model, but which is printed in another form. */
+export function printedAs<Type extends z.ZodType>(schema: Type, print: (model: ModelOf<Type>) => unknown) {
+  return new Codec(schema, (parsed) => parsed as ModelOf<Type>, print);
 }
 
 /** A file system path, which is absolute in the model. */

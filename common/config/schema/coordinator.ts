@@ -21,9 +21,7 @@ import type { ListenConfig, SecretConfig } from "./values.js";
 const COORDINATOR = CONFIG_DEFAULTS.coordinator;
 const RAFT = CONFIG_DEFAULTS.raft;
 
-const group = z
-  .string()
-  .regex(/^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$/, { error: "expected a group name or GID" });
+const group = z.string().regex(/^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$/, "expected a group name or GID");
 
 export const coordinatorKeys = {
   id: optional("id", name).describe("Unique ID of this coordinator. Default: the host name"),

@@ -14,7 +14,7 @@ export const peer = z
 
 /** A listen address, or null if the listener is disabled. */
 export const listenOrOff = new Codec(
-  z.union([z.literal(false), z.literal("off"), listen], { error: "expected a port, host:port, or false" }),
+  z.union([z.literal(false), z.literal("off"), listen], "expected a port, host:port, or false"),
   (value) => (typeof value === "object" ? value : null),
 );
 

@@ -9,15 +9,15 @@ export function checkFrontend(value: InputOf<typeof frontendKeys>, report: Repor
   if (routes === undefined) {
     if (certificates.length > 0)
       report(
-        ["certificates"],
+        "certificates",
         'applies only to a frontend with routes: add routes, or use "ssl crt FILE" in bind',
       );
     return;
   }
   if (value.role !== undefined)
-    report(["role"], "cannot be combined with routes, which are for HTTP: remove it");
+    report("role", "cannot be combined with routes, which are for HTTP: remove it");
   if (certificates.length > 0 && value.bind.some((text) => /\scrt(-list)?\s/.test(text)))
-    report(["bind"], 'cannot have "crt" together with certificates: move the file to certificates');
+    report("bind", 'cannot have "crt" together with certificates: move the file to certificates');
 
   const firstByMatch = new Map<string, number>();
   for (const [index, each] of routes.entries()) {

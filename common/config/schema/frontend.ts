@@ -6,15 +6,7 @@ import type { ModelOf } from "./codec.js";
 import { defaulted, key, optional, section } from "./keys.js";
 import type { FieldsOf } from "./keys.js";
 import { line, lines, oneOrMore } from "./values.js";
-import { abortIfInvalid } from "./issues.js";
-
-/** Text that is refused if `problemOf` returns a message. */
-function checkedText(problemOf: (text: string) => string | null) {
-  return z.string().superRefine((text, context) => {
-    const message = problemOf(text);
-    if (message !== null) context.addIssue({ code: "custom", message });
-  });
-}
+import { abortIfInvalid, checkedText } from "./issues.js";
 
 const HOST_LABEL = /^[a-z0-9]([a-z0-9_-]{0,62})$/i;
 
@@ -78,7 +70,7 @@ const certificateMapping = z.strictObject({
 
 const certificate = z.union(
   [certificateFile.transform((file): z.output<typeof certificateMapping> => ({ file })), certificateMapping],
-  { error: "expected the path of a PEM file, or a mapping with file and hosts" },
+  "expected the path of a PEM file, or a mapping with file and hosts",
 );
 const certificates = z.array(certificate).min(1, "is empty: add a certificate, or remove the key");
 

@@ -2,7 +2,7 @@ import * as z from "zod";
 import { isLoopbackHost } from "../../net/loopback.js";
 import { absolutePath, tlsOption } from "../checks/common-options.js";
 import type { ModelOf } from "./codec.js";
-import { line, oneOrMore } from "./values.js";
+import { line, nonEmptyList } from "./values.js";
 
 const ADDRESS = String.raw`(?:[^\s@<>]+@[^\s@<>]+|[\w+-]+)`;
 const mailAddress = line.regex(
@@ -16,7 +16,7 @@ const SERVER = /^smtps?:\/\/[^\s/:@]+(:\d{1,5})?$|^smtps?:\/\/\[[0-9a-f:]+\](:\d
 export const mailKeys = {
   server: z
     .string()
-    .refine(isServerUrl, { message: "is not a valid SMTP server URL: use smtp://HOST:587 or smtps://HOST" })
+    .refine(isServerUrl, "is not a valid SMTP server URL: use smtp://HOST:587 or smtps://HOST")
     .default("smtp://localhost:25")
     .describe(
       "SMTP server. smtps:// uses implicit TLS; smtp:// uses STARTTLS if offered, and port 25 by default",
@@ -38,9 +38,7 @@ export const mailKeys = {
   password_file: absolutePath.optional().describe("File that contains the password"),
   allow_insecure_auth: z.boolean().optional().describe("Allow sending the password without verified TLS"),
   from: mailAddress.describe("Sender address"),
-  to: oneOrMore(mailAddress)
-    .refine((addresses) => addresses.length > 0, { message: "is empty: list at least one address" })
-    .describe("Recipient addresses"),
+  to: nonEmptyList(mailAddress, "list at least one address").describe("Recipient addresses"),
 };
 export type MailSettings = ModelOf<z.ZodObject<typeof mailKeys>>;
 

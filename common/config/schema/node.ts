@@ -3,6 +3,7 @@ import type { NodeAttributes } from "../../model/node.js";
 import { tagsField } from "../../model/tags.js";
 import { tagList } from "./tags.js";
 import { line, nodeAddr } from "./values.js";
+import { refuseKey } from "./issues.js";
 
 export type NodeConfig = {
   readonly addr: string;
@@ -16,18 +17,14 @@ export type NodeConfig = {
 const flag = z.boolean();
 const count = z.int().min(0);
 /** Not parsed, because it is copied to the proxy's file in the proxy's own syntax. */
-const proxyTime = z.union([line, z.int().min(0)], { error: "expected a duration such as 10s" });
-const anyScalar = z.union([line, z.number(), z.boolean()], {
-  error: "expected text, a number, true or false",
-});
+const proxyTime = z.union([line, z.int().min(0)], "expected a duration such as 10s");
+const anyScalar = z.union([line, z.number(), z.boolean()], "expected text, a number, true or false");
 
 const attributeShape = {
   disabled: flag.optional().describe("Keep the node out of rotation until an operator enables it"),
   spare: flag.optional().describe("Keep the node in reserve until min_active_nodes needs it"),
   comment: line.optional().describe("Free-form note"),
-  weight: z
-    .int()
-    .min(0)
+  weight: count
     .max(65_535)
     .optional()
     .describe("Share of the traffic relative to the other nodes. HAProxy's maximum is 256"),
@@ -56,7 +53,7 @@ export const nodeObject = z
   .object({
     addr: nodeAddr.describe("host:port, [v6]:port or unix:/path"),
     tags: z
-      .union([tagList, line, z.number(), z.boolean()], { error: "expected a list of tags" })
+      .union([tagList, line, z.number(), z.boolean()], "expected a list of tags")
       .optional()
       .describe("Tags for service discovery: a list, or comma-separated text"),
     ...attributeShape,
@@ -65,21 +62,16 @@ export const nodeObject = z
   .superRefine(checkAttributeNames);
 
 export const ATTRIBUTE_NAME = /^[A-Za-z_][A-Za-z0-9_.-]{0,63}$/;
+export const INVALID_ATTRIBUTE_NAME = "is not a valid attribute name: use letters, digits, _ . and -";
 
 function checkAttributeNames(attributes: Readonly<Record<string, unknown>>, context: z.RefinementCtx): void {
-  for (const key of Object.keys(attributes)) {
-    if (ATTRIBUTE_NAME.test(key)) continue;
-    context.addIssue({
-      code: "custom",
-      path: [key],
-      message: "is not a valid attribute name: use letters, digits, _ . and -",
-    });
-  }
+  for (const key of Object.keys(attributes))
+    if (!ATTRIBUTE_NAME.test(key)) refuseKey(context, key, INVALID_ATTRIBUTE_NAME);
 }
 
 /** One entry of `nodes`: an address, or a mapping with `addr`. */
 export const node = z
-  .union([nodeAddr, nodeObject], { error: "expected a node: host:port, or a mapping with addr" })
+  .union([nodeAddr, nodeObject], "expected a node: host:port, or a mapping with addr")
   .transform((value) => (typeof value === "string" ? toNode({ addr: value }) : toNode(value)));
 
 export function toNode(value: z.output<typeof nodeObject>): NodeConfig {

@@ -1,7 +1,7 @@
 import * as z from "zod";
 import { absolutePath, tlsOption } from "../checks/common-options.js";
 import { requestHeaders } from "../checks/http-options.js";
-import { Codec, printOptions, printValue } from "./codec.js";
+import { printOptions, printValue, printedAs } from "./codec.js";
 import type { ModelOf } from "./codec.js";
 import { checkMailTls, mailKeys } from "./mail.js";
 import { TIMER, duration, line, name, scalarText, timer } from "./values.js";
@@ -18,7 +18,7 @@ const common = {
   lost_agents: z.boolean().optional().describe("Report agents that disconnect and return. Default: true"),
 };
 
-const httpUrl = z.string().refine(isHttpUrl, { message: "is not a valid URL: use https://HOST/PATH" });
+const httpUrl = z.string().refine(isHttpUrl, "is not a valid URL: use https://HOST/PATH");
 const url = {
   url: httpUrl.optional().describe("URL to post to. Treated as a secret"),
   url_file: absolutePath.optional().describe("File that contains the URL. Must exist on every coordinator"),
@@ -33,34 +33,21 @@ const requestOptions = {
   tls: tlsOption.optional().describe("CA to trust, and client certificate"),
 };
 
-const slack = z.strictObject({
-  ...common,
-  via: z.literal("slack").describe("Slack incoming webhook"),
-  ...url,
-});
-const teams = z.strictObject({
-  ...common,
-  via: z.literal("teams").describe("Microsoft Teams workflow webhook"),
-  ...url,
-});
-const genericUrl = z.strictObject({
-  ...common,
-  via: z.literal("url").describe("JSON POST to any URL"),
-  ...url,
-  ...requestOptions,
-});
-const pagerduty = z.strictObject({
-  ...common,
-  via: z.literal("pagerduty").describe("PagerDuty Events API v2"),
+function receiverType<Via extends string, Keys extends z.ZodRawShape>(via: Via, title: string, keys: Keys) {
+  return z.strictObject({ ...common, via: z.literal(via).describe(title), ...keys });
+}
+
+const slack = receiverType("slack", "Slack incoming webhook", url);
+const teams = receiverType("teams", "Microsoft Teams workflow webhook", url);
+const genericUrl = receiverType("url", "JSON POST to any URL", { ...url, ...requestOptions });
+const pagerduty = receiverType("pagerduty", "PagerDuty Events API v2", {
   routing_key: line.min(1).optional().describe("Integration key. Treated as a secret"),
   routing_key_file: absolutePath.optional().describe("File that contains the integration key"),
   url: httpUrl
     .default("https://events.pagerduty.com/v2/enqueue")
     .describe("Events API endpoint. Change it for the EU service region"),
 });
-const alertmanager = z.strictObject({
-  ...common,
-  via: z.literal("alertmanager").describe("Prometheus Alertmanager, API v2"),
+const alertmanager = receiverType("alertmanager", "Prometheus Alertmanager, API v2", {
   ...url,
   ...requestOptions,
   labels: z
@@ -71,9 +58,7 @@ const alertmanager = z.strictObject({
     .prefault({})
     .describe("Labels to add to every alert"),
 });
-const mail = z.strictObject({
-  ...common,
-  via: z.literal("mail").describe("SMTP"),
+const mail = receiverType("mail", "SMTP", {
   /** Many servers scan a mail before they acknowledge it. Timing out earlier would send a duplicate. */
   timeout: timer.prefault("1m").describe("Timeout of one attempt"),
   ...mailKeys,
@@ -82,29 +67,16 @@ const mail = z.strictObject({
 const type = z.literal("notify").describe("Send a notification");
 
 const receivers = receiverWith({ type });
-const action = receivers
-  .superRefine(checkSecret)
-  .superRefine(checkMailTls)
-  .transform(({ timeout, ...action }) => ({ ...action, timeoutMs: timeout }));
+const action = receivers.transform(({ timeout, ...action }) => ({ ...action, timeoutMs: timeout }));
 
 export type NotifyAction = ModelOf<typeof action>;
 export type AlertmanagerAction = Extract<NotifyAction, { readonly via: "alertmanager" }>;
 export type SharedReceiver = NotifyAction & { readonly escalateAfterMs?: number };
 
-export const notifyAction = new Codec(
-  action,
-  (value): NotifyAction => value,
-  (value) => ({ type: value.type, ...printReceiver(value) }),
-);
+export const notifyAction = printedAs(action, (value) => ({ type: value.type, ...printReceiver(value) }));
 
-export function printReceiver({
-  type: _,
-  via,
-  timeoutMs,
-  retries,
-  escalateAfterMs,
-  ...keys
-}: SharedReceiver) {
+export function printReceiver(receiver: SharedReceiver) {
+  const { type: _, via, timeoutMs, retries, escalateAfterMs, ...keys } = receiver;
   const shape = receivers.options.find((each) => each.shape.via.value === via)?.shape ?? {};
   const form = printOptions(shape, { via, ...keys, timeout: timeoutMs, retries });
   return { ...form, escalate_after: printValue(timer, escalateAfterMs) };
@@ -127,31 +99,25 @@ const sharedReceiver = receiverWith(
       .describe("Notify only if the incident is still unacknowledged after this time"),
   },
   notMappingError,
-)
-  .superRefine(checkSecret)
-  .superRefine(checkMailTls)
-  .transform(({ escalate_after: escalateAfterMs, timeout, ...receiver }): SharedReceiver => ({
-    ...receiver,
-    timeoutMs: timeout,
-    ...(escalateAfterMs === undefined ? {} : { escalateAfterMs }),
-  }));
+).transform(({ escalate_after: escalateAfterMs, timeout, ...receiver }): SharedReceiver => ({
+  ...receiver,
+  timeoutMs: timeout,
+  ...(escalateAfterMs === undefined ? {} : { escalateAfterMs }),
+}));
 
 /** The top-level `notifications` section. */
 export const sharedReceivers = z.record(name, sharedReceiver, notMappingError);
 
 function receiverWith<Keys extends z.ZodRawShape>(keys: Keys, options?: typeof notMappingError) {
-  return z.discriminatedUnion(
-    "via",
-    [
-      slack.extend(keys),
-      teams.extend(keys),
-      pagerduty.extend(keys),
-      alertmanager.extend(keys),
-      mail.extend(keys),
-      genericUrl.extend(keys),
-    ],
-    options,
-  );
+  const types = [
+    slack.extend(keys),
+    teams.extend(keys),
+    pagerduty.extend(keys),
+    alertmanager.extend(keys),
+    mail.extend(keys),
+    genericUrl.extend(keys),
+  ] as const;
+  return z.discriminatedUnion("via", types, options).superRefine(checkSecret).superRefine(checkMailTls);
 }
 
 /** A receiver's secret is either inline or in a file. */

@@ -3,7 +3,7 @@ import { mapValues } from "../../map-values.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
 import { PROXY_RULES } from "../proxies/proxy-rules.js";
 import type { ProxyType } from "../proxies/proxy-rules.js";
-import { Codec, printValue } from "./codec.js";
+import { printValue, printedAs } from "./codec.js";
 import type { ModelOf } from "./codec.js";
 import { defaulted, key, nullable, optional, optionalOr, section } from "./keys.js";
 import type { FieldsOf } from "./keys.js";
@@ -34,26 +34,24 @@ export type ReloadConfig =
 
 const RELOAD_METHODS = "master: SOCKET, pid_file: FILE, command: COMMAND, or none";
 
-const workerTimeout = timer.optional();
-
 const reloadMethod = z
   .union(
     [
       z.literal("none"),
       z.strictObject({
         master: path.describe("HAProxy master socket (haproxy -W -S /path)"),
-        timeout: workerTimeout,
+        timeout: timer.optional(),
       }),
       z.strictObject({
         pid_file: path.describe("PID file of the master process, which receives the reload signal"),
-        timeout: workerTimeout,
+        timeout: timer.optional(),
       }),
       z.strictObject({
         command: line.min(1).describe("Shell command that reloads the proxy. Exit code 0 means success"),
         timeout: durationOr(CONFIG_DEFAULTS.balancer.reloadCommandTimeoutMs, TIMER),
       }),
     ],
-    { error: `is not a valid reload method: use ${RELOAD_METHODS}` },
+    `is not a valid reload method: use ${RELOAD_METHODS}`,
   )
   .transform((value): ReloadConfig => {
     if (value === "none") return { kind: "none" };
@@ -81,9 +79,9 @@ export type ModuleConfig = ModelOf<typeof userModule>;
 
 /** The host-specific keys, of a load balancer with `deliver: local` and of an agent's proxy. */
 export const targetKeys = {
-  reload: optionalOr("reload", new Codec(reloadMethod, (value) => value, printReload), {
-    kind: "none",
-  }).describe(`How to reload the proxy: ${RELOAD_METHODS}`),
+  reload: optionalOr("reload", printedAs(reloadMethod, printReload), { kind: "none" }).describe(
+    `How to reload the proxy: ${RELOAD_METHODS}`,
+  ),
   module: optional("module", userModule).describe(
     "With type template: a JavaScript module that renders the file. A path, or a mapping with path and options",
   ),
@@ -125,7 +123,7 @@ export type ProxyTargetConfig = FieldsOf<typeof targetKeys> & {
 
 export const filePath = oneOrNamed(path).refine(
   (value) => typeof value === "string" || new Set(Object.values(value)).size === Object.keys(value).length,
-  { message: "lists the same path twice: each file needs its own path" },
+  "lists the same path twice: each file needs its own path",
 );
 
 export const fileCheck = line

@@ -9,12 +9,10 @@ import { line, name, path } from "./values.js";
 /** An IP address or a host name that clients can connect to, without a port. */
 export const reachableHost = line.refine(
   (host) => tryOr(() => nodeAddress(formatAddress({ kind: "tcp", host, port: 1 })), null) !== null,
-  { message: "is not a valid host: use an IP address or a host name, without a port or brackets" },
+  "is not a valid host: use an IP address or a host name, without a port or brackets",
 );
 
-const socket = path.refine((text) => !text.includes("://"), {
-  message: "is a URL: use the path of a Unix socket",
-});
+const socket = path.refine((text) => !text.includes("://"), "is a URL: use the path of a Unix socket");
 
 const dockerSource = section({
   type: key("type", z.literal("docker")).describe("Labelled containers of Docker or Podman"),

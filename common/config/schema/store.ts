@@ -3,22 +3,18 @@ import { Codec, resolvedPath } from "./codec.js";
 import type { ModelOf } from "./codec.js";
 import { defaulted, key, nullable, optional, section } from "./keys.js";
 import { certificate, privateKeyPath, resolvePem } from "./tls.js";
-import { line, oneOrMore } from "./values.js";
+import { line, nonEmptyList } from "./values.js";
 
 const ENDPOINT = /^(?:(https?):\/\/)?([A-Za-z0-9_.-]+|\[[0-9A-Fa-f:.]+\]):(\d{1,5})\/?$/;
 
 /** Uses etcdctl's syntax, where `https://` enables TLS. */
 const endpoint = line
-  .refine((text) => ENDPOINT.test(text), {
-    message: "is not a valid endpoint: use host:port or https://host:port",
-  })
+  .refine((text) => ENDPOINT.test(text), "is not a valid endpoint: use host:port or https://host:port")
   .transform((text) => {
     const [, scheme, host = "", port = ""] = ENDPOINT.exec(text) ?? [];
     return { address: `${host}:${port}`, isTls: scheme === "https" };
   });
-const endpoints = oneOrMore(endpoint).refine((list) => list.length > 0, {
-  message: "is empty: list the etcd endpoints as host:port",
-});
+const endpoints = nonEmptyList(endpoint, "list the etcd endpoints as host:port");
 
 const prefix = line.regex(/^\/[A-Za-z0-9_./-]*[A-Za-z0-9_-]$/, {
   message: "is not a valid key prefix: use one such as /clusterduck",

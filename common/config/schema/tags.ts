@@ -6,7 +6,7 @@ import { line } from "./values.js";
 import { isSecretTag } from "../secrets/patterns.js";
 
 const tag = line
-  .refine((text) => text.trim() !== "", { message: "is empty: remove it" })
+  .refine((text) => text.trim() !== "", "is empty: remove it")
   .refine((text) => text.length <= TAG_LIMITS.chars, {
     message: `is too long: a tag may have ${TAG_LIMITS.chars} characters`,
   })
@@ -21,9 +21,7 @@ const tag = line
 /** Produces each tag once, in the order given. */
 export const tagList = z
   .array(tag)
-  .refine((tags) => tags.length <= TAG_LIMITS.count, {
-    message: `has too many tags: the limit is ${TAG_LIMITS.count}`,
-  })
+  .refine((tags) => tags.length <= TAG_LIMITS.count, `has too many tags: the limit is ${TAG_LIMITS.count}`)
   .refine((tags) => tags.join("").length <= TAG_LIMITS.totalChars, {
     message: `is too long: the tags may have ${TAG_LIMITS.totalChars} characters in total`,
   })

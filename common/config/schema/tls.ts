@@ -1,7 +1,7 @@
 import * as z from "zod";
 import { isHostName } from "../../net/host-name.js";
 import { resolvedPath } from "./codec.js";
-import { refuseValue } from "./issues.js";
+import { refuseKey, refuseValue } from "./issues.js";
 import { key, section } from "./keys.js";
 import type { Place } from "./place.js";
 import { path } from "./values.js";
@@ -32,9 +32,7 @@ const file = path.refine((text) => !isPem(text));
 export const certificate = z
   .string()
   .max(1024 * 1024)
-  .refine((text) => isPem(text) || file.safeParse(text).success, {
-    message: "must be a path or a PEM certificate",
-  });
+  .refine((text) => isPem(text) || file.safeParse(text).success, "must be a path or a PEM certificate");
 
 /** A key must be a path, because the configuration text is replicated and shown by `duckctl config show`. */
 export const privateKeyPath = z
@@ -84,10 +82,8 @@ export const tls = z.union([
     .transform((given, context): TlsEntry => {
       const pick = (part: keyof TlsConfig): string => {
         const [value, alias] = [given[part], given[`${part}_file`]];
-        if (value !== undefined && alias !== undefined) {
-          const message = `is an alias of ${part}: remove one of them`;
-          context.addIssue({ code: "custom", path: [`${part}_file`], message });
-        }
+        if (value !== undefined && alias !== undefined)
+          refuseKey(context, `${part}_file`, `is an alias of ${part}: remove one of them`);
         return (
           value ?? alias ?? refuseValue(context, `${part} is missing: ca, cert and key are all required`)
         );

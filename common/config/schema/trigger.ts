@@ -7,7 +7,7 @@ import { Unset, defaulted, key, optional, optionalOr, printKeys, section } from 
 import type { FieldsOf, InputOf } from "./keys.js";
 import { ESCALATION_LIMITS } from "./notify.js";
 import type { ReportKey } from "./place.js";
-import { delay, duration, environment, labels, name, oneOrMore } from "./values.js";
+import { delay, duration, environment, labels, name, nonEmptyList } from "./values.js";
 
 export type RunOn =
   | { readonly kind: "coordinators" }
@@ -22,18 +22,18 @@ const event = z.enum(["nodes", "changed", "active", "state", "primary", "inciden
 /** In YAML, `changed` is an alias of `nodes`. */
 export type TriggerEventType = Exclude<z.output<typeof event>, "changed">;
 
-const events = oneOrMore(event)
-  .refine((events) => events.length > 0, {
-    message: "is empty: use incident, nodes, changed, active, state or primary",
-  })
-  .refine((events) => events.length < 2 || !events.includes("incident"), {
+const events = nonEmptyList(event, "use incident, nodes, changed, active, state or primary").refine(
+  (events) => events.length < 2 || !events.includes("incident"),
+  {
     message: "incident cannot be combined with other events: use a separate trigger for it",
-  });
+  },
+);
 
 // After a transform, Zod skips the rules of a trigger whose only action is invalid. They need `do` as a list.
-const actionList = oneOrMore(action.schema.transform((value) => value)).refine((list) => list.length > 0, {
-  message: "is empty: list at least one action",
-});
+const actionList = nonEmptyList(
+  action.schema.transform((value) => value),
+  "list at least one action",
+);
 
 const runOn = z
   .union([z.enum(["leader", "coordinators", "agents"]), z.strictObject({ agents: labels })], {
@@ -68,11 +68,11 @@ export type TriggerConfig = Omit<ModelOf<typeof trigger>, "name"> & { readonly i
 function checkTrigger(value: InputOf<typeof triggerKeys>, report: ReportKey): void {
   const isOnIncident = value.on === undefined || value.on.includes("incident");
   if (value.on === undefined && !value.do.every(({ type }) => type === "notify"))
-    report(["on"], "is missing: use incident, nodes, changed, active, state or primary");
+    report("on", "is missing: use incident, nodes, changed, active, state or primary");
   else if (isOnIncident && value.throttle !== undefined)
-    report(["throttle"], "cannot be used with on: incident, which already groups events: remove it");
+    report("throttle", "cannot be used with on: incident, which already groups events: remove it");
   else if (!isOnIncident && value.escalate_after !== undefined)
-    report(["escalate_after"], "applies only to on: incident, because only incidents can be acknowledged");
+    report("escalate_after", "applies only to on: incident, because only incidents can be acknowledged");
   const isOnAgents = typeof value.run_on === "object";
   for (const [index, { type }] of value.do.entries()) {
     if (isOnAgents && type !== "command") {
@@ -82,15 +82,12 @@ function checkTrigger(value: InputOf<typeof triggerKeys>, report: ReportKey): vo
       report(["do", index, "type"], "command runs only on agents: add run_on: agents");
     else if (value.run_on === "coordinators" && type === "notify")
       report(
-        ["run_on"],
+        "run_on",
         "coordinators cannot be used with notify, because every coordinator would send the same message",
       );
   }
   if (isOnAgents && Object.keys(value.env).length > 0)
-    report(
-      ["env"],
-      "cannot be used with run_on: agents; set the variables under agent.commands on each agent",
-    );
+    report("env", "cannot be used with run_on: agents; set the variables under agent.commands on each agent");
 }
 
 function toTrigger({ runOn: target, ...fields }: FieldsOf<typeof triggerKeys>) {

@@ -24,7 +24,7 @@ export type PortRange = { readonly first: number; readonly last: number };
 export function duration(limits: Partial<DurationLimits> = {}) {
   const bounds: DurationLimits = { minMs: limits.minMs ?? 0, maxMs: limits.maxMs ?? LONGEST_DURATION_MS };
   return z
-    .union([z.string(), z.number()], { error: "expected a duration such as 500ms, 10s or 1m30s" })
+    .union([z.string(), z.number()], "expected a duration such as 500ms, 10s or 1m30s")
     .register(hints, { hint: "duration" })
     .transform((value, context) => tryParse(context, () => parseDuration(value, bounds)))
     .register(formats, { format: formatDuration });
@@ -56,13 +56,11 @@ const CONTROL = /[\u0000-\u001f\u007f-\u009f\u2028\u2029]/;
 export const line = z
   .string()
   .max(4096)
-  .refine((text) => !CONTROL.test(text), {
-    message: "must not contain a line break or another control character",
-  });
+  .refine((text) => !CONTROL.test(text), "must not contain a line break or another control character");
 
 export const webUrl = line.refine(
   (text) => /^https?:\/\/[^\s]+$/.test(text) && URL.canParse(text) && new URL(text).hostname !== "",
-  { message: "is not a valid URL: use https://HOST/PATH" },
+  "is not a valid URL: use https://HOST/PATH",
 );
 
 /** A file system path. A relative path is resolved against the configuration file's directory. */
@@ -75,11 +73,11 @@ export const name = z
     /^[A-Za-z0-9_][A-Za-z0-9_.:-]{0,99}$/,
     "is not a valid name: use up to 100 letters, digits, _ . : and -, starting with a letter, digit or _",
   )
-  .refine((text) => !(text in Object.prototype), { message: "is a reserved name: use another name" });
+  .refine((text) => !(text in Object.prototype), "is a reserved name: use another name");
 
 /** `0.34` or `34%`. Produces a number from 0 to 1. */
 export const fraction = z
-  .union([z.string(), z.number()], { error: "expected a fraction such as 0.34 or 34%" })
+  .union([z.string(), z.number()], "expected a fraction such as 0.34 or 34%")
   .transform((value, context) => {
     const match = /^(\d+(?:\.\d+)?) ?(%?)$/.exec(String(value).trim());
     const number = match === null ? Number.NaN : Number(match[1]) / (match[2] === "%" ? 100 : 1);
@@ -94,6 +92,11 @@ export function oneOrMore<Item extends z.ZodType>(item: Item, options?: { readon
     .transform((value) => (Array.isArray(value) ? value : [value]) as z.output<Item>[]);
 }
 
+/** Like `oneOrMore`, but refuses an empty list with this advice. */
+export function nonEmptyList<Item extends z.ZodType>(item: Item, advice: string) {
+  return oneOrMore(item).refine((list) => list.length > 0, `is empty: ${advice}`);
+}
+
 /** Text, which may have several lines, or a list of texts. Produces the non-empty lines. */
 export const lines = oneOrMore(z.string()).transform((texts, context) => {
   const split = texts.flatMap((text) => text.split(/\r?\n/)).map((text) => text.trimEnd());
@@ -104,7 +107,7 @@ export const lines = oneOrMore(z.string()).transform((texts, context) => {
 
 /** A value of an environment variable or a label: YAML's numbers and booleans become text. */
 export const scalarText = z
-  .union([z.string(), z.number(), z.boolean(), z.null()], { error: "expected text, a number, true or false" })
+  .union([z.string(), z.number(), z.boolean(), z.null()], "expected text, a number, true or false")
   .transform((value) => (value === null ? "" : String(value)));
 
 /** A single value, or a mapping of user-chosen names to values. */
@@ -126,7 +129,7 @@ export const environment = z.record(
     .string()
     .regex(/^[A-Za-z_][A-Za-z0-9_]*$/, "is not a valid environment variable name: use letters, digits and _"),
   scalarText
-    .refine((text) => !text.includes("\0"), { message: "must not contain a NUL character" })
+    .refine((text) => !text.includes("\0"), "must not contain a NUL character")
     .refine((text) => Buffer.byteLength(text) <= MAX_VARIABLE_BYTES, {
       message: `is longer than ${MAX_VARIABLE_BYTES} bytes: put the value in a file and pass its path instead`,
     }),
@@ -138,30 +141,23 @@ export const opaqueOptions = z
   .describe("Options passed to the module, which validates them");
 
 export const userOrUid = z
-  .union([z.string(), z.number()], { error: "expected a user name or UID" })
+  .union([z.string(), z.number()], "expected a user name or UID")
   .transform(String)
-  .refine((text) => /^([a-z_][a-z0-9_.-]{0,31}\$?|\d{1,10})$/i.test(text), {
-    message: "is not a valid user name or UID",
-  });
+  .refine((text) => /^([a-z_][a-z0-9_.-]{0,31}\$?|\d{1,10})$/i.test(text), "is not a valid user name or UID");
 
 /** A port, or host and port. Port 0 picks a free port. cross-checks.ts enforces the loopback rule. */
-export const listen = z
-  .union([z.string(), z.number()], { error: "expected a port, or host:port" })
-  .transform(toListen);
+export const listen = z.union([z.string(), z.number()], "expected a port, or host:port").transform(toListen);
 
 /** Like `listen`, but also reports whether the address starts with `tls://`. */
-export const secureListen = z
-  .union([z.string(), z.number()], { error: "expected a port, or host:port" })
-  .transform((value, context) => ({
-    ...toListen(value, context),
-    isTls: String(value).trim().startsWith("tls://"),
-  }));
+export const secureListen = listen.in.transform((value, context) => ({
+  ...toListen(value, context),
+  isTls: String(value).trim().startsWith("tls://"),
+}));
+
+const LISTEN = /^(?:(?:tls|tcp|https?):\/\/)?(?:(?:\[([^\]]+)\]|([A-Za-z0-9_.-]+)?):)?(\d{1,5})\/?$/;
 
 function toListen(value: string | number, context: z.RefinementCtx): ListenConfig {
-  const text = String(value).trim();
-  const match = /^(?:(?:tls|tcp|https?):\/\/)?(?:(?:\[([^\]]+)\]|([A-Za-z0-9_.-]+)?):)?(\d{1,5})\/?$/.exec(
-    text,
-  );
+  const match = LISTEN.exec(String(value).trim());
   const port = Number(match?.[3]);
   if (match === null || port > 65_535) {
     return refuseValue(context, "is not a valid listen address: use a port up to 65535, or 127.0.0.1:PORT");
@@ -171,7 +167,7 @@ function toListen(value: string | number, context: z.RefinementCtx): ListenConfi
 
 /** `7000-7099`, or one port. */
 export const portRange = z
-  .union([z.string(), z.number()], { error: "expected a port range such as 7000-7099" })
+  .union([z.string(), z.number()], "expected a port range such as 7000-7099")
   .transform((value, context): PortRange => {
     const match = /^(\d{1,5})(?: ?- ?(\d{1,5}))?$/.exec(String(value).trim());
     const first = Number(match?.[1]);

@@ -72,11 +72,8 @@ export function describeWithoutSecrets(value: JsonValue, path: KeyPath): JsonVal
   if (typeof value !== "object") {
     return isSecretKey(path) || EMBEDDED_SECRET.test(String(value)) ? "(secret)" : value;
   }
-  if (Array.isArray(value)) {
-    return (value as readonly JsonValue[]).map((item, index) =>
-      describeWithoutSecrets(item, [...path, index]),
-    );
-  }
+  if (Array.isArray(value))
+    return value.map((item: JsonValue, index) => describeWithoutSecrets(item, [...path, index]));
   return mapValues(value as JsonObject, (item, name) => describeWithoutSecrets(item, [...path, name]));
 }
 

@@ -62,8 +62,6 @@ export function withSecretValues(config: FileConfig, values: ReadonlySet<string>
 }
 
 /** For an optional `secretValues` field, which is absent if the list is empty. */
-export function secretValuesField(values: readonly string[] = []): {
-  readonly secretValues?: readonly string[];
-} {
+export function secretValuesField(values: readonly string[] = []): Pick<FileConfig, "secretValues"> {
   return values.length === 0 ? {} : { secretValues: values };
 }

@@ -2,11 +2,13 @@ import { isDeepStrictEqual } from "node:util";
 
 import type { Document } from "yaml";
 
-import { preprocess, isObject } from "./preprocess.js";
+import { isObject, objectOf, preprocess } from "./preprocess.js";
 import type { JsonObject, JsonValue, KeyPath } from "../json.js";
 import { formatPath } from "../problems/problem.js";
 import { editableYaml, toData } from "./document.js";
 import { anchorKeysOf } from "./nodes.js";
+import type { Preprocessed } from "./preprocess.js";
+import { mapValues } from "../../map-values.js";
 
 /** The YAML texts of a three-way merge: the common ancestor and the two versions derived from it. */
 export type MergeInput = {
@@ -28,29 +30,22 @@ export type MergeResult =
  */
 export function mergeConfigs({ base, ours, theirs }: MergeInput): MergeResult {
   const file = parseSections(ours);
-  const sources = [parseSections(base), file, parseSections(theirs)];
+  const versions = [parseSections(base), file, parseSections(theirs)];
   const conflicts: KeyPath[] = [];
-  const merged = Object.fromEntries(
-    SECTIONS.map((section) => {
-      const value = merge(
-        sources.map((each) => each.data[section] ?? {}) as unknown as Versions,
-        [section],
-        conflicts,
-      );
-      return [section, value ?? {}];
-    }),
-  ) as Sections;
+  const merged = mapValues(sectionsOf(file.data), (_, section) => {
+    const values = versions.map(({ data }) => data[section] ?? {});
+    return merge(values, [section], conflicts);
+  }) as Sections;
   if (conflicts.length > 0) return { kind: "conflict", paths: conflicts.map(formatPath) };
   return { kind: "merged", text: writeSections(ours, file, merged) };
 }
 
 const SECTIONS = ["clusters", "balancers", "notifications"] as const;
 type Sections = Readonly<Record<(typeof SECTIONS)[number], JsonObject>>;
-type Versions = readonly [base: Value, ours: Value, theirs: Value];
 /** Undefined if the key is absent. */
 type Value = JsonValue | undefined;
 
-function merge(versions: Versions, path: KeyPath, conflicts: KeyPath[]): Value {
+function merge(versions: readonly Value[], path: KeyPath, conflicts: KeyPath[]): Value {
   const [base, ours, theirs] = versions;
   if (isDeepStrictEqual(ours, theirs) || isDeepStrictEqual(base, theirs)) return ours;
   if (isDeepStrictEqual(base, ours)) return theirs;
@@ -63,9 +58,7 @@ function merge(versions: Versions, path: KeyPath, conflicts: KeyPath[]): Value {
   }
   const names = new Set(parts.slice(1).flatMap((part) => Object.keys(part)));
   const entries = [...names].flatMap((name) => {
-    const children = parts.map((part) =>
-      Object.hasOwn(part, name) ? part[name] : undefined,
-    ) as unknown as Versions;
+    const children = parts.map((part) => (Object.hasOwn(part, name) ? part[name] : undefined));
     const value = merge(children, [...path, name], conflicts);
     return value === undefined ? [] : [[name, value] as const];
   });
@@ -82,36 +75,29 @@ function byAddress(nodes: Value): Value {
   return Object.fromEntries(pairs.map(([addr, node]) => [JSON.stringify(addr), node]));
 }
 
-type ParsedText = ReturnType<typeof preprocess>;
-
-function parseSections(text: string): ParsedText {
+function parseSections(text: string): Preprocessed {
   const document = editableYaml(text);
   const data = toData(document);
-  return preprocess(isObject(data) ? data : {}, anchorKeysOf(document));
+  return preprocess(objectOf(data), anchorKeysOf(document));
 }
 
 /** Applies the merged sections to the file's own text, preserving its comments where possible. */
-function writeSections(text: string, { data, pathInFile }: ParsedText, merged: Sections): string {
+function writeSections(text: string, { data, pathInFile }: Preprocessed, merged: Sections): string {
   if (isDeepStrictEqual(merged, sectionsOf(data))) return text;
   const document = editableYaml(text);
-  try {
-    for (const section of SECTIONS) {
-      const before = sectionsOf(data)[section];
-      for (const name of new Set([...Object.keys(before), ...Object.keys(merged[section])])) {
-        const [oldValue, newValue] = [before[name], merged[section][name]];
-        const path = pathInFile([section, name]);
-        if (isDeepStrictEqual(oldValue, newValue)) continue;
-        if (newValue === undefined) document.deleteIn(path);
-        else if (!isObject(oldValue) || !isObject(newValue)) setIn(document, path, newValue);
-        else {
-          for (const key of new Set([...Object.keys(oldValue), ...Object.keys(newValue)])) {
-            if (isDeepStrictEqual(oldValue[key], newValue[key])) continue;
-            if (newValue[key] === undefined) document.deleteIn([...path, key]);
-            else setIn(document, [...path, key], newValue[key]);
-          }
-        }
-      }
+  // Values below the keys of a cluster, load balancer or receiver are replaced as a whole.
+  const update = (before: JsonObject, after: JsonObject, parent: KeyPath): void => {
+    for (const key of new Set([...Object.keys(before), ...Object.keys(after)])) {
+      const [oldValue, newValue] = [before[key], after[key]];
+      const path = [...parent, key];
+      if (isDeepStrictEqual(oldValue, newValue)) continue;
+      if (newValue === undefined) document.deleteIn(pathInFile(path));
+      else if (path.length < 3 && isObject(oldValue) && isObject(newValue)) update(oldValue, newValue, path);
+      else setIn(document, pathInFile(path), newValue);
     }
+  };
+  try {
+    for (const section of SECTIONS) update(sectionsOf(data)[section], merged[section], [section]);
     const written = document.toString();
     if (isDeepStrictEqual(sectionsOf(parseSections(written).data), merged)) return written;
   } catch {

@@ -28,19 +28,16 @@ export function preprocess(data: JsonObject, anchorKeys: ReadonlySet<string>): P
   }
   const nested = sections["clusters"] ?? {};
   // A name defined in both places stays at the top level, where the schema reports it as an unknown key.
-  const clashes = Object.keys(topLevel).filter((key) => isObject(nested) && Object.hasOwn(nested, key));
-  const moved = new Set(Object.keys(topLevel).filter((key) => !clashes.includes(key)));
-  for (const key of clashes) sections[key] = topLevel[key] ?? null;
-  if (moved.size > 0 && isObject(nested)) {
-    const clusters = Object.fromEntries(
-      [...moved].map((key) => [key, dropEmptyKeys(topLevel[key] ?? null, ["clusters", key])]),
-    );
-    sections["clusters"] = { ...nested, ...clusters };
+  const moved = new Map<string, JsonValue>();
+  for (const [key, value] of Object.entries(topLevel)) {
+    if (Object.hasOwn(objectOf(nested), key)) sections[key] = value;
+    else moved.set(key, dropEmptyKeys(value, ["clusters", key]));
   }
+  if (moved.size > 0 && isObject(nested)) sections["clusters"] = { ...nested, ...Object.fromEntries(moved) };
   return {
     data: sections,
     pathInFile: (path) => (path[0] === "clusters" && moved.has(String(path[1])) ? path.slice(1) : path),
-    topLevelClusterNames: [...moved],
+    topLevelClusterNames: [...moved.keys()],
   };
 }
 
@@ -54,22 +51,20 @@ export function isExtensionKey(key: string): boolean {
  * cluster has, or if another section refers to it.
  */
 function createUsageTest(data: JsonObject, anchorKeys: ReadonlySet<string>): (key: string) => boolean {
-  const childOf = (value: JsonValue | undefined, key: string): JsonValue | undefined =>
-    isObject(value) ? value[key] : undefined;
   const valuesOf = (value: JsonValue | undefined): JsonValue[] =>
     typeof value === "object" && value !== null ? Object.values(value) : [];
   const topLevel = Object.entries(data).filter(
     ([key, value]) => !anchorKeys.has(key) && isTopLevelCluster(key, value),
   );
   const clusters = [...valuesOf(data["clusters"]), ...topLevel.map(([, value]) => value)];
-  const balancers = [data, ...clusters].flatMap((owner) => valuesOf(childOf(owner, "balancers")));
+  const balancers = [data, ...clusters].flatMap((owner) => valuesOf(objectOf(owner)["balancers"]));
   const usedNames = new Set([
-    ...balancers.flatMap((balancer) => childOf(balancer, "clusters")),
-    ...valuesOf(childOf(data["agent"], "nodes")).map((node) => childOf(node, "cluster")),
+    ...balancers.flatMap((balancer) => objectOf(balancer)["clusters"]),
+    ...valuesOf(objectOf(data["agent"])["nodes"]).map((node) => objectOf(node)["cluster"]),
   ]);
-  const nodeLists = new Set(clusters.map((cluster) => JSON.stringify(childOf(cluster, "nodes"))));
+  const nodeLists = new Set(clusters.map((cluster) => JSON.stringify(objectOf(cluster)["nodes"])));
   return (key) => {
-    const nodes = childOf(data[key], "nodes");
+    const nodes = objectOf(data[key])["nodes"];
     return (
       usedNames.has(key) ||
       (Array.isArray(nodes) && nodes.length > 0 && !nodeLists.has(JSON.stringify(nodes)))
@@ -120,4 +115,9 @@ export function isObject(value: JsonValue | undefined): value is JsonObject {
   return (
     typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof RawScalar)
   );
+}
+
+/** The value if it is a mapping, and otherwise an empty one. */
+export function objectOf(value: JsonValue | undefined): JsonObject {
+  return isObject(value) ? value : {};
 }

@@ -15,6 +15,9 @@ import { SYNTAX_ERRORS_MAX, TooManyProblems } from "../problems/yaml-problems.js
 import type { YamlProblems } from "../problems/yaml-problems.js";
 import { isHiddenValue, isSecretAttribute, isSecretPath } from "../secrets/patterns.js";
 
+const TOO_MANY_ALIASED = `aliases (*name) expand to more than ${CONFIG_LIMITS.aliasedValues} values`;
+const TOO_MUCH_TEXT = `aliases and variables expand to more than ${CONFIG_LIMITS.expandedLength} characters`;
+
 /** Options for reading part of a text that may be invalid elsewhere. */
 type PartialRead = {
   /** Read only these top-level keys. */
@@ -89,11 +92,7 @@ export class YamlSource {
     if (this.#isAborted) return null;
     if (depth > CONFIG_LIMITS.depth) return this.#abort(node, path, TOO_DEEP);
     if (aliases.length > 0 && ++this.#aliasedValues > CONFIG_LIMITS.aliasedValues)
-      return this.#abort(
-        node,
-        path,
-        `aliases (*name) expand to more than ${CONFIG_LIMITS.aliasedValues} values`,
-      );
+      return this.#abort(node, path, TOO_MANY_ALIASED);
     if (isAlias(node)) {
       const target = node.resolve(this.#problems.document as Document);
       if (target === undefined) {
@@ -189,11 +188,7 @@ export class YamlSource {
   #chargeLength(text: string, node: unknown, path: KeyPath): boolean {
     this.#expandedLength += text.length;
     if (this.#expandedLength <= CONFIG_LIMITS.expandedLength) return true;
-    this.#abort(
-      node,
-      path,
-      `aliases and variables expand to more than ${CONFIG_LIMITS.expandedLength} characters`,
-    );
+    this.#abort(node, path, TOO_MUCH_TEXT);
     return false;
   }
 
