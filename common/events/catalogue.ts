@@ -1,3 +1,15 @@
+// Fields that several event types share.
+const BY = { by: "who made the change" };
+const AGENT = { agent: "the agent's ID", host: "its host name" };
+const MEMBER = { coordinator: "the coordinator's ID", raftAddress: "its Raft address" };
+const AFFECTED_NODES = { addrs: "the first 10 affected nodes", nodes: "the number of affected nodes" };
+const DELIVERY = { balancer: "the load balancer", target: "the proxy", wantedGeneration: "the desired hash" };
+const FAILOVER = {
+  id: "the failover's ID",
+  kind: "`failover`, `switchover`, `resumed`, `adopted` or `initial`",
+  from: "the previous primary, or null",
+};
+
 /**
  * All event types: when each is emitted, and the fields of its `data` besides `message`, `cluster` and `addr`.
  * docs/reference/events.md is generated from this table. Never rename a type: users' programs depend on them.
@@ -27,17 +39,13 @@ export const EVENTS = {
       added: "addresses",
       removed: "addresses",
       changed: "addresses",
-      by: "who made the change",
+      ...BY,
       agent: "the declaring agent",
     },
   },
   overlay: {
     when: "A node's override (disabled, drain, maintenance or spare) was set or removed, or it expired",
-    data: {
-      overlay: "the override, with its `kind`, or null",
-      before: "the previous override",
-      by: "who made the change",
-    },
+    data: { overlay: "the override, with its `kind`, or null", before: "the previous override", ...BY },
   },
   spares: {
     when: "The number of healthy spares fell below `min_spare_nodes`, or recovered",
@@ -65,7 +73,7 @@ export const EVENTS = {
       revision: "the new revision",
       replaced: "the previous revision",
       source: "`file` or `api`",
-      by: "who made the change",
+      ...BY,
       reason: "the reason, if given",
       added: "cluster names",
       removed: "cluster names",
@@ -74,45 +82,23 @@ export const EVENTS = {
   },
   "agent.found": {
     when: "An agent connected, reconnected or restarted",
-    data: {
-      agent: "the agent's ID",
-      host: "its host name",
-      zone: "its zone",
-      version: "its version",
-      bootId: "changes with every start",
-    },
+    data: { ...AGENT, zone: "its zone", version: "its version", bootId: "changes with every start" },
   },
   "agent.lost": {
     when: "An agent disconnected. Its nodes keep their states",
-    data: { agent: "the agent's ID", host: "its host name", zone: "its zone", cause: "the cause" },
+    data: { ...AGENT, zone: "its zone", cause: "the cause" },
   },
   "agent.removed": {
     when: "A disconnected agent was removed, with the nodes it declared",
-    data: {
-      agent: "the agent's ID",
-      host: "its host name",
-      nodes: "each `CLUSTER/ADDRESS`",
-      by: "who made the change",
-    },
+    data: { ...AGENT, nodes: "each `CLUSTER/ADDRESS`", ...BY },
   },
   "agent.drained": {
     when: "A host drain started",
-    data: {
-      agent: "the agent's ID",
-      host: "its host name",
-      nodes: "each drained `CLUSTER/ADDRESS`",
-      reason: "the reason, if given",
-      by: "who made the change",
-    },
+    data: { ...AGENT, nodes: "each drained `CLUSTER/ADDRESS`", reason: "the reason, if given", ...BY },
   },
   "agent.undrained": {
     when: "A host drain ended",
-    data: {
-      agent: "the agent's ID",
-      host: "its host name",
-      nodes: "each enabled `CLUSTER/ADDRESS`",
-      by: "who ended it; `leader` if it expired",
-    },
+    data: { ...AGENT, nodes: "each enabled `CLUSTER/ADDRESS`", by: "who ended it; `leader` if it expired" },
   },
   leader: {
     when: "A coordinator won a leader election",
@@ -133,16 +119,11 @@ export const EVENTS = {
   },
   "coordinator.added": {
     when: "A coordinator joined",
-    data: {
-      coordinator: "the coordinator's ID",
-      raftAddress: "its Raft address",
-      version: "its version",
-      by: "who made the change",
-    },
+    data: { ...MEMBER, version: "its version", ...BY },
   },
   "coordinator.removed": {
     when: "A coordinator was removed",
-    data: { coordinator: "the coordinator's ID", raftAddress: "its Raft address", by: "who made the change" },
+    data: { ...MEMBER, ...BY },
   },
   "coordinator.lost": {
     when: "A coordinator has been unavailable for 10 seconds while the others have a quorum",
@@ -166,43 +147,27 @@ export const EVENTS = {
   },
   "node_certificate.expiring": {
     when: "The TLS certificate of one or more nodes expires within a health check's `certificate_expiry_days`",
-    data: {
-      addrs: "the first 10 affected nodes",
-      nodes: "the number of affected nodes",
-      endsAt: "the earliest expiry time",
-    },
+    data: { ...AFFECTED_NODES, endsAt: "the earliest expiry time" },
   },
   "node_certificate.resolved": {
     when: "The expiring certificates were replaced, or are no longer checked",
-    data: {
-      addrs: "the first 10 affected nodes",
-      nodes: "the number of affected nodes",
-      endsAt: "the old expiry time",
-    },
+    data: { ...AFFECTED_NODES, endsAt: "the old expiry time" },
   },
   "access.created": {
     when: "An access token was created",
-    data: { token: "its ID", role: "`viewer`, `operator` or `admin`", by: "who made the change" },
+    data: { token: "its ID", role: "`viewer`, `operator` or `admin`", ...BY },
   },
   "access.revoked": {
     when: "An access token was revoked",
-    data: { token: "its ID", by: "who made the change" },
+    data: { token: "its ID", ...BY },
   },
   "token.created": {
     when: "A join token was created",
-    data: {
-      token: "its ID",
-      coordinator: "the coordinator it admits; empty for agents",
-      by: "who made the change",
-    },
+    data: { token: "its ID", coordinator: "the coordinator it admits; empty for agents", ...BY },
   },
   "token.revoked": {
     when: "A join token was revoked",
-    data: {
-      token: "its ID",
-      coordinator: "the coordinator it admitted; empty for agents",
-      by: "who made the change",
-    },
+    data: { token: "its ID", coordinator: "the coordinator it admitted; empty for agents", ...BY },
   },
   restart: {
     when: "A rolling restart started or changed its status",
@@ -211,7 +176,7 @@ export const EVENTS = {
       status: "`running`, `paused`, `stopped`, `cancelling`, `cancelled` or `completed`",
       command: "the name of the agents' command",
       problem: "why it stopped",
-      by: "who made the change",
+      ...BY,
     },
   },
   "restart.node": {
@@ -244,22 +209,11 @@ export const EVENTS = {
   },
   "delivery.failed": {
     when: "A proxy failed to apply its configuration, or is not connected to any coordinator",
-    data: {
-      balancer: "the load balancer",
-      target: "the proxy",
-      wantedGeneration: "the desired hash",
-      appliedGeneration: "the running hash",
-      error: "the cause",
-    },
+    data: { ...DELIVERY, appliedGeneration: "the running hash", error: "the cause" },
   },
   "delivery.late": {
     when: "A proxy has not confirmed a change for 10 seconds. `delivery.converged` follows when it does",
-    data: {
-      balancer: "the load balancer",
-      target: "the proxy",
-      wantedGeneration: "the desired hash",
-      appliedGeneration: "the last known hash",
-    },
+    data: { ...DELIVERY, appliedGeneration: "the last known hash" },
   },
   rollout: {
     when: "A rollout of load balancer settings advanced or was rolled back",
@@ -274,9 +228,7 @@ export const EVENTS = {
   "failover.started": {
     when: "A change of a Redis primary started",
     data: {
-      id: "the failover's ID",
-      kind: "`failover`, `switchover`, `resumed`, `adopted` or `initial`",
-      from: "the previous primary, or null",
+      ...FAILOVER,
       to: "the node being promoted",
       reason: "the reason, if recorded",
       by: "who requested the change",
@@ -285,9 +237,7 @@ export const EVENTS = {
   failover: {
     when: "A change of a Redis primary completed or was aborted. The event is sent again, without `isDone`, when lost writes or a backup become known",
     data: {
-      id: "the failover's ID",
-      kind: "`failover`, `switchover`, `resumed`, `adopted` or `initial`",
-      from: "the previous primary, or null",
+      ...FAILOVER,
       to: "the new primary",
       reason: "the reason, if recorded",
       isDone: "false if it was aborted",
@@ -318,9 +268,7 @@ export const EVENTS = {
       primary: "the node that accepts writes",
     },
   },
-} as const satisfies Readonly<
-  Record<string, { readonly when: string; readonly data: Readonly<Record<string, string>> }>
->;
+} as const satisfies Record<string, { when: string; data: Record<string, string> }>;
 
 export type EventType = keyof typeof EVENTS;
 

@@ -1,4 +1,4 @@
-import { formatEventPosition } from "./position.js";
+import { formatEventPosition, type EventPosition } from "./position.js";
 
 /** An event as it is sent to other programs. Source: CloudEvents 1.0, https://github.com/cloudevents/spec */
 export type CloudEvent = {
@@ -18,11 +18,8 @@ export type CloudEvent = {
   };
 };
 
-export type CloudEventInput = {
-  /** The ID of the installation (the coordinator tier), not of a cluster of nodes. */
-  readonly clusterId: string;
-  readonly index: number;
-  readonly ordinal: number;
+/** What a stored event and its CloudEvent have in common. */
+export type EventContent = EventPosition & {
   readonly type: string;
   readonly atMs: number;
   /** `cluster` and `addr` are empty if the event is not about a cluster or node. */
@@ -32,7 +29,8 @@ export type CloudEventInput = {
   readonly data: Readonly<Record<string, unknown>>;
 };
 
-export function toCloudEvent(event: CloudEventInput): CloudEvent {
+/** `clusterId` is the ID of the installation (the coordinator tier), not of a cluster of nodes. */
+export function toCloudEvent(event: EventContent & { readonly clusterId: string }): CloudEvent {
   const { clusterId, type, atMs, cluster, addr, message, data } = event;
   const subject = eventSubjectOf(event);
   return {
@@ -55,11 +53,8 @@ export function toCloudEvent(event: CloudEventInput): CloudEvent {
 const SOURCE = "/clusterduck";
 
 /** The node, cluster, agent, load balancer or coordinator that an event is about. Empty if there is none. */
-export function eventSubjectOf({
-  cluster,
-  addr,
-  data,
-}: Pick<CloudEventInput, "cluster" | "addr" | "data">): string {
+export function eventSubjectOf(event: Pick<EventContent, "cluster" | "addr" | "data">): string {
+  const { cluster, addr, data } = event;
   if (addr !== "") return `${cluster}/${addr}`;
   if (cluster !== "") return cluster;
   const named = data["agent"] ?? data["balancer"] ?? data["coordinator"];

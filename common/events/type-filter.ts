@@ -1,15 +1,13 @@
 import { ClusterduckError } from "../errors.js";
 import { EVENT_TYPES } from "./catalogue.js";
 
-/** `changed` is the original clusterduck's name for the `nodes` event. */
-const ALIASES: Readonly<Record<string, string>> = { changed: "nodes" };
-
 /**
  * Parses an event type or a prefix: `agent` selects `agent.lost`, `agent.found` and so on.
  * @throws ClusterduckError INVALID_ARGUMENT for an unknown type, which would silently match nothing.
  */
 export function parseEventType(text: string): string {
-  const type = Object.hasOwn(ALIASES, text) ? (ALIASES[text] ?? text) : text;
+  // `changed` is the original clusterduck's name for the `nodes` event.
+  const type = text === "changed" ? "nodes" : text;
   if (EVENT_TYPES.some((each) => matchesEventType(each, type))) return type;
   throw new ClusterduckError(
     "INVALID_ARGUMENT",

@@ -20,10 +20,7 @@ export class FailureLogThrottle {
   /** Records a failed attempt. Returns the streak so far if it should be logged, or else null. */
   failed(reason: string): FailureStreak | null {
     const nowMs = this.#clock.monotonicMs();
-    if (this.#streak === null) {
-      this.#streak = { atMs: nowMs, attempts: 1, reason, loggedAtMs: nowMs };
-      return { failedForMs: 0, attempts: 1 };
-    }
+    this.#streak ??= { atMs: nowMs, attempts: 0, reason, loggedAtMs: -Infinity };
     this.#streak.attempts++;
     if (reason === this.#streak.reason && nowMs - this.#streak.loggedAtMs < REMINDER_MS) return null;
     this.#streak.reason = reason;

@@ -4,7 +4,7 @@ import { STANDARD_KEYS } from "./log-format.js";
 import { formatLogLine } from "./log-line.js";
 import { LogTail } from "./log-tail.js";
 import { truncate } from "../text/truncate.js";
-import { ClusterduckError, messageOf } from "../errors.js";
+import { invalidArgument, messageOf } from "../errors.js";
 
 /**
  * Structured logging with one line per event. `event` is a stable name (`node.state_changed`). Variable data goes into
@@ -53,10 +53,11 @@ export function createLogger(options: LoggerOptions): Logger {
   const isTextFormat = options.isTextFormat ?? (options.write === undefined && wantsText(isTerminal));
   const hasColours = options.hasColours ?? (isTerminal && process.stderr.hasColors());
   const write = options.write ?? stderrWriter();
+  const baseLevel = options.level ?? "info";
   const tail = new LogTail();
   const root = pino(
     {
-      level: options.level ?? "info",
+      level: baseLevel,
       base: { program: options.program },
       timestamp: pino.stdTimeFunctions.isoTime,
       formatters: { level: (label) => ({ level: label }) },
@@ -70,60 +71,49 @@ export function createLogger(options: LoggerOptions): Logger {
   );
   const isSelected = debugSelector(options.debug ?? process.env["DEBUG"] ?? "");
   if (isSelected("")) root.level = "debug";
-  return wrap(root, "", { isSelected, baseLevel: options.level ?? "info", tail });
+  return wrap(root, "");
+
+  function wrap(target: pino.Logger, name: string): Logger {
+    return {
+      debug: (event, fields) => {
+        if (target.isLevelEnabled("debug")) target.debug(lineOf(name, event, fields));
+      },
+      info: (event, fields) => target.info(lineOf(name, event, fields)),
+      warn: (event, fields) => target.warn(lineOf(name, event, fields)),
+      error: (event, fields) => target.error(lineOf(name, event, fields)),
+      isDebugEnabled: () => target.isLevelEnabled("debug"),
+      tail,
+      child: (part) => {
+        const path = name === "" ? part : `${name}:${part}`;
+        const level = isSelected(path) ? "debug" : baseLevel;
+        // The name is added to each line, because nested pino bindings would repeat the key.
+        return wrap(target.child({}, { level }), path);
+      },
+    };
+  }
 }
 
 function wantsText(isTerminal: boolean): boolean {
   const format = process.env["DUCK_LOG_FORMAT"] ?? "";
   if (format === "") return isTerminal;
   if (format === "text" || format === "json") return format === "text";
-  throw new ClusterduckError(
-    "INVALID_ARGUMENT",
-    `Invalid DUCK_LOG_FORMAT ${JSON.stringify(format)}: expected text or json`,
-  );
+  throw invalidArgument(`DUCK_LOG_FORMAT ${JSON.stringify(format)}`, "text or json");
 }
 
-type SharedSettings = {
-  readonly isSelected: (name: string) => boolean;
-  readonly baseLevel: LogLevel;
-  readonly tail: LogTail;
-};
-
-function wrap(target: pino.Logger, name: string, settings: SharedSettings): Logger {
-  return {
-    debug: (event, fields) => {
-      if (target.isLevelEnabled("debug")) target.debug(lineOf(event, fields));
-    },
-    info: (event, fields) => target.info(lineOf(event, fields)),
-    warn: (event, fields) => target.warn(lineOf(event, fields)),
-    error: (event, fields) => target.error(lineOf(event, fields)),
-    isDebugEnabled: () => target.isLevelEnabled("debug"),
-    tail: settings.tail,
-    child: (part) => {
-      const path = name === "" ? part : `${name}:${part}`;
-      const level = settings.isSelected(path) ? "debug" : settings.baseLevel;
-      // The name is added to each line, because nested pino bindings would repeat the key.
-      return wrap(target.child({}, { level }), path, settings);
-    },
-  };
-
-  function lineOf(event: string, fields: LogFields | undefined): Record<string, unknown> {
-    const line: Record<string, unknown> = name === "" ? { event } : { part: name, event };
-    for (const [key, value] of Object.entries(fields ?? {})) {
-      line[STANDARD_KEYS.has(key) ? `${key}_` : key] = toLogValue(value);
-    }
-    return line;
+function lineOf(name: string, event: string, fields: LogFields | undefined): Record<string, unknown> {
+  const line: Record<string, unknown> = name === "" ? { event } : { part: name, event };
+  for (const [key, value] of Object.entries(fields ?? {})) {
+    line[STANDARD_KEYS.has(key) ? `${key}_` : key] = toLogValue(value);
   }
+  return line;
 }
 
 function toLogValue(value: unknown): unknown {
   return value instanceof Error ? describeError(value) : limitLength(value);
 }
 
-function describeError(error: Error): Record<string, unknown> {
-  const code = (error as { code?: unknown }).code;
-  const { cause } = error;
-  const hint = (error as { hint?: unknown }).hint;
+function describeError(error: Error & { code?: unknown; hint?: unknown }): Record<string, unknown> {
+  const { code, cause, hint } = error;
   return {
     message: limitLength(messageOf(error)),
     ...(typeof code === "string" ? { code } : {}),
@@ -161,15 +151,11 @@ export const silentLogger: Logger = {
 export function forwardingLogger(
   forward: (level: LogLevel, event: string, fields: LogFields) => void,
 ): Logger {
-  const at =
-    (level: LogLevel) =>
-    (event: string, fields: LogFields = {}): void =>
-      forward(level, event, mapValues(fields, toLogValue));
   const logger: Logger = {
     ...silentLogger,
-    info: at("info"),
-    warn: at("warn"),
-    error: at("error"),
+    info: (event, fields = {}) => forward("info", event, mapValues(fields, toLogValue)),
+    warn: (event, fields = {}) => forward("warn", event, mapValues(fields, toLogValue)),
+    error: (event, fields = {}) => forward("error", event, mapValues(fields, toLogValue)),
     child: () => logger,
   };
   return logger;

@@ -1,5 +1,5 @@
 import ipaddr from "ipaddr.js";
-import { ClusterduckError } from "../errors.js";
+import { ClusterduckError, invalidArgument } from "../errors.js";
 
 export type Address =
   | { readonly kind: "tcp"; readonly host: string; readonly port: number }
@@ -105,14 +105,11 @@ function invalid(text: string): ClusterduckError {
     ? ", and set username and password (basic_auth for HTTP) in the health check"
     : "";
   const address = scheme === "" && !hasCredentials ? null : addressInUrl(scheme, rest);
-  const advice =
+  const expected =
     address === null
-      ? "expected host:port, [v6]:port or unix:/path, with a port from 1 to 65535"
-      : `expected host:port, not a URL: write ${address}`;
-  return new ClusterduckError(
-    "INVALID_ARGUMENT",
-    `Invalid address ${JSON.stringify(shown)}: ${advice}${credentials}`,
-  );
+      ? "host:port, [v6]:port or unix:/path, with a port from 1 to 65535"
+      : `host:port, not a URL: write ${address}`;
+  return invalidArgument(`address ${JSON.stringify(shown)}`, `${expected}${credentials}`);
 }
 
 const DEFAULT_PORTS: Readonly<Record<string, number>> = {

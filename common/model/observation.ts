@@ -1,31 +1,33 @@
 import type { NodeRef, NodeRole } from "./node.js";
 
 /** A machine-readable reason why a check did not pass. */
-export type CheckReason =
-  | "refused"
-  | "timedOut"
-  | "unreachable"
-  | "reset"
-  | "closed"
-  | "dns"
-  | "tls"
-  | "certificateExpiry"
-  | "protocol"
-  | "badStatus"
-  | "badBody"
-  | "tooLarge"
-  | "mismatch"
-  | "loading"
-  | "notWritable"
-  | "busy"
-  | "staleReplica"
-  | "connectionLimit"
-  | "auth"
-  | "notServing"
-  | "exitCode"
-  | "slow"
-  | "overloaded"
-  | "internal";
+export type CheckReason = (typeof CHECK_REASONS)[number];
+export const CHECK_REASONS = [
+  "refused",
+  "timedOut",
+  "unreachable",
+  "reset",
+  "closed",
+  "dns",
+  "tls",
+  "certificateExpiry",
+  "protocol",
+  "badStatus",
+  "badBody",
+  "tooLarge",
+  "mismatch",
+  "loading",
+  "notWritable",
+  "busy",
+  "staleReplica",
+  "connectionLimit",
+  "auth",
+  "notServing",
+  "exitCode",
+  "slow",
+  "overloaded",
+  "internal",
+] as const;
 
 /**
  * Data that a check collects, such as a Redis version or lag. New facts replace all old ones. Four affect routing:
@@ -40,38 +42,17 @@ export const ROLE_FACT = "reported_role";
 export type ReportedRole = NodeRole | "none";
 
 /** The result of running a health check once. */
-export type Observation =
-  | {
-      readonly outcome: "passed";
-      readonly latencyMs: number;
-      readonly facts?: Facts;
-      readonly warnings?: readonly string[];
-    }
-  | {
-      /** The node responds, but is impaired. */
-      readonly outcome: "degraded";
-      readonly reason: CheckReason;
-      /** The raw error text. */
-      readonly detail: string;
-      readonly latencyMs: number;
-      readonly facts?: Facts;
-      readonly warnings?: readonly string[];
-    }
-  | {
-      readonly outcome: "failed";
-      readonly reason: CheckReason;
-      readonly detail: string;
-      readonly latencyMs: number;
-      readonly facts?: Facts;
-    }
-  | {
-      /** The observer could not run the check. This raises a warning and never affects the verdict. */
-      readonly outcome: "inconclusive";
-      readonly reason: CheckReason;
-      readonly detail: string;
-      readonly latencyMs: number;
-      readonly facts?: Facts;
-    };
+export type Observation = { readonly latencyMs: number; readonly facts?: Facts } & (
+  | { readonly outcome: "passed"; readonly warnings?: readonly string[] }
+  /** The node responds, but is impaired. */
+  | ({ readonly outcome: "degraded"; readonly warnings?: readonly string[] } & CheckProblem)
+  | ({ readonly outcome: "failed" } & CheckProblem)
+  /** The observer could not run the check. This raises a warning and never affects the verdict. */
+  | ({ readonly outcome: "inconclusive" } & CheckProblem)
+);
+
+/** Why a check did not pass. `detail` is the raw error text. */
+type CheckProblem = { readonly reason: CheckReason; readonly detail: string };
 
 export type CheckOutcome = Observation["outcome"];
 

@@ -1,18 +1,14 @@
 /** Converts the nodes and checks that an agent is assigned to and from protobuf. */
-import type { MessageInitShape } from "@bufbuild/protobuf";
-import type {
-  AssignedCheck,
-  AssignedNode,
-  AssignedNodeSchema,
-} from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import type { MessageInitShape as Init } from "@bufbuild/protobuf";
+import type * as pb from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { CheckConfig, CheckType } from "../config/checks/index.js";
 import type { ClusterType } from "../config/schema/cluster.js";
 import { mapValues } from "../map-values.js";
 import type { FencingPolicy, ScheduledNode } from "../model/assignment.js";
 import { fromDuration, fromName, fromNodeRef, fromUint64, invalidMessage, toUint64 } from "./values.js";
 
-type NodeInit = MessageInitShape<typeof AssignedNodeSchema>;
-type Options = NonNullable<AssignedCheck["options"]>;
+type NodeInit = Init<typeof pb.AssignedNodeSchema>;
+type Options = NonNullable<pb.AssignedCheck["options"]>;
 
 export function encodeScheduledNode(scheduled: ScheduledNode): NodeInit {
   return {
@@ -38,7 +34,7 @@ function encodeGuard({ others, peers = [], routes = {} }: FencingPolicy): NonNul
  * Unknown check types from a newer coordinator pass through, and are reported when the check is created.
  * @throws ClusterduckError INVALID_ARGUMENT for a malformed message.
  */
-export function decodeScheduledNode(wire: AssignedNode | undefined): ScheduledNode {
+export function decodeScheduledNode(wire: pb.AssignedNode | undefined): ScheduledNode {
   if (wire === undefined) throw invalidMessage("a node is missing");
   return {
     node: fromNodeRef(wire.node),
@@ -50,7 +46,7 @@ export function decodeScheduledNode(wire: AssignedNode | undefined): ScheduledNo
   };
 }
 
-function decodeGuard({ others, peers, routes }: NonNullable<AssignedNode["guard"]>): FencingPolicy {
+function decodeGuard({ others, peers, routes }: NonNullable<pb.AssignedNode["guard"]>): FencingPolicy {
   const read = (addr: string): string => fromName(addr, "the address of a fenced node's peer");
   return {
     others: others.map(read),
@@ -59,7 +55,7 @@ function decodeGuard({ others, peers, routes }: NonNullable<AssignedNode["guard"
   };
 }
 
-function decodeCheck(wire: AssignedCheck): CheckConfig {
+function decodeCheck(wire: pb.AssignedCheck): CheckConfig {
   const id = fromName(wire.id, "a check's ID");
   return {
     id,

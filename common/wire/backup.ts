@@ -1,17 +1,12 @@
-import type { MessageInitShape } from "@bufbuild/protobuf";
-import type {
-  BackupOrder,
-  BackupOrderSchema,
-  BackupReport,
-  BackupReportSchema,
-} from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import type { MessageInitShape as Init } from "@bufbuild/protobuf";
+import type * as pb from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { BackupState, BackupUpdate, DatasetOrder } from "../model/backup.js";
 import { fromNodeRef, fromUint64, invalidMessage, toUint64 } from "./values.js";
 
 /** Linux's limit for a path. Paths are committed to the log, and messages are shown in the status. */
 const TEXT_CHARS_MAX = 4_096;
 
-export function encodeBackupOrder(dataset: DatasetOrder): MessageInitShape<typeof BackupOrderSchema> {
+export function encodeBackupOrder(dataset: DatasetOrder): Init<typeof pb.BackupOrderSchema> {
   const { comparison, fileBytesMax, ...order } = dataset;
   return {
     ...order,
@@ -23,7 +18,7 @@ export function encodeBackupOrder(dataset: DatasetOrder): MessageInitShape<typeo
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT */
-export function decodeBackupOrder(wire: BackupOrder): DatasetOrder {
+export function decodeBackupOrder(wire: pb.BackupOrder): DatasetOrder {
   const { id, datasetId, filesMax, primary, primaryRunId: runId } = wire;
   const discardBytesMax = fromUint64(wire.discardBytesMax, "a backup's discard limit");
   return {
@@ -37,17 +32,17 @@ export function decodeBackupOrder(wire: BackupOrder): DatasetOrder {
   };
 }
 
-export function encodeBackupReport({ id, state }: BackupUpdate): MessageInitShape<typeof BackupReportSchema> {
+export function encodeBackupReport({ id, state }: BackupUpdate): Init<typeof pb.BackupReportSchema> {
   const { keys, bytes, ...texts } = { keys: 0, bytes: 0, ...state };
   return { id, ...texts, keys: toUint64(keys), bytes: toUint64(bytes) };
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT */
-export function decodeBackupReport(wire: BackupReport): BackupUpdate {
+export function decodeBackupReport(wire: pb.BackupReport): BackupUpdate {
   return { id: wire.id, state: decodeState(wire) };
 }
 
-function decodeState({ phase, path, message, ...wire }: BackupReport): BackupState {
+function decodeState({ phase, path, message, ...wire }: pb.BackupReport): BackupState {
   const bytes = fromUint64(wire.bytes, "a backup's size");
   const keys = fromUint64(wire.keys, "a backup's key count");
   switch (phase) {

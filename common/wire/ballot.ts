@@ -1,16 +1,11 @@
 /** Converts a coordinator's vote on a node, with its evidence, to and from protobuf. */
-import type { MessageInitShape } from "@bufbuild/protobuf";
+import type { MessageInitShape as Init } from "@bufbuild/protobuf";
 
 import type { Ballot, BallotEvidence } from "../model/decision.js";
 import type { NodeState } from "../model/node.js";
 import { NodeState as WireState } from "../../proto/gen/clusterduck/v1/model_pb.js";
-import type {
-  Ballot as WireBallot,
-  BallotEvidence as WireEvidence,
-  BallotEvidenceSchema,
-  BallotSchema,
-} from "../../proto/gen/clusterduck/v1/model_pb.js";
-import { outcomeFromWire, outcomeToWire, reasonFromWire } from "./observation.js";
+import type * as pb from "../../proto/gen/clusterduck/v1/model_pb.js";
+import { WIRE_OUTCOMES, isReason, outcomeToWire } from "./observation.js";
 import { fromDuration, fromName, invalidMessage } from "./values.js";
 
 const STATES: Readonly<Record<NodeState, WireState>> = {
@@ -24,11 +19,11 @@ export function nodeStateToWire(state: NodeState): WireState {
   return STATES[state];
 }
 
-export function evidenceToWire(evidence: BallotEvidence): MessageInitShape<typeof BallotEvidenceSchema> {
+export function evidenceToWire(evidence: BallotEvidence): Init<typeof pb.BallotEvidenceSchema> {
   return { ...evidence, outcome: outcomeToWire(evidence.outcome), reason: evidence.reason ?? "" };
 }
 
-export function ballotToWire(ballot: Ballot): MessageInitShape<typeof BallotSchema> {
+export function ballotToWire(ballot: Ballot): Init<typeof pb.BallotSchema> {
   return {
     ...ballot,
     verdict: nodeStateToWire(ballot.verdict),
@@ -37,28 +32,31 @@ export function ballotToWire(ballot: Ballot): MessageInitShape<typeof BallotSche
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT for a malformed message. */
-export function ballotFromWire(wire: WireBallot | undefined): Ballot {
+export function ballotFromWire(wire: pb.Ballot | undefined): Ballot {
   if (wire === undefined) throw invalidMessage("a vote has no ballot");
   return {
     voter: fromName(wire.voter, "a voter"),
-    verdict: nodeStateFromWire(wire.verdict),
+    verdict: fromEnum(STATES, wire.verdict, "a verdict"),
     rule: wire.rule,
     evidence: wire.evidence.map(evidenceFromWire),
   };
 }
 
-function nodeStateFromWire(state: WireState): NodeState {
-  const found = (Object.keys(STATES) as NodeState[]).find((each) => STATES[each] === state);
+function fromEnum<Name extends string>(values: Record<Name, number>, value: number, what: string): Name {
+  const names = Object.keys(values) as Name[];
+  const found = names.find((name) => values[name] === value);
   if (found !== undefined) return found;
-  throw invalidMessage(`a verdict is ${state}, expected 1 to 4`);
+  throw invalidMessage(`${what} is ${value}, expected 1 to ${names.length}`);
 }
 
-function evidenceFromWire(wire: WireEvidence): BallotEvidence {
+function evidenceFromWire(wire: pb.BallotEvidence): BallotEvidence {
+  // A newer program may send a reason that this version does not know.
+  const reason = isReason(wire.reason) ? wire.reason : "internal";
   return {
     observer: fromName(wire.observer, "an observer"),
     check: fromName(wire.check, "a check"),
-    outcome: outcomeFromWire(wire.outcome),
-    reason: reasonFromWire(wire.reason),
+    outcome: fromEnum(WIRE_OUTCOMES, wire.outcome, "an outcome"),
+    reason: wire.reason === "" ? null : reason,
     detail: wire.detail,
     ageMs: fromDuration(wire.ageMs, "the age of evidence"),
     latencyMs: fromDuration(wire.latencyMs, "a latency"),

@@ -1,7 +1,8 @@
 /** Converts a bundle (a proxy's rendered configuration) and the result of applying it to and from protobuf. */
-import type { MessageInitShape } from "@bufbuild/protobuf";
-import type { Applied, AppliedSchema, Apply, ApplySchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import type { MessageInitShape as Init } from "@bufbuild/protobuf";
+import type * as pb from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { PROXY_RULES, isProxyType } from "../config/proxies/proxy-rules.js";
+import { tryOr } from "../errors.js";
 import type { ApplyOutcome, Bundle, RenderedFile, FencingToken } from "../model/delivery.js";
 import {
   fromText,
@@ -17,7 +18,7 @@ import {
 export const ERROR_MAX_CHARS = 4_096;
 const APPLY_METHODS = ["reload", "runtime", "unchanged", "restored", "refused"] as const;
 
-export function encodeBundle(bundle: Bundle): MessageInitShape<typeof ApplySchema> {
+export function encodeBundle(bundle: Bundle): Init<typeof pb.ApplySchema> {
   return {
     balancer: bundle.balancer,
     kind: bundle.kind,
@@ -34,7 +35,7 @@ export function encodeBundle(bundle: Bundle): MessageInitShape<typeof ApplySchem
 export type BundleHeader = Pick<Bundle, "balancer" | "generation" | "fencing">;
 
 /** @throws ClusterduckError INVALID_ARGUMENT for a malformed message. */
-export function decodeBundleHeader(wire: Apply): BundleHeader {
+export function decodeBundleHeader(wire: pb.Apply): BundleHeader {
   const balancer = fromName(wire.balancer, "a bundle's balancer");
   return {
     balancer,
@@ -44,7 +45,7 @@ export function decodeBundleHeader(wire: Apply): BundleHeader {
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT for an unknown proxy kind or file role, or invalid UTF-8. */
-export function decodeBundle(wire: Apply): Bundle {
+export function decodeBundle(wire: pb.Apply): Bundle {
   const { balancer, generation, fencing } = decodeBundleHeader(wire);
   if (!isProxyType(wire.kind)) {
     const known = Object.keys(PROXY_RULES).join(", ");
@@ -56,18 +57,7 @@ export function decodeBundle(wire: Apply): Bundle {
     balancer,
     kind: wire.kind,
     generation,
-    files: wire.files.map((file): RenderedFile => {
-      const { role } = file;
-      if (role !== "config" && role !== "servers") {
-        throw invalidMessage(
-          `a file of balancer "${balancer}" has the role ${JSON.stringify(role)}, expected config or servers`,
-        );
-      }
-      const text = decodeText(file.content, balancer);
-      return file.name === ""
-        ? { role, text }
-        : { role, name: fromName(file.name, `a file name of balancer "${balancer}"`), text };
-    }),
+    files: wire.files.map((file) => decodeFile(file, balancer)),
     fencing,
     isUrgent: wire.isUrgent,
     ...(wire.hasNewPrimary ? { hasNewPrimary: true } : {}),
@@ -75,13 +65,13 @@ export function decodeBundle(wire: Apply): Bundle {
   };
 }
 
-export function encodeApplyOutcome(outcome: ApplyOutcome): MessageInitShape<typeof AppliedSchema> {
+export function encodeApplyOutcome(outcome: ApplyOutcome): Init<typeof pb.AppliedSchema> {
   const { warnings, fencing, ...fields } = outcome;
   return { ...fields, warnings: [...warnings], ...encodeFencing(fencing) };
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT for a malformed message. */
-export function decodeApplyOutcome(wire: Applied): ApplyOutcome {
+export function decodeApplyOutcome(wire: pb.Applied): ApplyOutcome {
   const balancer = fromName(wire.balancer, "an outcome's balancer");
   return {
     balancer,
@@ -100,7 +90,7 @@ function encodeFencing({ term, index }: FencingToken) {
   return { fencingTerm: toUint64(term), fencingIndex: toUint64(index) };
 }
 
-function decodeFencing({ fencingTerm: term, fencingIndex: index }: Apply | Applied): FencingToken {
+function decodeFencing({ fencingTerm: term, fencingIndex: index }: pb.Apply | pb.Applied): FencingToken {
   return { term: fromUint64(term, "the fencing term"), index: fromUint64(index, "the fencing index") };
 }
 
@@ -112,10 +102,12 @@ function decodeMethod(method: string, balancer: string): ApplyOutcome["method"] 
   );
 }
 
-function decodeText(content: Uint8Array, balancer: string): string {
-  try {
-    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(content);
-  } catch {
-    throw invalidMessage(`a file of balancer "${balancer}" is not UTF-8`);
-  }
+function decodeFile({ role, name, content }: pb.Apply["files"][number], balancer: string): RenderedFile {
+  const what = `a file of balancer "${balancer}"`;
+  if (role !== "config" && role !== "servers")
+    throw invalidMessage(`${what} has the role ${JSON.stringify(role)}, expected config or servers`);
+  const text = tryOr(() => new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(content), null);
+  if (text === null) throw invalidMessage(`${what} is not UTF-8`);
+  if (name === "") return { role, text };
+  return { role, name: fromName(name, `a file name of balancer "${balancer}"`), text };
 }

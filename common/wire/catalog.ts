@@ -1,11 +1,6 @@
 /** Sends the catalog to agents as protobuf deltas. */
-import type { MessageInitShape } from "@bufbuild/protobuf";
-import type {
-  CatalogNodeSchema,
-  CatalogNode as WireNode,
-  Catalog as WireCatalog,
-  CatalogSchema,
-} from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import type { MessageInitShape as Init } from "@bufbuild/protobuf";
+import type * as pb from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { memoizeByObject } from "../memoize.js";
 import { isSameCatalogNode } from "../model/catalog.js";
 import type { Catalog, CatalogCluster, CatalogNode } from "../model/catalog.js";
@@ -15,11 +10,11 @@ import { compareText } from "../text/compare-text.js";
 import { hashOf } from "./services.js";
 import { fromName, fromUint64, toUint64 } from "./values.js";
 
-type Message = MessageInitShape<typeof CatalogSchema>;
+type Message = Init<typeof pb.CatalogSchema>;
 type Change = {
   cluster: string;
   tags: string[];
-  nodes: MessageInitShape<typeof CatalogNodeSchema>[];
+  nodes: Init<typeof pb.CatalogNodeSchema>[];
   removed: string[];
 };
 
@@ -80,7 +75,7 @@ export function emptyCatalogUpdate({ term, index }: FencingToken): { term: bigin
  */
 export function decodeCatalog(
   before: Catalog | null,
-  wire: WireCatalog,
+  wire: pb.Catalog,
 ): { readonly position: FencingToken; readonly catalog: Catalog } {
   const catalog = new Map(wire.isFull ? null : before);
   for (const name of wire.removed) catalog.delete(name);
@@ -96,7 +91,7 @@ export function decodeCatalog(
   return { position, catalog };
 }
 
-function fromNode(wire: WireNode): CatalogNode {
+function fromNode(wire: pb.CatalogNode): CatalogNode {
   const { $typeName: _name, $unknown: _unknown, role, ...fields } = wire;
   return { ...fields, role: role === "primary" || role === "replica" ? role : null };
 }

@@ -1,6 +1,6 @@
 /** Fences travel with their age instead of a timestamp, so the hosts' clocks need not agree. `nowMs` is monotonic. */
-import type { MessageInitShape } from "@bufbuild/protobuf";
-import type { Fences, FencesSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import type { MessageInitShape as Init } from "@bufbuild/protobuf";
+import type * as pb from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { FENCE_CAUSES, FENCE_OUTCOMES, MAX_LOGGED_FENCES } from "../model/fence.js";
 import type { FenceBatch } from "../model/fence.js";
 import { fromDuration, fromName, fromNodeRef } from "./values.js";
@@ -8,7 +8,7 @@ import { fromDuration, fromName, fromNodeRef } from "./values.js";
 export function encodeFences(
   { fences, challengeMs }: FenceBatch,
   nowMs: number,
-): MessageInitShape<typeof FencesSchema> {
+): Init<typeof pb.FencesSchema> {
   return {
     challengeMs,
     fences: fences.map(({ sinceMs, ...fence }) => ({ ...fence, ageMs: nowMs - sinceMs })),
@@ -16,7 +16,7 @@ export function encodeFences(
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT */
-export function decodeFences({ fences, challengeMs }: Fences, nowMs: number): FenceBatch {
+export function decodeFences({ fences, challengeMs }: pb.Fences, nowMs: number): FenceBatch {
   return {
     challengeMs,
     fences: fences.slice(0, MAX_LOGGED_FENCES).map((fence) => ({

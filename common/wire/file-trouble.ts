@@ -1,8 +1,5 @@
-import type { MessageInitShape } from "@bufbuild/protobuf";
-import type {
-  FileTrouble as WireTrouble,
-  FileTroubleSchema,
-} from "../../proto/gen/clusterduck/v1/model_pb.js";
+import type { MessageInitShape as Init } from "@bufbuild/protobuf";
+import type * as pb from "../../proto/gen/clusterduck/v1/model_pb.js";
 import type { FileTrouble } from "../config/files/file-trouble.js";
 import { fromText, fromDuration } from "./values.js";
 
@@ -13,7 +10,7 @@ type Fields<Value> = { fileTrouble?: Value; filePending?: Value };
 export function encodeFileTrouble(
   trouble: FileTrouble | null,
   nowMs: number,
-): Fields<MessageInitShape<typeof FileTroubleSchema>> {
+): Fields<Init<typeof pb.FileTroubleSchema>> {
   if (trouble === null) return {};
   const { message, hint, sinceMs } = trouble;
   const wire = { message, hint, ageMs: nowMs - sinceMs };
@@ -21,7 +18,7 @@ export function encodeFileTrouble(
 }
 
 export function decodeFileTrouble(
-  { fileTrouble, filePending }: Fields<WireTrouble | undefined>,
+  { fileTrouble, filePending }: Fields<pb.FileTrouble | undefined>,
   nowMs: number,
 ): FileTrouble | null {
   const wire = fileTrouble ?? filePending;

@@ -1,10 +1,6 @@
 /** Converts the lease requests and responses of Redis fencing to and from protobuf. */
-import type { MessageInitShape } from "@bufbuild/protobuf";
-import type {
-  GuardedNodeSchema,
-  LeaseRequest,
-  LeaseSchema,
-} from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import type { MessageInitShape as Init } from "@bufbuild/protobuf";
+import type * as pb from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { LEASE_MS } from "../model/lease.js";
 import type { Activity, FencingReport, FencingState, GuardedNode, LeaseResponse } from "../model/lease.js";
 import type { NodeRef } from "../model/node.js";
@@ -14,7 +10,7 @@ import { fromDuration, fromNodeRef } from "./values.js";
 const STATES: readonly FencingState[] = ["leading", "following", "ready", "fenced", "unable"];
 const ACTIVITIES: readonly Activity[] = ["responsive", "busy", "stopped", "stuck", "gone", "unknown"];
 
-export function encodeLease(lease: LeaseResponse): MessageInitShape<typeof LeaseSchema> {
+export function encodeLease(lease: LeaseResponse): Init<typeof pb.LeaseSchema> {
   const { askedAtMs, granted, refused, terms = [], objections = {} } = lease;
   return {
     askedAtMs,
@@ -29,7 +25,7 @@ export function encodeLease(lease: LeaseResponse): MessageInitShape<typeof Lease
 export function encodeFencingReport(
   node: NodeRef,
   { liveness, upstream, ...report }: FencingReport,
-): MessageInitShape<typeof GuardedNodeSchema> {
+): Init<typeof pb.GuardedNodeSchema> {
   const base = {
     node,
     ...report,
@@ -42,14 +38,14 @@ export function encodeFencingReport(
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT for a malformed message. */
-export function decodeLeaseRequest({ askedAtMs, nodes }: LeaseRequest): {
+export function decodeLeaseRequest({ askedAtMs, nodes }: pb.LeaseRequest): {
   readonly askedAtMs: number;
   readonly nodes: readonly GuardedNode[];
 } {
   return { askedAtMs: fromDuration(askedAtMs, "the time of a lease request"), nodes: nodes.map(decodeNode) };
 }
 
-function decodeNode(wire: LeaseRequest["nodes"][number]): GuardedNode {
+function decodeNode(wire: pb.GuardedNode): GuardedNode {
   const { state, runId, termsId, upstreamRunId, upstreamSilentMs } = wire;
   return {
     node: fromNodeRef(wire.node),
@@ -69,7 +65,7 @@ function decodeNode(wire: LeaseRequest["nodes"][number]): GuardedNode {
   };
 }
 
-function decodeLiveness({ activity, silentMs, isProcessVisible }: LeaseRequest["nodes"][number]) {
+function decodeLiveness({ activity, silentMs, isProcessVisible }: pb.GuardedNode) {
   return {
     activity: ACTIVITIES.find((known) => known === activity) ?? "unknown",
     silentMs: silentMs === undefined ? null : fromDuration(silentMs, "the time since a server responded"),

@@ -11,22 +11,18 @@ import { enumWord } from "./enums.js";
 export type Plain = JsonValue;
 export type PlainObject = { [key: string]: Plain };
 
+/** By message: former JSON field names, each with the field whose value it repeats. Scripts still read them. */
+export const FIELD_ALIASES: ReadonlyMap<DescMessage, Readonly<Record<string, string>>> = new Map([
+  [ProxyDeliverySchema, { appliedGeneration: "acknowledged", observedGeneration: "observed" }],
+]);
+
 /**
  * Converts a message to JSON for output: camelCase fields, enum names, 64-bit integers as numbers (strings beyond
  * 2^53), ISO 8601 times and base64 bytes. Absent fields are null, except for the unset members of a `oneof`, which are
  * omitted. Events become CloudEvents.
  */
 export function toPlain<Desc extends DescMessage>(desc: Desc, message: MessageShape<Desc>): PlainObject {
-  return plainMessage(desc, message);
-}
-
-/** By message: former JSON field names, each with the field whose value it repeats. Scripts still read them. */
-export const FIELD_ALIASES: ReadonlyMap<DescMessage, Readonly<Record<string, string>>> = new Map([
-  [ProxyDeliverySchema, { appliedGeneration: "acknowledged", observedGeneration: "observed" }],
-]);
-
-function plainMessage(desc: DescMessage, message: Message): PlainObject {
-  if (desc === EventSchema) return plainEvent(message as Event);
+  if (desc.typeName === EventSchema.typeName) return plainEvent(message as Message as Event);
   const values = message as unknown as Readonly<Record<string, unknown>>;
   const plain: PlainObject = {};
   for (const field of desc.fields) {
@@ -68,7 +64,7 @@ function plainSubmessage(desc: DescMessage, value: unknown): Plain {
   if (desc.typeName === TimestampSchema.typeName) return plainTime(value as Timestamp);
   // The protobuf runtime already represents a Struct as plain JSON.
   if (desc.typeName === StructSchema.typeName && !isMessage(value)) return value as PlainObject;
-  return plainMessage(desc, value as Message);
+  return toPlain(desc, value as Message);
 }
 
 function plainTime(time: Timestamp): Plain {

@@ -1,20 +1,15 @@
 /** Converts the pool servers that an agent must run, and its reports on them, to and from protobuf. */
-import type { MessageInitShape } from "@bufbuild/protobuf";
-import type {
-  PoolOrders as WireOrders,
-  PoolOrdersSchema,
-  PoolWords as WireWords,
-  PoolWordsSchema,
-} from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import type { MessageInitShape as Init } from "@bufbuild/protobuf";
+import type * as pb from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { PoolOrders, PoolServerReport } from "../model/pool.js";
 import { fromName, fromText, fromUint64, invalidMessage, toUint64 } from "./values.js";
 
-export function encodePoolOrders({ index, servers }: PoolOrders): MessageInitShape<typeof PoolOrdersSchema> {
+export function encodePoolOrders({ index, servers }: PoolOrders): Init<typeof pb.PoolOrdersSchema> {
   return { index: toUint64(index), servers: servers.map((server) => ({ ...server })) };
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT for a malformed message. */
-export function decodePoolOrders({ index, servers }: WireOrders): PoolOrders {
+export function decodePoolOrders({ index, servers }: pb.PoolOrders): PoolOrders {
   return {
     index: fromUint64(index, "the index of orders"),
     servers: servers.map(({ id, cluster, command, isSpare, isReplaced }) => ({
@@ -36,7 +31,7 @@ function fromFileName(value: string, what: string): string {
 
 export function encodePoolReports(
   reports: ReadonlyMap<string, PoolServerReport>,
-): MessageInitShape<typeof PoolWordsSchema> {
+): Init<typeof pb.PoolWordsSchema> {
   return { servers: [...reports].map(([id, report]) => ({ id, ...report })) };
 }
 
@@ -44,7 +39,7 @@ export function encodePoolReports(
  * Decodes reports by server ID. Undefined before the agent's first orders. @throws ClusterduckError INVALID_ARGUMENT
  */
 export function decodePoolReports(
-  wire: WireWords | undefined,
+  wire: pb.PoolWords | undefined,
 ): ReadonlyMap<string, PoolServerReport> | undefined {
   if (wire === undefined) return undefined;
   return new Map(

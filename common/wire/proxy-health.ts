@@ -1,9 +1,6 @@
-import type { MessageInitShape } from "@bufbuild/protobuf";
+import type { MessageInitShape as Init } from "@bufbuild/protobuf";
 
-import type {
-  ProxyHealth as WireHealth,
-  ProxyHealthSchema,
-} from "../../proto/gen/clusterduck/v1/model_pb.js";
+import type * as pb from "../../proto/gen/clusterduck/v1/model_pb.js";
 import type { ProxyHealth } from "../model/delivery.js";
 import { fromText, fromTexts, fromDuration, fromName, fromUint64, toUint64 } from "./values.js";
 import { mapValues } from "../map-values.js";
@@ -13,7 +10,7 @@ export function proxyHealthToWire(
   balancer: string,
   health: ProxyHealth,
   nowMs: number,
-): MessageInitShape<typeof ProxyHealthSchema> {
+): Init<typeof pb.ProxyHealthSchema> {
   const { problem, unanswered, faults = [], silentSinceMs, connections, traffic, leaving } = health;
   return {
     balancer,
@@ -33,13 +30,13 @@ export function proxyHealthToWire(
 
 /** Decodes health by load balancer name. `nowMs` is monotonic time. @throws ClusterduckError INVALID_ARGUMENT */
 export function proxyHealthsFromWire(
-  wire: readonly WireHealth[],
+  wire: readonly pb.ProxyHealth[],
   nowMs: number,
 ): ReadonlyMap<string, ProxyHealth> {
   return new Map(wire.map((each) => [fromName(each.balancer, "a proxy's balancer"), decode(each, nowMs)]));
 }
 
-function decode(wire: WireHealth, nowMs: number): ProxyHealth {
+function decode(wire: pb.ProxyHealth, nowMs: number): ProxyHealth {
   const { faults, silentMs, connections, shutdownTimeoutMs } = wire;
   const leaving = wire.leaving && {
     connections: mapValues(wire.leaving.connections, (count) => fromUint64(count, "a server's connections")),

@@ -1,8 +1,5 @@
-import type { MessageInitShape } from "@bufbuild/protobuf";
-import type {
-  RefusedConsulWrites,
-  RefusedConsulWritesSchema,
-} from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import type { MessageInitShape as Init } from "@bufbuild/protobuf";
+import type * as pb from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { RefusedWrites } from "../model/refused-writes.js";
 import { fromDuration, fromText, toUint32 } from "./values.js";
 
@@ -10,14 +7,14 @@ import { fromDuration, fromText, toUint32 } from "./values.js";
 export function encodeRefusedWrites(
   writes: RefusedWrites | null,
   nowMs: number,
-): { refusedConsulWrites?: MessageInitShape<typeof RefusedConsulWritesSchema> } {
+): { refusedConsulWrites?: Init<typeof pb.RefusedConsulWritesSchema> } {
   if (writes === null) return {};
   const { count, lastRequest, lastAtMs } = writes;
   return { refusedConsulWrites: { count: toUint32(count), lastRequest, ageMs: nowMs - lastAtMs } };
 }
 
 export function decodeRefusedWrites(
-  wire: RefusedConsulWrites | undefined,
+  wire: pb.RefusedConsulWrites | undefined,
   nowMs: number,
 ): RefusedWrites | null {
   if (wire === undefined) return null;

@@ -1,21 +1,14 @@
 /** Sends service discovery data (each cluster's routable nodes) to agents as protobuf deltas. */
 import { createHash } from "node:crypto";
-import type { MessageInitShape } from "@bufbuild/protobuf";
-import type {
-  ServiceChange,
-  ServiceNode as WireNode,
-  Services as WireServices,
-  ServicesSchema,
-} from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import type { MessageInitShape as Init } from "@bufbuild/protobuf";
+import type * as pb from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { memoizeByObject } from "../memoize.js";
 import type { FencingToken } from "../model/delivery.js";
 import type { ServiceNode, ServiceNodes, Services } from "../model/services.js";
 import { isSameTags, tagsField } from "../model/tags.js";
 import { fromName, fromUint64, toUint64 } from "./values.js";
 
-type Message = MessageInitShape<typeof ServicesSchema>;
-
-const NO_NODES: ServiceNodes = new Map();
+type Message = Init<typeof pb.ServicesSchema>;
 
 /** Encodes the delta from `before` to `after`, or the full list if `before` is null. */
 export function encodeServices(position: FencingToken, before: Services | null, after: Services): Message {
@@ -24,7 +17,7 @@ export function encodeServices(position: FencingToken, before: Services | null, 
     const old = known.get(cluster);
     if (old === nodes) return [];
     const updated = [...nodes.values()].filter((node) => !isSame(old?.get(node.addr), node));
-    const removed = [...(old ?? NO_NODES).keys()].filter((addr) => !nodes.has(addr));
+    const removed = [...(old?.keys() ?? [])].filter((addr) => !nodes.has(addr));
     const isChanged = old === undefined || updated.length > 0 || removed.length > 0;
     return isChanged ? [{ cluster, nodes: updated.map(toNode), removed }] : [];
   });
@@ -44,18 +37,19 @@ export function hasServiceChanges({ isFull, changed, removed }: Message): boolea
 /** Applies a message to `before`. @throws ClusterduckError INVALID_ARGUMENT */
 export function decodeServices(
   before: Services,
-  wire: WireServices,
+  wire: pb.Services,
 ): { readonly position: FencingToken; readonly services: Services } {
   const services = new Map(wire.isFull ? [] : before);
   for (const cluster of wire.removed) services.delete(cluster);
   for (const change of wire.changed) {
     const cluster = fromName(change.cluster, "a service's cluster");
-    services.set(cluster, changedNodes(services.get(cluster) ?? NO_NODES, change));
+    const nodes = new Map(services.get(cluster));
+    for (const addr of change.removed) nodes.delete(addr);
+    for (const node of change.nodes) nodes.set(fromName(node.addr, "a service's address"), fromNode(node));
+    services.set(cluster, nodes);
   }
-  return {
-    position: { term: fromUint64(wire.term, "the term"), index: fromUint64(wire.index, "the index") },
-    services,
-  };
+  const position = { term: fromUint64(wire.term, "the term"), index: fromUint64(wire.index, "the index") };
+  return { position, services };
 }
 
 /** A hash that does not depend on the order of clusters and nodes. */
@@ -80,18 +74,11 @@ export function hashOf(text: string): string {
   return createHash("sha256").update(text).digest("base64url").slice(0, 22);
 }
 
-function changedNodes(before: ServiceNodes, { nodes, removed }: ServiceChange): ServiceNodes {
-  const after = new Map(before);
-  for (const addr of removed) after.delete(addr);
-  for (const node of nodes) after.set(fromName(node.addr, "a service's address"), fromNode(node));
-  return after;
-}
-
-function toNode({ tags = [], ...node }: ServiceNode): Omit<WireNode, "$typeName"> {
+function toNode({ tags = [], ...node }: ServiceNode): Omit<pb.ServiceNode, "$typeName"> {
   return { ...node, tags: [...tags] };
 }
 
-function fromNode(wire: WireNode): ServiceNode {
+function fromNode(wire: pb.ServiceNode): ServiceNode {
   const { addr, ip, weight, isBackup, isActive, isPrimary, isReplica, networkIdentity } = wire;
   return {
     addr,

@@ -50,7 +50,7 @@ export function fromText(text: string, charsMax = TEXT_MAX_CHARS): string {
   return truncate(text, charsMax);
 }
 
-export function fromTexts(texts: readonly string[], countMax = TEXTS_MAX): readonly string[] {
+export function fromTexts(texts: readonly string[], countMax = TEXTS_MAX): string[] {
   return texts.slice(0, countMax).map((text) => fromText(text));
 }
 

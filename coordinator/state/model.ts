@@ -4,6 +4,7 @@
  * milliseconds, and `index` is a log index.
  */
 import type { EventType } from "../../common/events/catalogue.js";
+import type { EventContent } from "../../common/events/cloud-event.js";
 import type { Transition } from "../../common/model/decision.js";
 import type {
   NodeAttributes,
@@ -210,19 +211,7 @@ export type DecisionRecord = {
   readonly transitions: readonly Transition[];
 };
 
-export type EventRecord = {
-  readonly index: number;
-  readonly term: number;
-  /** Position among the events of one entry. */
-  readonly ordinal: number;
-  readonly type: EventType;
-  readonly atMs: number;
-  /** Empty if the event concerns no cluster. */
-  readonly cluster: string;
-  readonly addr: string;
-  readonly message: string;
-  readonly data: Readonly<Record<string, unknown>>;
-};
+export type EventRecord = EventContent & { readonly term: number; readonly type: EventType };
 
 /** A server that an agent runs so that a cluster has enough nodes. */
 export type PoolServerRecord = Omit<PoolOrder, "isReplaced"> & {
