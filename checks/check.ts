@@ -23,6 +23,9 @@ export interface HealthCheck {
   close(): void;
 }
 
+/** An observation before its latency is known. */
+export type ProbeFinding<Case = Observation> = Case extends Observation ? Omit<Case, "latencyMs"> : never;
+
 export type CheckContext = {
   readonly node: NodeRef;
   /** The node's configured address. Its host is used in requests and to verify the certificate. */

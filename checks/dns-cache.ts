@@ -2,6 +2,7 @@ import { lookup } from "node:dns/promises";
 
 import { systemClock } from "../common/async/clock.js";
 import type { Clock } from "../common/async/clock.js";
+import { hasCode } from "../common/errors.js";
 import { compareText } from "../common/text/compare-text.js";
 
 /** How long a DNS response is cached. */
@@ -58,13 +59,10 @@ export class DnsCache {
   }
 
   #ensureEntry(name: string): CacheEntry {
-    if (!this.#entries.has(name)) this.#evictUnused();
-    const entry = this.#entries.get(name) ?? {
-      ips: [],
-      resolvedAtMs: -Infinity,
-      queriedAtMs: -Infinity,
-      inFlight: null,
-    };
+    const known = this.#entries.get(name);
+    if (known !== undefined) return known;
+    this.#evictUnused();
+    const entry = { ips: [], resolvedAtMs: -Infinity, queriedAtMs: -Infinity, inFlight: null };
     this.#entries.set(name, entry);
     return entry;
   }
@@ -88,7 +86,7 @@ export class DnsCache {
       entry.ips = sortAddresses(await this.#resolve(name));
       entry.resolvedAtMs = this.#clock.monotonicMs();
     } catch (thrown) {
-      const isNotFound = thrown instanceof Error && "code" in thrown && thrown.code === "ENOTFOUND";
+      const isNotFound = hasCode(thrown, "ENOTFOUND");
       if (isNotFound && this.#clock.monotonicMs() - entry.resolvedAtMs >= NOT_FOUND_GRACE_MS) entry.ips = [];
     }
   }

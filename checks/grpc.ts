@@ -60,12 +60,9 @@ class GrpcCheck implements HealthCheck {
 
   async run(signal: AbortSignal): Promise<Observation> {
     const startedAtMs = this.#clock.monotonicMs();
-    let reused = this.#idle;
+    if (this.#idle !== null && this.#certificate.claimReconnect()) this.#closeClient(this.#idle);
+    const reused = this.#idle;
     this.#idle = null;
-    if (reused !== null && this.#certificate.claimReconnect()) {
-      this.#closeClient(reused);
-      reused = null;
-    }
     let client: Client;
     try {
       client = reused ?? (await this.#open());
@@ -90,7 +87,6 @@ class GrpcCheck implements HealthCheck {
 
   close(): void {
     this.#isClosed = true;
-    this.#idle = null;
     for (const client of this.#clients) this.#closeClient(client);
   }
 
@@ -147,13 +143,10 @@ class GrpcCheck implements HealthCheck {
         metadata,
         (error, response) => {
           signal.removeEventListener("abort", onAbort);
-          if (error !== null) reject(error);
-          else if (response === undefined) reject(new Error("the health service sent no response"));
-          else
-            resolve({
-              response,
-              certificateEndMs: certificateExpiryMs(call.getAuthContext()?.sslPeerCertificate),
-            });
+          if (error !== null) return reject(error);
+          if (response === undefined) return reject(new Error("the health service sent no response"));
+          const certificateEndMs = certificateExpiryMs(call.getAuthContext()?.sslPeerCertificate);
+          resolve({ response, certificateEndMs });
         },
       );
       const onAbort = (): void => call.cancel();
@@ -164,10 +157,7 @@ class GrpcCheck implements HealthCheck {
 
   /** Keeps at most one idle channel, even when runs overlap. */
   #keepOrClose(client: Client): void {
-    if (this.#idle !== null || this.#isClosed) {
-      this.#closeClient(client);
-      return;
-    }
+    if (this.#idle !== null || this.#isClosed) return this.#closeClient(client);
     this.#idle = client;
     this.#watch(client);
   }
@@ -180,13 +170,13 @@ class GrpcCheck implements HealthCheck {
     this.#watched.add(client);
     channel.watchConnectivityState(state, Infinity, () => {
       if (this.#idle !== client || this.#isClosed) return;
-      this.#idle = null;
       this.#closeClient(client);
       this.#context.onConnectionLost();
     });
   }
 
   #closeClient(client: Client): void {
+    if (this.#idle === client) this.#idle = null;
     this.#clients.delete(client);
     client.close();
   }

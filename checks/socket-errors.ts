@@ -85,6 +85,11 @@ export function observerFault(detail: string, latencyMs = 0): Observation {
   return { outcome: "inconclusive", reason: "internal", detail, latencyMs };
 }
 
+/** The node closed the connection cleanly, but too early. */
+export function closedError(message = "the server closed the connection"): Error {
+  return Object.assign(new Error(message), { code: "ERR_SOCKET_CLOSED" });
+}
+
 function reasonOfCode(code: string): Omit<ErrorReason, "detail"> | undefined {
   if (RESOLVER_CODES.has(code)) return { reason: "dns", isObserverFault: true };
   const reason = REASON_OF_CODE[code] ?? REASON_OF_PREFIX.find(([prefix]) => code.startsWith(prefix))?.[1];

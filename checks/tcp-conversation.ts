@@ -14,8 +14,7 @@ export type TcpStep =
 
 export type ConversationEnd =
   | { readonly kind: "done" }
-  | { readonly kind: "mismatch"; readonly detail: string }
-  | { readonly kind: "closed"; readonly detail: string }
+  | { readonly kind: "mismatch" | "closed"; readonly detail: string }
   | { readonly kind: "error"; readonly error: Error };
 
 /** An expected response must match within this many bytes. Further bytes are dropped. */

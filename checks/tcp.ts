@@ -2,14 +2,14 @@ import { connect, type Socket } from "node:net";
 import { connect as connectTls, TLSSocket } from "node:tls";
 import { systemClock, type Clock } from "../common/async/clock.js";
 import { tcpOptions, type TcpOptions } from "../common/config/checks/tcp.js";
-import { connectOptionsOf, type Address } from "../common/model/address.js";
+import { connectOptionsOf } from "../common/model/address.js";
 import type { Observation, CheckReason } from "../common/model/observation.js";
 import { CertificateMonitor } from "./certificate.js";
 import type { HealthCheck, CheckContext } from "./check.js";
 import { parseOptions } from "./parse-options.js";
-import { observationOfError } from "./socket-errors.js";
+import { closedError, observationOfError } from "./socket-errors.js";
 import { runConversation, tcpStepsOf, type ConversationEnd, type TcpStep } from "./tcp-conversation.js";
-import { certificateExpiryMs, loadClientTls, type ClientTlsOptions } from "../common/tls/client-options.js";
+import { certificateExpiryMs, loadClientTls } from "../common/tls/client-options.js";
 
 const CONNECT_TIMED_OUT = "timed out while connecting";
 
@@ -73,47 +73,37 @@ class TcpCheck implements HealthCheck {
         const tls = await loadClientTls(this.#options.tls, this.#context.address);
         if (signal.aborted || this.#isClosed)
           return this.#failure("timedOut", CONNECT_TIMED_OUT, startedAtMs);
-        socket = open(this.#context.reach, tls);
+        const endpoint = connectOptionsOf(this.#context.reach);
+        socket = tls === undefined ? connect(endpoint) : connectTls({ ...endpoint, ...tls });
         this.#track(socket);
         const error = await waitForConnect(socket);
         if (signal.aborted) return this.#failure("timedOut", CONNECT_TIMED_OUT, startedAtMs);
-        if (error !== null) return this.#failureOfError(error, startedAtMs);
+        if (error !== null) throw error;
       }
       const end = await runConversation(socket, this.#steps);
       if (end.kind !== "done" && signal.aborted)
         return this.#failure("timedOut", timeoutDetail(end), startedAtMs);
-      return this.#evaluate(end, socket, startedAtMs);
+      if (end.kind === "error") throw end.error;
+      if (end.kind === "done") return this.#pass(socket, startedAtMs);
+      socket.destroy();
+      return this.#failure(end.kind, end.detail, startedAtMs);
     } catch (thrown) {
-      return this.#failureOfError(thrown, startedAtMs);
+      return observationOfError(thrown, this.#clock.monotonicMs() - startedAtMs);
     } finally {
       signal.removeEventListener("abort", onAbort);
     }
   }
 
-  #evaluate(end: ConversationEnd, socket: Socket, startedAtMs: number): Observation {
-    switch (end.kind) {
-      case "done": {
-        const certificateEndMs =
-          socket instanceof TLSSocket ? certificateExpiryMs(socket.getPeerCertificate()) : null;
-        this.#keepOrClose(socket);
-        const latencyMs = this.#clock.monotonicMs() - startedAtMs;
-        return this.#certificate.annotate({ outcome: "passed", latencyMs }, certificateEndMs);
-      }
-      case "error":
-        return this.#failureOfError(end.error, startedAtMs);
-      case "closed":
-      case "mismatch":
-        socket.destroy();
-        return this.#failure(end.kind, end.detail, startedAtMs);
-    }
+  #pass(socket: Socket, startedAtMs: number): Observation {
+    const certificateEndMs =
+      socket instanceof TLSSocket ? certificateExpiryMs(socket.getPeerCertificate()) : null;
+    this.#keepOrClose(socket);
+    const latencyMs = this.#clock.monotonicMs() - startedAtMs;
+    return this.#certificate.annotate({ outcome: "passed", latencyMs }, certificateEndMs);
   }
 
   #failure(reason: CheckReason, detail: string, startedAtMs: number): Observation {
     return { outcome: "failed", reason, detail, latencyMs: this.#clock.monotonicMs() - startedAtMs };
-  }
-
-  #failureOfError(error: unknown, startedAtMs: number): Observation {
-    return observationOfError(error, this.#clock.monotonicMs() - startedAtMs);
   }
 
   #takeIdle(): Socket | null {
@@ -145,11 +135,6 @@ class TcpCheck implements HealthCheck {
   }
 }
 
-function open(address: Address, tls: ClientTlsOptions | undefined): Socket {
-  const endpoint = connectOptionsOf(address);
-  return tls === undefined ? connect(endpoint) : connectTls({ ...endpoint, ...tls });
-}
-
 /** Resolves to null after the connect and any TLS handshake, or to the error that prevented them. */
 function waitForConnect(socket: Socket): Promise<Error | null> {
   const event = socket instanceof TLSSocket ? "secureConnect" : "connect";
@@ -159,8 +144,7 @@ function waitForConnect(socket: Socket): Promise<Error | null> {
       resolve(error);
     };
     const onConnect = (): void => finish(null);
-    const onClose = (): void =>
-      finish(Object.assign(new Error("the server closed the connection"), { code: "ERR_SOCKET_CLOSED" }));
+    const onClose = (): void => finish(closedError());
     socket.on(event, onConnect).on("error", finish).on("close", onClose);
   });
 }

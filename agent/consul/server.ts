@@ -1,9 +1,7 @@
 /** Serves the discovery reads of Consul's HTTP API from the agent's catalog (`docs/how-to/consul.md`). */
 import { createServer } from "node:http";
-import type { Server } from "node:http";
 import type { Clock } from "../../common/async/clock.js";
 import type { ConsulApiConfig } from "../../common/config/schema/consul-api.js";
-import type { ListenConfig } from "../../common/config/schema/values.js";
 import { causedBy } from "../../common/errors.js";
 import { FailureLogThrottle } from "../../common/logging/failure-log-throttle.js";
 import type { Logger } from "../../common/logging/logger.js";
@@ -88,8 +86,14 @@ export async function serveConsulApi(options: ConsulApiOptions): Promise<{ close
       return "finished";
     });
   });
-  limitConnections(server, { connectionsMax, isLoopback: isLoopbackHost(config.listen.host), onFull });
-  await listen(server, config.listen, connectionsMax);
+  const { host, port } = config.listen;
+  limitConnections(server, { connectionsMax, isLoopback: isLoopbackHost(host), onFull });
+  // The backlog is large, because all clients reconnect at the same time after a restart.
+  await listenOnPort(server, { host, port, backlog: connectionsMax }).catch((cause: unknown) => {
+    const address = formatAddress({ kind: "tcp", host, port });
+    const hint = "If Consul runs on this host, stop it. Otherwise set another address in agent.consul_api";
+    throw causedBy(cause, "LISTEN_FAILED", `Cannot listen on ${address} for the Consul API`, hint);
+  });
   const update = (): void => {
     if (catalog.current !== null) results.update(catalog.current);
   };
@@ -101,13 +105,4 @@ export async function serveConsulApi(options: ConsulApiOptions): Promise<{ close
       await closeServer(server);
     },
   };
-}
-
-/** @param backlog After a restart, all clients reconnect at the same time. */
-async function listen(server: Server, { host, port }: ListenConfig, backlog: number): Promise<void> {
-  await listenOnPort(server, { host, port, backlog }).catch((cause: unknown) => {
-    const address = formatAddress({ kind: "tcp", host, port });
-    const hint = "If Consul runs on this host, stop it. Otherwise set another address in agent.consul_api";
-    throw causedBy(cause, "LISTEN_FAILED", `Cannot listen on ${address} for the Consul API`, hint);
-  });
 }

@@ -79,7 +79,7 @@ export class DnsResponder {
   /** A `Buffer` result is a recursor's response, already encoded. */
   async #reply(
     query: DnsQuery,
-    client: DnsClient & { readonly kind: DnsClientKind },
+    { address, isTcp, kind }: DnsClient & { readonly kind: DnsClientKind },
     bytesMax: number,
   ): Promise<DnsReply | Buffer> {
     const { question, error } = query;
@@ -89,19 +89,11 @@ export class DnsResponder {
     const { datacenter, dnsConsulDomain } = this.#config;
     const domain = domainOf(question.name, dnsConsulDomain);
     if (domain !== null) return replyTo(question, { domain, datacenter }, this.#zone, bytesMax);
-    if (this.#forwarder === null) {
-      this.#logFirstRefusal(client.address);
-      return { rcode: "REFUSED" };
-    }
-    if (client.kind !== "trusted") {
-      this.#warn(
-        "dns.query_refused",
-        client.address,
-        "A DNS query from an untrusted client was not forwarded",
-      );
-      return { rcode: "REFUSED" };
-    }
-    return (await this.#forwarder.forward(query, question.bytes, client.isTcp)) ?? { rcode: "SERVFAIL" };
+    if (this.#forwarder !== null && kind === "trusted")
+      return (await this.#forwarder.forward(query, question.bytes, isTcp)) ?? { rcode: "SERVFAIL" };
+    if (this.#forwarder === null) this.#logFirstRefusal(address);
+    else this.#warn("dns.query_refused", address, "A DNS query from an untrusted client was not forwarded");
+    return { rcode: "REFUSED" };
   }
 
   /** Once only: systemd-resolved sends every name to all its servers, and a refusal does no harm there. */

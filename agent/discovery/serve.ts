@@ -34,25 +34,19 @@ export async function serveDiscovery(options: Options): Promise<readonly { close
   const names = new DnsCache(clock);
   const ipsOf = (name: string): Promise<readonly string[]> =>
     raceDeadline(clock, NAME_TIMEOUT_MS, names.resolveIps(name), []);
-  const servers = [
-    await listen("dns", config.dns, options, async (listener) => {
-      const { serveDns } = await import("./dns-server.js");
-      const zone = { services, noteQuery, ownIps: ipsOfListener(listener), ipsOf, random };
-      return serveDns(listener, { zone, config, clock, logger });
-    }),
-  ];
-  try {
-    servers.push(
-      await listen("http", config.http, options, async (listener) => {
-        const { serveDiscoveryHttp } = await import("./http-server.js");
-        return serveDiscoveryHttp(listener, { services, noteQuery, clock });
-      }),
-    );
-  } catch (thrown) {
-    await servers[0]?.close();
+  const dns = await listen("dns", config.dns, options, async (listener) => {
+    const { serveDns } = await import("./dns-server.js");
+    const zone = { services, noteQuery, ownIps: ipsOfListener(listener), ipsOf, random };
+    return serveDns(listener, { zone, config, clock, logger });
+  });
+  const http = await listen("http", config.http, options, async (listener) => {
+    const { serveDiscoveryHttp } = await import("./http-server.js");
+    return serveDiscoveryHttp(listener, { services, noteQuery, clock });
+  }).catch(async (thrown: unknown) => {
+    await dns?.close();
     throw thrown;
-  }
-  return servers.filter((each) => each !== null);
+  });
+  return [dns, http].filter((each) => each !== null);
 }
 
 function ipsOfListener({ host }: ListenConfig): readonly string[] {

@@ -167,6 +167,6 @@ function addressOf(host: string, port: number): string {
   return nodeAddress(formatAddress({ kind: "tcp", host, port }));
 }
 
-function noAddress(problem: string, hint: string): ClusterduckError {
+export function noAddress(problem: string, hint: string): ClusterduckError {
   return new ClusterduckError("INVALID_ARGUMENT", problem, { hint });
 }

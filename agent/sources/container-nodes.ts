@@ -7,7 +7,7 @@ import { parseAddress } from "../../common/model/address.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { SourceProblem } from "../../common/model/source-problem.js";
 import { isLocalAddress } from "../../common/net/loopback.js";
-import { containerAddress, holdsAddress, publishedPort } from "./container-address.js";
+import { containerAddress, holdsAddress, noAddress, publishedPort } from "./container-address.js";
 import type { ContainerDetails } from "./docker-api.js";
 import { tagsField } from "../../common/model/tags.js";
 import { attributesFromLabels, labelsUnder, parseLabel, selectLabels, tagsFromLabels } from "./labels.js";
@@ -62,13 +62,13 @@ export function containerNodes(
     .filter(({ labels }) => labels["com.docker.compose.oneoff"]?.toLowerCase() !== "true")
     .toSorted((left, right) => left.name.localeCompare(right.name))
     .flatMap((container) => {
-      const cluster = container.labels[CLUSTER_LABEL] ?? "";
+      const { details, labels } = container;
+      const cluster = labels[CLUSTER_LABEL] ?? "";
       const subject = `Container ${JSON.stringify(container.name)}`;
       const inCluster = previous.filter((node) => node.cluster === cluster);
       const before =
         inCluster.find(({ attributes }) => attributes["container"] === container.name) ??
         inCluster.find(({ attributes }) => attributes["instance"] === instanceOf(container));
-      const { details } = container;
       if (details instanceof ClusterduckError) {
         const message = `${subject} cannot be inspected: ${details.message}`;
         problems.push({ cluster, message, hint: "Check the daemon's log" });
@@ -82,11 +82,7 @@ export function containerNodes(
         for (const { message, hint } of candidate.problems ?? [])
           problems.push({ cluster, message: `${subject} ${message}`, hint });
         const { addr } = candidate.node;
-        if (
-          ownHost.isDetected &&
-          isLocalAddress(addr) &&
-          container.labels["clusterduck.host"] === undefined
-        ) {
+        if (ownHost.isDetected && isLocalAddress(addr) && labels["clusterduck.host"] === undefined) {
           const message = `${subject} has the address ${addr}, which other hosts cannot reach`;
           const hint = "Set host in agent.sources to this host's address, or add the label clusterduck.host";
           problems.push({ cluster, message, hint, needsOtherHosts: true });
@@ -151,17 +147,10 @@ function candidateOf(
     addr = containerAddress(details, labels, ownHost);
   } catch (thrown) {
     if (isLive) throw thrown;
-    if (before === undefined) {
-      const hint = "Start the container, or remove it";
-      throw new ClusterduckError("INVALID_ARGUMENT", "it is not running, and its address is unknown", {
-        hint,
-      });
-    }
-    return {
-      node: { cluster, addr: before.addr, attributes, ...tagsField(before.tags), ...STOPPED },
-      isLive,
-      startedMs,
-    };
+    if (before === undefined)
+      throw noAddress("it is not running, and its address is unknown", "Start the container, or remove it");
+    const node = { cluster, addr: before.addr, attributes, ...tagsField(before.tags), ...STOPPED };
+    return { node, isLive, startedMs };
   }
   const address = parseAddress(addr);
   const isPublished =

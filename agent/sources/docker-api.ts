@@ -107,9 +107,7 @@ export class DockerApi {
     });
     response.on("error", () => undefined);
     response.on("close", () =>
-      handlers.onEnd(
-        new ClusterduckError("UNREACHABLE", "the daemon's event stream ended", { hint: DAEMON_HINT }),
-      ),
+      handlers.onEnd(new ClusterduckError("UNREACHABLE", "the daemon's event stream ended", DAEMON_HINT)),
     );
   }
 
@@ -152,7 +150,7 @@ export class DockerApi {
           if (thrown instanceof ClusterduckError) throw thrown;
           if (!expired.aborted) throw connectionError(thrown);
           const problem = `the daemon did not respond within ${formatDuration(TIMEOUT_MS)}`;
-          throw new ClusterduckError("TIMED_OUT", problem, { hint: DAEMON_HINT });
+          throw new ClusterduckError("TIMED_OUT", problem, DAEMON_HINT);
         }
       }),
     );
@@ -169,7 +167,7 @@ function mayChangeNodes(line: string): boolean {
 }
 
 function unusable(path: string, what: string, code: ErrorCode = "INVALID_ARGUMENT"): ClusterduckError {
-  return new ClusterduckError(code, `GET ${path.split("?")[0]} returned ${what}`, { hint: DAEMON_HINT });
+  return new ClusterduckError(code, `GET ${path.split("?")[0]} returned ${what}`, DAEMON_HINT);
 }
 
 function connectionError(cause: unknown): ClusterduckError {

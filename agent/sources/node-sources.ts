@@ -1,5 +1,7 @@
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
+import writeFileAtomic from "write-file-atomic";
+import * as z from "zod";
 import { backoffMs } from "../../common/async/backoff.js";
 import { withAnySignal } from "../../common/async/any-signal.js";
 import type { Clock } from "../../common/async/clock.js";
@@ -15,7 +17,7 @@ import type { SourceListing } from "./declaration.js";
 import { watchContainers } from "./docker.js";
 import { watchTargetFile } from "./file.js";
 import { sourceFailure, withoutProcessState } from "./source.js";
-import type { ListedNode, SourceContext, WatchSource } from "./source.js";
+import type { ListedNode, NodeListing, SourceContext } from "./source.js";
 import { readJsonOrNull } from "../../common/system/read-or-empty.js";
 
 export type NodeSourcesOptions = Pick<SourceContext, "coordinators"> & {
@@ -100,7 +102,7 @@ export class NodeSources {
       const attempt = new AbortController();
       await withAnySignal([stopped, attempt.signal], async (signal) => {
         try {
-          for await (const listing of watcherOf(source.config)({ clock, signal, previous, coordinators })) {
+          for await (const listing of watchSource(source.config, { clock, signal, previous, coordinators })) {
             failures = 0;
             this.#update(source, { name, ...listing });
           }
@@ -156,13 +158,13 @@ export class NodeSources {
   }
 }
 
-function watcherOf(config: SourceConfig): WatchSource {
-  return (context) =>
-    config.type === "docker" ? watchContainers(config, context) : watchTargetFile(config, context);
+/**
+ * Runs a node source. It yields a listing at the start and whenever the listing may have changed, until the signal
+ * aborts. It throws if it cannot get the complete list. Its last list then stays in effect, and it is started again.
+ */
+function watchSource(config: SourceConfig, context: SourceContext): AsyncIterable<NodeListing> {
+  return config.type === "docker" ? watchContainers(config, context) : watchTargetFile(config, context);
 }
-
-import writeFileAtomic from "write-file-atomic";
-import * as z from "zod";
 
 /** The last list of each source, by the source's name. */
 type SavedLists = Readonly<Record<string, readonly ListedNode[]>>;

@@ -35,12 +35,6 @@ export type SourceContext = {
   readonly coordinators: () => readonly string[];
 };
 
-/**
- * A node source. It yields a listing at the start and whenever the listing may have changed, until the signal aborts.
- * It throws if it cannot get the complete list. Its last list then stays in effect, and it is started again.
- */
-export type WatchSource = (context: SourceContext) => AsyncIterable<NodeListing>;
-
 /** @param nodes The list that stays in effect. Null if the source has never responded. */
 export function sourceFailure(
   name: string,

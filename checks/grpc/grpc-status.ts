@@ -1,13 +1,12 @@
 /** Converts the result of a gRPC health call into an observation without its latency. */
 import { status as Status, type ServiceError } from "@grpc/grpc-js";
 import { messageOf } from "../../common/errors.js";
-import type { Observation, CheckReason } from "../../common/model/observation.js";
+import type { CheckReason } from "../../common/model/observation.js";
 import { HealthCheckResponse_ServingStatus as ServingStatus } from "../../proto/gen/grpc/health/v1/health_pb.js";
+import type { ProbeFinding } from "../check.js";
 import { reasonOfError } from "../socket-errors.js";
 
-type UntimedObservation<Case = Observation> = Case extends Observation ? Omit<Case, "latencyMs"> : never;
-
-export function evaluateServingStatus(servingStatus: ServingStatus, service: string): UntimedObservation {
+export function evaluateServingStatus(servingStatus: ServingStatus, service: string): ProbeFinding {
   if (servingStatus === ServingStatus.SERVING) return { outcome: "passed" };
   const subject = service === "" ? "the server" : `service "${service}"`;
   const problem =
@@ -17,7 +16,7 @@ export function evaluateServingStatus(servingStatus: ServingStatus, service: str
   return { outcome: "failed", reason: "notServing", detail: `${subject} ${problem}` };
 }
 
-export function evaluateCallError(thrown: unknown, service: string): UntimedObservation {
+export function evaluateCallError(thrown: unknown, service: string): ProbeFinding {
   if (!isServiceError(thrown)) return { outcome: "failed", reason: "protocol", detail: messageOf(thrown) };
   const { details } = thrown;
   switch (thrown.code) {
@@ -53,7 +52,7 @@ export function evaluateCallError(thrown: unknown, service: string): UntimedObse
 }
 
 /** grpc-js reports the cause of a connection failure only in the message text. */
-function evaluateUnavailable(details: string): UntimedObservation {
+function evaluateUnavailable(details: string): ProbeFinding {
   const code =
     /\b(?:E[A-Z]{4,}|EAI_[A-Z]+|CERT_[A-Z_]+|UNABLE_TO_[A-Z_]+|ERR_(?:TLS|SSL)_[A-Z_]+|[A-Z_]+_SIGNED_CERT[A-Z_]*)\b/.exec(
       details,

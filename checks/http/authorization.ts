@@ -1,7 +1,7 @@
 import { stat } from "node:fs/promises";
-import type { BasicAuth } from "../../common/config/checks/http-options.js";
 import type { Clock } from "../../common/async/clock.js";
-import { ClusterduckError, messageOf } from "../../common/errors.js";
+import type { HttpOptions } from "../../common/config/checks/http.js";
+import { ClusterduckError, causedBy } from "../../common/errors.js";
 import { readOptionFile } from "../../common/tls/client-options.js";
 
 /** How often a secret file is checked for changes. */
@@ -10,10 +10,7 @@ const RECHECK_MS = 2_000;
 /** Returns the Authorization header for the next request, or undefined if none is configured. */
 export type AuthorizationSource = () => string | undefined | Promise<string>;
 
-export type AuthorizationOptions = {
-  readonly basic_auth?: BasicAuth | undefined;
-  readonly bearer_token_file?: string | undefined;
-};
+export type AuthorizationOptions = Pick<HttpOptions, "basic_auth" | "bearer_token_file">;
 
 /** Builds the Authorization header. Rereads changed secret files; an unusable one gives CONFIG_UNREADABLE. */
 export function createAuthorization(options: AuthorizationOptions, clock: Clock): AuthorizationSource {
@@ -62,8 +59,6 @@ async function readFileVersion(path: string, option: string): Promise<string> {
     const { ino, size, mtimeMs, ctimeMs } = await stat(path);
     return `${ino} ${size} ${mtimeMs} ${ctimeMs}`;
   } catch (cause) {
-    throw new ClusterduckError("CONFIG_UNREADABLE", `Cannot read ${option} "${path}": ${messageOf(cause)}`, {
-      cause,
-    });
+    throw causedBy(cause, "CONFIG_UNREADABLE", `Cannot read ${option} "${path}"`);
   }
 }

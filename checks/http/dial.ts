@@ -5,6 +5,7 @@ import type { TlsOption } from "../../common/config/checks/common-options.js";
 import { connectOptionsOf, type Address } from "../../common/model/address.js";
 import { sharedReads } from "../../common/net/shared-reads.js";
 import { certificateExpiryMs, loadClientTls } from "../../common/tls/client-options.js";
+import { closedError } from "../socket-errors.js";
 import { sniOf } from "./target.js";
 import type { HttpTarget } from "./target.js";
 
@@ -43,12 +44,11 @@ export async function dial(
   }
   const material = await loadClientTls(options.tls ?? true, address);
   signal.throwIfAborted();
-  const servername = sniOf(target);
   const socket = connectTls({
     ...endpoint,
     ...material,
     // Overrides the name in `material`, which is that of the address. An empty string disables SNI.
-    servername: servername ?? "",
+    servername: sniOf(target) ?? "",
     checkServerIdentity: (_host, certificate) => checkServerIdentity(target.certificateName, certificate),
     ALPNProtocols: [...options.alpn],
   });
@@ -74,12 +74,7 @@ function waitForConnect(
     };
     const onReady = () => settle(null);
     const onAbort = () => settle(signal.reason);
-    const onClose = () =>
-      settle(
-        Object.assign(new Error("the connection was closed before it was established"), {
-          code: "ERR_SOCKET_CLOSED",
-        }),
-      );
+    const onClose = () => settle(closedError("the connection was closed before it was established"));
     signal.addEventListener("abort", onAbort);
     socket.on(event, onReady).on("error", settle).on("close", onClose);
   });

@@ -6,6 +6,7 @@ import type { Facts, Observation, CheckReason } from "../../common/model/observa
 import { Pattern, SEARCHED_CHARACTERS } from "../../common/text/pattern.js";
 import { counted } from "../../common/text/plural.js";
 import { formatDuration } from "../../common/text/duration.js";
+import type { ProbeFinding } from "../check.js";
 import { decodeBody } from "./body-text.js";
 import type { ExchangeResult } from "./exchange.js";
 
@@ -20,47 +21,27 @@ export type HttpExpectation = {
   readonly maxBodyBytes: number;
 };
 
-type BodyExpectation = {
-  readonly contains: string | null;
-  readonly notContains: string | null;
-  readonly equals: string | null;
-  readonly regex: Pattern | null;
-  readonly json: readonly JsonMatcher[];
-};
-
-export type HttpEvaluation =
-  | { readonly outcome: "passed" }
-  | {
-      readonly outcome: "degraded" | "failed" | "inconclusive";
-      readonly reason: CheckReason;
-      readonly detail: string;
-    };
-
-type StatusRule = HttpOptions["status"][number];
+type BodyExpectation = ReturnType<typeof compileBody>;
 
 export function compileExpectation(options: HttpOptions): HttpExpectation {
-  const body =
-    typeof options.expect_body === "string" ? { contains: options.expect_body } : options.expect_body;
   return {
     isPassing: statusMatcher(options.status),
     isDegraded: statusMatcher(options.degraded_status ?? []),
     statusText: options.status.join(", "),
     maxBodyBytes: options.max_body,
-    body:
-      body === undefined
-        ? null
-        : {
-            contains: body.contains ?? null,
-            notContains: body.not_contains ?? null,
-            equals: body.equals ?? null,
-            regex: body.regex === undefined ? null : new Pattern(body.regex),
-            json: (body.json ?? []).map(compileJsonMatcher),
-          },
+    body: options.expect_body === undefined ? null : compileBody(options.expect_body),
   };
 }
 
+function compileBody(option: NonNullable<HttpOptions["expect_body"]>) {
+  const body = typeof option === "string" ? { contains: option } : option;
+  const { contains = null, not_contains: notContains = null, equals = null, json = [] } = body;
+  const regex = body.regex === undefined ? null : new Pattern(body.regex);
+  return { contains, notContains, equals, regex, json: json.map(compileJsonMatcher) };
+}
+
 /** Compiles status rules, such as `200`, `200-299` or `2xx`, into a predicate. */
-function statusMatcher(rules: readonly StatusRule[]): (status: number) => boolean {
+function statusMatcher(rules: Readonly<HttpOptions["status"]>): (status: number) => boolean {
   const ranges = rules.map((rule) => {
     const text = String(rule);
     if (text.endsWith("xx")) return [Number(text[0]) * 100, Number(text[0]) * 100 + 99] as const;
@@ -74,7 +55,7 @@ export function evaluateResponse(
   response: CompletedExchange,
   expectation: HttpExpectation,
   path: string,
-): HttpEvaluation {
+): ProbeFinding {
   const { status, location } = response.head;
   if (expectation.isDegraded(status)) {
     return { outcome: "degraded", reason: "badStatus", detail: `status ${status}` };
@@ -83,15 +64,10 @@ export function evaluateResponse(
     const redirectNote = location === null ? "" : ` to ${quote(withoutQuery(location))}`;
     // A client error is often a typo in `url`.
     const pathNote = status >= 400 && status < 500 ? ` for ${quote(withoutQuery(path))}` : "";
-    return {
-      outcome: "failed",
-      reason: "badStatus",
-      detail: `status ${status}${pathNote}${redirectNote}, expected ${expectation.statusText}`,
-    };
+    const detail = `status ${status}${pathNote}${redirectNote}, expected ${expectation.statusText}`;
+    return { outcome: "failed", reason: "badStatus", detail };
   }
-  return expectation.body === null
-    ? { outcome: "passed" }
-    : evaluateBody(response, expectation.body, expectation.maxBodyBytes);
+  return evaluateBody(response, expectation);
 }
 
 /** Removes the query string, which may hold credentials. */
@@ -99,11 +75,9 @@ function withoutQuery(url: string): string {
   return url.replace(/\?.*/s, "");
 }
 
-function evaluateBody(
-  response: CompletedExchange,
-  expected: BodyExpectation,
-  maxBodyBytes: number,
-): HttpEvaluation {
+function evaluateBody(response: CompletedExchange, expectation: HttpExpectation): ProbeFinding {
+  const { body: expected, maxBodyBytes } = expectation;
+  if (expected === null) return { outcome: "passed" };
   const decoded = decodeBody(response, maxBodyBytes);
   if (decoded.kind === "unknownCoding") {
     const detail = `cannot decode a body with Content-Encoding ${quote(decoded.coding)}. Add headers: { accept-encoding: identity } to the check`;
@@ -114,15 +88,10 @@ function evaluateBody(
     expected.notContains !== null || expected.equals !== null || expected.json.length > 0;
   const problem = isTruncated && needsWholeBody ? "" : problemOfBody(text, expected);
   if (problem === null) return { outcome: "passed" };
+  if (!isTruncated) return { outcome: "failed", reason: "badBody", detail: problem };
   // The expected content may be in the part that was not read.
-  if (isTruncated) {
-    return {
-      outcome: "failed",
-      reason: "tooLarge",
-      detail: `body is larger than max_body (${counted(maxBodyBytes, "byte")})`,
-    };
-  }
-  return { outcome: "failed", reason: "badBody", detail: problem };
+  const detail = `body is larger than max_body (${counted(maxBodyBytes, "byte")})`;
+  return { outcome: "failed", reason: "tooLarge", detail };
 }
 
 function problemOfBody(text: string, expected: BodyExpectation): string | null {
@@ -166,7 +135,7 @@ export function quote(text: string): string {
 
 /** Builds the observation from an evaluated response, its latency and other findings about the node. */
 export function toHttpObservation(
-  evaluation: HttpEvaluation,
+  evaluation: ProbeFinding,
   findings: {
     readonly latencyMs: number;
     readonly slowMs: number | undefined;

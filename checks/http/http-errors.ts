@@ -16,23 +16,13 @@ export class HeadersTooLargeError extends Error {
   }
 }
 
-/** The node closed the connection cleanly before the response was complete. */
-export class PeerClosedError extends Error {
-  override readonly name = "PeerClosedError";
-  readonly code = "ERR_SOCKET_CLOSED";
-
-  constructor() {
-    super("the server closed the connection");
-  }
-}
-
 /** Like `observationOfError`, but also classifies HTTP parser and HTTP/2 errors. */
 export function observationOfHttpError(error: unknown, latencyMs: number): Observation {
-  const code = codeOf(error);
+  if (!(error instanceof Error)) return observationOfError(error, latencyMs);
   // undici's parser errors have no code of their own.
-  const isParserError = error instanceof Error && error.name === "HTTPParserError";
-  if (error instanceof ProtocolError || isParserError || code.startsWith("ERR_HTTP2_")) {
-    return { outcome: "failed", reason: "protocol", detail: observationDetail(error), latencyMs };
+  const isParserError = error.name === "HTTPParserError";
+  if (error instanceof ProtocolError || isParserError || codeOf(error).startsWith("ERR_HTTP2_")) {
+    return { outcome: "failed", reason: "protocol", detail: error.message, latencyMs };
   }
   return observationOfError(error, latencyMs);
 }
@@ -52,8 +42,4 @@ export function codeOf(error: unknown): string {
   return typeof error === "object" && error !== null && "code" in error && typeof error.code === "string"
     ? error.code
     : "";
-}
-
-function observationDetail(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -220,7 +220,7 @@ class HttpCheck implements HealthCheck {
       const exchange = await connection.exchange(request, this.#limits, signal);
       if (exchange.kind !== "answered" || followed >= redirects) return exchange;
       const { status, location } = exchange.head;
-      if (!isRedirect(status) || location === null) return exchange;
+      if (!REDIRECT_STATUSES.includes(status) || location === null) return exchange;
       const next = redirectedTarget(target, location);
       if (next === null) return exchange;
       target = next;
@@ -248,15 +248,10 @@ class HttpCheck implements HealthCheck {
     }
     if (result.kind === "broken") return observationOfHttpError(result.error, latencyMs);
     const evaluation = evaluateResponse(result, this.#expectation, this.#target.path);
+    const facts = this.#factsOf(result.head.status);
     if (role === "none" && evaluation.outcome === "failed") {
       const detail = `neither primary nor replica: ${evaluation.detail}`;
-      return {
-        ...evaluation,
-        outcome: "failed",
-        detail,
-        latencyMs,
-        facts: this.#factsOf(result.head.status),
-      };
+      return { ...evaluation, detail, latencyMs, facts };
     }
     const isFailedByProbe = evaluation.outcome !== "failed" && fresh.kind === "failed";
     const observation = toHttpObservation(isFailedByProbe ? { ...fresh, outcome: "failed" } : evaluation, {
@@ -264,7 +259,7 @@ class HttpCheck implements HealthCheck {
       slowMs: this.#options.slow,
       warnings: fresh.kind === "warn" ? [fresh.text] : [],
       degradation: fresh.kind === "degraded" ? { reason: fresh.reason, detail: fresh.detail } : null,
-      facts: this.#factsOf(result.head.status),
+      facts,
     });
     return this.#certificate.annotate(observation, connection.certificateEndMs);
   }
@@ -294,9 +289,7 @@ function isKeepAliveRace(result: ExchangeResult, connection: HttpConnection): bo
   );
 }
 
-function isRedirect(status: number): boolean {
-  return [301, 302, 303, 307, 308].includes(status);
-}
+const REDIRECT_STATUSES = [301, 302, 303, 307, 308];
 
 /** Like a browser, switches to GET without a body after a 303, or after a 301 or 302 in response to POST. */
 function redirectedRequest(request: HttpRequest, status: number, path: string): HttpRequest {

@@ -1,11 +1,13 @@
 import type { Socket } from "node:net";
+import { memoizeByObject } from "../../common/memoize.js";
 import { ensureAbortHandler } from "../abort-handler.js";
+import { closedError } from "../socket-errors.js";
 import { HttpResponseParser } from "./response-parser.js";
 import { KEEP_ALIVE_MARGIN_MS } from "./connection.js";
 import type { ConnectionOptions, HttpConnection, HttpRequest } from "./connection.js";
 import { ExchangeState } from "./exchange.js";
 import type { BodyLimits, ExchangeResult } from "./exchange.js";
-import { codeOf, PeerClosedError } from "./http-errors.js";
+import { codeOf } from "./http-errors.js";
 
 type PendingRequest = {
   readonly request: HttpRequest;
@@ -135,7 +137,7 @@ export class Http1Connection implements HttpConnection {
     try {
       // Servers that never read the request, such as inetd scripts, end their response with a reset.
       if ((error === null || codeOf(error) === "ECONNRESET") && pending.parser.close()) return;
-      pending.state.fail(error ?? new PeerClosedError(), pending.parser.hasStarted);
+      pending.state.fail(error ?? closedError(), pending.parser.hasStarted);
     } catch (thrown) {
       pending.state.fail(thrown, true);
     }
@@ -164,24 +166,14 @@ export class Http1Connection implements HttpConnection {
 const MAY_HAVE_BODY: ReadonlySet<string> = new Set(["POST", "PUT", "PATCH"]);
 
 /** Caches the bytes of a request, because a check sends the same one on every run. */
-const encoded = new WeakMap<HttpRequest, Buffer>();
-
-function encodeCached(request: HttpRequest): Buffer {
-  const cached = encoded.get(request);
-  if (cached !== undefined) return cached;
-  const bytes = encode(request);
-  encoded.set(request, bytes);
-  return bytes;
-}
-
-function encode({ method, path, headers, body }: HttpRequest): Buffer {
+const encodeCached = memoizeByObject(({ method, path, headers, body }: HttpRequest): Buffer => {
   let head = `${method} ${path} HTTP/1.1\r\n`;
   for (const name in headers) head += `${name}: ${headers[name]}\r\n`;
   const content = Buffer.from(body ?? "");
   // These methods send Content-Length even without a body (RFC 9110, section 8.6).
   if (body !== null || MAY_HAVE_BODY.has(method)) head += `content-length: ${content.length}\r\n`;
   return Buffer.concat([Buffer.from(`${head}\r\n`, "latin1"), content]);
-}
+});
 
 function stoppedError(): Error {
   return new Error("the health check was stopped");

@@ -5,12 +5,12 @@ import {
   type BasicOptions,
   type ReplyType,
 } from "../../common/config/checks/basic.js";
-import type { HealthCheck, CheckContext } from "../check.js";
+import type { CheckContext, HealthCheck, ProbeFinding } from "../check.js";
 import { parseOptions } from "../parse-options.js";
 import type { RedisConnection } from "../../redis/resp/connection.js";
 import { encodeRequest } from "../../redis/resp/encode-command.js";
 import { probeWithFallback } from "./fallbacks.js";
-import { findingOfError, isClusterRedirect, isCommandRejected, type RedisFinding } from "./replies.js";
+import { findingOfError, isClusterRedirect, isCommandRejected } from "./replies.js";
 import { ReplyError } from "../../redis/resp/reply-reader.js";
 import { RedisSession } from "./session.js";
 import type { Facts } from "../../common/model/observation.js";
@@ -19,10 +19,8 @@ import { Pattern } from "../../common/text/pattern.js";
 import { detectWritePause, isWriteCommand } from "./write-pause.js";
 
 type Step = {
-  /** The command name in upper case. */
   readonly name: string;
   readonly bytes: Buffer;
-  readonly text: string;
   /** Describes how a reply differs from the expected one. Null if it matches. */
   readonly mismatch: (reply: unknown) => string | null;
 };
@@ -37,7 +35,7 @@ export function createBasicCheck(context: CheckContext, clock: Clock = systemClo
   const steps = sharedSteps(options);
   const session = new RedisSession(context, options, clock);
   const hasWrites = steps.some((step) => isWriteCommand(step.name));
-  const probe = (connection: RedisConnection): Promise<RedisFinding> =>
+  const probe = (connection: RedisConnection): Promise<ProbeFinding> =>
     runSteps(connection, steps).then(
       (finding) => {
         if (finding.outcome === "passed") session.identifyProcess(connection);
@@ -45,7 +43,7 @@ export function createBasicCheck(context: CheckContext, clock: Clock = systemClo
       },
       (thrown: unknown) => probeWithFallback(connection, thrown, hasWrites),
     );
-  const probeWithPauseDetection = (connection: RedisConnection): Promise<RedisFinding> =>
+  const probeWithPauseDetection = (connection: RedisConnection): Promise<ProbeFinding> =>
     detectWritePause({
       write: probe(connection).then(assumePrimary),
       session,
@@ -59,21 +57,21 @@ export function createBasicCheck(context: CheckContext, clock: Clock = systemClo
 }
 
 /** Reports a server that accepted a write as a primary, unless the finding already has `facts`. */
-function assumePrimary(finding: RedisFinding): RedisFinding {
+function assumePrimary(finding: ProbeFinding): ProbeFinding {
   return finding.outcome === "passed" ? { facts: PRIMARY, ...finding } : finding;
 }
 const PRIMARY: Facts = { role: "primary" };
 
-function runSteps(connection: RedisConnection, steps: readonly Step[]): Promise<RedisFinding> {
+function runSteps(connection: RedisConnection, steps: readonly Step[]): Promise<ProbeFinding> {
   const only = steps.length === 1 ? steps[0] : undefined;
   // Fast path for the common case of a single PING.
   if (only !== undefined) return connection.sendBytes(only.bytes).then((reply) => evaluateReply(only, reply));
   return runAll(connection, steps);
 }
 
-async function runAll(connection: RedisConnection, steps: readonly Step[]): Promise<RedisFinding> {
+async function runAll(connection: RedisConnection, steps: readonly Step[]): Promise<ProbeFinding> {
   const replies = await Promise.allSettled(steps.map((step) => connection.sendBytes(step.bytes)));
-  let combined: RedisFinding = { outcome: "passed" };
+  let combined: ProbeFinding = { outcome: "passed" };
   let rejection: ReplyError | null = null;
   for (const [index, reply] of replies.entries()) {
     const step = steps[index] as Step;
@@ -81,21 +79,21 @@ async function runAll(connection: RedisConnection, steps: readonly Step[]): Prom
       // A connection error affects every command. The session may retry on another connection.
       if (!(reply.reason instanceof ReplyError)) throw reply.reason;
       if (isClusterRedirect(reply.reason) || isCommandRejected(reply.reason)) {
-        rejection ??= new ReplyError(`${reply.reason.message} (${step.text})`);
+        rejection ??= new ReplyError(`${reply.reason.message} (${step.name})`);
         continue;
       }
     }
     const finding =
       reply.status === "fulfilled" ? evaluateReply(step, reply.value) : findingOfError(reply.reason);
     if (combined.outcome !== "passed") continue;
-    if (finding.outcome !== "passed") combined = { ...finding, detail: `${step.text}: ${finding.detail}` };
+    if (finding.outcome !== "passed") combined = { ...finding, detail: `${step.name}: ${finding.detail}` };
     else if (finding.facts !== undefined) combined = finding;
   }
   if (rejection !== null && combined.outcome === "passed") throw rejection;
   return combined;
 }
 
-function evaluateReply(step: Step, reply: unknown): RedisFinding {
+function evaluateReply(step: Step, reply: unknown): ProbeFinding {
   const problem = step.mismatch(reply);
   if (problem === null) return { outcome: "passed" };
   return { outcome: "failed", reason: "mismatch", detail: problem };
@@ -105,12 +103,7 @@ function toStep(command: BasicOptions["commands"][number]): Step {
   const argv = Array.isArray(command) ? command : command.command;
   const expected = Array.isArray(command) ? undefined : command.expect;
   const [name = "PING", ...args] = argv;
-  return {
-    name: name.toUpperCase(),
-    bytes: encodeRequest(name, args),
-    text: name,
-    mismatch: matcherOf(expected),
-  };
+  return { name, bytes: encodeRequest(name, args), mismatch: matcherOf(expected) };
 }
 
 function matcherOf(expected: BasicExpectation | undefined): Step["mismatch"] {

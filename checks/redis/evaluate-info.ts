@@ -3,12 +3,13 @@ import { formatDuration } from "../../common/text/duration.js";
 import type { Facts } from "../../common/model/observation.js";
 import { counted } from "../../common/text/plural.js";
 import { countKeys, numberOf, type InfoFields } from "../../redis/info-text.js";
-import { standbyFinding, type RedisFinding } from "./replies.js";
+import type { ProbeFinding } from "../check.js";
+import { standbyFinding } from "./replies.js";
 import type { RedisRole } from "../../redis/role.js";
 
 type InfoLimits = Pick<InfoOptions, "require_role" | "max_lag" | "max_lag_bytes" | "stale_replica">;
 type Rule = (replies: InfoReplies, limits: InfoLimits) => Problem | null;
-type Problem = Exclude<RedisFinding, { readonly outcome: "passed" }>;
+type Problem = Exclude<ProbeFinding, { readonly outcome: "passed" }>;
 
 /** The first rule that finds a problem decides, so problems that stop a node from serving come first. */
 const RULES: readonly Rule[] = [
@@ -27,7 +28,7 @@ const RULES: readonly Rule[] = [
 ];
 
 /** Evaluates a server's replies to INFO and ROLE. Pure. */
-export function evaluateInfo(replies: InfoReplies, limits: InfoLimits): RedisFinding {
+export function evaluateInfo(replies: InfoReplies, limits: InfoLimits): ProbeFinding {
   const facts = redisFactsOf(replies);
   for (const rule of RULES) {
     const problem = rule(replies, limits);
@@ -99,7 +100,8 @@ function checkLagTime(replies: InfoReplies, { max_lag: maxLagMs }: InfoLimits): 
   const { role, fields } = replies;
   const seconds = lagSeconds(fields);
   if (role.kind !== "replica" || maxLagMs === undefined || seconds === undefined) return null;
-  if (seconds * 1000 <= maxLagMs || (isLinked(fields) && seconds <= maxSilenceSeconds(replies))) return null;
+  const isLinked = fields.get("master_link_status") === "up";
+  if (seconds * 1000 <= maxLagMs || (isLinked && seconds <= maxSilenceSeconds(replies))) return null;
   const detail = `no contact with the primary for longer than max_lag (${formatDuration(maxLagMs)})`;
   return { outcome: "degraded", reason: "staleReplica", detail };
 }
@@ -166,10 +168,6 @@ function warningsOf(
       `max_lag is ${formatDuration(maxLagMs)}, but the effective limit is ${silence} s: an idle primary pings its replicas only every ${silence - 1} s (repl-ping-replica-period)`,
     );
   return warnings.length === 0 ? {} : { warnings };
-}
-
-function isLinked(fields: InfoFields): boolean {
-  return fields.get("master_link_status") === "up";
 }
 
 /** The longest normal silence of an idle primary, plus one second because Redis reports whole seconds. */

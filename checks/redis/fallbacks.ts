@@ -1,23 +1,21 @@
 import type { InfoOptions } from "../../common/config/checks/info.js";
 import { messageOf } from "../../common/errors.js";
 import type { RedisConnection } from "../../redis/resp/connection.js";
+import type { ProbeFinding } from "../check.js";
 import { evaluateInfo } from "./evaluate-info.js";
-import {
-  findingOfError,
-  isClusterRedirect,
-  isCommandRejected,
-  standbyFinding,
-  type RedisFinding,
-} from "./replies.js";
+import { findingOfError, isClusterRedirect, isCommandRejected, standbyFinding } from "./replies.js";
 import type { RedisReply } from "../../redis/resp/reply-reader.js";
 import { parseRole, roleFromHello, type RedisRole } from "../../redis/role.js";
+
+const UNKNOWN_ROLE: RedisRole = { kind: "unknown", text: "unknown" };
+const NO_SETTINGS = { minReplicasToWrite: null, pingSeconds: null };
 
 /** Falls back to PING and the role if a `basic` command is rejected or redirected. Rethrows other errors. */
 export async function probeWithFallback(
   connection: RedisConnection,
   thrown: unknown,
   hasWrites: boolean,
-): Promise<RedisFinding> {
+): Promise<ProbeFinding> {
   if (!isClusterRedirect(thrown) && !isCommandRejected(thrown)) throw thrown;
   const role = await queryRole(connection);
   if (role === null) return findingOfError(thrown);
@@ -34,7 +32,7 @@ export async function probeWithoutInfo(
   connection: RedisConnection,
   thrown: unknown,
   rules: InfoOptions,
-): Promise<RedisFinding> {
+): Promise<ProbeFinding> {
   if (!isCommandRejected(thrown)) throw thrown;
   const role = await queryRole(connection);
   if (role === null) return findingOfError(thrown);
@@ -44,7 +42,7 @@ export async function probeWithoutInfo(
     // Only INFO shows whether a replica has ever synced. Assume that it has.
     ["master_repl_offset", "1"],
   ]);
-  const finding = evaluateInfo({ role, fields, minReplicasToWrite: null, pingSeconds: null }, rules);
+  const finding = evaluateInfo({ role, fields, ...NO_SETTINGS }, rules);
   if (finding.outcome !== "passed") return finding;
   const warning = `the server rejects INFO, so only PING and the role are checked: ${messageOf(thrown)}. Grant +info to the check's ACL user, or use type: basic`;
   return { ...finding, warnings: [warning] };
@@ -57,14 +55,10 @@ export async function probeWithoutInfo(
 export async function probeRedisProxy(
   connection: RedisConnection,
   rules: InfoOptions,
-): Promise<RedisFinding> {
+): Promise<ProbeFinding> {
   await connection.send("PING", []);
   connection.destroy();
-  const role = { kind: "unknown", text: "unknown" } as const;
-  const finding = evaluateInfo(
-    { role, fields: new Map(), minReplicasToWrite: null, pingSeconds: null },
-    rules,
-  );
+  const finding = evaluateInfo({ role: UNKNOWN_ROLE, fields: new Map(), ...NO_SETTINGS }, rules);
   const warning =
     "the server closes the connection on CLIENT or INFO, as Redis proxies do, so only PING is checked. Use type: basic";
   return finding.outcome === "passed" ? { ...finding, warnings: [warning] } : finding;
@@ -77,7 +71,7 @@ async function queryRole(connection: RedisConnection): Promise<RedisRole | null>
   if (reply !== undefined) return parseRole(reply);
   const greeting = await sendUnlessRejected(connection, "HELLO");
   if (greeting !== undefined) return roleFromHello(greeting);
-  return isResponding ? { kind: "unknown", text: "unknown" } : null;
+  return isResponding ? UNKNOWN_ROLE : null;
 }
 
 /** Sends a command. Resolves to undefined if the server rejects the command itself. Rethrows other errors. */

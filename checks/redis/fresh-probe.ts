@@ -1,18 +1,14 @@
 import type { Clock } from "../../common/async/clock.js";
-import type { CheckReason } from "../../common/model/observation.js";
 import type { RedisConnection } from "../../redis/resp/connection.js";
-import { findingOfError, type RedisFinding } from "./replies.js";
+import type { ProbeFinding } from "../check.js";
+import { findingOfError } from "./replies.js";
 
 /** A probe costs about five times as much as a normal check, so it accompanies only one check in this many. */
 export const FRESH_EVERY_RUNS = 30;
 /** A single failure may be packet loss. Only an explicit "max clients" error is reported immediately. */
 const FAILURES_TO_REPORT = 2;
 
-export type FreshProbeFailure = {
-  readonly outcome: "degraded";
-  readonly reason: CheckReason;
-  readonly detail: string;
-};
+type FreshProbeFailure = Extract<ProbeFinding, { readonly outcome: "degraded" }>;
 
 type FreshProbeOptions = {
   readonly createConnection: () => RedisConnection;
@@ -78,9 +74,10 @@ export class RedisFreshProbe {
     const { createConnection, clock, timeoutMs, onCleanHandshake } = this.#options;
     const connection = createConnection();
     this.#connection = connection;
-    let hasTimedOut = false;
+    let timeout: ProbeFinding | undefined;
     const cancel = clock.deadline(timeoutMs, () => {
-      hasTimedOut = true;
+      const detail = `no response within ${Math.round(timeoutMs)} ms`;
+      timeout = { outcome: "failed", reason: "timedOut", detail };
       connection.destroy();
     });
     try {
@@ -91,7 +88,7 @@ export class RedisFreshProbe {
       if (this.warning === null) onCleanHandshake();
       this.#record(null);
     } catch (thrown) {
-      if (!this.#isClosed) this.#onFailure(hasTimedOut ? timedOut(timeoutMs) : findingOfError(thrown));
+      if (!this.#isClosed) this.#onFailure(timeout ?? findingOfError(thrown));
     } finally {
       cancel();
       connection.destroy();
@@ -99,7 +96,7 @@ export class RedisFreshProbe {
     }
   }
 
-  #onFailure(finding: RedisFinding): void {
+  #onFailure(finding: ProbeFinding): void {
     // An error such as LOADING or NOAUTH shows that the server accepted the connection.
     const wasAccepted = finding.outcome === "passed" || !CONNECTION_REASONS.has(finding.reason);
     if (wasAccepted) return this.#record(null);
@@ -123,7 +120,3 @@ const CONNECTION_REASONS: ReadonlySet<string> = new Set([
   "closed",
   "unreachable",
 ]);
-
-function timedOut(timeoutMs: number): RedisFinding {
-  return { outcome: "failed", reason: "timedOut", detail: `no response within ${Math.round(timeoutMs)} ms` };
-}

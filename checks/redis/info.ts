@@ -1,6 +1,6 @@
 import { systemClock, type Clock } from "../../common/async/clock.js";
 import { infoOptions, type InfoOptions } from "../../common/config/checks/info.js";
-import type { HealthCheck, CheckContext } from "../check.js";
+import type { CheckContext, HealthCheck, ProbeFinding } from "../check.js";
 import { parseOptions } from "../parse-options.js";
 import { ConnectionError } from "../../redis/resp/connection-error.js";
 import type { RedisConnection } from "../../redis/resp/connection.js";
@@ -9,7 +9,7 @@ import { AnnouncedAddress } from "./announced-address.js";
 import { evaluateInfo } from "./evaluate-info.js";
 import { probeRedisProxy, probeWithoutInfo, sendUnlessRejected } from "./fallbacks.js";
 import { sendOptional } from "./optional-command.js";
-import { findingOfError, type RedisFinding } from "./replies.js";
+import { findingOfError } from "./replies.js";
 import { ReplyError } from "../../redis/resp/reply-reader.js";
 import { parseRole, roleFromInfo, type RedisRole } from "../../redis/role.js";
 import { RedisSession } from "./session.js";
@@ -26,7 +26,7 @@ export function createInfoCheck(context: CheckContext, clock: Clock = systemCloc
   const session = new RedisSession(context, options, clock);
   const roundTrips = new RoundTrips();
   const announced = new AnnouncedAddress(clock);
-  const probe = async (connection: RedisConnection): Promise<RedisFinding> => {
+  const probe = async (connection: RedisConnection): Promise<ProbeFinding> => {
     const startedAtMs = clock.monotonicMs();
     const [finding, address] = await Promise.all([
       queryServer(connection, options, session),
@@ -51,7 +51,7 @@ async function queryServer(
   connection: RedisConnection,
   options: InfoOptions,
   session: RedisSession,
-): Promise<RedisFinding> {
+): Promise<ProbeFinding> {
   if (connection.isBrief) return probeRedisProxy(connection, options);
   const [ping, role, info] = await Promise.allSettled([
     // INFO still works when PING returns LOADING, MISCONF or MASTERDOWN, so both are sent.
@@ -64,11 +64,15 @@ async function queryServer(
     throw new ConnectionError("protocol", "the reply to INFO is not a string");
   const fields = await withClusterState(connection, parseInfo(info.value));
   session.identifyProcess(connection, fields);
+  // INFO counts the good replicas only if min-replicas-to-write is set, and omits the setting itself.
+  const hasMinReplicas = numberOf(fields, "min_slaves_good_slaves") !== undefined;
+  // A lag is normal if it is shorter than the period at which an idle primary pings its replicas.
+  const hasShortLag = options.max_lag !== undefined && options.max_lag <= LONG_LAG_MS;
   const replies = {
     role: roleOf(role, fields),
     fields,
-    minReplicasToWrite: await readMinReplicas(connection, fields),
-    pingSeconds: await readPingPeriod(connection, options),
+    minReplicasToWrite: hasMinReplicas ? await readSetting(connection, "min-replicas-to-write") : null,
+    pingSeconds: hasShortLag ? await readSetting(connection, "repl-ping-replica-period") : null,
   };
   const evaluated = evaluateInfo(replies, options);
   if (evaluated.outcome !== "passed" || ping.status === "fulfilled") return evaluated;
@@ -93,18 +97,6 @@ async function withClusterState(connection: RedisConnection, fields: InfoFields)
   return new Map([...fields, ...parseInfo(String(reply))]);
 }
 
-/** Reads `min-replicas-to-write` if it is set. INFO then counts the good replicas, but omits the setting. */
-async function readMinReplicas(connection: RedisConnection, fields: InfoFields): Promise<number | null> {
-  if (numberOf(fields, "min_slaves_good_slaves") === undefined) return null;
-  return readSetting(connection, "min-replicas-to-write");
-}
-
-/** Reads how often an idle primary pings its replicas. A lag shorter than that is normal. */
-async function readPingPeriod(connection: RedisConnection, { max_lag }: InfoOptions): Promise<number | null> {
-  if (max_lag === undefined || max_lag > LONG_LAG_MS) return null;
-  return readSetting(connection, "repl-ping-replica-period");
-}
-
 /** Reads an integer setting. Null if it is unavailable, as CONFIG is often forbidden. */
 async function readSetting(connection: RedisConnection, name: string): Promise<number | null> {
   try {
@@ -120,8 +112,8 @@ async function readSetting(connection: RedisConnection, name: string): Promise<n
 async function writeCanary(
   connection: RedisConnection,
   key: string,
-  passed: RedisFinding,
-): Promise<RedisFinding> {
+  passed: ProbeFinding,
+): Promise<ProbeFinding> {
   try {
     await connection.send("SET", [key, "clusterduck", "EX", String(CANARY_TTL_SECONDS)]);
     return passed;

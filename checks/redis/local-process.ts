@@ -3,12 +3,13 @@ import type { InfoFields } from "../../redis/info-text.js";
 import { findRedisProcess } from "../../redis/find-process.js";
 import type { RedisProcess } from "../../redis/process-activity.js";
 import type { RedisConnection } from "../../redis/resp/connection.js";
+import type { ProbeFinding } from "../check.js";
 import { addressHostOf, isLocalHost, readLocalHosts } from "../schedule/local-hosts.js";
-import { findingOfError, type RedisFinding } from "./replies.js";
+import { findingOfError } from "./replies.js";
 
 const TEMPORARY_REASONS: ReadonlySet<string> = new Set(["timedOut", "busy", "loading"]);
 
-const BUSY: RedisFinding = {
+const BUSY: ProbeFinding = {
   outcome: "degraded",
   reason: "busy",
   detail: "timed out while the Redis process was running, probably a slow script or command",
@@ -25,14 +26,14 @@ export class LocalProcess {
     this.#address = address;
   }
 
-  /** Finds the local process of a connection in the background. `readInfo` returns INFO's `server` section. */
-  identify(connection: RedisConnection, readInfo: () => Promise<InfoFields>, isInfoCheck = false): void {
+  /** Finds the local process of a connection in the background. Without `info`, `readInfo` reads INFO's `server` section. */
+  identify(connection: RedisConnection, readInfo: () => Promise<InfoFields>, info?: InfoFields): void {
     if (this.#identified.has(connection)) return;
     this.#identified.add(connection);
     if (!isLocalHost(addressHostOf(this.#address), readLocalHosts())) return;
     // Other checks may use a proxy that disconnects on CLIENT INFO, or have a transaction open.
-    const readClientInfo = isInfoCheck ? () => connection.send("CLIENT", ["INFO"]) : undefined;
-    readInfo().then(
+    const readClientInfo = info === undefined ? undefined : () => connection.send("CLIENT", ["INFO"]);
+    Promise.resolve(info ?? readInfo()).then(
       async (fields) => (this.#process = await findRedisProcess(fields, readClientInfo)),
       (thrown: unknown) => {
         // Retry later if the server was slow. If it forbids INFO, its timeouts are reported as timeouts.
@@ -44,7 +45,7 @@ export class LocalProcess {
   }
 
   /** Turns a timeout into `degraded` if the process is running; returns any other finding unchanged. */
-  reclassify(finding: RedisFinding): RedisFinding {
+  reclassify(finding: ProbeFinding): ProbeFinding {
     const isTimeout = finding.outcome === "failed" && finding.reason === "timedOut";
     return isTimeout && this.#process?.activity() === "busy" ? BUSY : finding;
   }

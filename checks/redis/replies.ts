@@ -1,19 +1,10 @@
 import { messageOf } from "../../common/errors.js";
-import type { Facts, Observation, CheckReason } from "../../common/model/observation.js";
+import type { Facts, CheckReason } from "../../common/model/observation.js";
+import type { ProbeFinding } from "../check.js";
 import { reasonOfError } from "../socket-errors.js";
 import { ConnectionError } from "../../redis/resp/connection-error.js";
 import { isRefusalToConnect } from "../../redis/resp/connection.js";
 import { ReplyError } from "../../redis/resp/reply-reader.js";
-
-/** An observation before its latency is known. */
-export type RedisFinding =
-  | { readonly outcome: "passed"; readonly facts?: Facts; readonly warnings?: readonly string[] }
-  | {
-      readonly outcome: Exclude<Observation["outcome"], "passed">;
-      readonly reason: CheckReason;
-      readonly detail: string;
-      readonly facts?: Facts;
-    };
 
 type ErrorClass = { readonly outcome: "degraded" | "failed" | "inconclusive"; readonly reason: CheckReason };
 
@@ -53,15 +44,11 @@ const REJECTED_COMMAND = new RegExp(
     "unsupported|is disabled|DB index|not an integer)",
   "i",
 );
-const UNKNOWN_ERROR: ErrorClass = { outcome: "failed", reason: "mismatch" };
 
 export function classifyErrorReply(message: string): ErrorClass {
   const prefix = /^[A-Z]+/.exec(message)?.[0] ?? "";
   const known = CLASS_OF_PREFIX[prefix] ?? CLASS_OF_TEXT.find(([pattern]) => pattern.test(message))?.[1];
-  return (
-    known ??
-    (REJECTED_COMMAND.test(message) ? { outcome: "inconclusive", reason: "mismatch" } : UNKNOWN_ERROR)
-  );
+  return known ?? { outcome: REJECTED_COMMAND.test(message) ? "inconclusive" : "failed", reason: "mismatch" };
 }
 
 /** Whether the server rejected only this command, and may accept another. */
@@ -75,12 +62,12 @@ export function isClusterRedirect(thrown: unknown): boolean {
 }
 
 /** A passing finding for a server whose role keeps it out of rotation. `reason` is shown to operators. */
-export function standbyFinding(facts: Facts, reason: string): RedisFinding {
+export function standbyFinding(facts: Facts, reason: string): ProbeFinding {
   return { outcome: "passed", facts: { ...facts, standby: reason } };
 }
 
 /** Classifies any error thrown by a Redis command. */
-export function findingOfError(thrown: unknown): RedisFinding {
+export function findingOfError(thrown: unknown): ProbeFinding {
   if (thrown instanceof ReplyError) {
     if (thrown.message.startsWith("READONLY"))
       return standbyFinding({ role: "replica" }, `it rejects writes (${thrown.message})`);
@@ -91,7 +78,7 @@ export function findingOfError(thrown: unknown): RedisFinding {
   return { outcome: isObserverFault ? "inconclusive" : "failed", reason, detail };
 }
 
-function findingOfConnection(error: ConnectionError): RedisFinding {
+function findingOfConnection(error: ConnectionError): ProbeFinding {
   switch (error.kind) {
     case "closed":
     case "tooLarge":

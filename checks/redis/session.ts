@@ -1,7 +1,7 @@
 import type { Clock } from "../../common/async/clock.js";
 import type { Observation } from "../../common/model/observation.js";
 import { CertificateMonitor } from "../certificate.js";
-import type { CheckContext } from "../check.js";
+import type { CheckContext, ProbeFinding } from "../check.js";
 import { ensureAbortHandler } from "../abort-handler.js";
 import { loadEndpoint, type RedisOptions } from "../../redis/endpoint.js";
 import { ConnectionError } from "../../redis/resp/connection-error.js";
@@ -10,10 +10,10 @@ import { RedisConnection, type RedisEndpoint } from "../../redis/resp/connection
 import { RedisFreshProbe } from "./fresh-probe.js";
 import { LocalProcess } from "./local-process.js";
 import { parseInfo, type InfoFields } from "../../redis/info-text.js";
-import { findingOfError, type RedisFinding } from "./replies.js";
+import { findingOfError } from "./replies.js";
 
 /** Sends a check's commands on an open connection and evaluates the replies. May reject, but never throws. */
-export type RedisProbe = (connection: RedisConnection) => Promise<RedisFinding>;
+export type RedisProbe = (connection: RedisConnection) => Promise<ProbeFinding>;
 
 /** Shared by both Redis checks: connections, timeouts, probes on new connections, error classification. */
 export class RedisSession {
@@ -72,7 +72,7 @@ export class RedisSession {
     // One promise instead of an async chain: most runs are one round trip and a few microseconds of work.
     return new Promise((resolve) => {
       const abort = ensureAbortHandler(signal);
-      const settle = (finding: RedisFinding): void => {
+      const settle = (finding: ProbeFinding): void => {
         if (abort.handle === onAbort) abort.handle = null;
         const latencyMs = this.#clock.monotonicMs() - startedAtMs;
         const observation = this.#toObservation(this.#process.reclassify(finding), borrowed, latencyMs);
@@ -103,11 +103,7 @@ export class RedisSession {
    */
   identifyProcess(connection: RedisConnection, fields?: InfoFields): void {
     if (connection.isBrief || this.#isClosed) return;
-    this.#process.identify(
-      connection,
-      fields === undefined ? this.#readServerInfo : async () => fields,
-      fields !== undefined,
-    );
+    this.#process.identify(connection, this.#readServerInfo, fields);
   }
 
   /** Provides a second connection while the first waits for a reply. */
@@ -131,8 +127,9 @@ export class RedisSession {
     borrowed: BorrowedConnection,
     signal: AbortSignal,
     probe: RedisProbe,
-  ): Promise<RedisFinding> {
-    const isLost = thrown instanceof ConnectionError && isLoss(thrown);
+  ): Promise<ProbeFinding> {
+    const isLost =
+      thrown instanceof ConnectionError && (thrown.kind === "closed" || thrown.kind === "socket");
     const mayBeStale = isLost && borrowed.isReused;
     const mayBeProxy = isLost && borrowed.connection.isConnected && !this.#useBriefHandshake;
     if ((!mayBeStale && !mayBeProxy) || signal.aborted || this.#isClosed) return findingOfError(thrown);
@@ -150,12 +147,12 @@ export class RedisSession {
     }
   }
 
-  #probeOn({ connection }: BorrowedConnection, probe: RedisProbe): Promise<RedisFinding> {
+  #probeOn({ connection }: BorrowedConnection, probe: RedisProbe): Promise<ProbeFinding> {
     if (connection.isOpen && connection.warning === null) return probe(connection);
     return this.#openAndProbe(connection, probe);
   }
 
-  async #openAndProbe(connection: RedisConnection, probe: RedisProbe): Promise<RedisFinding> {
+  async #openAndProbe(connection: RedisConnection, probe: RedisProbe): Promise<ProbeFinding> {
     if (!connection.isOpen) {
       await connection.open();
       this.#freshProbe.onOpened(connection);
@@ -165,7 +162,7 @@ export class RedisSession {
     return { ...finding, warnings: [...(finding.warnings ?? []), connection.warning] };
   }
 
-  #toObservation(finding: RedisFinding, borrowed: BorrowedConnection, latencyMs: number): Observation {
+  #toObservation(finding: ProbeFinding, borrowed: BorrowedConnection, latencyMs: number): Observation {
     // The spread comes last: Node 20 creates a hidden class for every object that starts with one and then adds a key.
     if (finding.outcome !== "passed" || !borrowed.isReused) return { latencyMs, ...finding };
     const { failure, warning } = this.#freshProbe;
@@ -177,13 +174,9 @@ export class RedisSession {
   }
 }
 
-function timeoutFinding({ connection }: BorrowedConnection): RedisFinding {
+function timeoutFinding({ connection }: BorrowedConnection): ProbeFinding {
   const detail = connection.isConnected
     ? "connected, but timed out waiting for a response"
     : "timed out while connecting";
   return { outcome: "failed", reason: "timedOut", detail };
-}
-
-function isLoss(error: ConnectionError): boolean {
-  return error.kind === "closed" || error.kind === "socket";
 }

@@ -1,6 +1,6 @@
 import type { Clock } from "../../common/async/clock.js";
 import { raceDeadline } from "../../common/async/deadline.js";
-import type { RedisFinding } from "./replies.js";
+import type { ProbeFinding } from "../check.js";
 import type { RedisSession } from "./session.js";
 
 /** The commands blocked by CLIENT PAUSE WRITE that checks are likely to use. Not a complete list. */
@@ -17,9 +17,9 @@ const CONCLUDE_AT = 0.85;
 /** Grace for the write after a late PING: a stalled server replies to both together, in either order. */
 const GRACE_AFTER_PING = 0.025;
 
-/** Whether CLIENT PAUSE WRITE blocks the command. `name` must be in upper case. */
+/** Whether CLIENT PAUSE WRITE blocks the command. */
 export function isWriteCommand(name: string): boolean {
-  return WRITE_COMMANDS.has(name);
+  return WRITE_COMMANDS.has(name.toUpperCase());
 }
 
 /**
@@ -28,15 +28,15 @@ export function isWriteCommand(name: string): boolean {
  */
 export async function detectWritePause(options: {
   /** The result of the commands in flight, which include a write. */
-  readonly write: Promise<RedisFinding>;
+  readonly write: Promise<ProbeFinding>;
   readonly session: RedisSession;
   readonly clock: Clock;
   readonly timeoutMs: number;
-}): Promise<RedisFinding> {
+}): Promise<ProbeFinding> {
   const { write, session, clock, timeoutMs } = options;
   const settled = new AbortController();
   const concludeAtMs = clock.monotonicMs() + timeoutMs * CONCLUDE_AT;
-  const detectPause = async (): Promise<RedisFinding> => {
+  const detectPause = async (): Promise<ProbeFinding> => {
     await clock.sleep(timeoutMs * PING_AT, settled.signal);
     if (settled.signal.aborted) return write;
     if (!(await respondsToPing(session))) return write;

@@ -1,7 +1,7 @@
 import type { WebsocketOptions } from "../../common/config/checks/websocket.js";
 import { compileJsonMatcher } from "../../common/text/json-match.js";
-import type { CheckReason } from "../../common/model/observation.js";
 import { Pattern } from "../../common/text/pattern.js";
+import type { ProbeFinding } from "../check.js";
 import { problemOfJson, quote } from "../http/expectation.js";
 
 /** The compiled send/expect steps of a WebSocket check. This file is a pure state machine that runs them. */
@@ -31,15 +31,12 @@ export type FlowState = {
 
 export type FlowEvent = { readonly kind: "message"; readonly text: string } | { readonly kind: "pong" };
 export type FlowEffect = { readonly kind: "send"; readonly text: string } | { readonly kind: "ping" };
-export type FlowResult =
-  | { readonly outcome: "passed" }
-  | { readonly outcome: "failed"; readonly reason: CheckReason; readonly detail: string };
 
 export type FlowUpdate = {
   readonly state: FlowState;
   readonly effects: readonly FlowEffect[];
   /** The outcome of the flow, or null while it waits for an event. */
-  readonly result: FlowResult | null;
+  readonly result: ProbeFinding | null;
 };
 
 const START: FlowState = { position: 0, pending: [], skipped: 0, lastMismatch: null };
@@ -60,17 +57,16 @@ function compileStep(step: WebsocketOptions["flow"][number]): Step {
       mismatch: (message) => problemOfJson("message", message, matchers),
     };
   }
-  const { expect } = step;
-  if (typeof expect === "string") {
-    return { kind: "expect", isSkipping: false, mismatch: (message) => containsProblem(message, expect) };
-  }
+  const expect =
+    typeof step.expect === "string" ? { contains: step.expect, skip_forward: false } : step.expect;
   const regex = expect.regex === undefined ? null : new Pattern(expect.regex);
   return {
     kind: "expect",
     isSkipping: expect.skip_forward,
     mismatch: (message) => {
-      const problem = expect.contains === undefined ? null : containsProblem(message, expect.contains);
-      if (problem !== null) return problem;
+      if (expect.contains !== undefined && !message.includes(expect.contains)) {
+        return `message is ${quote(message)}, expected it to contain ${quote(expect.contains)}`;
+      }
       if (expect.equals !== undefined && message !== expect.equals) {
         return `message is ${quote(message)}, expected ${quote(expect.equals)}`;
       }
@@ -139,10 +135,4 @@ function proceed(flow: Flow, from: FlowState): FlowUpdate {
       return { state, effects, result: { outcome: "failed", reason: "mismatch", detail } };
     }
   }
-}
-
-function containsProblem(message: string, part: string): string | null {
-  return message.includes(part)
-    ? null
-    : `message is ${quote(message)}, expected it to contain ${quote(part)}`;
 }

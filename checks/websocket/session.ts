@@ -1,12 +1,13 @@
 import type { IncomingMessage } from "node:http";
 import { WebSocket } from "ws";
-import type { RawData } from "ws";
 import type { Clock } from "../../common/async/clock.js";
+import type { CheckReason } from "../../common/model/observation.js";
+import type { ProbeFinding } from "../check.js";
 import { dial } from "../http/dial.js";
 import type { DialOptions } from "../http/dial.js";
 import { ProtocolError } from "../http/http-errors.js";
 import { advanceFlow, beginFlow, describeWait } from "./flow.js";
-import type { Flow, FlowEvent, FlowResult } from "./flow.js";
+import type { Flow, FlowEvent } from "./flow.js";
 
 /** How long the server has to complete the closing handshake before the socket is destroyed. */
 const CLOSE_GRACE_MS = 1_000;
@@ -20,25 +21,17 @@ export type WebSocketSessionOptions = DialOptions & {
   readonly onLost: (session: WebSocketSession) => void;
 };
 
-/** The server responded to the handshake with a status other than 101. */
-export class HandshakeRefused extends Error {
-  override readonly name = "HandshakeRefused";
+/** A failure of the handshake or of a flow. The message is the observation's detail. */
+export class WebSocketFailure extends Error {
+  override readonly name = "WebSocketFailure";
+  readonly reason: CheckReason;
+  /** The server closed the session before it sent anything in this flow. */
+  readonly isIdleClose: boolean;
 
-  constructor(status: number) {
-    super(`the WebSocket handshake returned status ${status}, expected 101`);
-  }
-}
-
-/** The server closed the session during a flow. */
-export class SessionEnded extends Error {
-  override readonly name = "SessionEnded";
-  readonly hasResponded: boolean;
-
-  constructor(code: number, reason: string, hasResponded: boolean) {
-    super(
-      `the server closed the WebSocket with code ${code}${reason === "" ? "" : ` ${JSON.stringify(reason)}`}`,
-    );
-    this.hasResponded = hasResponded;
+  constructor(reason: CheckReason, message: string, { isIdleClose = false } = {}) {
+    super(message);
+    this.reason = reason;
+    this.isIdleClose = isIdleClose;
   }
 }
 
@@ -59,7 +52,7 @@ export class WebSocketSession {
   #earlyMessages: string[] | null = [];
   #error: Error | null = null;
 
-  /** Connects and upgrades. @throws the socket's error, HandshakeRefused, ProtocolError, or the signal's reason. */
+  /** Connects and upgrades. @throws the socket's error, WebSocketFailure, ProtocolError, or the signal's reason. */
   static async open(options: WebSocketSessionOptions, signal: AbortSignal): Promise<WebSocketSession> {
     const { socket, certificateEndMs } = await dial(options, signal);
     const webSocket = new WebSocket(`ws://node${options.target.path}`, [...options.subprotocols], {
@@ -89,9 +82,9 @@ export class WebSocketSession {
     this.#options = options;
     this.certificateEndMs = certificateEndMs;
     // Messages between two flows are unsolicited and are dropped.
-    socket.on("message", (data) => {
-      if (this.#flowRun !== null) this.#flowRun.onEvent({ kind: "message", text: textOf(data) });
-      else this.#earlyMessages?.push(textOf(data));
+    socket.on("message", (data: Buffer) => {
+      if (this.#flowRun !== null) this.#flowRun.onEvent({ kind: "message", text: data.toString() });
+      else this.#earlyMessages?.push(data.toString());
     });
     socket.on("pong", () => this.#flowRun?.onEvent({ kind: "pong" }));
     socket.on("error", (error) => (this.#error = error));
@@ -102,21 +95,21 @@ export class WebSocketSession {
     return this.#socket.readyState === WebSocket.OPEN;
   }
 
-  /** Runs the send/expect steps. @throws SessionEnded, FlowTimedOut, or the socket's error. */
-  async runFlow(flow: Flow, signal: AbortSignal): Promise<FlowResult> {
+  /** Runs the send/expect steps. @throws WebSocketFailure, or the socket's error. */
+  async runFlow(flow: Flow, signal: AbortSignal): Promise<ProbeFinding> {
     signal.throwIfAborted();
     const earlyMessages = this.#earlyMessages ?? [];
     this.#earlyMessages = null;
-    return new Promise<FlowResult>((resolve, reject) => {
+    return new Promise<ProbeFinding>((resolve, reject) => {
       let update = beginFlow(flow);
-      const settle = (end: FlowResult | Error): void => {
+      const settle = (end: ProbeFinding | Error): void => {
         signal.removeEventListener("abort", onAbort);
         this.#flowRun = null;
         if (end instanceof Error) reject(end);
         else resolve(end);
       };
       const onAbort = (): void => {
-        settle(new FlowTimedOut(describeWait(flow, update.state)));
+        settle(new WebSocketFailure("timedOut", describeWait(flow, update.state)));
         this.#socket.terminate();
       };
       const applyUpdate = (): void => {
@@ -155,14 +148,11 @@ export class WebSocketSession {
 
   #onClose(code: number, reason: string): void {
     const flowRun = this.#flowRun;
-    this.#error ??= new SessionEnded(code, reason, flowRun?.hasReceived ?? false);
+    const message = `the server closed the WebSocket with code ${code}${reason === "" ? "" : ` ${JSON.stringify(reason)}`}`;
+    this.#error ??= new WebSocketFailure("closed", message, { isIdleClose: flowRun?.hasReceived !== true });
     if (flowRun === null) this.#options.onLost(this);
     else flowRun.fail(this.#error);
   }
-}
-
-export class FlowTimedOut extends Error {
-  override readonly name = "FlowTimedOut";
 }
 
 function waitForHandshake(socket: WebSocket, signal: AbortSignal): Promise<void> {
@@ -174,18 +164,15 @@ function waitForHandshake(socket: WebSocket, signal: AbortSignal): Promise<void>
       else reject(error);
     };
     const onOpen = () => settle(null);
-    const onAbort = () => settle(new FlowTimedOut("timed out waiting for the WebSocket handshake"));
+    const onAbort = () =>
+      settle(new WebSocketFailure("timedOut", "timed out waiting for the WebSocket handshake"));
     // Socket and parser errors have a code, but handshake errors do not.
     const onError = (error: Error) => settle("code" in error ? error : new ProtocolError(error.message));
     const onResponse = (_request: unknown, response: IncomingMessage) => {
-      settle(new HandshakeRefused(response.statusCode ?? 0));
+      const message = `the WebSocket handshake returned status ${response.statusCode ?? 0}, expected 101`;
+      settle(new WebSocketFailure("badStatus", message));
     };
     signal.addEventListener("abort", onAbort);
     socket.on("open", onOpen).on("error", onError).on("unexpected-response", onResponse);
   });
-}
-
-function textOf(data: RawData): string {
-  if (Array.isArray(data)) return Buffer.concat(data).toString("utf8");
-  return (data instanceof ArrayBuffer ? Buffer.from(data) : data).toString("utf8");
 }

@@ -4,7 +4,7 @@ import type { Clock } from "../../common/async/clock.js";
 import { websocketOptions } from "../../common/config/checks/websocket.js";
 import type { WebsocketOptions } from "../../common/config/checks/websocket.js";
 import { messageOf } from "../../common/errors.js";
-import type { Observation } from "../../common/model/observation.js";
+import type { CheckReason, Observation } from "../../common/model/observation.js";
 import type { HealthCheck, CheckContext } from "../check.js";
 import { CertificateMonitor } from "../certificate.js";
 import { createAuthorization } from "../http/authorization.js";
@@ -14,8 +14,8 @@ import { toHttpObservation } from "../http/expectation.js";
 import { connectAddressOf, httpTargetOf } from "../http/target.js";
 import { parseOptions } from "../parse-options.js";
 import { compileFlow } from "./flow.js";
-import type { Flow, FlowResult } from "./flow.js";
-import { FlowTimedOut, HandshakeRefused, SessionEnded, WebSocketSession } from "./session.js";
+import type { Flow } from "./flow.js";
+import { WebSocketFailure, WebSocketSession } from "./session.js";
 import type { WebSocketSessionOptions } from "./session.js";
 
 /** One idle session for the next check and one for a check that overlaps it. */
@@ -32,8 +32,7 @@ class WebsocketCheck implements HealthCheck {
   readonly #certificate: CertificateMonitor;
   readonly #flow: Flow;
   readonly #authorization: AuthorizationSource;
-  readonly #sessionOptions: Omit<WebSocketSessionOptions, "headers">;
-  readonly #headers: Readonly<Record<string, string>>;
+  readonly #sessionOptions: WebSocketSessionOptions;
   readonly #closing = new AbortController();
   #idle: WebSocketSession[] = [];
 
@@ -44,11 +43,11 @@ class WebsocketCheck implements HealthCheck {
     this.#flow = compileFlow(options);
     this.#authorization = createAuthorization(options, clock);
     const target = httpTargetOf(options.url, options.tls, context.address);
-    this.#headers = headersOf(options, target.host);
     this.#sessionOptions = {
       address: connectAddressOf(options.url, context.reach),
       target,
       tls: options.tls,
+      headers: headersOf(options, target.host),
       // Few servers support WebSocket over HTTP/2 (RFC 8441).
       alpn: ["http/1.1"],
       subprotocols: options.subprotocol ?? [],
@@ -72,9 +71,11 @@ class WebsocketCheck implements HealthCheck {
       return this.#certificate.annotate(toHttpObservation(result, findings), certificateEndMs);
     } catch (thrown) {
       const latencyMs = this.#clock.monotonicMs() - startMs;
-      return signals.some(({ aborted }) => aborted) && !(thrown instanceof FlowTimedOut)
-        ? { outcome: "failed", reason: "timedOut", detail: "timed out while connecting", latencyMs }
-        : observationOfSessionError(thrown, latencyMs);
+      const reason = reasonOfSessionError(thrown);
+      if (reason !== "timedOut" && signals.some(({ aborted }) => aborted))
+        return { outcome: "failed", reason: "timedOut", detail: "timed out while connecting", latencyMs };
+      if (reason === null) return observationOfHttpError(thrown, latencyMs);
+      return { outcome: "failed", reason, detail: messageOf(thrown), latencyMs };
     }
   }
 
@@ -87,9 +88,7 @@ class WebsocketCheck implements HealthCheck {
     for (const session of this.#idle.splice(0)) session.terminate();
   }
 
-  async #runFlow(
-    signal: AbortSignal,
-  ): Promise<{ readonly result: FlowResult; readonly certificateEndMs: number | null }> {
+  async #runFlow(signal: AbortSignal) {
     if (this.#certificate.claimReconnect()) for (const session of this.#idle.splice(0)) session.close();
     const reused = this.#idle.pop();
     if (reused !== undefined) {
@@ -105,8 +104,9 @@ class WebsocketCheck implements HealthCheck {
 
   async #open(signal: AbortSignal): Promise<WebSocketSession> {
     const authorization = await this.#authorization();
-    const headers = authorization === undefined ? this.#headers : { authorization, ...this.#headers };
-    return WebSocketSession.open({ ...this.#sessionOptions, headers }, signal);
+    const options = this.#sessionOptions;
+    const headers = authorization === undefined ? options.headers : { authorization, ...options.headers };
+    return WebSocketSession.open({ ...options, headers }, signal);
   }
 
   async #runOn(session: WebSocketSession, signal: AbortSignal) {
@@ -131,24 +131,16 @@ class WebsocketCheck implements HealthCheck {
 }
 
 function isIdleRace(thrown: unknown): boolean {
-  return thrown instanceof SessionEnded ? !thrown.hasResponded : isClosedByPeer(thrown);
+  return thrown instanceof WebSocketFailure ? thrown.isIdleClose : isClosedByPeer(thrown);
 }
 
-function observationOfSessionError(thrown: unknown, latencyMs: number): Observation {
-  const failed = (reason: "timedOut" | "badStatus" | "closed" | "tooLarge" | "protocol"): Observation => ({
-    outcome: "failed",
-    reason,
-    detail: messageOf(thrown),
-    latencyMs,
-  });
-  if (thrown instanceof FlowTimedOut) return failed("timedOut");
-  if (thrown instanceof HandshakeRefused) return failed("badStatus");
-  if (thrown instanceof SessionEnded) return failed("closed");
+/** Null for an error that is not specific to WebSocket. */
+function reasonOfSessionError(thrown: unknown): CheckReason | null {
+  if (thrown instanceof WebSocketFailure) return thrown.reason;
   const code = codeOf(thrown);
   if (code === "WS_ERR_UNSUPPORTED_MESSAGE_LENGTH" || code === "WS_ERR_TOO_MANY_BUFFERED_PARTS")
-    return failed("tooLarge");
-  if (code.startsWith("WS_ERR_")) return failed("protocol");
-  return observationOfHttpError(thrown, latencyMs);
+    return "tooLarge";
+  return code.startsWith("WS_ERR_") ? "protocol" : null;
 }
 
 function headersOf(options: WebsocketOptions, host: string): Readonly<Record<string, string>> {

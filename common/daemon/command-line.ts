@@ -93,6 +93,7 @@ export type CommonFlags = {
 };
 
 const READY_TIMEOUT_MS = 30_000;
+type RunFlags = CommonFlags & { readonly daemon?: true };
 type StopFlags = { readonly force?: true; readonly timeout: string };
 
 const STOP_TIMEOUT_MS = 15_000;
@@ -153,8 +154,7 @@ export function buildDaemonCommands(
     .showHelpAfterError("(use --help for usage)")
     .configureOutput({ writeOut: io.out, writeErr: io.err })
     .hook("preAction", (_program, command) => warn(io, durationWarnings(command)));
-  const paths = (flags: CommonFlags): { pidFile: string; logDir: string } =>
-    resolvePaths(daemon, flags, readFileConfig(flags.config));
+  const paths = (flags: CommonFlags) => resolvePaths(daemon, flags, readFileConfig(flags.config));
 
   const run = withCommonFlags(program.command("run", { isDefault: true }))
     .description("run until stopped by SIGTERM or SIGINT (the default command)")
@@ -163,12 +163,12 @@ export function buildDaemonCommands(
   const { runServer } = daemon;
   // `run` is also the default command, and a misspelt subcommand must not be started as a server.
   if (runServer === undefined || args[0] !== "run")
-    run.action((flags: CommonFlags & { daemon?: true }) => runOrLaunch(daemon, flags, args, io));
+    run.action((flags: RunFlags) => runOrLaunch(daemon, flags, args, io));
   else {
     for (const option of runServer.options) run.addOption(option);
     run
       .argument("[command...]", "after --: the command of a server to supervise and register as a node")
-      .action(async (argv: readonly string[], flags: CommonFlags & { daemon?: true }) => {
+      .action(async (argv: readonly string[], flags: RunFlags) => {
         if (argv.length === 0) {
           const serverOption = runServer.options.find(
             (option) => run.getOptionValueSource(option.attributeName()) === "cli",
@@ -251,7 +251,7 @@ function withCommonFlags(command: Command): Command {
 
 async function runOrLaunch(
   daemon: DaemonProgram,
-  flags: CommonFlags & { readonly daemon?: true },
+  flags: RunFlags,
   args: readonly string[],
   io: DaemonIo,
 ): Promise<void> {
@@ -357,11 +357,7 @@ async function printLog(path: string, flags: { follow?: true; lines: number }, i
   for await (const chunk of chunks) io.out(decoder.decode(chunk, { stream: true }));
 }
 
-function resolvePaths(
-  daemon: DaemonProgram,
-  flags: CommonFlags,
-  config: FileConfig,
-): { pidFile: string; logDir: string } {
+function resolvePaths(daemon: DaemonProgram, flags: CommonFlags, config: FileConfig) {
   const { pidFile, logDir, stateDir } = daemon.paths(config);
   return {
     pidFile: flags.pidFile ?? pidFile ?? join(stateDir, `${daemon.name}.pid`),

@@ -40,7 +40,7 @@ export class LaunchFailed extends ClusterduckError {
  * @throws ClusterduckError ALREADY_RUNNING, DISK_FAILED, TIMED_OUT, or LaunchFailed with its stderr.
  */
 export async function launchDaemon(request: LaunchRequest): Promise<LaunchResult> {
-  const { program, pidFile, logDir } = request;
+  const { program, pidFile } = request;
   const holder = readPidFile(pidFile);
   if (holder !== null && isRunning(holder)) {
     throw new ClusterduckError(
@@ -49,34 +49,35 @@ export async function launchDaemon(request: LaunchRequest): Promise<LaunchResult
       `Stop it first: ${program} stop`,
     );
   }
-  const logs = openLogs(logDir, program);
+  const stdout = openLog(request, "stdout");
+  const stderr = openLog(request, "stderr");
   try {
-    const watchdog = spawnWatchdog(request, logs);
-    await untilReady(watchdog, request, logs);
+    const watchdog = spawnWatchdog(request, stdout, stderr);
+    await untilReady(watchdog, request, stderr);
     if (watchdog.connected) watchdog.disconnect();
     watchdog.unref();
-    return { pid: watchdog.pid ?? 0, stderrLog: logFilePath(logDir, program, "stderr") };
+    return { pid: watchdog.pid ?? 0, stderrLog: stderr.path };
   } finally {
-    logs.close();
+    closeSync(stdout.fd);
+    closeSync(stderr.fd);
   }
 }
 
-function spawnWatchdog(request: LaunchRequest, logs: OpenLogs): ChildProcess {
-  const { program, pidFile, logDir } = request;
-  const logFiles = [logFilePath(logDir, program, "stdout"), logFilePath(logDir, program, "stderr")];
-  const role: DaemonRole = { role: "watchdog", program, pidFile, logs: logFiles };
+function spawnWatchdog(request: LaunchRequest, stdout: OpenLog, stderr: OpenLog): ChildProcess {
+  const { program, pidFile } = request;
+  const role: DaemonRole = { role: "watchdog", program, pidFile, logs: [stdout.path, stderr.path] };
   const entry = process.argv[1] ?? "";
   return spawn(process.execPath, [...process.execArgv, entry, ...request.args], {
     // In its own session, the watchdog receives no SIGHUP or Ctrl-C from the terminal.
     detached: true,
-    stdio: ["ignore", logs.stdout, logs.stderr, "ipc"],
+    stdio: ["ignore", stdout.fd, stderr.fd, "ipc"],
     env: { ...process.env, [ROLE_VARIABLE]: JSON.stringify(role) },
   });
 }
 
-function untilReady(watchdog: ChildProcess, request: LaunchRequest, logs: OpenLogs): Promise<void> {
+function untilReady(watchdog: ChildProcess, request: LaunchRequest, stderr: OpenLog): Promise<void> {
   const { program, readyTimeoutMs } = request;
-  const hint = `See the log: ${logFilePath(request.logDir, program, "stderr")}`;
+  const hint = `See the log: ${stderr.path}`;
   return new Promise((resolve, reject) => {
     const settle = (error: Error | null) => {
       cancel();
@@ -86,7 +87,7 @@ function untilReady(watchdog: ChildProcess, request: LaunchRequest, logs: OpenLo
       else reject(error);
     };
     const fail = (text: string, exitCode: number) => {
-      const output = logs.tail(ERROR_BYTES).trim();
+      const output = readTail(stderr).trim();
       const message = `Cannot start ${program}: ${text}${output === "" ? "" : `\n${output}`}`;
       settle(new LaunchFailed(message, exitCode, hint));
     };
@@ -120,45 +121,30 @@ export function logFilePath(logDir: string, program: string, stream: LogStream):
   return join(logDir, `${program}.${stream}.log`);
 }
 
-type OpenLogs = {
-  readonly stdout: number;
-  readonly stderr: number;
-  /** The last `maxBytes` of what was written to stderr since it was opened. */
-  readonly tail: (maxBytes: number) => string;
-  readonly close: () => void;
-};
+type OpenLog = { readonly path: string; readonly fd: number; readonly sizeAtOpen: number };
 
 /**
- * Opens both files in append mode, so that concurrent writers do not overwrite each other, and writing resumes at the
+ * Opens the file in append mode, so that concurrent writers do not overwrite each other, and writing resumes at the
  * start after logrotate's `copytruncate`. @throws ClusterduckError DISK_FAILED
  */
-function openLogs(logDir: string, program: string): OpenLogs {
-  const stderrPath = logFilePath(logDir, program, "stderr");
+function openLog({ logDir, program }: LaunchRequest, stream: LogStream): OpenLog {
+  const path = logFilePath(logDir, program, stream);
   try {
     mkdirSync(logDir, { recursive: true });
-    const stdout = openSync(logFilePath(logDir, program, "stdout"), "a", 0o640);
-    const stderr = openSync(stderrPath, "a", 0o640);
-    const from = fstatSync(stderr).size;
-    return {
-      stdout,
-      stderr,
-      tail: (maxBytes) => readTail(stderrPath, from, maxBytes),
-      close: () => {
-        closeSync(stdout);
-        closeSync(stderr);
-      },
-    };
+    const fd = openSync(path, "a", 0o640);
+    return { path, fd, sizeAtOpen: fstatSync(fd).size };
   } catch (cause) {
     const hint = "Set log_dir to a directory that this user can write to";
     throw causedBy(cause, "DISK_FAILED", `Cannot open log files in "${logDir}"`, hint);
   }
 }
 
-function readTail(path: string, from: number, maxBytes: number): string {
+/** The end of what was written to the log since it was opened. */
+function readTail({ path, sizeAtOpen }: OpenLog): string {
   const file = openSync(path, "r");
   try {
     const { size } = fstatSync(file);
-    const start = Math.max(from, size - maxBytes);
+    const start = Math.max(sizeAtOpen, size - ERROR_BYTES);
     const buffer = Buffer.alloc(Math.max(0, size - start));
     const length = readSync(file, buffer, 0, buffer.length, start);
     return buffer.toString("utf8", 0, length);

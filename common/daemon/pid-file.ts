@@ -10,7 +10,6 @@ const ATTEMPTS = 100;
 const RETRY_DELAY_MS = 10;
 
 export type PidFile = {
-  readonly path: string;
   /** Removes the file if it still names the claiming process. Idempotent. */
   remove(): void;
 };
@@ -36,12 +35,17 @@ export function claimPidFile(path: string, program: string, pid: number = proces
     const hint = "Set pid_file to a path in a directory that this user can write to";
     throw causedBy(thrown, "DISK_FAILED", `Cannot write pid file "${path}"`, hint);
   }
-  if (holder !== null) throw alreadyRunning(program, path, holder.pid);
+  if (holder !== null)
+    throw new ClusterduckError(
+      "ALREADY_RUNNING",
+      `Cannot start ${program}: it is already running with pid ${holder.pid} (pid file "${path}")`,
+      `Stop it first: ${program} stop`,
+    );
   const remove = (): void => {
     const current = readPidFile(path);
     if (current?.pid === own.pid && current.start === own.start) rmSync(path, { force: true });
   };
-  return { path, remove };
+  return { remove };
 }
 
 /** The process that the pid file names. Null if the file is missing or in another format. */
@@ -140,12 +144,4 @@ function runIfStale(path: string, action: () => void): boolean {
 /** Ignores all errors: `force` still throws if a path component is a file, which would hide the original error. */
 function removeQuietly(path: string): void {
   tryOr(() => rmSync(path, { force: true }), undefined);
-}
-
-function alreadyRunning(program: string, path: string, pid: number): ClusterduckError {
-  return new ClusterduckError(
-    "ALREADY_RUNNING",
-    `Cannot start ${program}: it is already running with pid ${pid} (pid file "${path}")`,
-    `Stop it first: ${program} stop`,
-  );
 }

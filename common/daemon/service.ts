@@ -1,5 +1,5 @@
 import { systemClock } from "../async/clock.js";
-import { ClusterduckError } from "../errors.js";
+import { hasCode } from "../errors.js";
 import type { Logger } from "../logging/logger.js";
 import { readDaemonRole, ROLE_VARIABLE } from "./messages.js";
 import type { DaemonMessage } from "./messages.js";
@@ -99,19 +99,15 @@ export function initService(options: ServiceOptions): Service {
   /** Retries, because a dying watchdog closes its IPC channel before its pid file becomes stale. */
   async function takeOverPidFile(path: string): Promise<void> {
     const deadlineMs = systemClock.monotonicMs() + TAKEOVER_TIMEOUT_MS;
-    for (;;) {
+    while (!closing.signal.aborted) {
       try {
         pidFile = claimPidFile(path, program);
         return;
       } catch (error) {
-        const isHeld = error instanceof ClusterduckError && error.code === "ALREADY_RUNNING";
-        if (!isHeld || systemClock.monotonicMs() >= deadlineMs) {
-          logger.error("daemon.pid_file_lost", { error });
-          return;
-        }
+        if (!hasCode(error, "ALREADY_RUNNING") || systemClock.monotonicMs() >= deadlineMs)
+          return logger.error("daemon.pid_file_lost", { error });
       }
       await systemClock.sleep(TAKEOVER_RETRY_MS, closing.signal);
-      if (closing.signal.aborted) return;
     }
   }
 

@@ -36,17 +36,18 @@ export type CommandRequest = {
   readonly onMessage?: (message: unknown, child: ChildProcess) => void;
 };
 
-export type CommandOutcome = {
+export type CommandOutcome = CommandEnd & {
   /** The last `outputBytes` of stdout and stderr, interleaved. */
   readonly output: string;
   readonly durationMs: number;
-} & (
+};
+
+type CommandEnd =
   | { readonly kind: "exited"; readonly code: number }
   | { readonly kind: "killed"; readonly signal: string }
   | { readonly kind: "timedOut" }
   | { readonly kind: "aborted" }
-  | { readonly kind: "notStarted"; readonly error: string }
-);
+  | { readonly kind: "notStarted"; readonly error: string };
 
 const KILL_AFTER_MS = 2_000;
 /** How long to wait for more output after the exit. A background process may keep the pipes open. */
@@ -90,7 +91,7 @@ export function runCommand(request: CommandRequest): Promise<CommandOutcome> {
     request.signal?.addEventListener("abort", onAbort, { once: true });
     if (request.signal?.aborted === true) onAbort();
 
-    const settle = (outcome: DistributedOmit<CommandOutcome, "output" | "durationMs">): void => {
+    const settle = (outcome: CommandEnd): void => {
       cancelDeadline();
       request.signal?.removeEventListener("abort", onAbort);
       if (request.killsBackground === true) signalGroups(groups, "SIGKILL");
@@ -127,8 +128,6 @@ export function runCommand(request: CommandRequest): Promise<CommandOutcome> {
     });
   });
 }
-
-type DistributedOmit<Union, Key extends PropertyKey> = Union extends unknown ? Omit<Union, Key> : never;
 
 function spawnCommand(request: CommandRequest): Child {
   const { file, args, ...options } = launchAs(request.user, {

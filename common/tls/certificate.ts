@@ -38,13 +38,8 @@ export function parseCertificates(pem: string, source: string): readonly [Certif
     try {
       return readCertificate(new X509Certificate(block));
     } catch (cause) {
-      throw new ClusterduckError(
-        "CONFIG_INVALID",
-        `Cannot use ${source}: it contains a corrupt certificate`,
-        {
-          cause,
-        },
-      );
+      const message = `Cannot use ${source}: it contains a corrupt certificate`;
+      throw new ClusterduckError("CONFIG_INVALID", message, { cause });
     }
   };
   return [parse(first), ...others.map(parse)];

@@ -6,12 +6,12 @@ import {
   lchown,
   link,
   mkdir,
-  open,
   readFile,
   readdir,
   rename,
   rm,
   stat,
+  writeFile,
 } from "node:fs/promises";
 import { hostname } from "node:os";
 import { dirname, join } from "node:path";
@@ -64,10 +64,19 @@ export async function createKeyPairFiles(
   what: string,
   hint: string,
 ): Promise<void> {
+  // Unlike a rename, a link fails if the file exists.
+  const createFile = (file: string, text: string, mode: number): Promise<void> =>
+    withTemporary(file, text, mode, async (temporary) => {
+      await link(temporary, file).catch((cause: unknown) => {
+        if (!hasCode(cause, "EEXIST")) throw cause;
+        throw new ClusterduckError("CONFLICT", `Cannot create ${what}: "${file}" already exists`, hint);
+      });
+      await rm(temporary, { force: true });
+    });
   await makeParentFolder(files.key);
-  await createFile(files.key, pair.key, 0o600, { what, hint });
+  await createFile(files.key, pair.key, 0o600);
   try {
-    await createFile(files.cert, pair.cert, 0o644, { what, hint });
+    await createFile(files.cert, pair.cert, 0o644);
   } catch (thrown) {
     await rm(files.key, { force: true });
     throw thrown;
@@ -140,13 +149,10 @@ export type CertificateFile = { readonly file: string; readonly certificate: Cer
 
 /** The first certificate of each file, CAs first. @throws ClusterduckError NOT_FOUND, CONFIG_INVALID */
 export async function listCertificates(folder: string): Promise<readonly CertificateFile[]> {
-  let names: readonly string[];
-  try {
-    names = await readdir(folder);
-  } catch (cause) {
+  const names = await readdir(folder).catch((cause: unknown) => {
     const hint = "Create certificates with `duckctl tls init`, or select their directory with --dir";
     throw causedBy(cause, "NOT_FOUND", `Cannot read directory "${folder}"`, hint);
-  }
+  });
   const files = names.filter((name) => name.endsWith(".crt")).sort();
   const found = await Promise.all(files.map((name) => readCertificateFile(join(folder, name))));
   return found.sort(
@@ -179,27 +185,6 @@ export async function makeParentFolder(file: string): Promise<void> {
   }
 }
 
-/** Creates a file atomically, and fails if it exists. */
-async function createFile(
-  file: string,
-  text: string,
-  mode: number,
-  conflict: { readonly what: string; readonly hint: string },
-): Promise<void> {
-  await withTemporary(file, text, mode, async (temporary) => {
-    try {
-      await link(temporary, file);
-    } catch (cause) {
-      if (!hasCode(cause, "EEXIST")) throw cause;
-      throw new ClusterduckError("CONFLICT", `Cannot create ${conflict.what}: "${file}" already exists`, {
-        hint: conflict.hint,
-      });
-    } finally {
-      await rm(temporary, { force: true });
-    }
-  });
-}
-
 async function withTemporary(
   file: string,
   text: string,
@@ -208,13 +193,7 @@ async function withTemporary(
 ): Promise<void> {
   const temporary = `${file}.${randomUUID()}.tmp`;
   try {
-    const handle = await open(temporary, "wx", mode);
-    try {
-      await handle.writeFile(text);
-      await handle.sync();
-    } finally {
-      await handle.close();
-    }
+    await writeFile(temporary, text, { flag: "wx", mode, flush: true });
     await use(temporary);
   } catch (cause) {
     await rm(temporary, { force: true });

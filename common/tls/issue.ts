@@ -20,7 +20,7 @@ import { ClusterduckError } from "../errors.js";
 import { isKeyOf, signingAuthority } from "./authority.js";
 import { parseCertificates } from "./certificate.js";
 import { BACKDATED_MS, SELF_SIGNED_LIFETIME_MS } from "./renewal.js";
-import type { TlsIdentity, TlsRole } from "./identity.js";
+import type { TlsIdentity } from "./identity.js";
 import { identityUri } from "./identity.js";
 
 /** A certificate and its key, both in PEM form. */
@@ -61,11 +61,8 @@ export async function renewAuthority(
 ): Promise<KeyPair> {
   const { certificate, signingKey } = await openAuthority(authority);
   const publicKey = (await certificate.publicKey.export()) as webcrypto.CryptoKey;
-  const cert = await signAuthority(
-    certificate.subjectName.toJSON(),
-    { publicKey, privateKey: signingKey },
-    request,
-  );
+  const keys = { publicKey, privateKey: signingKey };
+  const cert = await signAuthority(certificate.subjectName.toJSON(), keys, request);
   const all = parseCertificates(authority.cert, "the CA certificate").map((each) =>
     isKeyOf(each, authority.key) ? cert : each.x509.toString(),
   );
@@ -151,10 +148,12 @@ function subjectOf({ name, role, cluster }: TlsIdentity): JsonName {
 type LeafNames = Pick<LeafRequest, "identity" | "names" | "hosts">;
 
 function leafExtensions(leaf: LeafNames): Extension[] {
+  const { serverAuth, clientAuth } = ExtendedKeyUsage;
   return [
     new BasicConstraintsExtension(false, undefined, true),
     new KeyUsagesExtension(KeyUsageFlags.digitalSignature, true),
-    new ExtendedKeyUsageExtension([...usagesOf(leaf.identity.role)]),
+    // Only coordinators act as TLS servers.
+    new ExtendedKeyUsageExtension(leaf.identity.role === "member" ? [serverAuth, clientAuth] : [clientAuth]),
     new SubjectAlternativeNameExtension(altNames(leaf)),
   ];
 }
@@ -182,11 +181,9 @@ function assertLifetime(lifetimeMs: number, { leftMs }: { readonly leftMs: numbe
   );
 }
 
-type Keys = { readonly publicKey: webcrypto.CryptoKey; readonly privateKey: webcrypto.CryptoKey };
-
 async function signAuthority(
   name: JsonName,
-  keys: Keys,
+  keys: webcrypto.CryptoKeyPair,
   { wallMs, lifetimeMs = AUTHORITY_LIFETIME_MS }: Omit<AuthorityRequest, "cluster">,
 ): Promise<string> {
   const extensions: Extension[] = [
@@ -230,13 +227,6 @@ function algorithmOf(key: KeyObject) {
   if (key.asymmetricKeyType === "rsa") return { name: "RSASSA-PKCS1-v1_5", hash: "SHA-256" };
   if (key.asymmetricKeyType === "ed25519") return { name: "Ed25519" };
   return { name: "ECDSA", namedCurve: key.export({ format: "jwk" }).crv };
-}
-
-/** Only coordinators act as TLS servers. */
-function usagesOf(role: TlsRole): readonly string[] {
-  return role === "member"
-    ? [ExtendedKeyUsage.serverAuth, ExtendedKeyUsage.clientAuth]
-    : [ExtendedKeyUsage.clientAuth];
 }
 
 function altNames({ identity, names = [identity.name], hosts }: LeafNames): JsonGeneralName[] {

@@ -142,28 +142,27 @@ function identityFor(config: TlsConfig, own: Certificate, expected: ExpectedIden
   const identity = identityAs(own, expected.name) ?? own.identity;
   const file = tlsFileLabel(config, "cert");
   const role = expected.role ?? "client";
+  const issue = issueCommand(role, expected.name);
   if (own.conflict !== undefined) throw invalid(`certificate ${file} ${own.conflict}`, SHARING_HINT);
   if (identity === null) {
     throw invalid(
       `certificate ${file} (${describeCertificate(own)}) has no clusterduck identity: it needs a URI subject alternative name like clusterduck://TIER/${role}/NAME`,
-      `Issue a certificate: ${issueCommand(role, expected.name)}`,
+      `Issue a certificate: ${issue}`,
     );
   }
   if (expected.role === undefined) return identity;
   if (identity.role !== expected.role || (expected.name !== undefined && identity.name !== expected.name)) {
     const wanted =
-      expected.name === undefined
-        ? `the role ${expected.role}`
-        : describeIdentity({ role: expected.role, name: expected.name });
+      expected.name === undefined ? `the role ${role}` : describeIdentity({ role, name: expected.name });
     const rename =
       own.names.length > 1
         ? `Add ${identityUri({ ...identity, ...expected })} to its URIs`
         : `Set id: ${identity.name}`;
     throw invalid(
       `certificate ${file} is for ${describeHolders(identity.role, own.names)}, but must be for ${wanted}`,
-      identity.role === expected.role
-        ? `${rename}, or issue a certificate: ${issueCommand(expected.role, expected.name)}`
-        : `Issue a certificate: ${issueCommand(expected.role, expected.name)}`,
+      identity.role === role
+        ? `${rename}, or issue a certificate: ${issue}`
+        : `Issue a certificate: ${issue}`,
     );
   }
   return identity;

@@ -1,4 +1,5 @@
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
+import { memoizeByObject } from "../memoize.js";
 import { isSignedBy, parsePeerCertificate, validityAt } from "./certificate.js";
 import type { Certificate } from "./certificate.js";
 import type { TlsView } from "./source.js";
@@ -24,7 +25,7 @@ type PeerOptions = {
   };
 };
 
-const watches = new WeakMap<TlsView, PeerWatch>();
+const watchOf = memoizeByObject((tls: TlsView) => new PeerWatch(tls));
 
 /**
  * Closes a verified connection when the peer's certificate expires or stops being trusted. TLS checks that only during
@@ -33,9 +34,7 @@ const watches = new WeakMap<TlsView, PeerWatch>();
 export function watchPeerCertificate(socket: TLSSocket, tls: TlsView, options: PeerOptions): void {
   const [certificate, ...intermediates] = chainOf(socket);
   if (certificate === undefined) return;
-  let watch = watches.get(tls);
-  if (watch === undefined) watches.set(tls, (watch = new PeerWatch(tls)));
-  watch.add({ socket, certificate, intermediates, ...options });
+  watchOf(tls).add({ socket, certificate, intermediates, ...options });
 }
 
 class PeerWatch {

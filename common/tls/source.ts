@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../async/clock.js";
 import { Listeners } from "../async/listeners.js";
+import { repeatWithPause } from "../async/repeat.js";
 import { serialQueue } from "../async/serial-queue.js";
 import type { TlsConfig } from "../config/schema/tls.js";
 import { messageOf } from "../errors.js";
@@ -76,8 +77,7 @@ class FileTlsSource implements TlsSource {
   #material: TlsMaterial;
   /** Serializes reloads, so that a slow one cannot bring back older files. */
   readonly #enqueue = serialQueue();
-  #cancelTimer: () => void = () => undefined;
-  #isClosed = false;
+  readonly close: () => void;
   /** The last poll's error. Logged only if it repeats, because certificate and key mismatch while being replaced. */
   #problem = "";
   #loggedProblem = "";
@@ -89,7 +89,7 @@ class FileTlsSource implements TlsSource {
     this.config = options.config;
     this.#material = material;
     this.#warnOfExpiry();
-    this.#schedule();
+    this.close = repeatWithPause(options.clock, POLL_INTERVAL_MS, () => this.#poll());
   }
 
   get material(): TlsMaterial {
@@ -132,16 +132,7 @@ class FileTlsSource implements TlsSource {
     return true;
   }
 
-  close(): void {
-    this.#isClosed = true;
-    this.#cancelTimer();
-  }
-
-  #schedule(): void {
-    this.#cancelTimer = this.#options.clock.after(POLL_INTERVAL_MS, () => void this.#poll());
-  }
-
-  /** Reloads the files and schedules the next poll. Never rejects. */
+  /** Reloads the files. Never rejects. */
   async #poll(): Promise<void> {
     try {
       await this.reload();
@@ -154,7 +145,6 @@ class FileTlsSource implements TlsSource {
       }
       this.#problem = problem;
     }
-    if (!this.#isClosed) this.#schedule();
   }
 
   /** Logs at most once a day that a certificate expires soon or is not valid. */

@@ -59,7 +59,6 @@ export const basicAuth = z
   .refine((auth) => (auth.password === undefined) !== (auth.password_file === undefined), {
     message: "needs exactly one of password and password_file",
   });
-export type BasicAuth = z.infer<typeof basicAuth>;
 
 /** Days before expiry at which to warn or, with `{warn, degrade}`, to mark the node degraded. 0 disables it. */
 export const certificateExpiryDays = z.union([

@@ -205,15 +205,12 @@ export class Appender {
     { index, term }: LogPosition,
     limits: RequestLimits,
   ): Promise<Uint8Array> {
-    const { client, keys } = this.#options;
     const sequence = sequences.get(limits.bytes) ?? ++this.#sequence;
     sequences.set(limits.bytes, sequence);
     const entry = { term: BigInt(term), writer: this.#writerId, sequence, payload, parts: 0 };
     if (isInline(payload, limits)) return encodeEntry(entry);
-    const parts = await writeParts(client, keys, largeEntryLocation(index, entry), {
-      value: payload,
-      partBytes: limits.bytes,
-    });
+    const location = largeEntryLocation(index, entry);
+    const parts = await writeParts(this.#options, location, { value: payload, partBytes: limits.bytes });
     return encodeEntry({ ...entry, payload: new Uint8Array(), parts });
   }
 

@@ -8,6 +8,7 @@ import type { EtcdKeys } from "./keys.js";
 /** Entries kept in memory behind a snapshot, so that a slightly lagging reader does not need the whole snapshot. */
 const TRAILING_ENTRIES = 10_000;
 
+export type EntryListener = (position: LogPosition, entry: StoredEntry) => void;
 export type StoredPayload = Pick<StoredEntry, "term" | "writer" | "sequence" | "payload" | "parts">;
 
 export function encodeEntry(entry: StoredPayload): Uint8Array {
@@ -23,7 +24,7 @@ export function placeholderEntry(term: number): Uint8Array {
 /** The latest entries in memory, without gaps. Watches, reads and appends may each deliver the same entry. */
 export class EntryCache {
   readonly #keys: EtcdKeys;
-  readonly #onEntry: (position: LogPosition, entry: StoredEntry) => void;
+  readonly #onEntry: EntryListener;
   readonly #entries = new Map<number, LogEntry>();
   /** Entries whose payload is stored in parts, by index. */
   readonly #large = new Map<number, StoredEntry>();
@@ -33,11 +34,7 @@ export class EntryCache {
   #bytes = 0;
 
   /** @param last The position of the latest snapshot. */
-  constructor(
-    keys: EtcdKeys,
-    last: LogPosition,
-    onEntry: (position: LogPosition, entry: StoredEntry) => void,
-  ) {
+  constructor(keys: EtcdKeys, last: LogPosition, onEntry: EntryListener) {
     this.#keys = keys;
     this.#onEntry = onEntry;
     this.#last = last;

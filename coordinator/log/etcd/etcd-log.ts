@@ -27,8 +27,6 @@ import { WriteCheck } from "./write-check.js";
 type EtcdLogDependencies = Omit<EtcdContext, "signal"> & {
   /** The revision at which this start registered the coordinator, or null if it was already a member. */
   readonly registeredRevision: bigint | null;
-  /** The value of this coordinator's presence key, which exists only while the coordinator runs. */
-  readonly presence: string;
   /** Whether the leader compacts etcd's history. */
   readonly compacts: boolean;
   readonly onClosed: () => Promise<void>;
@@ -55,7 +53,7 @@ export class EtcdLog implements ReplicatedLog {
   #isClosing = false;
 
   constructor(dependencies: EtcdLogDependencies) {
-    const { client, keys, memberId, clock } = dependencies;
+    const { clock } = dependencies;
     const context = { ...dependencies, signal: this.#stopping.signal };
     const catchUp = (): Promise<void> => this.#mirror.catchUp();
     const onFailed = (thrown: unknown): Promise<void> => this.#releaseLeaseIfRefused(thrown);
@@ -85,7 +83,7 @@ export class EtcdLog implements ReplicatedLog {
       sessionFailure: () => this.#session.failure,
     });
     this.#maintenance = new EtcdMaintenance({ ...context, isLeader: () => this.leadership().isLeader });
-    this.#writeCheck = new WriteCheck({ client, key: keys.presence(memberId), clock, onRefused: onFailed });
+    this.#writeCheck = new WriteCheck({ ...context, onRefused: onFailed });
   }
 
   /** Resolves when all committed entries are read, and a leader is known or one lease TTL has passed. */

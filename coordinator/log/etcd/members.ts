@@ -17,16 +17,11 @@ export async function changeMembership(context: LeaderContext, change: Membershi
   const leader = requireLeadership(context, action);
   if (kind === "add") throw selfRegistrationError(id);
   if (kind === "promote" || kind === "demote")
-    throw new ClusterduckError(
-      "CONFLICT",
-      `${action}: when the state is in etcd, every coordinator is a voter`,
-    );
+    throw conflict(`${action}: when the state is in etcd, every coordinator is a voter`);
   const registration = record.member(id);
-  if (registration === null) throw new ClusterduckError("CONFLICT", `${action}: it is not a member`);
+  if (registration === null) throw conflict(`${action}: it is not a member`);
   if (kind === "remove" && record.members().length === 1)
-    throw new ClusterduckError("CONFLICT", `${action}: it is the only coordinator`, {
-      hint: "Add another coordinator first",
-    });
+    throw conflict(`${action}: it is the only coordinator`, "Add another coordinator first");
   const { succeeded } = await client.transact({
     compare: [isUnchanged(keys.leader, leader.revision), isPresent(keys.member(id))],
     success:
@@ -42,11 +37,13 @@ export async function transferLeadership(context: LeaderContext, to: string | nu
   const { client, keys, record, memberId } = context;
   const action = "Cannot transfer leadership";
   const leader = requireLeadership(context, action);
-  if (to === memberId)
-    throw new ClusterduckError("CONFLICT", `${action} to "${to}": it is already the leader`);
+  if (to === memberId) throw conflict(`${action} to "${to}": it is already the leader`);
   const others = record.members().filter(({ id }) => id !== memberId && record.presence(id) !== null);
   const successor = others.find(({ id }) => to === null || id === to);
-  if (successor === undefined) throw noSuccessorError(action, to);
+  if (successor === undefined)
+    throw to === null
+      ? conflict(`${action}: no other coordinator is running`, "Start or add another coordinator first")
+      : conflict(`${action} to "${to}": it is not running`, "Start it, or choose another coordinator");
   const presence = record.presence(successor.id);
   const { succeeded } = await client.transact({
     compare: [
@@ -59,21 +56,14 @@ export async function transferLeadership(context: LeaderContext, to: string | nu
 }
 
 export function selfRegistrationError(id: string): ClusterduckError {
-  return new ClusterduckError(
-    "CONFLICT",
+  return conflict(
     `Cannot add coordinator "${id}": when the state is in etcd, a coordinator registers itself at startup`,
     "Give it the same coordinator.store.etcd settings as the other coordinators, then start it",
   );
 }
 
-function noSuccessorError(action: string, to: string | null): ClusterduckError {
-  if (to === null)
-    return new ClusterduckError("CONFLICT", `${action}: no other coordinator is running`, {
-      hint: "Start or add another coordinator first",
-    });
-  return new ClusterduckError("CONFLICT", `${action} to "${to}": it is not running`, {
-    hint: "Start it, or choose another coordinator",
-  });
+function conflict(message: string, hint?: string): ClusterduckError {
+  return new ClusterduckError("CONFLICT", message, { hint });
 }
 
 function requireLeadership({ leader, memberId }: LeaderContext, action: string): LeaderKey {

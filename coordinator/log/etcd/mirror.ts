@@ -1,18 +1,17 @@
 import { withDeadline } from "../../../common/async/deadline.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
-import type { StoredEntry } from "../../../proto/gen/clusterduck/v1/store_pb.js";
 import { CommittedEntries } from "../committed-entries.js";
 import { stoppingError } from "../log-errors.js";
-import type { LogEntry, LogPosition } from "../replicated-log.js";
+import type { LogEntry } from "../replicated-log.js";
 import { largeEntryLocation } from "./appender.js";
 import type { RangeResult } from "./client.js";
 import type { EtcdContext } from "./context.js";
-import { EntryCache } from "./entry-cache.js";
+import { EntryCache, type EntryListener } from "./entry-cache.js";
 import { readParts } from "./parts.js";
 
 type MirrorOptions = EtcdContext & {
   /** Called once for each new entry, in order. */
-  readonly onEntry: (position: LogPosition, entry: StoredEntry) => void;
+  readonly onEntry: EntryListener;
   /** A snapshot has replaced entries that this coordinator never read. */
   readonly onSkipped: () => void;
   /** The entries or the tier record may have changed. */
@@ -69,7 +68,6 @@ export class EtcdMirror {
 
   /** Implements `ReplicatedLog.entries`. */
   async *read(afterIndex: number, signal: AbortSignal): AsyncGenerator<LogEntry> {
-    const { client, keys } = this.#options;
     for await (const entry of this.#committed.read(afterIndex, signal)) {
       const large = this.entries.largeAt(entry.index);
       if (large === null) {
@@ -77,7 +75,7 @@ export class EtcdMirror {
         continue;
       }
       const payload = await retryRead(this.#options, () =>
-        readParts(client, keys, largeEntryLocation(entry.index, large), large.parts),
+        readParts(this.#options, largeEntryLocation(entry.index, large), large.parts),
       );
       if (payload === null) {
         await retryRead(this.#options, () => this.catchUp());

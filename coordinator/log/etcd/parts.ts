@@ -5,7 +5,7 @@ import { buffer } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
 import type { LogSnapshot } from "../replicated-log.js";
-import type { EtcdClient } from "./client.js";
+import type { EtcdStore } from "./context.js";
 import type { EtcdKeys } from "./keys.js";
 import { put } from "./operations.js";
 import type { SnapshotRef, StoredValue } from "./tier-record.js";
@@ -20,8 +20,7 @@ export type PartsLocation = Parameters<EtcdKeys["parts"]>;
  * @returns The number of parts.
  */
 export async function writeParts(
-  client: EtcdClient,
-  keys: EtcdKeys,
+  { client, keys }: EtcdStore,
   location: PartsLocation,
   { value, partBytes }: { readonly value: Uint8Array; readonly partBytes: number },
 ): Promise<number> {
@@ -34,33 +33,23 @@ export async function writeParts(
 }
 
 /** Writes a value under a random name, among the snapshot parts of `index`. */
-export function writeValue(
-  client: EtcdClient,
-  keys: EtcdKeys,
-  index: number,
-  value: Uint8Array,
-): Promise<StoredValue> {
-  return client.withinLimits(async ({ bytes: partBytes }) => {
+export function writeValue(store: EtcdStore, index: number, value: Uint8Array): Promise<StoredValue> {
+  return store.client.withinLimits(async ({ bytes: partBytes }) => {
     const name = randomBytes(8).toString("hex");
-    return { name, parts: await writeParts(client, keys, ["snapshots", index, name], { value, partBytes }) };
+    return { name, parts: await writeParts(store, ["snapshots", index, name], { value, partBytes }) };
   });
 }
 
 /** Compresses and writes a snapshot. It becomes current when the result is stored in `keys.snapshot`. */
-export async function writeSnapshot(
-  client: EtcdClient,
-  keys: EtcdKeys,
-  { last, data }: LogSnapshot,
-): Promise<SnapshotRef> {
+export async function writeSnapshot(store: EtcdStore, { last, data }: LogSnapshot): Promise<SnapshotRef> {
   const source = Readable.from(data, { objectMode: false });
   const gzipped = await pipeline(source, createGzip({ level: 1 }), buffer);
-  return { ...last, ...(await writeValue(client, keys, last.index, gzipped)) };
+  return { ...last, ...(await writeValue(store, last.index, gzipped)) };
 }
 
 /** Returns null if a part is missing, which means that a newer snapshot has replaced the value. */
 export async function readParts(
-  client: EtcdClient,
-  keys: EtcdKeys,
+  { client, keys }: EtcdStore,
   location: PartsLocation,
   count: number,
 ): Promise<Uint8Array | null> {

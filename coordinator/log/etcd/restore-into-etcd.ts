@@ -54,11 +54,11 @@ export async function restoreIntoEtcd(options: RestoreOptions): Promise<void> {
       });
     }
     if (oldIdentity !== null) await confirm(oldIdentity.clusterId);
-    const snapshotRef = await writeSnapshot(client, keys, snapshot);
+    const snapshotRef = await writeSnapshot({ client, keys }, snapshot);
     // The term must increase, because proxies and agents reject messages with a lower term than they have seen.
     const termBase = termBeyond(last.term, (oldIdentity?.termBase ?? 0) + Number(tierKeys.revision));
     const list: MemberList = { members: [...members], removed };
-    const pendingMembers = await writeValue(client, keys, last.index, Buffer.from(JSON.stringify(list)));
+    const pendingMembers = await writeValue({ client, keys }, last.index, Buffer.from(JSON.stringify(list)));
     const identity: TierIdentity = { format: RESTORING_FORMAT, clusterId, termBase, pendingMembers };
     const { succeeded } = await client.transact({
       compare: [isUnchanged(keys.identity, record.revisionOf(keys.identity)), isEmpty(keys.presences)],
@@ -109,7 +109,7 @@ export async function finishRestore(client: EtcdClient, keys: EtcdKeys, record: 
   const revision = record.revisionOf(keys.identity);
   const compare = [isUnchanged(keys.identity, revision)];
   const { name, parts } = pendingMembers;
-  const stored = await readParts(client, keys, ["snapshots", snapshot.index, name], parts);
+  const stored = await readParts({ client, keys }, ["snapshots", snapshot.index, name], parts);
   if (stored !== null) {
     const { members, removed } = JSON.parse(Buffer.from(stored).toString()) as MemberList;
     const puts = [

@@ -5,8 +5,6 @@ import { isPresent, put } from "./operations.js";
 import type { EtcdFailure } from "./write-check.js";
 
 type SessionOptions = EtcdContext & {
-  /** The value of this coordinator's presence key, which exists as long as its lease. */
-  readonly presence: string;
   /** Called after each attempt to renew or get the lease. */
   readonly onRenewalAttempt: () => void;
 };

@@ -13,9 +13,7 @@ export async function loadSnapshot(context: EtcdContext): Promise<LogSnapshot | 
     if (record.snapshot === null) return null;
     const { index, term, name, parts } = record.snapshot;
     // All parts are read up front, because they are deleted as soon as there is a newer snapshot.
-    const gzipped = await retryRead(context, () =>
-      readParts(client, keys, ["snapshots", index, name], parts),
-    );
+    const gzipped = await retryRead(context, () => readParts(context, ["snapshots", index, name], parts));
     if (gzipped !== null) return { last: { index, term }, data: gunzip(gzipped) };
     // A newer snapshot has replaced this one.
     record.reset(await retryRead(context, () => client.range(keys.tier)));
@@ -31,7 +29,7 @@ export async function saveSnapshot(
   const { client, keys, record } = context;
   const { last } = snapshot;
   if (last.index <= (record.snapshot?.index ?? 0)) return;
-  const snapshotRef = await writeSnapshot(client, keys, snapshot);
+  const snapshotRef = await writeSnapshot(context, snapshot);
   const { succeeded } = await client.transact({
     compare: [
       isUnchanged(keys.snapshot, record.revisionOf(keys.snapshot)),

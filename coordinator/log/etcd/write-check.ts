@@ -3,16 +3,11 @@
  * stalled, and after it has revoked the write permission. Without this check, an idle coordinator would look healthy
  * until it has to commit.
  */
-import type { Clock } from "../../../common/async/clock.js";
-import type { EtcdClient } from "./client.js";
+import type { EtcdContext } from "./context.js";
 import { isWriteBlocked } from "./errors.js";
 import { isAbsent, isPresent, put } from "./operations.js";
 
-type WriteCheckOptions = {
-  readonly client: EtcdClient;
-  /** Any key that the coordinator may write. It is never changed. */
-  readonly key: Uint8Array;
-  readonly clock: Clock;
+type WriteCheckOptions = EtcdContext & {
   /** Called when etcd rejects all changes until an operator acts. */
   readonly onRefused: (thrown: unknown) => Promise<void>;
 };
@@ -53,7 +48,8 @@ export class WriteCheck {
   }
 
   async #check(): Promise<void> {
-    const { client, key, clock, onRefused } = this.#options;
+    const { client, keys, memberId, clock, onRefused } = this.#options;
+    const key = keys.presence(memberId);
     const startedAtMs = clock.wallMs();
     try {
       // The conditions contradict each other, so no key or revision changes. etcd still checks the permission and its

@@ -2,16 +2,7 @@
 import { compareText } from "../../../common/text/compare-text.js";
 import { fromName, fromUint64, invalidMessage } from "../../../common/wire/values.js";
 import { EntryKind, MemberRole, ProposalRefusal } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
-import type {
-  Append as WireAppend,
-  AppendReply as WireAppendReply,
-  EntryRun as WireEntryRun,
-  LogPosition as WirePosition,
-  ProposeReply as WireProposeReply,
-  RaftMessage as WireMessage,
-  RequestId as WireRequestId,
-  SnapshotMark as WireSnapshotMark,
-} from "../../../proto/gen/clusterduck/v1/raft_pb.js";
+import type * as Wire from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type { RaftEntry, Position } from "../raft/entry.js";
 import { decodeMembership } from "../raft/membership.js";
 import type { Member, Membership } from "../raft/membership.js";
@@ -37,7 +28,7 @@ const REFUSALS = {
  * comes from a newer version and can be treated as lost.
  * @throws ClusterduckError INVALID_ARGUMENT if the message has no kind, which no version sends.
  */
-export function unknownKind({ body, $unknown = [] }: WireMessage): number | null {
+export function unknownKind({ body, $unknown = [] }: Wire.RaftMessage): number | null {
   if (body.case !== undefined) return null;
   const [field] = $unknown;
   if (field === undefined) throw invalidMessage("the message has no type");
@@ -49,11 +40,11 @@ export function unknownKind({ body, $unknown = [] }: WireMessage): number | null
  * version could get wrong.
  * @throws ClusterduckError INVALID_ARGUMENT if the message is malformed.
  */
-export function decodeMessage(wire: WireMessage, from: string, to: string): RaftMessage {
+export function decodeMessage(wire: Wire.RaftMessage, from: string, to: string): RaftMessage {
   return { from, to, term: decodeTerm(wire.term), ...decodeBody(wire) };
 }
 
-function decodeBody({ body }: WireMessage): MessageBody {
+function decodeBody({ body }: Wire.RaftMessage): MessageBody {
   const kind = body.case;
   switch (kind) {
     case "preVote":
@@ -103,7 +94,7 @@ function decodeBody({ body }: WireMessage): MessageBody {
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT */
-export function decodeSnapshotMeta(wire: WireSnapshotMark): SnapshotMeta {
+export function decodeSnapshotMeta(wire: Wire.SnapshotMark): SnapshotMeta {
   const last = decodePosition(wire.last, "the last entry of a snapshot");
   if (last.index === 0) throw invalidMessage("the snapshot contains no entries");
   return { last, membership: decodeMembers(wire.members) };
@@ -114,7 +105,7 @@ export function decodeTerm(term: bigint): number {
   return fromUint64(term, "a message's term");
 }
 
-function decodeAppend(wire: WireAppend): Omit<Extract<MessageBody, { kind: "append" }>, "kind"> {
+function decodeAppend(wire: Wire.Append): Omit<Extract<MessageBody, { kind: "append" }>, "kind"> {
   const previous = decodePosition(wire.previous, "the entry before an append");
   const entries: RaftEntry[] = [];
   let last = previous;
@@ -132,7 +123,7 @@ function decodeAppend(wire: WireAppend): Omit<Extract<MessageBody, { kind: "appe
   return wire.quiet ? { ...append, isQuiet: true } : append;
 }
 
-function decodeRun(run: WireEntryRun, termBefore: number): Pick<RaftEntry, "term" | "kind"> {
+function decodeRun(run: Wire.EntryRun, termBefore: number): Pick<RaftEntry, "term" | "kind"> {
   const term = fromUint64(run.term, "an entry's term");
   if (term === 0 || term < termBefore) {
     throw invalidMessage(`an entry has term ${term}, expected at least ${Math.max(1, termBefore)}`);
@@ -142,7 +133,7 @@ function decodeRun(run: WireEntryRun, termBefore: number): Pick<RaftEntry, "term
   return { term, kind };
 }
 
-function decodeAppendReply({ outcome }: WireAppendReply): Extract<MessageBody, { kind: "appendReply" }> {
+function decodeAppendReply({ outcome }: Wire.AppendReply): Extract<MessageBody, { kind: "appendReply" }> {
   const kind = "appendReply";
   switch (outcome.case) {
     case "match":
@@ -161,7 +152,7 @@ function decodeAppendReply({ outcome }: WireAppendReply): Extract<MessageBody, {
   }
 }
 
-function decodeOutcome({ outcome }: WireProposeReply): ForwardOutcome {
+function decodeOutcome({ outcome }: Wire.ProposeReply): ForwardOutcome {
   switch (outcome.case) {
     case "appended":
       return { kind: "appended", position: decodePosition(outcome.value, "an appended proposal") };
@@ -177,7 +168,7 @@ function decodeOutcome({ outcome }: WireProposeReply): ForwardOutcome {
   }
 }
 
-function decodePosition(wire: WirePosition | undefined, what: string): Position {
+function decodePosition(wire: Wire.LogPosition | undefined, what: string): Position {
   if (wire === undefined) throw invalidMessage(`${what} is missing`);
   const index = decodeIndex(wire.index, what);
   const term = fromUint64(wire.term, `the term of ${what}`);
@@ -188,7 +179,7 @@ function decodePosition(wire: WirePosition | undefined, what: string): Position 
 }
 
 /** A hint may have term 0 at any index, because the follower may have compacted that entry. */
-function decodeHint(wire: WirePosition | undefined): Position {
+function decodeHint(wire: Wire.LogPosition | undefined): Position {
   if (wire !== undefined && wire.term === 0n) return { index: decodeIndex(wire.index, "a hint"), term: 0 };
   return decodePosition(wire, "the hint of a rejection");
 }
@@ -197,7 +188,7 @@ function decodeIndex(index: bigint, what: string): number {
   return fromUint64(index, `the index of ${what}`);
 }
 
-function decodeRequest(wire: WireRequestId | undefined): RequestId {
+function decodeRequest(wire: Wire.RequestId | undefined): RequestId {
   if (wire === undefined) throw invalidMessage("the request ID is missing");
   return {
     client: fromName(wire.client, "a request's client"),
@@ -205,7 +196,7 @@ function decodeRequest(wire: WireRequestId | undefined): RequestId {
   };
 }
 
-function decodeMembers(wire: WireSnapshotMark["members"]): Membership {
+function decodeMembers(wire: Wire.SnapshotMark["members"]): Membership {
   const ids = new Set<string>();
   const members = wire.map(({ id, role, address }): Member => {
     const decodedRole = ROLES[role];

@@ -172,7 +172,7 @@ class Transport implements GrpcTransport {
         isConnected: connection?.isConnected === true || inbound !== undefined,
         problem: connection?.problem ?? refused.get(id) ?? null,
         isRefused: connection?.isRefused === true || refused.has(id),
-        droppedMessages: (connection?.dropped ?? 0) + (inbound?.dropped ?? 0),
+        droppedMessages: (connection?.queue.dropped ?? 0) + (inbound?.queue.dropped ?? 0),
       };
     });
   }
@@ -191,8 +191,8 @@ class Transport implements GrpcTransport {
   #send(message: RaftMessage): boolean {
     const connection = this.#connections.get(message.to);
     const inbound = this.#inbound.get(message.to);
-    if (inbound !== undefined && connection?.isConnected !== true) return inbound.send(message);
-    return connection?.send(message) ?? false;
+    if (inbound !== undefined && connection?.isConnected !== true) return inbound.queue.push(message);
+    return connection?.queue.push(message) ?? false;
   }
 
   async *#accept(

@@ -1,7 +1,6 @@
 import type { CallContext } from "../../../common/grpc/service.js";
 import { invalidMessage } from "../../../common/wire/values.js";
 import type { ExchangeRequest } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
-import type { RaftMessage } from "../raft/message.js";
 import { verifySender, refuseOutsider, memberRemovedError } from "./peer-auth.js";
 import type { MemberRoster } from "./peer-auth.js";
 import { decodeEnvelope } from "./codec.js";
@@ -22,14 +21,14 @@ export class InboundStream {
   readonly peer: string;
   readonly #options: InboundOptions;
   readonly #requests: AsyncIterator<ExchangeRequest>;
-  readonly #queue: SendQueue;
+  readonly queue: SendQueue;
   readonly #ended = new AbortController();
   #error: Error | null = null;
 
   private constructor(peer: string, requests: AsyncIterator<ExchangeRequest>, options: InboundOptions) {
     this.peer = peer;
     this.#options = options;
-    this.#queue = new SendQueue(options.clock);
+    this.queue = new SendQueue(options.clock);
     this.#requests = requests;
   }
 
@@ -48,15 +47,6 @@ export class InboundStream {
     return new InboundStream(envelope.from, requests, options);
   }
 
-  get dropped(): number {
-    return this.#queue.dropped;
-  }
-
-  /** Returns false if the message was dropped. */
-  send(message: RaftMessage): boolean {
-    return this.#queue.push(message);
-  }
-
   end(): void {
     this.#ended.abort();
   }
@@ -73,7 +63,7 @@ export class InboundStream {
     const { own, context } = this.#options;
     const signal = AbortSignal.any([context.signal, this.#ended.signal]);
     void this.#receive();
-    yield* this.#queue.frames(own, this.peer, signal);
+    yield* this.queue.frames(own, this.peer, signal);
     if (this.#error !== null) throw this.#error;
   }
 

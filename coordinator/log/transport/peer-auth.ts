@@ -25,12 +25,7 @@ export type LocalIdentity = {
   readonly incarnation?: string;
 };
 
-type Sender = {
-  readonly clusterId: string;
-  readonly incarnation?: string;
-  readonly from: string;
-  readonly to: string;
-};
+type Sender = TierIdentity & { readonly from: string; readonly to: string };
 
 /**
  * A restore or quorum recovery created a copy of the tier with the same ID while the original kept running. The two
@@ -84,7 +79,7 @@ export function verifySender(
   const [theirs, ours] = [incarnationOf(sender), incarnationOf(own)];
   if (theirs !== "" && ours !== "" && theirs !== ours) throw new IncarnationMismatch(own, sender);
   // Before the recipient is checked, because a removed coordinator may know only former Raft IDs of the others.
-  if (roster !== undefined) refuseRemoved(from, roster);
+  if (roster?.isRemoved(from) === true) throw memberRemovedError(from);
   if (to !== own.memberId) {
     throw new ClusterduckError(
       "CONFLICT",
@@ -111,7 +106,7 @@ const REMOVED_SUFFIX = "was removed from this tier";
  * @throws ClusterduckError PERMISSION_DENIED
  */
 export function refuseOutsider(id: string, proof: Uint8Array, roster: MemberRoster): void {
-  refuseRemoved(id, roster);
+  if (roster.isRemoved(id)) throw memberRemovedError(id);
   if (roster.isMember(id)) return;
   const expected = roster.proofFor(id);
   const isProved =
@@ -120,15 +115,8 @@ export function refuseOutsider(id: string, proof: Uint8Array, roster: MemberRost
   throw new ClusterduckError(
     "PERMISSION_DENIED",
     `Coordinator "${id}" is not a member of this coordinator tier`,
-    {
-      hint: `Add it: duckctl coordinators add ${coordinatorIdOf(id)}`,
-    },
+    `Add it: duckctl coordinators add ${coordinatorIdOf(id)}`,
   );
-}
-
-/** @throws ClusterduckError PERMISSION_DENIED */
-function refuseRemoved(id: string, { isRemoved }: Pick<MemberRoster, "isRemoved">): void {
-  if (isRemoved(id)) throw memberRemovedError(id);
 }
 
 export function memberRemovedError(id: string): ClusterduckError {

@@ -9,7 +9,6 @@ import type { TlsSource } from "../../../common/tls/source.js";
 import { untilAborted, withAnySignal } from "../../../common/async/any-signal.js";
 import { RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import { coordinatorIdOf } from "../raft-id.js";
-import type { RaftMessage } from "../raft/message.js";
 import { verifySender } from "./peer-auth.js";
 import type { LocalIdentity } from "./peer-auth.js";
 import { decodeEnvelope, MAX_FRAME_BYTES } from "./codec.js";
@@ -58,7 +57,7 @@ const SNAPSHOT_ATTEMPTS = 3;
 export class PeerConnection {
   readonly #options: PeerConnectionOptions;
   readonly #peer: Peer;
-  readonly #queue: SendQueue;
+  readonly queue: SendQueue;
   readonly #abort = new AbortController();
   readonly #running: Promise<void>;
   #skipBackoff = new AbortController();
@@ -71,7 +70,7 @@ export class PeerConnection {
 
   constructor(options: PeerConnectionOptions, peer: Peer) {
     this.#options = options;
-    this.#queue = new SendQueue(options.clock);
+    this.queue = new SendQueue(options.clock);
     this.#peer = peer;
     this.#running = this.#run();
   }
@@ -91,15 +90,6 @@ export class PeerConnection {
   /** Whether one side rejected the other, which only an operator can resolve. */
   get isRefused(): boolean {
     return this.#isRefused;
-  }
-
-  get dropped(): number {
-    return this.#queue.dropped;
-  }
-
-  /** Returns false if the message was dropped. */
-  send(message: RaftMessage): boolean {
-    return this.#queue.push(message);
   }
 
   /** Skips the current backoff, because the peer is known to be up. */
@@ -153,7 +143,7 @@ export class PeerConnection {
       const wasConnected = this.#isConnected;
       this.#failures = wasConnected ? 1 : this.#failures + 1;
       this.#isConnected = false;
-      this.#queue.clear();
+      this.queue.clear();
       if (signal.aborted) return;
       this.#reportProblem(problem);
       if (wasConnected) onDisconnected(this.#peer.id);
@@ -217,7 +207,7 @@ export class PeerConnection {
     this.#sending.abort();
     this.#sending = new AbortController();
     const sending = AbortSignal.any([signal, this.#sending.signal]);
-    yield* this.#queue.frames(own, this.#peer.id, sending, membershipProof());
+    yield* this.queue.frames(own, this.#peer.id, sending, membershipProof());
     // Returning would close the stream, possibly before the peer has accepted its replacement.
     await untilAborted(signal);
   }

@@ -171,22 +171,24 @@ type SnapshotReceiverOptions = {
   readonly onSnapshot: TransportHandler["onSnapshot"];
 };
 
+/** One stream's claim on a snapshot. After that stream has broken, `cancelExpiry` keeps the snapshot for the next one. */
+type Transfer = { readonly from: string; readonly partial: PartialSnapshot; cancelExpiry?: () => void };
+
 /** Receives snapshots from peers. A new stream from a sender replaces its previous one. */
 export class SnapshotReceiver {
   readonly #options: SnapshotReceiverOptions;
-  readonly #partials = new Map<string, PartialSnapshot>();
-  readonly #streams = new Map<string, AbortController>();
-  /** For each sender, cancels the timer that discards its partial snapshot. */
-  readonly #expiryTimers = new Map<string, () => void>();
+  /** The newest transfer of each sender. */
+  readonly #transfers = new Map<string, Transfer>();
 
   constructor(options: SnapshotReceiverOptions) {
     this.#options = options;
   }
 
   close(): void {
-    for (const cancel of this.#expiryTimers.values()) cancel();
-    this.#expiryTimers.clear();
-    for (const from of this.#partials.keys()) this.#discard(from);
+    for (const { partial, cancelExpiry } of this.#transfers.values()) {
+      cancelExpiry?.();
+      partial.abort();
+    }
   }
 
   /** @throws ClusterduckError if the transfer is invalid. The error is returned to the sender. */
@@ -194,34 +196,26 @@ export class SnapshotReceiver {
     requests: AsyncIterable<InstallSnapshotRequest>,
     context: CallContext,
   ): AsyncGenerator<Response> {
-    let partial: PartialSnapshot | null = null;
-    let stream: AbortController | null = null;
+    let transfer: Transfer | null = null;
     try {
       for await (const { message } of requests) {
         if (message.case === "opening") {
-          if (partial !== null) throw invalidMessage("the snapshot transfer was opened twice");
-          const opening = this.#validateOpening(message.value, context);
-          const { from } = opening.message;
-          stream = this.#replaceStream(from);
-          partial = this.#resumeOrStartPartial(opening);
-          yield { message: { case: "resumeOffset", value: BigInt(partial.received) } };
+          if (transfer !== null) throw invalidMessage("the snapshot transfer was opened twice");
+          transfer = this.#resumeOrStart(this.#validateOpening(message.value, context));
+          yield { message: { case: "resumeOffset", value: BigInt(transfer.partial.received) } };
         } else if (message.case === "chunk") {
-          if (partial === null)
+          if (transfer === null)
             throw invalidMessage("a chunk arrived before the snapshot transfer was opened");
-          if (stream?.signal.aborted === true) throw replacedError();
-          await partial.add(message.value);
+          if (this.#transfers.get(transfer.from) !== transfer) throw replacedError();
+          await transfer.partial.add(message.value);
         }
-        if (partial?.isComplete === true) break;
+        if (transfer?.partial.isComplete === true) break;
       }
-      if (partial?.isComplete !== true) return;
-      await partial.finish();
+      if (transfer?.partial.isComplete !== true) return;
+      await transfer.partial.finish();
       yield { message: { case: "installed", value: {} } };
     } finally {
-      const from = partial?.opening.message.from ?? "";
-      if (stream !== null && this.#streams.get(from) === stream) {
-        this.#streams.delete(from);
-        this.#discardLater(from);
-      }
+      if (transfer !== null && this.#transfers.get(transfer.from) === transfer) this.#discardLater(transfer);
     }
   }
 
@@ -240,37 +234,24 @@ export class SnapshotReceiver {
     return { message: { kind: "installSnapshot", from, to, term, ...mark }, bytes, checksum: wire.checksum };
   }
 
-  #replaceStream(from: string): AbortController {
-    this.#streams.get(from)?.abort();
-    const stream = new AbortController();
-    this.#streams.set(from, stream);
-    return stream;
-  }
-
-  #resumeOrStartPartial(opening: Opening): PartialSnapshot {
+  #resumeOrStart(opening: Opening): Transfer {
     const { from } = opening.message;
-    this.#expiryTimers.get(from)?.();
-    this.#expiryTimers.delete(from);
-    const existing = this.#partials.get(from);
-    if (existing?.canResume(opening) === true) return existing;
-    this.#discard(from);
-    const partial = new PartialSnapshot(opening, this.#options.onSnapshot);
-    this.#partials.set(from, partial);
-    return partial;
+    const previous = this.#transfers.get(from);
+    previous?.cancelExpiry?.();
+    const resumed = previous?.partial.canResume(opening) === true ? previous.partial : null;
+    if (resumed === null) previous?.partial.abort();
+    const transfer = { from, partial: resumed ?? new PartialSnapshot(opening, this.#options.onSnapshot) };
+    this.#transfers.set(from, transfer);
+    return transfer;
   }
 
-  #discardLater(from: string): void {
-    if (this.#partials.get(from)?.isOpen !== true) return this.#discard(from);
-    const cancel = this.#options.clock.after(PARTIAL_TTL_MS, () => {
-      this.#expiryTimers.delete(from);
-      this.#discard(from);
-    });
-    this.#expiryTimers.set(from, cancel);
-  }
-
-  #discard(from: string): void {
-    this.#partials.get(from)?.abort();
-    this.#partials.delete(from);
+  #discardLater(transfer: Transfer): void {
+    const discard = (): void => {
+      transfer.partial.abort();
+      this.#transfers.delete(transfer.from);
+    };
+    if (transfer.partial.isOpen) transfer.cancelExpiry = this.#options.clock.after(PARTIAL_TTL_MS, discard);
+    else discard();
   }
 }
 
