@@ -36,3 +36,13 @@ test("IS-MASTER-DOWN-BY-ADDR reports a down primary, and MASTER rejects a missin
   assert.deepEqual(query("master"), { error: "ERR wrong number of arguments for 'sentinel|master' command" });
   assert.deepEqual(query("master other"), { error: "ERR No such master with that name" });
 });
+
+test("SENTINEL HELP lists subcommands and their aliases, and no other commands", () => {
+  const lines = (query("help") as readonly { status: string }[]).map(({ status }) => status);
+
+  assert.match(lines[0] ?? "", /^SENTINEL <subcommand>/);
+  assert.deepEqual(
+    lines.filter((line) => ["CKQUORUM", "PING", "REPLICAS", "SLAVES"].includes(line)),
+    ["CKQUORUM", "REPLICAS", "SLAVES"],
+  );
+});

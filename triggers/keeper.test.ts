@@ -1,4 +1,7 @@
 import assert from "node:assert/strict";
+import type { ChildProcess } from "node:child_process";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import { existsSync, writeFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -6,6 +9,9 @@ import { test } from "node:test";
 
 import type { ShellAction } from "../common/config/schema/action.js";
 import { silentLogger } from "../common/logging/logger.js";
+import { atEnd, temporaryFolder } from "../test/support/at-end.js";
+import { longTest } from "../test/support/effort.js";
+import { until } from "../test/support/until.js";
 import { VirtualClock } from "../test/support/virtual-clock.js";
 import { RunKeeper, KEEPER_SLACK_MS } from "./keeper.js";
 
@@ -38,4 +44,56 @@ test("the keeper ends a run within its limit, even if the timeout of an action h
 
   assert.equal(outcome.isSuccess, false);
   assert.match(outcome.error, /^The run was stopped: it exceeded the combined timeouts of its actions/);
+});
+
+longTest("SIGTERM stops the keeper's runs only after its daemon is gone", async (t) => {
+  const dir = await temporaryFolder(t);
+  const keeper = new RunKeeper({ dir, clock: new VirtualClock(), logger: silentLogger });
+  atEnd(t, () => keeper.close());
+  const start = async (id: string, command: string) => {
+    const run = { id, attempts: 1, createdAtMs: 0, startedAtMs: null };
+    const action: ShellAction = {
+      type: "shell",
+      commands: [command],
+      cwd: dir,
+      env: {},
+      inheritEnv: false,
+      timeoutMs: 120_000,
+      user: null,
+      retries: 0,
+    };
+    const order = await keeper.prepare(run, 180_000);
+    return keeper.run(run, {
+      order,
+      signal: new AbortController().signal,
+      actions: [{ action, env: {} }],
+      key: "k",
+      input: "",
+    });
+  };
+
+  const children: ChildProcess[] = [];
+  const onChild = (message: unknown): void =>
+    void children.push((message as { process: ChildProcess }).process);
+  subscribe("child_process", onChild);
+  atEnd(t, () => unsubscribe("child_process", onChild));
+  const terminate = () =>
+    children.find(({ spawnargs }) => spawnargs.join().includes("keeper-program"))?.kill("SIGTERM");
+  const has = (name: string): boolean => existsSync(join(dir, name));
+
+  const first = start("1", ": > first; until [ -e go ]; do /bin/sleep 0.1; done");
+  await until(() => has("first"), "the first command has started");
+  assert.ok(terminate());
+  writeFileSync(join(dir, "go"), "");
+  assert.equal((await first).isSuccess, true);
+
+  const outcome = start("2", "trap ': > stopped; exit' TERM; : > second; while :; do /bin/sleep 0.1; done");
+  await until(() => has("second"), "the second command has started");
+  const closed = keeper.close();
+  // A signal can arrive before the keeper has noticed the disconnect.
+  await until(() => {
+    terminate();
+    return has("stopped");
+  }, "the second command was stopped");
+  await Promise.all([closed, outcome]);
 });

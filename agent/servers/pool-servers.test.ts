@@ -15,6 +15,7 @@ import { silentLogger } from "../../common/logging/logger.js";
 import { atEnd, temporaryFolder } from "../../test/support/at-end.js";
 import { longTest } from "../../test/support/effort.js";
 import { freePort } from "../../test/support/free-port.js";
+import { recordingLogger } from "../../test/support/recording-logger.js";
 import { logOf, SAVING_SERVER } from "../../test/support/saving-server.js";
 import { until } from "../../test/support/until.js";
 import { PoolServers } from "./pool-servers.js";
@@ -118,6 +119,28 @@ longTest("the next agent finishes a slow stop without signalling the server agai
   await until(() => notes.all().length === 0, "the stop is finished");
   assert.equal(logOf(cwd), "SIGTERM\nsaved\n");
   assert.equal(identifyProcess(wrapper.pid), null);
+});
+
+test("a failure to clean up after a server is logged", async (t) => {
+  const { logger, linesOf } = recordingLogger();
+  t.mock.method(ServerNotes.prototype, "retire", () => Promise.reject(new Error("read-only file system")));
+  const pool = new PoolServers({
+    stateDir: await temporaryFolder(t),
+    clock,
+    logger,
+    config: () => ({ commands: {}, coordinators: ["127.0.0.1:1"] }) as unknown as AgentConfig,
+    isRegistered: () => false,
+    onReportChange: () => undefined,
+  });
+  atEnd(t, () => pool.close());
+
+  pool.applyOrders({
+    index: 7,
+    servers: [{ id: "7", cluster: "cache", command: "missing", isSpare: false, isReplaced: false }],
+  });
+
+  const line = await until(() => linesOf("server.not_forgotten")[0] ?? null, "the warning");
+  assert.match(JSON.stringify(line), /cache-pool-7.*read-only file system/);
 });
 
 /** Agent "old" with an order for one server. `poolOf` creates another agent with the same state directory. */

@@ -9,7 +9,9 @@ import type { TestContext } from "node:test";
 import { joinTexts, splitTexts } from "../../common/model/file-texts.js";
 import { atEnd, temporaryFolder } from "../../test/support/at-end.js";
 import { longTest } from "../../test/support/effort.js";
+import { proxyTarget } from "../../test/support/haproxy-views.js";
 import { SmallDisk } from "../../test/support/small-disk.js";
+import { pathMismatchOf } from "./managed-files.js";
 import { severalFiles } from "./several-files.js";
 
 async function open(t: TestContext, folder?: string) {
@@ -193,6 +195,15 @@ test("a failed rollback is reported, and the next read completes it", async (t) 
   assert.equal(await readFile(join(folder, "a"), "utf8"), "new");
   assert.deepEqual(await texts(), { a: "old", b: null, c: null });
   assert.deepEqual(await left(), []);
+});
+
+test("rendered files that do not match the configured paths are named", () => {
+  const target = proxyTarget({ path: "/a", files: { a: "/a", b: "/b" } });
+  const named = (...names: readonly string[]) => names.map((name) => ({ name, text: "" }));
+
+  assert.equal(pathMismatchOf(named("a", "b"), target), null);
+  assert.equal(pathMismatchOf(named("a", "c", "d"), target), '"path" has no entry for "c", "d"');
+  assert.match(pathMismatchOf([{ text: "" }], target) ?? "", /one unnamed file, but "path" lists "a", "b"$/);
 });
 
 /** Runs `action` while `method` fails for the source `path`. */

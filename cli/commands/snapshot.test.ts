@@ -9,6 +9,7 @@ import { test } from "node:test";
 import { formatAddress } from "../../common/model/address.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { runDuckctl } from "../../test/support/duckctl.js";
+import { startFakeControl } from "../../test/support/fake-control.js";
 import { listenForTest } from "../../test/support/listening.js";
 import { runProgram } from "../../test/support/program.js";
 
@@ -44,4 +45,16 @@ test("an interrupted snapshot save leaves no temporary file", async (t) => {
   save.signal("SIGTERM");
 
   assert.deepEqual([await save.ended, readdirSync(folder)], [null, []]);
+});
+
+test("a write error names the snapshot's file, not the temporary one", async (t) => {
+  // The name is valid, but too long for the suffix of the temporary file.
+  const folder = await temporaryFolder(t);
+  const file = join(folder, "x".repeat(250));
+
+  const { code, err } = await runDuckctl(["-s", await startFakeControl(t, {}), "snapshot", "save", file]);
+
+  assert.equal(code, 1);
+  assert.ok(err.includes(`Cannot write "${file}": `) && !err.includes(".tmp"), err);
+  assert.deepEqual(readdirSync(folder), []);
 });

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { ChildProcess } from "node:child_process";
 import { test } from "node:test";
 import { longTest } from "../../test/support/effort.js";
 import { Lexer } from "yaml";
@@ -82,4 +83,26 @@ longTest("a request that arrives while the idle parser is exiting starts a new p
   const read = await parseConfigAsync(yamlOf(400), NAME, ENV);
 
   assert.deepEqual(read, parseConfigText(yamlOf(400), NAME, ENV));
+});
+
+longTest("a killed parser process fails one request, and the next request starts another", async (t) => {
+  const text = yamlOf(5_000);
+  // Each request references the parser's process before it sends the text.
+  const { ref } = ChildProcess.prototype;
+  t.mock.method(
+    ChildProcess.prototype,
+    "ref",
+    function (this: ChildProcess) {
+      ref.call(this);
+      t.mock.method(this, "send", () => this.kill("SIGKILL"));
+    },
+    { times: 1 },
+  );
+
+  await assert.rejects(parseConfigAsync(text, NAME, ENV), {
+    code: "COMMAND_FAILED",
+    message: /the parser process was killed by SIGKILL/,
+  });
+
+  assert.equal((await parseConfigAsync(text, NAME, ENV)).replicated.clusters["web"]?.nodes.length, 5_000);
 });

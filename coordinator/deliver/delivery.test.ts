@@ -15,6 +15,7 @@ import { HelloSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { NO_ENVOYS, HEALTHY_PROXY, bundleFixture, outcomeOf } from "../../test/support/delivery-fixtures.js";
 import { fakeReplica, nodeRecord, type FakeReplica } from "../../test/support/fake-replica.js";
 import { haproxyConfig, proxyTarget } from "../../test/support/haproxy-views.js";
+import { recordingLogger } from "../../test/support/recording-logger.js";
 import { decodeHello } from "../fleet/agent-hello.js";
 import type { AgentSession, FleetListener } from "../fleet/fleet.js";
 import type { NodeRecord } from "../state/model.js";
@@ -215,6 +216,71 @@ test("a repeatedly failing delivery is logged once per reason, and once on recov
   ]);
 });
 
+test("the state of a snapshot is delivered without waiting for a log entry", async (t) => {
+  const clock = new VirtualClock();
+  const { replica, bundles } = start(t, LOCAL, [nodeRecord("web", A)], { clock });
+  await clock.advance(1_000);
+
+  replica.nodes.set(`web/${B}`, nodeRecord("web", B));
+  replica.installSnapshot();
+  await clock.advance(1_000);
+
+  assert.deepEqual(
+    bundles.map(({ files }) => files[0]?.text.includes(B)),
+    [false, true],
+  );
+});
+
+test("an applier that throws is logged, and the update is retried", async (t) => {
+  const clock = new VirtualClock();
+  const { logger, linesOf } = recordingLogger();
+  const { applier, delivery } = start(t, LOCAL, [nodeRecord("web", A)], { clock, logger });
+  t.mock.method(applier, "apply", () => Promise.reject(new Error("a bug")), { times: 1 });
+
+  await clock.advance(120_000);
+
+  assert.equal(linesOf("delivery.broken").length, 1);
+  assert.equal(delivery.balancers()[0]?.proxies[0]?.state, "converged");
+});
+
+test("the warnings of a local proxy appear and disappear without an update", async (t) => {
+  const clock = new VirtualClock();
+  const { bundles, drift, delivery } = start(t, LOCAL, [nodeRecord("web", A)], {
+    clock,
+    observeEveryMs: 1_000,
+  });
+  await clock.advance(1_000);
+  const appliedGeneration = bundles[0]?.generation ?? "";
+
+  for (const warnings of [["the socket is missing"], []]) {
+    drift.seen = { appliedGeneration, observedGeneration: "", error: "", warnings };
+    await clock.advance(2_000);
+    assert.deepEqual(delivery.balancers()[0]?.proxies[0]?.warnings, warnings);
+  }
+  assert.equal(bundles.length, 1);
+});
+
+test("the history keeps the generation that a lagging proxy runs", async (t) => {
+  const clock = new VirtualClock();
+  const { replica, fleet, delivery } = start(
+    t,
+    haproxyConfig({ deliver: "agents", target: null }),
+    [nodeRecord("web", A)],
+    { clock },
+  );
+  fleet.connect("a1", ["front"]);
+  await clock.advance(1_000);
+  fleet.answer("a1");
+
+  for (let port = 1; port <= 20; port++) {
+    commitDecision(replica, nodeRecord("web", `10.0.0.3:${port}`));
+    await clock.advance(500);
+  }
+
+  const kept = delivery.history.generationsOf("front")?.others ?? [];
+  assert.deepEqual([kept.length, kept[0]?.generation], [16, fleet.applied[0]?.bundle.generation]);
+});
+
 for (const deliver of ["local", "agents"] as const) {
   test(`with deliver: ${deliver}, an update may take as long as the timeouts of its proxy allow`, async (t) => {
     const yaml = `agent: {id: a1, proxies: {front: {path: /f.cfg, validate_timeout: 2m, reload: {command: x, timeout: 1m}}}}`;
@@ -246,6 +312,7 @@ for (const deliver of ["local", "agents"] as const) {
 
 type Harness = {
   readonly replica: FakeReplica;
+  readonly applier: Applier;
   readonly bundles: Bundle[];
   readonly delivery: Delivery;
   readonly fleet: ReturnType<typeof fakeFleet>;
@@ -307,6 +374,7 @@ function start(
   t.after(() => delivery.close());
   return {
     replica,
+    applier,
     bundles,
     delivery,
     fleet,

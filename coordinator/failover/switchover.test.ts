@@ -5,6 +5,7 @@ import { systemClock } from "../../common/async/clock.js";
 import { RedisDriver } from "../../redis/driver.js";
 import { ConnectionError } from "../../redis/resp/connection-error.js";
 import { ReplyError } from "../../redis/resp/reply-reader.js";
+import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { switchOver } from "./switchover.js";
 
 const PRIMARY = "role:master\r\nmaster_replid:x\r\nmaster_repl_offset:80";
@@ -75,5 +76,32 @@ test("the old primary is restored when the promotion is rejected, but not when i
     await assert.rejects(switchOver(from, to, OPTIONS));
 
     assert.equal(sent.includes("a:1 REPLICAOF NO ONE"), isRestored);
+  }
+});
+
+test("a primary that was fenced because CLIENT PAUSE is denied is promoted again, unless it was demoted", async () => {
+  for (const isDemoted of [false, true]) {
+    const sent: string[] = [];
+    const lastChange = (): string => sent.findLast((line) => line.startsWith("a:1 REPLICAOF")) ?? "";
+    const info = (): string => {
+      const [host, port] = lastChange().split(" ").slice(2);
+      return host === undefined
+        ? PRIMARY
+        : PRIMARY.replace("role:master", `role:slave\r\nmaster_host:${host}\r\nmaster_port:${port}`);
+    };
+    const from = await server("a:1", info, sent, { "CLIENT PAUSE": new ReplyError("NOPERM no permissions") });
+    const to = await server("b:1", () => replica("x", 80), sent, {
+      "REPLICAOF NO": new ConnectionError("closed", "no reply"),
+    });
+    const confirm = async (): Promise<void> => {
+      if (!isDemoted) throw new Error("not the leader");
+    };
+
+    await assert.rejects(
+      switchOver(from, to, { ...OPTIONS, clock: new VirtualClock(), confirm }),
+      isDemoted ? /no reply/ : /not the leader/,
+    );
+
+    assert.equal(lastChange(), isDemoted ? "a:1 REPLICAOF b 1" : "a:1 REPLICAOF NO ONE");
   }
 });

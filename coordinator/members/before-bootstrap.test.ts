@@ -1,16 +1,20 @@
 import assert from "node:assert/strict";
+import { Readable } from "node:stream";
 import { after, before, test } from "node:test";
 import type { TestContext } from "node:test";
 import { systemClock } from "../../common/async/clock.js";
+import { ClusterduckError } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { GrpcClient } from "../../common/grpc/client.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { isUnsent } from "../../common/grpc/transport-error.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { RaftService } from "../../proto/gen/clusterduck/v1/raft_pb.js";
+import { TierService } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import { freePort } from "../../test/support/free-port.js";
 import { createTlsTier } from "../../test/support/tls.js";
 import type { TestTlsTier } from "../../test/support/tls.js";
+import { until } from "../../test/support/until.js";
 import { assertNotFormerMember } from "./before-bootstrap.js";
 
 type Envelope = { readonly clusterId: string; readonly from: string; readonly to: string };
@@ -41,6 +45,29 @@ test("a caller whose ID does not match its certificate is ignored", async (t) =>
 
   assert.match(answer, /The certificate was issued to member "c3", but the coordinator's ID is "c2"/);
   await check;
+});
+
+test("before bootstrap, snapshots and reports are refused with a retryable error", async (t) => {
+  const { port, tls } = await listenAs(t, "c1");
+  const raft = createGrpcClient(RaftService, `127.0.0.1:${port}`, { tls });
+  const members = createGrpcClient(TierService, `127.0.0.1:${port}`, { tls });
+  t.after(() => {
+    raft.close();
+    members.close();
+  });
+
+  for (const call of [raft.call.installSnapshot, members.call.report]) {
+    const refusal = await until(
+      () =>
+        Readable.from(call(Readable.from([{}])))
+          .toArray()
+          .catch((thrown: unknown) => (isUnsent(thrown) ? null : thrown)),
+      "a response",
+    );
+    assert.ok(refusal instanceof ClusterduckError);
+    assert.equal(refusal.code, "UNREACHABLE");
+    assert.match(refusal.message, /"c1" has not finished bootstrapping/);
+  }
 });
 
 async function listenAs(t: TestContext, id: string) {
@@ -77,7 +104,7 @@ async function listenAs(t: TestContext, id: string) {
       own.close();
     }
   };
-  return { beginning: check, callAs, clock };
+  return { beginning: check, callAs, clock, port, tls };
 }
 
 async function errorOf(client: GrpcClient<typeof RaftService>, envelope: Envelope): Promise<unknown> {

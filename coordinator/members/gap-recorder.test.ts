@@ -3,8 +3,9 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { createLogger } from "../../common/logging/logger.js";
+import { Listeners } from "../../common/async/listeners.js";
 import { temporaryFolder } from "../../test/support/coordinator-program.js";
+import { recordingLogger } from "../../test/support/recording-logger.js";
 import { restoreMachine, snapshotOf } from "../../test/support/snapshots.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
 import type { AppliedEntry, Replica } from "../replica/replica.js";
@@ -146,10 +147,39 @@ test("the contact file returns the last contact, and null if it is missing or da
   }
 });
 
+test("the time that a snapshot covers is no gap, even if the coordinator had no contact then", async () => {
+  const tier = await Tier.running("a");
+  await tier.pass(10);
+  await tier.elect(null).pass(90);
+
+  tier.installSnapshot();
+  await tier.pass(60);
+
+  assert.equal(tier.recorderOf("a").unconfirmedSinceMs(), tier.startMs + 100_000);
+  await tier.elect("a").pass(1);
+  assert.deepEqual(tier.gaps(), [[100, 160]]);
+});
+
+test("a failure to save the last contact is logged once, and saving resumes", async () => {
+  const tier = await Tier.running("a");
+  tier.isDiskFull = true;
+  await tier.pass(30);
+
+  tier.isDiskFull = false;
+  await tier.stop("a");
+  await tier.elect(null).pass(60);
+  await tier.start("a").elect("a").pass(1);
+
+  assert.equal(tier.log.linesOf("tier.contact_not_saved").length, 1);
+  assert.equal(tier.gaps()[0]?.[0], 30);
+});
+
 /** Coordinators that share one state machine. Durations are seconds. */
 class Tier {
   readonly #clock = new VirtualClock({ turns: 0 });
   readonly startMs = this.#clock.wallMs();
+  readonly log = recordingLogger();
+  isDiskFull = false;
   machine = new StateMachine();
   trouble: { kind: string; sinceMs: number; message: string; hint: string } | null = null;
   /** The types of the commands that the recorders proposed. */
@@ -157,6 +187,7 @@ class Tier {
   readonly #recorders = new Map<string, GapRecorder>();
   readonly #files = new Map<string, LeaderContact>();
   readonly #onApplied = new Set<(applied: AppliedEntry) => void>();
+  readonly #replaced = new Listeners();
   #leaderId: string | null = null;
   #term = 0;
   #sinceMs = 0;
@@ -186,7 +217,7 @@ class Tier {
         this.#onApplied.add(listener);
         return () => void this.#onApplied.delete(listener);
       },
-      onReplaced: () => () => undefined,
+      onReplaced: this.#replaced.add,
       readBarrier: async () => undefined,
     };
     const trouble = () => this.trouble;
@@ -203,10 +234,16 @@ class Tier {
           return trouble();
         },
       },
-      store: { write: async (contact) => void this.#files.set(id, contact), close: async () => undefined },
+      store: {
+        write: async (contact) => {
+          if (this.isDiskFull) throw new Error("disk full");
+          this.#files.set(id, contact);
+        },
+        close: async () => undefined,
+      },
       stored: this.#files.get(id) ?? null,
       clock,
-      logger: createLogger({ program: "test", write: () => undefined }),
+      logger: this.log.logger,
     });
     this.#recorders.set(id, recorder);
     void recorder.record();
@@ -241,6 +278,14 @@ class Tier {
     const applied = this.machine.apply({ index: this.machine.view.index + 1, term: this.#term, payload });
     for (const listener of this.#onApplied) listener(applied);
     return applied;
+  }
+
+  /** Advances the state to an entry of the current time, which the recorders do not see applied. */
+  installSnapshot(): void {
+    const command = { type: "setJoinSecret", secret: "hush" } as const;
+    const payload = encodeCommand({ atMs: this.#clock.wallMs(), by: "test", command });
+    this.machine.apply({ index: this.machine.view.index + 1, term: this.#term, payload });
+    this.#replaced.notify();
   }
 
   pass(seconds: number): Promise<void> {

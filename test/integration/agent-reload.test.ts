@@ -78,3 +78,32 @@ longTest(
     await until(() => declared().join() === "127.0.0.1:12", "the good file's node", WAIT_MS);
   },
 );
+
+longTest(
+  "with auto_reload, an agent applies a changed file without a signal, but not an empty one",
+  async (t) => {
+    const { address, heard } = await startCoordinator(t, {
+      state: new ManualState(),
+      tuning: { heartbeatsMissed: 600 },
+    });
+    const folder = await temporaryFolder(t);
+    const file = join(folder, "agent.yaml");
+    const write = (addr: string): void =>
+      writeFileSync(
+        file,
+        `agent: {id: a1, coordinators: ["${address}"], state_dir: ${folder}, auto_reload: true, nodes: [{cluster: web, addr: "${addr}"}]}\n`,
+      );
+    const declared = (addr: string) =>
+      until(() => heard.declared.at(-1)?.nodes[0]?.addr === addr, `${addr} is declared`, WAIT_MS);
+    write("127.0.0.1:9");
+    const agent = runProgram("duck-agent", ["-c", file]);
+    atEnd(t, () => agent.kill());
+    await declared("127.0.0.1:9");
+
+    writeFileSync(file, "");
+    await agent.event(({ event }) => event === "config.reload_failed");
+    write("127.0.0.1:10");
+
+    await declared("127.0.0.1:10");
+  },
+);

@@ -24,6 +24,7 @@ import { EnrollService } from "../../proto/gen/clusterduck/v1/enroll_pb.js";
 import { atEnd } from "../support/at-end.js";
 import type { CliResult } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
+import { listenForTest } from "../support/listening.js";
 import { newHost, tokensIn } from "../support/setup-host.js";
 import { until } from "../support/until.js";
 
@@ -215,5 +216,16 @@ longTest("init changes nothing if files exist, the port is in use or an argument
   assertFails(await host.init(), 1, /^error: .*in use\n.*--port/);
   assertFails(await host.init("--host", "0.0.0.0"), 2, /expected the name or IP address/);
   assertFails(await host.init("--peers", "a/b"), 2, /Invalid coordinator ID "a\/b"/);
+  assert.equal(existsSync(host.dir), false);
+});
+
+longTest("init names the flag of a port that is in use, and writes nothing", async (t) => {
+  const host = await newHost(t);
+  await listenForTest(t, createServer(), host.port);
+
+  const { code, err } = await host.init();
+
+  assert.notEqual(code, 0);
+  assert.match(err, /Free the port, or choose another one with --port\n/);
   assert.equal(existsSync(host.dir), false);
 });

@@ -1,4 +1,5 @@
 import { firstRotation } from "../../coordinator/state/nodes/rotation.js";
+import { Listeners } from "../../common/async/listeners.js";
 import type { BalancerConfig } from "../../common/config/schema/balancer.js";
 import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import type { AppliedEntry, Replica } from "../../coordinator/replica/replica.js";
@@ -15,10 +16,13 @@ export type FakeReplica = Replica & {
   setBalancers(balancers: readonly BalancerConfig[]): void;
   /** Advances the log index by one and notifies the listeners of the command, without applying it. */
   entry(command: Command): void;
+  /** Advances the log index by one and notifies the listeners that a snapshot has replaced the state. */
+  installSnapshot(): void;
 };
 
 export function fakeReplica(balancers: readonly BalancerConfig[], nodes: readonly NodeRecord[]): FakeReplica {
   const listeners = new Set<(applied: AppliedEntry) => void>();
+  const replaced = new Listeners();
   const nodeMap = new Map(nodes.map((node) => [`${node.cluster}/${node.addr}`, node]));
   const panics = new Map<string, PanicRecord>();
   const deliveries = new Map<string, DeliveryRecord>();
@@ -94,6 +98,10 @@ export function fakeReplica(balancers: readonly BalancerConfig[], nodes: readonl
     proposed,
     setBalancers: (next) => (current = next),
     entry,
+    installSnapshot: () => {
+      index++;
+      replaced.notify();
+    },
     propose: async (command) => {
       proposed.push(command);
       if (command.type === "recordDelivery") {
@@ -107,7 +115,7 @@ export function fakeReplica(balancers: readonly BalancerConfig[], nodes: readonl
       listeners.add(listener);
       return () => listeners.delete(listener);
     },
-    onReplaced: () => () => undefined,
+    onReplaced: replaced.add,
     readBarrier: async () => undefined,
   };
 }

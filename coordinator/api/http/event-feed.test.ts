@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { Listeners } from "../../../common/async/listeners.js";
 import { ADMIN_GRANT } from "../../../common/auth/roles.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import type { AppliedEntry } from "../../replica/replica.js";
@@ -98,17 +99,67 @@ test("a change soon after a status refresh gets its own status, without waiting 
   feed.close();
 });
 
+test("the events that arrive in a snapshot are sent once and in order", async () => {
+  const { feed, clock, apply, install, join } = setUp();
+  const [live, ahead] = [join(0), join(3)];
+  apply(1);
+  apply(2);
+
+  install(2, 4);
+  install(5, 5);
+  apply(6);
+  await clock.advance(100);
+
+  assert.deepEqual(live.received(), [1, 2, 3, 4, 5, 6]);
+  assert.deepEqual(ahead.received(), [4, 5, 6]);
+  feed.close();
+});
+
+test("a subscriber is disconnected if a snapshot lacks events that it has not received", async (t) => {
+  const { feed, clock, install, join } = setUp();
+  const streams = [join(0), join(3), join(4)];
+  const destroys = streams.map(({ subscriber }) => t.mock.method(subscriber, "destroy", () => undefined));
+
+  install(5, 6);
+  await clock.advance(100);
+
+  assert.deepEqual(
+    streams.map(({ received }) => received()),
+    [[], [], [5, 6]],
+  );
+  assert.deepEqual(
+    destroys.map(({ mock }) => mock.callCount()),
+    [1, 1, 0],
+  );
+  feed.close();
+});
+
+function eventAt(index: number): EventRecord {
+  return {
+    index,
+    term: 1,
+    ordinal: 0,
+    type: "config",
+    atMs: 0,
+    cluster: "",
+    addr: "",
+    message: "",
+    data: {},
+  };
+}
+
 function setUp() {
   const clock = new VirtualClock();
   const state = emptyState();
   const listeners: ((applied: AppliedEntry) => void)[] = [];
+  const replaced = new Listeners();
   const replica = {
     state,
     onApplied: (callback: (applied: AppliedEntry) => void) => {
       listeners.push(callback);
       return () => undefined;
     },
-    onReplaced: () => () => undefined,
+    onReplaced: replaced.add,
   };
   const log = { leadership: () => ({ leaderId: "c1", term: 1 }) };
   const context = { clock, replica, log, secrets: { mask: String } } as unknown as ControlContext;
@@ -123,10 +174,14 @@ function setUp() {
     feed,
     clock,
     statusRequests,
+    /** Installs a snapshot that has one event for each log index from `first` to `last`. */
+    install: (first: number, last: number): void => {
+      const events = Array.from({ length: last - first + 1 }, (_, at) => eventAt(first + at));
+      Object.assign(state, { index: last, events, eventsLostTo: first - 1 });
+      replaced.notify();
+    },
     apply: (index: number): void => {
-      const events: EventRecord[] = [
-        { index, term: 1, ordinal: 0, type: "config", atMs: 0, cluster: "", addr: "", message: "", data: {} },
-      ];
+      const events = [eventAt(index)];
       state.index = index;
       state.events.push(...events);
       const applied = {
@@ -146,6 +201,7 @@ function setUp() {
       };
       feed.add(subscriber, subscription, { index: sinceIndex, ordinal: Infinity });
       return {
+        subscriber,
         text: () => text,
         received: () => [...text.matchAll(/^id: (\d+)$/gm)].map(([, index]) => Number(index)),
       };

@@ -3,10 +3,15 @@ import { test } from "node:test";
 
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { clusterOf, triggerOf } from "../../../test/support/cluster-config.js";
+import { fakeReplica, nodeRecord } from "../../../test/support/fake-replica.js";
+import { haproxyConfig } from "../../../test/support/haproxy-views.js";
+import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { StateMachine } from "../../state/machine.js";
 import type { RunRecord } from "../../state/model.js";
 import { newRun } from "../../state/triggers/new-run.js";
 import type { ControlContext } from "../context.js";
+import { nodeProblems } from "./node-problems.js";
+import { poolServerTexts } from "./pool-text.js";
 import { runProblems } from "./problems.js";
 
 const EVENT = {
@@ -49,6 +54,44 @@ test("a successful receiver does not hide a failed receiver of the same trigger"
   assert.deepEqual(messagesOf(failed, withActions(2), [other]), ["Run 7.0 failed: refused"]);
   assert.deepEqual(messagesOf(failed, withActions(2), [{ ...other, action: 1 }]), []);
   assert.deepEqual(messagesOf(failed, withActions(1), [other]), []);
+});
+
+test("an empty cluster is a problem unless its load balancer may be empty", () => {
+  const hintsOf = (mayBeEmpty: boolean) => {
+    const replica = fakeReplica(
+      [haproxyConfig({ clusters: ["web", "api"], mayBeEmpty })],
+      [nodeRecord("web", "10.0.0.1:80")],
+    );
+    const context = {
+      replica,
+      clock: new VirtualClock(),
+      knowledge: { evidenceOf: () => [], warningsOf: () => [] },
+    };
+    return nodeProblems(context as unknown as ControlContext).map(({ hint }) => hint);
+  };
+
+  assert.deepEqual(hintsOf(false), ["duckctl nodes add api ADDRESS"]);
+  assert.deepEqual(hintsOf(true), []);
+});
+
+test("pool servers are described unless they are serving", () => {
+  const clock = new VirtualClock();
+  const server = { cluster: "cache", agentId: "a1", command: "redis", sinceMs: clock.wallMs() };
+  const poolServers = new Map([
+    ["1", { ...server, phase: "serving", addr: "10.0.0.1:1" }],
+    ["2", { ...server, phase: "missing", addr: "10.0.0.1:2" }],
+    ["3", { ...server, phase: "failed", addr: "" }],
+  ]);
+
+  const texts = poolServerTexts("cache", {
+    replica: { state: { poolServers } },
+    clock,
+  } as unknown as ControlContext);
+
+  assert.deepEqual(
+    texts.map((text) => text.replace(/ since [\d:]+ UTC$/, "")),
+    ['Server redis at 10.0.0.1:2 on agent "a1": unavailable', 'Server redis on agent "a1": failed'],
+  );
 });
 
 function messagesOf(

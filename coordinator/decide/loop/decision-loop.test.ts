@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Listeners } from "../../../common/async/listeners.js";
 import type { ScheduledNode } from "../../../common/model/assignment.js";
 import { createLogger } from "../../../common/logging/logger.js";
 import type { NodeRef } from "../../../common/model/node.js";
@@ -12,6 +13,7 @@ import type { AppliedEntry, Replica } from "../../replica/replica.js";
 import { encodeCommand } from "../../state/codec.js";
 import type { Command } from "../../state/commands.js";
 import { StateMachine } from "../../state/machine.js";
+import { captureSnapshot } from "../../state/snapshot.js";
 
 const NODE = aNode(1);
 const NO_OVERLOAD = { level: 0, cause: "", loopDelayP99Ms: 1, cpuPressure: 0 };
@@ -30,6 +32,7 @@ class Fixture {
   readonly probedAgents: string[] = [];
   failures = 0;
   localAgent: string | null = null;
+  readonly replaced = new Listeners();
   readonly loop: DecisionLoop;
   readonly #applied = new Set<(entry: AppliedEntry) => void>();
   readonly #leading = new Set<(leadership: { leaderId: string; term: number; isLeader: boolean }) => void>();
@@ -126,7 +129,7 @@ class Fixture {
         return { result, position };
       },
       onApplied: (callback) => subscribe(this.#applied, callback),
-      onReplaced: () => () => undefined,
+      onReplaced: this.replaced.add,
       readBarrier: async () => undefined,
     };
   }
@@ -333,5 +336,24 @@ test("after a start, a large fleet has time to reconnect before agents are lost 
   await fixture.clock.advance(5_000);
 
   assert.deepEqual([lost(), fixture.assigned.length], [1_100, 1]);
+  fixture.loop.close();
+});
+
+test("after a snapshot, its nodes are checked and their states are evaluated again", async () => {
+  const fixture = new Fixture();
+  await settled(fixture, (observation, consecutive) => fixture.ownSees(observation, consecutive));
+  const other = new Fixture([NODE.addr, aNode(2).addr]);
+  other.loop.close();
+  await fixture.machine.load(captureSnapshot(other.machine.view));
+  assert.equal(fixture.state, "unknown");
+
+  fixture.replaced.notify();
+  await fixture.clock.advance(300);
+
+  assert.deepEqual(
+    fixture.assigned.map(({ node }) => node),
+    [NODE, aNode(2)],
+  );
+  assert.equal(fixture.state, "healthy");
   fixture.loop.close();
 });

@@ -95,6 +95,17 @@ test("a load report with an invalid node ID is refused", async (t) => {
   await assert.rejects(responses.next(), { code: "INVALID_ARGUMENT" });
 });
 
+test("an Envoy that requests an unknown load balancer is refused", async (t) => {
+  const { envoys, states } = startOnLeader(t);
+
+  await assert.rejects(nack(envoys, "e1", { why: "", isOver: () => true }), {
+    code: "NOT_FOUND",
+    message: /No load balancer "edge" with type: envoy/,
+  });
+
+  assert.deepEqual(states(), []);
+});
+
 const CONTEXT = {
   signal: new AbortController().signal,
   caller: "",

@@ -10,6 +10,7 @@ import { temporaryFolder } from "../../../test/support/coordinator-program.js";
 import { longTest } from "../../../test/support/effort.js";
 import { openClient, openLog, readEntries } from "../../../test/support/etcd-fixture.js";
 import { EtcdTier } from "../../../test/support/etcd-tier.js";
+import { recordingLogger } from "../../../test/support/recording-logger.js";
 import { concatPieces } from "../../../test/support/snapshots.js";
 import { until } from "../../../test/support/until.js";
 import type { LogEntry, ReplicatedLog } from "../replicated-log.js";
@@ -269,3 +270,29 @@ longTest(
     await assert.rejects(open("c9"), { code: "CONFLICT" });
   },
 );
+
+test("leadership is not transferred without a running successor", async (t) => {
+  const log = await newTier(t).open("c1");
+  await until(() => log.leadership().isLeader, "c1 is the leader");
+
+  await assert.rejects(log.transferLeadership(null), {
+    code: "CONFLICT",
+    message: /no other coordinator is running/,
+  });
+  await assert.rejects(log.transferLeadership("c2"), {
+    code: "CONFLICT",
+    message: /to "c2": it is not running/,
+  });
+});
+
+test("a registration that cannot be withdrawn is logged with the command that removes it", async (t) => {
+  const { logger, linesOf } = recordingLogger();
+  const { open } = newTier(t);
+  await open("c1");
+  const log = await open("c2", { logger });
+  t.mock.method(EtcdClient.prototype, "transact", () => Promise.reject(new Error("down")), { times: 1 });
+
+  await log.withdraw?.();
+
+  assert.match(String(linesOf("etcd.not_withdrawn")[0]?.["hint"]), /duckctl coordinators remove c2$/);
+});

@@ -110,3 +110,20 @@ longTest("the log's status has the warnings", async (t) => {
   const { message } = await until(() => log.status().storeWarnings?.[0] ?? null, "the warning");
   assert.match(message, /of its quota of 1\.0 MB/);
 });
+
+longTest("a user who may not read etcd's status gets the quota warning from its metrics", async (t) => {
+  const { config } = await startEtcd(t);
+  const client = openClient(t, config);
+  t.mock.method(client, "status", () =>
+    Promise.reject(classifyEtcdError(new Error("etcdserver: permission denied"), config)),
+  );
+  t.mock.method(
+    client,
+    "metrics",
+    async () => "etcd_mvcc_db_total_size_in_bytes 9e+06\netcd_server_quota_backend_bytes 1e+07\n",
+  );
+
+  const warnings = maintain(t, client, false);
+
+  await until(() => warnings().includes("uses 9.0 MB of its quota"), warnings);
+});

@@ -8,6 +8,7 @@ import { createGrpcServer } from "../../../common/grpc/server.js";
 import type { GrpcServer } from "../../../common/grpc/server.js";
 import { createLogger, silentLogger } from "../../../common/logging/logger.js";
 import { systemRandom } from "../../../common/async/random.js";
+import { bindService } from "../../../common/grpc/service.js";
 import { RaftMessageSchema, RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import { longTest } from "../../../test/support/effort.js";
 import { freePort } from "../../../test/support/free-port.js";
@@ -311,6 +312,32 @@ test("messages of an unknown kind are skipped and logged once, and the stream st
   );
   assert.equal(warnings.length, 1);
   assert.match(JSON.stringify(warnings), /"peer":"c2","kind":77/);
+});
+
+test("a response from another member than the one at that address is refused and reported", async (context) => {
+  const one = await startMember(context, "c1");
+  const handlers = {
+    exchange: async function* () {
+      yield { envelope: { clusterId: "t", from: "c3", to: "c1" } };
+    },
+    installSnapshot: () => assert.fail("no snapshot is sent"),
+  };
+  const server = await createGrpcServer({
+    listen: { host: "127.0.0.1", port: 0 },
+    logger: silentLogger,
+    services: [bindService(RaftService, handlers, ["member"])],
+  });
+  context.after(() => server.close(0));
+
+  one.transport.setPeers([{ id: "c2", address: server.address }]);
+
+  const problem = (): string => one.transport.links()[0]?.problem ?? "";
+  await until(
+    () => problem().includes('belongs to coordinator "c3", not to "c2". Check the Raft address'),
+    problem,
+  );
+  assert.ok(one.unreachable.includes("c2"));
+  assert.deepEqual(one.disconnected, [], "it never counted as connected");
 });
 
 type TestMember = {

@@ -133,6 +133,26 @@ longTest("the receiver applies back pressure, and its disk error reaches the sen
   assert.ok(offsets.length <= 3, `${offsets.length} chunks were sent`);
 });
 
+test("a stalled transfer is refused after a newer one has replaced it", async () => {
+  const { receiver, installed } = receiverOf("c2");
+  const [older, newer] = [Buffer.from("older"), Buffer.from("newer")];
+  const stalled: Call = {
+    installSnapshot: async function* (requests) {
+      for await (const response of connect(receiver, {}).call.installSnapshot(requests)) {
+        await sendSnapshotOnce(connect(receiver, {}).call, snapshotOf(4, newer), {});
+        yield response;
+      }
+    },
+  };
+
+  await assert.rejects(sendSnapshotOnce(stalled, snapshotOf(3, older), {}), {
+    code: "CONFLICT",
+    message: /a newer transfer has replaced it/,
+  });
+
+  assert.deepEqual(installed, [newer]);
+});
+
 function receiverOf(memberId: string, take = concatPieces) {
   const clock = new VirtualClock();
   const installed: Buffer[] = [];
