@@ -107,7 +107,8 @@ export class EventFeed {
       replica.onApplied(({ position, events }) => this.#publish(position.index, events)),
       // A snapshot contains the events of entries that were never applied here individually.
       replica.onReplaced(() => {
-        const { index, events } = replica.state;
+        const { index, events, eventsLostTo } = replica.state;
+        if (eventsLostTo > this.#newestIndex) this.#disconnectBefore(eventsLostTo);
         this.#publish(index, eventsAfter(events, { index: this.#newestIndex, ordinal: Infinity }));
       }),
     ];
@@ -177,6 +178,16 @@ export class EventFeed {
       if (this.#options.context.replica.state.eventsLostTo > index) subscriber.destroy();
       else this.add(subscriber, subscription, { index, ordinal: Infinity });
     });
+  }
+
+  /** Disconnects the subscribers that would miss discarded events. They get an error when they resume. */
+  #disconnectBefore(index: number): void {
+    const stale = [...this.#channels.values()].flatMap(({ subscribers }) => [...subscribers.keys()]);
+    for (const [subscriber, { after }] of this.#ahead) if (after.index < index) stale.push(subscriber);
+    for (const subscriber of stale) {
+      this.remove(subscriber);
+      subscriber.destroy();
+    }
   }
 
   #publish(index: number, events: readonly EventRecord[]): void {
