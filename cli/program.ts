@@ -1,4 +1,4 @@
-import { createInterface } from "node:readline/promises";
+import { createInterface } from "node:readline";
 
 import { runCli } from "./command-line.js";
 import type { CliIo } from "./io.js";
@@ -25,13 +25,17 @@ const io: CliIo = {
 
 process.exitCode = await runCli(process.argv.slice(2), io);
 
-async function prompt(question: string): Promise<string> {
+/** Ctrl-C and Ctrl-D give an empty answer, which confirms nothing. */
+function prompt(question: string): Promise<string> {
   const lines = createInterface({ input: process.stdin, output: process.stderr });
-  try {
-    return await lines.question(question);
-  } finally {
+  // In raw mode, Ctrl-C reaches readline and not the process.
+  lines.once("SIGINT", () => {
+    interrupt.abort();
     lines.close();
-  }
+  });
+  return new Promise<string>((resolve) => {
+    lines.once("close", () => resolve("")).question(question, resolve);
+  }).finally(() => lines.close());
 }
 
 async function readInput(): Promise<Buffer> {
