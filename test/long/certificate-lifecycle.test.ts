@@ -104,13 +104,9 @@ test("three coordinators run through three expiries and a CA replacement without
   await agentTrusts(1);
 
   assert.deepEqual(await stopTraffic(), []);
-  const alarms = [
-    "raft.peer_unreachable",
-    "tier.member_gone",
-    "agent.lost",
-    "tls.ends_soon",
-    "tls.renewal_failed",
-  ];
+  const alarms = ["raft.peer_unreachable", "agent.lost", "tls.ends_soon", "tls.renewal_failed"];
+  // An election ends the vote streams, which the old leader logs as `tier.member_gone`.
+  const election = ["raft.leadership", "tier.report_failed", "tier.member_gone"];
   const isDuringTraffic = ({ time = "" }) => Date.parse(time) >= startedMs;
   const logged = (...events: string[]) =>
     hosts.flatMap((host) => host.log("coordinator", ...events)).filter(isDuringTraffic);
@@ -123,7 +119,7 @@ test("three coordinators run through three expiries and a CA replacement without
   assert.deepEqual(
     [
       ...logged(...alarms).filter((line) => !isStall(line)),
-      ...logged("raft.leadership", "tier.report_failed").filter((line) => !isNearStall(line)),
+      ...logged(...election).filter((line) => !isNearStall(line)),
       ...first.log("agent", "stream.ended").filter(isDuringTraffic),
     ],
     [],
