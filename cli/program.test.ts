@@ -43,7 +43,8 @@ for (const [name, keys, code, message] of [
     );
     await until(() => err().includes("Type yes"), err);
 
-    stdin.write(keys);
+    // Unlike a terminal, an open pipe can keep the process alive after the prompt.
+    stdin.end(keys);
 
     assert.equal(await exited, code, err());
     if (message === null) assert.doesNotMatch(err(), /error/);
@@ -57,7 +58,7 @@ async function setUp(t: TestContext) {
   const server = await startFakeControl(t, {
     applyConfig: async ({ yaml, isDryRun }) => {
       if (!isDryRun) applied.push(yaml);
-      return { losses: ['cluster "web"'] };
+      return { changes: [{ kind: "remove", path: "clusters.web", before: "{}" }], losses: ['cluster "web"'] };
     },
   });
   const start = (args: readonly string[], nodeFlags: readonly string[] = []) => {

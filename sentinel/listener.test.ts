@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
+import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { connect } from "node:tls";
 import type { Server } from "node:tls";
@@ -24,7 +25,8 @@ test("a renewed certificate is served without a restart, but only when its key i
     socket.on("error", () => undefined),
   );
   atEnd(t, stop);
-  const { port } = await listenForTest(t, server);
+  await listenForTest(t, server);
+  const { port } = server.address() as AddressInfo;
   const { mock } = t.mock.method(server as Server, "setSecureContext");
   const namesAfterReload = async (): Promise<string> => {
     mock.resetCalls();

@@ -25,10 +25,10 @@ test("--cluster is required unless the file has exactly one cluster", async (t) 
   const runWith = (clusters: string): Promise<void> => {
     writeFileSync(file, `agent: {state_dir: "${folder}"}\nclusters: {${clusters}}`);
     // The invalid tag ends the command after it has chosen a cluster.
-    return runServer(["true"], { file, options: { tag: ["not valid"] }, logger: silentLogger });
+    return runServer(["true"], { file, options: { tag: ["a\nb"] }, logger: silentLogger });
   };
 
   await assert.rejects(runWith(""), /--cluster NAME$/);
   await assert.rejects(runWith("a: {type: tcp}, b: {type: tcp}"), /the configuration file has a, b/);
-  await assert.rejects(runWith("a: {type: tcp}"), /"not valid"/);
+  await assert.rejects(runWith("a: {type: tcp}"), /line break/);
 });

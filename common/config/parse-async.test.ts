@@ -88,12 +88,11 @@ longTest("a request that arrives while the idle parser is exiting starts a new p
 longTest("a killed parser process fails one request, and the next request starts another", async (t) => {
   const text = yamlOf(5_000);
   // Each request references the parser's process before it sends the text.
-  const { ref } = ChildProcess.prototype;
   t.mock.method(
     ChildProcess.prototype,
     "ref",
     function (this: ChildProcess) {
-      ref.call(this);
+      this.ref();
       t.mock.method(this, "send", () => this.kill("SIGKILL"));
     },
     { times: 1 },

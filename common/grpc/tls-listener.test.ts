@@ -57,8 +57,7 @@ test("an error while examining a client's certificate closes that connection, an
     logger: log.logger,
     tls,
     services: [],
-    vouchFor: () => true,
-    prepareVouch: () => Promise.reject(new Error("no state")),
+    vouchFor: () => assert.fail("no state"),
   });
   atEnd(t, () => server.close(0));
   const { cert, key } = await other.issue("member", "c2");

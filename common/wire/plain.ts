@@ -22,7 +22,7 @@ export const FIELD_ALIASES: ReadonlyMap<DescMessage, Readonly<Record<string, str
  * omitted. Events become CloudEvents.
  */
 export function toPlain<Desc extends DescMessage>(desc: Desc, message: MessageShape<Desc>): PlainObject {
-  if (desc.typeName === EventSchema.typeName) return plainEvent(message as Message as Event);
+  if (desc.typeName === EventSchema.typeName) return plainEvent(message as unknown as Event);
   const values = message as unknown as Readonly<Record<string, unknown>>;
   const plain: PlainObject = {};
   for (const field of desc.fields) {

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { Listeners } from "../../common/async/listeners.js";
 import { ScriptedState } from "../../test/support/scripted-state.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
-import { captureSnapshot } from "../state/snapshot.js";
+import { captureSnapshot } from "../state/machine.js";
 import { ServiceCatalog } from "./service-catalog.js";
 
 test("a snapshot replaces the services and the catalog, and notifies the listeners", async (t) => {

@@ -10,7 +10,12 @@ import { BinaryConnection } from "./binary-connection.js";
 test("a server that stops responding fails the command in flight and all later ones", async (t) => {
   const clock = new VirtualClock();
   t.mock.method(systemClock, "deadline", (ms: number, callback: () => void) => clock.after(ms, callback));
-  const server = await startFakeServer((socket) => socket.resume());
+  const server = await startFakeServer((socket) =>
+    socket.on("data", (bytes) => {
+      // Only the commands of the handshake get a reply.
+      if (!bytes.includes("DUMP")) socket.write("+OK\r\n".repeat(String(bytes).match(/^\*/gm)?.length ?? 0));
+    }),
+  );
   atEnd(t, () => server.stop());
 
   await BinaryConnection.use(server.addr, [], async (connection) => {

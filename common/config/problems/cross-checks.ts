@@ -85,12 +85,7 @@ function checkRoleChecks(cluster: JsonObject, report: ReportProblem): void {
   }
 }
 
-function checkReceivers(
-  cluster: JsonObject,
-  receivers: readonly string[],
-
-  report: ReportProblem,
-): void {
+function checkReceivers(cluster: JsonObject, receivers: readonly string[], report: ReportProblem): void {
   const selected = cluster["notifications"];
   for (const [index, name] of [selected].flat().entries()) {
     if (typeof name !== "string" || receivers.includes(name)) continue;
@@ -267,12 +262,7 @@ function checkRoutedFrontend(
   });
 }
 
-function checkClusterExists(
-  name: JsonValue | undefined,
-  clusters: JsonObject,
-
-  report: ReportProblem,
-): void {
+function checkClusterExists(name: JsonValue | undefined, clusters: JsonObject, report: ReportProblem): void {
   if (typeof name !== "string" || Object.hasOwn(clusters, name)) return;
   const names = Object.keys(clusters);
   report([], `unknown cluster "${name}"`, {

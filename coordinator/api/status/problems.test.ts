@@ -80,7 +80,7 @@ test("pool servers are described unless they are serving", () => {
   const poolServers = new Map([
     ["1", { ...server, phase: "serving", addr: "10.0.0.1:1" }],
     ["2", { ...server, phase: "missing", addr: "10.0.0.1:2" }],
-    ["3", { ...server, phase: "failed", addr: "" }],
+    ["3", { ...server, phase: "starting", addr: "" }],
   ]);
 
   const texts = poolServerTexts("cache", {
@@ -90,7 +90,7 @@ test("pool servers are described unless they are serving", () => {
 
   assert.deepEqual(
     texts.map((text) => text.replace(/ since [\d:]+ UTC$/, "")),
-    ['Server redis at 10.0.0.1:2 on agent "a1": unavailable', 'Server redis on agent "a1": failed'],
+    ['Server redis at 10.0.0.1:2 on agent "a1": unavailable', 'Server redis on agent "a1": starting'],
   );
 });
 

@@ -12,8 +12,7 @@ import { DecisionLoop } from "./decision-loop.js";
 import type { AppliedEntry, Replica } from "../../replica/replica.js";
 import { encodeCommand } from "../../state/codec.js";
 import type { Command } from "../../state/commands.js";
-import { StateMachine } from "../../state/machine.js";
-import { captureSnapshot } from "../../state/snapshot.js";
+import { captureSnapshot, StateMachine } from "../../state/machine.js";
 
 const NODE = aNode(1);
 const NO_OVERLOAD = { level: 0, cause: "", loopDelayP99Ms: 1, cpuPressure: 0 };

@@ -30,14 +30,17 @@ test("a snapshot that skips entries rejects the proposals already sent, and only
   void appender.run(t.signal);
   const rejected: string[] = [];
   for (const name of ["sent", "queued"]) {
-    appender.add(Buffer.from(name)).catch(({ code }: ClusterduckError) => rejected.push(`${name} ${code}`));
+    appender
+      .add(Buffer.from(name))
+      .catch(({ message }: ClusterduckError) => rejected.push(`${name}: ${message}`));
     await clock.settle();
   }
 
   transactions[0]?.conflict();
   await clock.settle();
 
-  assert.deepEqual(rejected, ["sent OUTCOME_UNKNOWN"]);
+  assert.equal(rejected.length, 1);
+  assert.match(rejected[0] ?? "", /^sent: .*The outcome is unknown/);
   assert.deepEqual(
     transactions.map(({ size }) => size),
     [1, 1],

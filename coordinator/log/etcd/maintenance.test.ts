@@ -115,7 +115,7 @@ longTest("a user who may not read etcd's status gets the quota warning from its 
   const { config } = await startEtcd(t);
   const client = openClient(t, config);
   t.mock.method(client, "status", () =>
-    Promise.reject(classifyEtcdError(new Error("etcdserver: permission denied"), config)),
+    Promise.reject(classifyEtcdError(new Error("etcdserver: permission denied"), config) as Error),
   );
   t.mock.method(
     client,
