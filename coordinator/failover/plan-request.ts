@@ -4,7 +4,7 @@ import { counted } from "../../common/text/plural.js";
 import { canHoldLease, rankCandidates, wasPromotedByUs } from "./candidates.js";
 import { compareData } from "./replication-history.js";
 import { planPromotion } from "./plan-promotion.js";
-import { isServing, mayBeSlow } from "./primary-health.js";
+import { agentExpectedUntilMs, isServing, mayBeSlow } from "./primary-health.js";
 import { isForeignPrimary, isLive, serverAt, wait } from "./view.js";
 import type { FailoverAction, ClusterView, LiveServer, OperatorRequest } from "./view.js";
 
@@ -115,6 +115,8 @@ function planSwitchOverFrom(view: ClusterView, from: LiveServer): FailoverAction
       `${from.addr} has no replica that is in sync, is in service and can be promoted`,
       `duckctl failovers check ${view.name}`,
     );
+  // Only the agent's first report tells a coordinator that has just started whether the replica is stopping too.
+  if (view.nowMs < agentExpectedUntilMs(to)) return { kind: "probeAgain" };
   return {
     kind: "switchover",
     from: from.addr,
