@@ -78,7 +78,7 @@ longTest("SIGTERM stops the keeper's runs only after its daemon is gone", async 
   subscribe("child_process", onChild);
   atEnd(t, () => unsubscribe("child_process", onChild));
   const terminate = () =>
-    children.find(({ spawnargs }) => spawnargs.join().includes("keeper-program"))?.kill("SIGTERM");
+    children.find(({ spawnargs }) => spawnargs.join().includes("keeper"))?.kill("SIGTERM");
   const has = (name: string): boolean => existsSync(join(dir, name));
 
   const first = start("1", ": > first; until [ -e go ]; do /bin/sleep 0.1; done");

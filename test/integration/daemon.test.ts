@@ -106,7 +106,7 @@ longTest(
     const { args, pids, pidFile, stop, lines } = setUp(context);
     const dying = spawn(process.execPath, ["-e", "setInterval(() => {}, 1000)"], { stdio: "ignore" });
     context.after(() => dying.kill("SIGKILL"));
-    const watchdogFile = claimPidFile(pidFile, "duck-test", dying.pid);
+    claimPidFile(pidFile, "duck-test", dying.pid);
     const role: DaemonRole = { role: "child", program: "duck-test", pidFile, logs: [] };
     const child = spawn(process.execPath, [...PROGRAM, "foreground", ...args("well")], {
       stdio: ["ignore", "ignore", "pipe", "ipc"],
@@ -121,7 +121,7 @@ longTest(
     );
     child.disconnect();
     await lost;
-    assert.equal(readPidFile(watchdogFile.path)?.pid, dying.pid);
+    assert.equal(readPidFile(pidFile)?.pid, dying.pid);
     dying.kill("SIGKILL");
 
     await until(() => readPidFile(pidFile)?.pid === child.pid, "the child takes over the pid file");
