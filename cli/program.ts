@@ -1,5 +1,4 @@
-import { createInterface } from "node:readline";
-
+import { ask } from "../common/process/ask.js";
 import { runCli } from "./command-line.js";
 import type { CliIo } from "./io.js";
 
@@ -17,26 +16,14 @@ const io: CliIo = {
   isTerminal: process.stdout.isTTY,
   hasColours: process.stdout.isTTY && process.stdout.hasColors() && !process.env["NO_COLOR"],
   width: process.stdout.columns,
-  prompt: process.stdin.isTTY && process.stderr.isTTY ? prompt : null,
+  prompt:
+    process.stdin.isTTY && process.stderr.isTTY ? (question) => ask(question, () => interrupt.abort()) : null,
   readInput,
   signal: interrupt.signal,
   nowMs: () => Date.now(),
 };
 
 process.exitCode = await runCli(process.argv.slice(2), io);
-
-/** Ctrl-C and Ctrl-D give an empty answer, which confirms nothing. */
-function prompt(question: string): Promise<string> {
-  const lines = createInterface({ input: process.stdin, output: process.stderr });
-  // In raw mode, Ctrl-C reaches readline and not the process.
-  lines.once("SIGINT", () => {
-    interrupt.abort();
-    lines.close();
-  });
-  return new Promise<string>((resolve) => {
-    lines.once("close", () => resolve("")).question(question, resolve);
-  }).finally(() => lines.close());
-}
 
 async function readInput(): Promise<Buffer> {
   const { assertConfigSize } = await import("../common/config/files/read-file.js");

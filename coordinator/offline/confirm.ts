@@ -1,5 +1,5 @@
-import { createInterface } from "node:readline/promises";
 import { ClusterduckError } from "../../common/errors.js";
+import { ask } from "../../common/process/ask.js";
 
 /**
  * Makes the operator type a given text before an irreversible action.
@@ -22,12 +22,7 @@ export async function confirm(prompt: {
       "Nothing was changed: this command needs confirmation, and standard input is not a terminal",
       hint,
     );
-  const lines = createInterface({ input: process.stdin, output: process.stderr });
-  try {
-    const input = await lines.question(`${warning}. Type ${expectedInput} to continue: `);
-    if (input.trim() === expectedInput) return;
-  } finally {
-    lines.close();
-  }
+  const input = await ask(`${warning}. Type ${expectedInput} to continue: `);
+  if (input.trim() === expectedInput) return;
   throw new ClusterduckError("COMMAND_FAILED", `Nothing was changed: you did not type "${expectedInput}"`);
 }
