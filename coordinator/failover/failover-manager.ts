@@ -113,7 +113,8 @@ export class FailoverManager {
 
   /** Switches over to the best replica on another host if the node is still the primary. @throws as `promote`. */
   async switchOverFrom({ cluster, addr }: NodeRef, by: string): Promise<void> {
-    await this.#managedReconciler(cluster).submit({ kind: "switchOverFrom", addr }, { by, requestId: "" });
+    const request = { kind: "switchOverFrom", addr, requestedMs: this.#options.clock.monotonicMs() } as const;
+    await this.#managedReconciler(cluster).submit(request, { by, requestId: "" });
   }
 
   /** Discards a node's dataset without a backup, and makes it a replica of the primary. @throws as `promote`. */

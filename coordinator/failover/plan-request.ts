@@ -10,6 +10,8 @@ import type { FailoverAction, ClusterView, LiveServer, OperatorRequest } from ".
 
 /** A server whose stop was announced is the last choice for a switchover for this long. */
 const STOP_EXPECTED_MS = 30_000;
+/** How long a switchover waits for the first report of the target's agent. Well below the timeout of a stop hook. */
+const FIRST_REPORT_WAIT_MS = 3_000;
 
 /** Returns the next action for a request. `wait` means that the request needs no action. */
 export function planRequest(view: ClusterView, request: OperatorRequest): FailoverAction {
@@ -25,7 +27,7 @@ export function planRequest(view: ClusterView, request: OperatorRequest): Failov
     case "promote":
       return planPromote(view, server, request.isForced);
     case "switchOverFrom":
-      return planSwitchOverFrom(view, server);
+      return planSwitchOverFrom(view, server, request.requestedMs);
     case "resync":
       return planResync(view, server);
   }
@@ -81,7 +83,7 @@ function planPromote(view: ClusterView, target: LiveServer, isForced: boolean): 
   return problem === undefined ? action : { kind: "refuse", problem };
 }
 
-function planSwitchOverFrom(view: ClusterView, from: LiveServer): FailoverAction {
+function planSwitchOverFrom(view: ClusterView, from: LiveServer, requestedMs: number): FailoverAction {
   if (!workingPrimaries(view).includes(from)) {
     return view.mode === "auto" && from === view.primary
       ? refuse(`${from.addr} is the primary, but accepts no writes at the moment`, "duckctl status")
@@ -104,10 +106,13 @@ function planSwitchOverFrom(view: ClusterView, from: LiveServer): FailoverAction
     const isInSync = known?.exclusion === null && known.behindSinceMs === null;
     return from.agent?.isStopping === true && isInSync ? status.uptimeMs : Number.MAX_SAFE_INTEGER;
   };
+  // Only the agent's first report tells a coordinator that has just started whether the replica is stopping too.
+  const isUnreported = (server: LiveServer): boolean => view.nowMs < agentExpectedUntilMs(server);
   const [to] = suitable.toSorted(
     (left, right) =>
       isStopping(left) - isStopping(right) ||
       left.status.priority - right.status.priority ||
+      Number(isUnreported(left)) - Number(isUnreported(right)) ||
       ageMs(left) - ageMs(right),
   );
   if (to === undefined)
@@ -115,8 +120,7 @@ function planSwitchOverFrom(view: ClusterView, from: LiveServer): FailoverAction
       `${from.addr} has no replica that is in sync, is in service and can be promoted`,
       `duckctl failovers check ${view.name}`,
     );
-  // Only the agent's first report tells a coordinator that has just started whether the replica is stopping too.
-  if (view.nowMs < agentExpectedUntilMs(to)) return { kind: "probeAgain" };
+  if (isUnreported(to) && view.nowMs - requestedMs < FIRST_REPORT_WAIT_MS) return { kind: "probeAgain" };
   return {
     kind: "switchover",
     from: from.addr,

@@ -65,17 +65,18 @@ test("a stopping primary switches over to the youngest replica that is in sync a
 
 test("a leader that has just started waits to learn whether the switchover's target is stopping", () => {
   const primary = aServer("a:1", { role: "primary" }, STOPPING);
-  const request = { kind: "switchOverFrom", addr: "a:1" } as const;
+  const request = { kind: "switchOverFrom", addr: "a:1", requestedMs: NOW_MS } as const;
   const unreported = (changes = {}) =>
     aServer(
       "b:1",
       { isLinkUp: true },
       { agent: anAgent({ reportedMs: -Infinity, leaseUntilMs: NOW_MS, ...changes }) },
     );
-  const preferred = aServer("c:1", { isLinkUp: true, priority: 1 }, { agent: anAgent() });
+  const reported = aServer("c:1", { isLinkUp: true, uptimeMs: 90_000 }, { agent: anAgent() });
 
   assert.equal(planned([primary, unreported()], { request }), "probeAgain");
-  assert.equal(planned([primary, unreported(), preferred], { request }), "c:1");
+  assert.equal(planned([primary, unreported(), reported], { request }), "c:1");
+  assert.equal(planned([primary, unreported()], { request, nowMs: NOW_MS + 3_000 }), "b:1");
   assert.equal(planned([primary, unreported({ leaseUntilMs: NOW_MS - 10_000 })], { request }), "b:1");
   assert.equal(planned([primary, unreported({ state: "unable" })], { request }), "b:1");
 });

@@ -109,7 +109,7 @@ export class Reconciler {
   /** Resolves with the cluster as it is afterwards. @throws ClusterduckError when the request is refused or fails. */
   submit(request: OperatorRequest, caller: Requester): Promise<ClusterView> {
     if (request.kind === "switchOverFrom")
-      this.#observer.noteAttempt(request.addr, { stopAnnouncedMs: this.#options.clock.monotonicMs() });
+      this.#observer.noteAttempt(request.addr, { stopAnnouncedMs: request.requestedMs });
     this.wake();
     return new Promise((resolve, reject) => this.#requests.push({ request, caller, resolve, reject }));
   }

@@ -119,7 +119,7 @@ export type ServerAttempts = {
 
 export type OperatorRequest =
   | { readonly kind: "promote"; readonly addr: string; readonly isForced: boolean }
-  | { readonly kind: "switchOverFrom"; readonly addr: string }
+  | { readonly kind: "switchOverFrom"; readonly addr: string; readonly requestedMs: number }
   | { readonly kind: "resync"; readonly addr: string };
 
 export type FailoverProblem = {
