@@ -1,6 +1,7 @@
 import { closeSync, openSync, readFileSync, readSync, statSync } from "node:fs";
 import { isIPv4, isIPv6 } from "node:net";
 import { endianness } from "node:os";
+import { isDeepStrictEqual } from "node:util";
 import ipaddr from "ipaddr.js";
 import { tryOr } from "../../common/errors.js";
 import type { Address } from "../../common/model/address.js";
@@ -93,6 +94,9 @@ export function parseUnixListeners(text: string): readonly ListenSocket[] {
 /** Identifies the listening sockets that would accept a connection to an address. */
 export type ListenerMatch = { readonly port: number; readonly locals: ReadonlySet<string> };
 
+/** Most nodes of a host have the same IP addresses, so their matches share one set. */
+let lastLocals: ReadonlySet<string> = new Set();
+
 /** Matches sockets bound to one of `ips` or to a wildcard that covers it. Null if none of `ips` is valid. */
 export function listenerMatchOf(address: Address, ips: readonly string[]): ListenerMatch | null {
   if (address.kind === "unix") return { port: 0, locals: new Set([address.path]) };
@@ -100,7 +104,8 @@ export function listenerMatchOf(address: Address, ips: readonly string[]): Liste
     if (isIPv4(ip)) return [kernelHex(ip), kernelHex("0.0.0.0"), kernelHex(`::ffff:${ip}`), kernelHex("::")];
     return isIPv6(ip) ? [kernelHex(ip), kernelHex("::")] : [];
   });
-  return locals.length === 0 ? null : { port: address.port, locals: new Set(locals) };
+  if (!isDeepStrictEqual(lastLocals, new Set(locals))) lastLocals = new Set(locals);
+  return locals.length === 0 ? null : { port: address.port, locals: lastLocals };
 }
 
 export function matchesListener(listener: ListenSocket, match: ListenerMatch): boolean {

@@ -220,10 +220,10 @@ export class ProcessWatcher {
       // If nothing is listening, keep the previous processes, so that their exit can be reported.
       if (sockets.length === 0) continue;
       const inodes = sockets.map(({ inode }) => inode);
-      const servers = inodes.flatMap((inode) => holders.get(inode) ?? []);
+      const servers = oldestFirst(inodes.flatMap((inode) => holders.get(inode) ?? []));
       if (servers.length > 0) {
         watched.servers = servers.some((holder) => holder.isForeign) ? [] : servers;
-        watched.candidates = { inodes, processes: oldestFirst(servers), polledCount: 1 };
+        watched.candidates = { inodes, processes: servers, polledCount: 1 };
       } else {
         const guesses = [...ownersOf(sockets)].flatMap((uid) => opaque.get(uid) ?? []);
         // The server may have exited during this scan, which the next poll must still notice.
@@ -249,7 +249,7 @@ function ownersOf(sockets: readonly ListenSocket[]): ReadonlySet<number> {
 }
 
 /** A master process outlives its workers. */
-function oldestFirst(processes: readonly ProcessIdentity[]): readonly ProcessIdentity[] {
+function oldestFirst<Process extends ProcessIdentity>(processes: readonly Process[]): readonly Process[] {
   return processes.toSorted((one, other) => one.startTicks - other.startTicks);
 }
 

@@ -269,7 +269,8 @@ class WheelSchedule implements Schedule {
 
 /** Identifies one check of one node. None of the parts can contain a line break. */
 function watchKey(target: { readonly node: NodeRef; readonly epoch: number }, check: CheckConfig): string {
-  return `${target.node.cluster}\n${target.node.addr}\n${target.epoch}\n${check.id}`;
+  // V8 would store a template literal as a tree of its parts, which is several times larger.
+  return [target.node.cluster, target.node.addr, target.epoch, check.id].join("\n");
 }
 
 /** Whether a watch can keep its check and connections under the new configuration. */
