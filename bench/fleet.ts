@@ -56,8 +56,8 @@ const { numbers, isJson, builds } = readComparison(process.argv.slice(2), {
 if (numbers.simulated > 0 && builds.length > 1) throw new Error("--simulated cannot measure a --baseline");
 const SIMULATED = fileURLToPath(new URL("support/simulated-agents.ts", import.meta.url));
 const TIMEOUT_MS = 300_000;
-/** Keeps the work left over from connecting out of the steady-state cost. */
-const SETTLE_MS = 10_000;
+/** Keeps the work left over from connecting, and up to 25 s of slower heartbeats, out of the steady-state cost. */
+const SETTLE_MS = 30_000;
 /** After this long on a stream, an agent starts its next backoff from the beginning. */
 const BETWEEN_KILLS_MS = 5_000;
 const AGENTS_PER_CLUSTER = 100;
