@@ -47,6 +47,14 @@ test("every coordinator reports the same age of a delivery, including a new lead
   assert.deepEqual([ageAt(true), ageAt(false)], [60_000, 60_000]);
 });
 
+test("a proxy that has applied nothing is not in sync on a coordinator that has rendered nothing", () => {
+  const deliveries = new Map([["edge@edge-1", { ...APPLIED, appliedGeneration: "" }]]);
+
+  const { state } = committedStatus("edge", { ...PROXY, wantedGeneration: "" }, { deliveries, nowMs: 2_000 });
+
+  assert.equal(state, "pending");
+});
+
 test("a disconnected proxy has no lag until a newer generation is wanted", () => {
   const deliveries = new Map([["edge@edge-1", { ...APPLIED, error: NOT_CONNECTED }]]);
   const lagOf = (wantedGeneration: string, lagMs: number): number =>

@@ -154,7 +154,7 @@ export function committedStatus(
   if (known === undefined) return { ...proxy, state: "pending", error: "" };
   const { appliedGeneration, wantedGeneration, error } = known;
   const hasWanted = appliedGeneration === proxy.wantedGeneration;
-  const isConverged = error === "" && hasWanted;
+  const isConverged = error === "" && hasWanted && appliedGeneration !== "";
   const isAbsent = error === NOT_CONNECTED;
   const { lagMs } = proxy;
   const isFailed = isAbsent || (error !== "" && wantedGeneration === proxy.wantedGeneration);

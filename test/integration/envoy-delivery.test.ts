@@ -1,9 +1,9 @@
 /** Real Envoys that fetch their configuration from real coordinators over xDS. */
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
-import { once } from "node:events";
+import { EventEmitter, once } from "node:events";
 import { copyFile, readFile, rename, writeFile } from "node:fs/promises";
-import type { IncomingMessage } from "node:http";
+import { createServer as createHttpServer, type IncomingMessage } from "node:http";
 import { createServer as createHttpsServer, request } from "node:https";
 import { createServer } from "node:net";
 import { join } from "node:path";
@@ -88,6 +88,24 @@ test("an Envoy that uses state-of-the-world xDS is also served", async (t) => {
 
   assert.ok(await getsNoTraffic(port, first));
   await succeed(tier, "nodes", "remove", "web", first.addr, "--yes");
+  await succeed(tier, "wait", "balancers", "edge", "--timeout", "1m");
+  assert.equal(await get(port), 200);
+});
+
+longTest("an Envoy that connects before the first check result is pending until it listens", async (t) => {
+  const [nodePort, port] = [await freePort(), await freePort()];
+  const gate = new EventEmitter();
+  const opened = once(gate, "open");
+  const node = createHttpServer((_, response) => void opened.then(() => response.end()));
+  await once(node.listen(nodePort, "127.0.0.1"), "listening");
+  atEnd(t, () => void node.close().closeAllConnections());
+  const yaml = webYaml([{ addr: `127.0.0.1:${nodePort}` }], port).replace("timeout: 5s", "timeout: 1m");
+  const { tier } = await startWithEnvoy(t, yaml, undefined, "(pending|in sync)");
+
+  assert.match(await succeed(tier, "balancers", "list", "edge"), / e1 +pending /);
+  await assert.rejects(get(port));
+
+  gate.emit("open");
   await succeed(tier, "wait", "balancers", "edge", "--timeout", "1m");
   assert.equal(await get(port), 200);
 });
@@ -299,7 +317,7 @@ balancers:
   await assert.rejects(spread.select(1), /fault|ERR/i);
 });
 
-function webYaml(servers: readonly WebServer[], port: number): string {
+function webYaml(servers: readonly Pick<WebServer, "addr">[], port: number): string {
   const nodes = servers.map(({ addr }) => `"${addr}"`).join(", ");
   return `
 clusters:

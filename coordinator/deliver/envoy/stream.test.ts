@@ -5,16 +5,28 @@ import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { toXdsSnapshot } from "./snapshot.js";
 import { EnvoyStream } from "./stream.js";
 
+const RESOURCES = JSON.stringify({
+  clusters: [{ name: "web" }],
+  endpoints: [],
+  listeners: [],
+  routes: [],
+  secrets: [],
+});
+
+test("an Envoy is pending without lag while nothing is rendered, and lags only from the first snapshot", async () => {
+  const { clock, stream } = setUp();
+  const progress = () => [stream.status().state, stream.status().lagMs];
+
+  await clock.advance(60_000);
+  assert.deepEqual(progress(), ["pending", 0]);
+
+  stream.setSnapshot(toXdsSnapshot("g1", RESOURCES, null));
+  await clock.advance(1_000);
+  assert.deepEqual(progress(), ["pending", 1_000]);
+});
+
 test("a rejected resource is resent every 30 s until Envoy accepts it", async () => {
-  const clock = new VirtualClock();
-  const stream = new EnvoyStream({
-    balancer: "edge",
-    proxy: "e1",
-    isClient: false,
-    variant: "delta",
-    clock,
-    onSettled: () => undefined,
-  });
+  const { clock, stream } = setUp();
   const request = {
     kind: "clusters",
     nonce: "",
@@ -23,14 +35,7 @@ test("a rejected resource is resent every 30 s until Envoy accepts it", async ()
     unsubscribed: [],
     initialVersions: {},
   } as const;
-  const text = JSON.stringify({
-    clusters: [{ name: "web" }],
-    endpoints: [],
-    listeners: [],
-    routes: [],
-    secrets: [],
-  });
-  stream.setSnapshot(toXdsSnapshot("g1", text, null));
+  stream.setSnapshot(toXdsSnapshot("g1", RESOURCES, null));
   stream.handleRequest(request);
   let sent = 0;
   const responding = (async () => {
@@ -48,3 +53,16 @@ test("a rejected resource is resent every 30 s until Envoy accepts it", async ()
   await responding;
   assert.equal(clock.pendingTimers, 0);
 });
+
+function setUp() {
+  const clock = new VirtualClock();
+  const stream = new EnvoyStream({
+    balancer: "edge",
+    proxy: "e1",
+    isClient: false,
+    variant: "delta",
+    clock,
+    onSettled: () => undefined,
+  });
+  return { clock, stream };
+}

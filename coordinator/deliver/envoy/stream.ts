@@ -53,7 +53,7 @@ export class EnvoyStream {
   setSnapshot(snapshot: XdsSnapshot): void {
     if (snapshot.generation === this.#wantedGeneration) return;
     this.#wantedAtMs = this.#options.clock.monotonicMs();
-    if (this.#isConverged()) this.#lagSinceMs = this.#wantedAtMs;
+    if (!this.#isLagging()) this.#lagSinceMs = this.#wantedAtMs;
     this.#wantedGeneration = snapshot.generation;
     this.#subscriptions.setSnapshot(snapshot);
     this.#wakeup.wake();
@@ -65,7 +65,7 @@ export class EnvoyStream {
   }
 
   reload(): void {
-    if (this.#isConverged()) this.#lagSinceMs = this.#options.clock.monotonicMs();
+    if (!this.#isLagging()) this.#lagSinceMs = this.#options.clock.monotonicMs();
     this.#subscriptions.resendSecrets();
     this.retry();
   }
@@ -99,9 +99,10 @@ export class EnvoyStream {
 
   status(): ProxySyncStatus {
     const { acknowledged, error } = this.#subscriptions;
-    const isConverged = this.#isConverged();
+    const isLagging = this.#isLagging();
+    const isConverged = !isLagging && acknowledged !== "";
     const nowMs = this.#options.clock.monotonicMs();
-    const lagMs = isConverged ? 0 : nowMs - this.#lagSinceMs;
+    const lagMs = isLagging ? nowMs - this.#lagSinceMs : 0;
     return {
       target: this.#options.proxy,
       wantedGeneration: this.#wantedGeneration,
@@ -120,9 +121,10 @@ export class EnvoyStream {
     };
   }
 
-  #isConverged(): boolean {
+  /** Before the first snapshot, the Envoy is neither lagging nor in sync. */
+  #isLagging(): boolean {
     const { acknowledged, error } = this.#subscriptions;
-    return acknowledged === this.#wantedGeneration && error === "";
+    return acknowledged !== this.#wantedGeneration || error !== "";
   }
 
   #reportIfSettled(): void {
