@@ -477,10 +477,14 @@ longTest(
 longTest(
   "paused writes are degraded rather than timed out, and a wholly paused server times out",
   async (t) => {
-    const redis = await server(t);
+    const redis = await server(t, { config: { user: "writer on >secret ~* +@all -info" } });
     const admin = client(t, redis);
-    const set = check(t, "basic", redis.addr, { commands: [["SET", "x", "y"]] });
+    const commands = [["SET", "x", "y"]];
+    const set = check(t, "basic", redis.addr, { commands });
+    // Without INFO a check cannot find the process, so its result depends on the replies alone.
+    const remote = check(t, "basic", redis.addr, { commands, username: "writer", password: "secret" });
     const info = check(t, "info", redis.addr, { canary: "duck:canary" });
+    assert.equal(summary(await run(remote)), "passed");
     assert.equal(summary(await run(info)), "passed");
     assert.equal(await admin.get("duck:canary"), "clusterduck");
 
@@ -492,7 +496,13 @@ longTest(
     assert.equal(summary(await run(set)), "passed");
 
     await admin.call("CLIENT", "PAUSE", "60000", "ALL");
-    assert.equal(summary(await run(set, TIMEOUT_MS)), "failed/timedOut");
+    assert.equal(summary(await run(remote, TIMEOUT_MS)), "failed/timedOut");
+    // A paused server still wakes ten times per second, and is busy for a check that ends at such a moment.
+    const whileAsleep = await until(async () => {
+      const seen = summary(await run(set, TIMEOUT_MS));
+      return seen !== "degraded/busy" && seen;
+    }, "a check ends while the process sleeps");
+    assert.equal(whileAsleep, "failed/timedOut");
   },
 );
 
