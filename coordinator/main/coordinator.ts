@@ -136,8 +136,7 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
       logger: logger.child("tier"),
     }),
   );
-  // The state is empty until a leader is elected, and a converted standalone coordinator has the ID only there.
-  const clusterId = replica.state.clusterId || (membership?.file.clusterId ?? "");
+  const clusterId = opened.installationId();
   logger.info("coordinator.started", {
     id: config.id,
     version: VERSION,

@@ -88,7 +88,7 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
   const { options, opened, loops, identity } = parts;
   const { logger } = options;
   const { coordinator: config } = options.file.config;
-  const { tls, log, replica, watch, clock } = opened;
+  const { tls, log, replica, installationId, watch, clock } = opened;
   const clients = new MemberClients(
     (id) => log.status().members.find((member) => member.id === id)?.address ?? null,
     tls,
@@ -100,7 +100,7 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
     closers.add(tls.onChange(() => void clients.presentCertificate(others())));
   }
   const tokenFiles = closers.own(new TokenFiles(config, options.clock, logger.child("access")));
-  const sessions = new Sessions({ state: replica.state, clock, tokenFiles });
+  const sessions = new Sessions({ state: replica.state, installationId, clock, tokenFiles });
   const rateLimiter = new CallerRateLimiter(clock);
   const notes = closers.own(
     new AuditNotes({ replica, id: config.id, clock, logger: logger.child("access") }),

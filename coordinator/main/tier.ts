@@ -153,7 +153,7 @@ function foundingViewOf(
   peerId: string,
 ): FoundingView {
   const { replica, log } = opened;
-  const { clusterId, founders } = membership.file;
+  const { founders } = membership.file;
   const own = founderOf(identity.self());
   // The replicated state may not list all founders yet. One that was removed before it reported has no disk ID there.
   const reported = [...replica.state.members.values()].filter(({ diskId }) => diskId !== "").map(founderOf);
@@ -166,7 +166,7 @@ function foundingViewOf(
     promised: founders.length === 0 ? null : founders,
     acceptsRejoin:
       rejoinAfterMsOf(options.file.config.coordinator) !== null && supportsRejoinOf(replica.state, peerId),
-    clusterId: replica.state.clusterId || clusterId,
+    clusterId: opened.installationId(),
     members,
   };
 }

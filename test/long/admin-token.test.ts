@@ -1,11 +1,15 @@
 /** The admin and metrics tokens, on three coordinators behind one port, as behind a Service or a forwarded port. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { mkdir } from "node:fs/promises";
 import type { IncomingMessage } from "node:http";
 import { request } from "node:https";
 import { connect, createServer } from "node:net";
+import { join } from "node:path";
 import { pipeline } from "node:stream";
-import { test } from "node:test";
+import { test, type TestContext } from "node:test";
+import { clusterIdOf } from "../../coordinator/members/bootstrap-protocol.js";
+import { newTierFile, writeTierFile } from "../../coordinator/members/tier-file.js";
 import { atEnd } from "../support/at-end.js";
 import { lastDuckctlOutput } from "../support/duckctl.js";
 import { freePort, freePorts } from "../support/free-port.js";
@@ -13,27 +17,9 @@ import { COORDINATOR_SECRETS, tokenInstallation } from "../support/token-install
 import { until } from "../support/until.js";
 
 test("token files authenticate at every coordinator behind a Service", async (t) => {
-  const [grpc, raft, http, port] = [
-    await freePorts(3),
-    await freePorts(3),
-    await freePorts(3),
-    await freePort(),
-  ];
-  const site = await tokenInstallation(t, `127.0.0.1:${grpc[0]}`);
-  const bootstrap = raft.map((each) => `127.0.0.1:${each}`);
-  const coordinators = bootstrap.map((address, at) =>
-    site.run("duck-coordinator", {
-      coordinator: {
-        ...COORDINATOR_SECRETS,
-        id: `c${at}`,
-        data_dir: `c${at}`,
-        listen: grpc[at],
-        http: `0.0.0.0:${http[at]}`,
-        tls_hosts: "ui.test",
-      },
-      transports: [{ type: "raft", address, bootstrap, passphrase_file: "trust/passphrase" }],
-    }),
-  );
+  const { site, http, start, sendTo } = await setUp(t);
+  const port = await freePort();
+  const coordinators = [0, 1, 2].map(start);
   for (const each of coordinators) await each.event(({ event }) => event === "coordinator.started");
   let backends = http;
   let turn = 0;
@@ -42,24 +28,7 @@ test("token files authenticate at every coordinator behind a Service", async (t)
   });
   await once(service.listen(port, "127.0.0.1"), "listening");
   atEnd(t, () => void service.close());
-  const send = async (
-    path: string,
-    headers: Record<string, string>,
-    body?: object,
-  ): Promise<IncomingMessage> => {
-    const method = body === undefined ? "GET" : "POST";
-    const sent = request({
-      host: "127.0.0.1",
-      port,
-      path,
-      method,
-      headers,
-      ca: site.secret("ca.crt"),
-      agent: false,
-    });
-    const [response] = (await once(sent.end(JSON.stringify(body)), "response")) as [IncomingMessage];
-    return response.on("error", () => undefined).resume();
-  };
+  const send = sendTo(port);
   const allRespond = (status: number, path: string, headers: Record<string, string>) =>
     until(
       async () =>
@@ -119,3 +88,58 @@ test("token files authenticate at every coordinator behind a Service", async (t)
     await allRespond(200, "/metrics", bearer("metrics-token"));
   });
 });
+
+test("a session that starts before the first election is still valid after it", async (t) => {
+  const { site, http, bootstrap, start, sendTo } = await setUp(t);
+  // The founders have agreed on the tier, but one alone cannot elect a leader.
+  const founders = bootstrap.map((address, at) => ({ id: `c${at}`, address, diskId: `disk${at}` }));
+  const tier = { founders, promised: founders, clusterId: clusterIdOf(founders) };
+  for (const { id, diskId } of founders) {
+    await mkdir(join(site.folder, id));
+    await writeTierFile(join(site.folder, id), { ...newTierFile(id), ...tier, diskId });
+  }
+  await start(0).event(({ event }) => event === "coordinator.started");
+  const send = sendTo(http[0] ?? 0);
+  const { headers } = await send(
+    "/api/v1/session",
+    { host: "ui.test", origin: "https://ui.test", "content-type": "application/json" },
+    { code: site.secret("admin-token") },
+  );
+  const cookie = headers["set-cookie"]?.[0]?.split(";")[0] ?? "";
+  assert.equal((await send("/api/v1/session", { cookie })).statusCode, 200);
+
+  start(1);
+  await until(
+    async () => (await site.duckctl("status", "-o", "json")).out.includes(tier.clusterId),
+    lastDuckctlOutput,
+  );
+  await until(async () => (await send("/readyz", {})).statusCode === 200, "the coordinator is ready");
+
+  assert.equal((await send("/api/v1/session", { cookie })).statusCode, 200);
+});
+
+async function setUp(t: TestContext) {
+  const [grpc, raft, http] = [await freePorts(3), await freePorts(3), await freePorts(3)];
+  const site = await tokenInstallation(t, `127.0.0.1:${grpc[0]}`);
+  const bootstrap = raft.map((each) => `127.0.0.1:${each}`);
+  const start = (at: number) =>
+    site.run("duck-coordinator", {
+      coordinator: {
+        ...COORDINATOR_SECRETS,
+        id: `c${at}`,
+        data_dir: `c${at}`,
+        listen: grpc[at],
+        http: `0.0.0.0:${http[at]}`,
+        tls_hosts: "ui.test",
+      },
+      transports: [{ type: "raft", address: bootstrap[at], bootstrap, passphrase_file: "trust/passphrase" }],
+    });
+  const sendTo = (port: number) => async (path: string, headers: Record<string, string>, body?: object) => {
+    const method = body === undefined ? "GET" : "POST";
+    const ca = site.secret("ca.crt");
+    const sent = request({ host: "127.0.0.1", port, path, method, headers, ca, agent: false });
+    const [response] = (await once(sent.end(JSON.stringify(body)), "response")) as [IncomingMessage];
+    return response.on("error", () => undefined).resume();
+  };
+  return { site, http, bootstrap, start, sendTo };
+}

@@ -24,7 +24,7 @@ test("a sign-in code works once, within a minute, and carries the grant of its r
 
 test("every coordinator accepts a session until it expires or is revoked", async () => {
   const { sessions, clock, state } = setUp();
-  const other = new Sessions({ state, clock });
+  const other = new Sessions({ state, clock, installationId: () => "t1" });
   const claims = sessions.begin(sessions.createCode(ALICE));
   const cookie = sessions.encodeCookie(claims);
 
@@ -92,10 +92,9 @@ test("a session ends with its access token, also if it was created with a code r
 function setUp(joinSecret = "secret") {
   const clock = new VirtualClock();
   const state = {
-    clusterId: "t1",
     joinSecret,
     accessTokens: new Map<string, AccessTokenRecord>(),
     revokedSessions: new Map<string, { readonly untilMs: number }>(),
   };
-  return { clock, state, sessions: new Sessions({ state, clock }) };
+  return { clock, state, sessions: new Sessions({ state, clock, installationId: () => "t1" }) };
 }

@@ -33,7 +33,9 @@ const CODES_MAX = 100;
 type CodeHolder = Pick<SessionClaims, "name" | "role" | "clusters" | "tokenId">;
 
 export type SessionOptions = {
-  readonly state: Pick<StateView, "clusterId" | "joinSecret" | "accessTokens" | "revokedSessions">;
+  readonly state: Pick<StateView, "joinSecret" | "accessTokens" | "revokedSessions">;
+  /** Must be known before the first election too: a session ends when the name of its cookie changes. */
+  readonly installationId: () => string;
   readonly clock: Clock;
   readonly tokenFiles?: TokenFiles;
 };
@@ -55,7 +57,7 @@ export class Sessions {
 
   /** Browsers send a host's cookies to all of its ports, so each installation uses its own cookie name. */
   get cookieName(): string {
-    return `__Host-duck-${hashOf(this.#options.state.clusterId).slice(0, 8)}`;
+    return `__Host-duck-${hashOf(this.#options.installationId()).slice(0, 8)}`;
   }
 
   /** A single-use sign-in code, valid for a minute on this coordinator. @throws ClusterduckError OVERLOADED */
