@@ -51,6 +51,12 @@ test("all reports agree that a stalled proxy may still send to a node that faile
   );
 });
 
+test("a proxy may still send to a removed node while a restarted coordinator has rendered nothing", () => {
+  const status = { state: "pending", wantedGeneration: "", appliedGeneration: "" } as const;
+
+  assert.deepEqual(reports(nodeDownFor(5_000), status), MAY_SEND);
+});
+
 test("a proxy that has confirmed a node's removal is not reported for it, even if it fails later", () => {
   assert.deepEqual(reports(nodeDownFor(5_000), { state: "converged" }), REMOVED);
   assert.deepEqual(reports(nodeDownFor(60_000), { state: "behind", lagMs: 8_000 }), REMOVED);

@@ -87,8 +87,9 @@ function maySendTo(
   nowMs: number,
 ): boolean {
   if (isActive(node) || state === "converged") return false;
-  // The proxy has not reported since its latest update was sent.
-  if (lagMs === 0) return state === "pending" && appliedGeneration !== wantedGeneration;
+  // The proxy has not reported since its latest update was sent, or nothing is rendered for it yet.
+  if (lagMs === 0)
+    return state === "pending" && (appliedGeneration !== wantedGeneration || wantedGeneration === "");
   return node.rotation.sinceMs >= nowMs - lagMs - DELIVERY_DELAY_MS;
 }
 

@@ -32,7 +32,10 @@ export function drainStatusOf(node: NodeRecord, context: DrainContext): DrainPro
   const proxies = balancers.flatMap((each) => each.proxies);
   const counts = proxies.flatMap(({ health }) => health?.leaving ?? []);
   // The proxies of a load balancer that cannot be rendered keep their configuration, and so count as in sync.
-  const stuck = balancers.filter(({ refusals }) => refusals.length > 0).map(({ name }) => name);
+  // One that is not rendered yet may not even list its proxies.
+  const stuck = balancers
+    .filter(({ refusals, wantedGeneration }) => refusals.length > 0 || wantedGeneration === "")
+    .map(({ name }) => name);
   const settledMs = clock.monotonicMs() - (clock.wallMs() - node.rotation.sinceMs) + SETTLED_MS;
   const isSettled = clock.monotonicMs() >= settledMs;
   const isCurrent = isSettled && counts.every(({ askedMs }) => askedMs >= settledMs);
