@@ -482,9 +482,9 @@ longTest(
     const commands = [["SET", "x", "y"]];
     const set = check(t, "basic", redis.addr, { commands });
     // Without INFO a check cannot find the process, so its result depends on the replies alone.
-    const remote = check(t, "basic", redis.addr, { commands, username: "writer", password: "secret" });
+    const withoutInfo = check(t, "basic", redis.addr, { commands, username: "writer", password: "secret" });
     const info = check(t, "info", redis.addr, { canary: "duck:canary" });
-    assert.equal(summary(await run(remote)), "passed");
+    assert.equal(summary(await run(withoutInfo)), "passed");
     assert.equal(summary(await run(info)), "passed");
     assert.equal(await admin.get("duck:canary"), "clusterduck");
 
@@ -496,13 +496,12 @@ longTest(
     assert.equal(summary(await run(set)), "passed");
 
     await admin.call("CLIENT", "PAUSE", "60000", "ALL");
-    assert.equal(summary(await run(remote, TIMEOUT_MS)), "failed/timedOut");
+    assert.equal(summary(await run(withoutInfo, TIMEOUT_MS)), "failed/timedOut");
     // A paused server still wakes ten times per second, and is busy for a check that ends at such a moment.
-    const whileAsleep = await until(async () => {
-      const seen = summary(await run(set, TIMEOUT_MS));
-      return seen !== "degraded/busy" && seen;
-    }, "a check ends while the process sleeps");
-    assert.equal(whileAsleep, "failed/timedOut");
+    let seen = "degraded/busy";
+    for (let runs = 0; runs < 5 && seen === "degraded/busy"; runs++)
+      seen = summary(await run(set, TIMEOUT_MS));
+    assert.equal(seen, "failed/timedOut");
   },
 );
 
