@@ -4,7 +4,7 @@ import { Option } from "commander";
 import { ClusterduckError } from "../../common/errors.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { EXIT } from "../../common/exit-code.js";
-import type { Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import type { Balancer, Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { rotationLabel, stateName } from "../output/listings.js";
 import { resolveScope } from "../input/node-argument.js";
 import type { CliSession } from "../client/session.js";
@@ -63,23 +63,33 @@ export function defineWait(wait: DuckctlCommand, context: CommandContext): void 
     .sessionAction(async (session, name: string | undefined, options: { verbose?: true }) => {
       let names: readonly string[] = [];
       const isMet = await pollUntilMet(session, context, async (call) => {
+        // Without a configuration the list is empty, which would count as in sync.
+        if (name === undefined && names.length === 0 && !(await hasConfiguration(session, call)))
+          return ["the coordinators have no configuration yet"];
         const { balancers } = await session.control.listBalancers({ name: name ?? "" }, call);
         names = balancers.map((each) => each.name);
-        return balancers.flatMap(({ name: balancer, proxies, warnings }) =>
-          proxies.length === 0
-            ? [`${balancer} has no proxy${warnings.length === 0 ? "" : ` (${warnings[0]})`}`]
-            : proxies
-                .filter(({ state }) => state !== "converged")
-                .map(
-                  ({ target, state, error }) =>
-                    `${balancer} at ${target} is ${state}${error && `: ${error}`}`,
-                ),
-        );
+        return balancers.flatMap(unmetConditionsOf);
       });
       if (!isMet || options.verbose !== true) return;
       if (names.length === 0) session.io.err("No load balancers are configured\n");
       for (const each of names) session.io.err(`load balancer ${each} is in sync\n`);
     });
+}
+
+function unmetConditionsOf({ name, proxies, warnings, wantedGeneration }: Balancer): readonly string[] {
+  const [warning = ""] = warnings;
+  if (proxies.length === 0) return [`${name} has no proxy${warning && ` (${warning})`}`];
+  return proxies
+    .filter(({ state }) => state !== "converged")
+    .map(({ target, state, error }) => {
+      // If nothing is rendered, the first warning says why.
+      const reason = error || (wantedGeneration === "" ? warning : "");
+      return `${name} at ${target} is ${state}${reason && `: ${reason}`}`;
+    });
+}
+
+async function hasConfiguration({ control }: CliSession, call: CliSession["call"]): Promise<boolean> {
+  return (await control.getStatus({}, call)).configRevision > 0n;
 }
 
 /** An unchecked node is not ready, even if the proxies use it. */
@@ -88,9 +98,9 @@ function checkedRotationOf({ rotation, rotationRule }: Node): string {
 }
 
 /** Treats NOT_FOUND as an unmet condition while the coordinators have no configuration yet. Rethrows otherwise. */
-async function tolerateStartup({ control, call }: CliSession, thrown: unknown): Promise<readonly string[]> {
+async function tolerateStartup(session: CliSession, thrown: unknown): Promise<readonly string[]> {
   if (!(thrown instanceof ClusterduckError) || thrown.code !== "NOT_FOUND") throw thrown;
-  if ((await control.getStatus({}, call)).configRevision > 0n) throw thrown;
+  if (await hasConfiguration(session, session.call)) throw thrown;
   return [thrown.message];
 }
 

@@ -32,7 +32,7 @@ export type OpenedState = {
   /** This coordinator's tier file, Raft address and transport. Null for a standalone coordinator. */
   readonly membership: OpenedLog["tier"];
   readonly replica: OpenReplica;
-  /** The installation's ID. Until a leader has committed it, only the tier file has it. */
+  /** The installation's ID: from the state, or from the tier file until a leader has committed it. */
   readonly installationId: () => string;
   readonly watch: TierWatch;
   /** Null for a standalone coordinator, and with etcd. */
@@ -100,7 +100,6 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
     new GapRecorder({ ...forTier, log, replica, watch, commits, store, stored, clock: decisionClock }),
   );
   if (membership === null) await raceDeadline(clock, GAP_COMMIT_WAIT_MS, gaps.record(), null);
-  // A converted standalone coordinator has the ID only in its state.
   const installationId = (): string => replica.state.clusterId || (membership?.file.clusterId ?? "");
   return {
     tls,

@@ -102,7 +102,9 @@ longTest("an Envoy that connects before the first check result is pending until 
   const yaml = webYaml([{ addr: `127.0.0.1:${nodePort}` }], port).replace("timeout: 5s", "timeout: 1m");
   const { tier } = await startWithEnvoy(t, yaml, undefined, "(pending|in sync)");
 
-  assert.match(await succeed(tier, "balancers", "list", "edge"), / e1 +pending /);
+  const early = await tier.duckctl("wait", "balancers", "edge", "--timeout", "1s");
+  assert.equal(early.code, 5, early.err);
+  assert.match(early.err, /edge at e1 is pending: Waiting for the first health check results of web/);
   await assert.rejects(get(port));
 
   gate.emit("open");

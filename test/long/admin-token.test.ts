@@ -89,7 +89,7 @@ test("token files authenticate at every coordinator behind a Service", async (t)
   });
 });
 
-test("a session that starts before the first election is still valid after it", async (t) => {
+test("before the first election, wait does not succeed, and a new session outlasts the election", async (t) => {
   const { site, http, bootstrap, start, sendTo } = await setUp(t);
   // The founders have agreed on the tier, but one alone cannot elect a leader.
   const founders = bootstrap.map((address, at) => ({ id: `c${at}`, address, diskId: `disk${at}` }));
@@ -107,6 +107,9 @@ test("a session that starts before the first election is still valid after it", 
   );
   const cookie = headers["set-cookie"]?.[0]?.split(";")[0] ?? "";
   assert.equal((await send("/api/v1/session", { cookie })).statusCode, 200);
+  const early = await site.duckctl("wait", "balancers", "--timeout", "1s");
+  assert.equal(early.code, 5, early.err);
+  assert.match(early.err, /no configuration yet/);
 
   start(1);
   await until(
@@ -115,6 +118,7 @@ test("a session that starts before the first election is still valid after it", 
   );
   await until(async () => (await send("/readyz", {})).statusCode === 200, "the coordinator is ready");
 
+  assert.equal((await site.duckctl("wait", "balancers")).code, 0);
   assert.equal((await send("/api/v1/session", { cookie })).statusCode, 200);
 });
 
