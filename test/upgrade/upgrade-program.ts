@@ -7,7 +7,7 @@ import { oldCheckout } from "./old-checkout.js";
 import { rollingUpgrade } from "./rolling-upgrade.js";
 
 /** The last release. */
-const DEFAULT_SOURCE = "809d6317";
+const DEFAULT_SOURCE = "b22d8072";
 
 const cleanups: (() => unknown)[] = [];
 const context = { after: (cleanup?: unknown) => void cleanups.push(cleanup as () => unknown) };
