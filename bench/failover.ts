@@ -7,6 +7,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { parseArgs } from "node:util";
 
+import { withCleanup } from "../test/support/at-end.js";
 import type { CleanupContext } from "../test/support/redis-hosts.js";
 import { watchCpuLoad } from "./support/cpu-load.js";
 import { failoverReport } from "./support/failover-report.js";
@@ -15,7 +16,7 @@ import { startClients } from "./support/redis-clients.js";
 import type { FailoverClients, FailoverSample } from "./support/redis-clients.js";
 import { REDIS_FAULTS } from "./support/redis-faults.js";
 import type { RedisFault } from "./support/redis-faults.js";
-import { startClusterduckSide, startSentinelSide, withCleanup } from "./support/redis-sides.js";
+import { startClusterduckSide, startSentinelSide } from "./support/redis-sides.js";
 import type { RedisSide } from "./support/redis-sides.js";
 
 const SIDES = { clusterduck: startClusterduckSide, sentinel: startSentinelSide };

@@ -9,12 +9,12 @@ import { availableParallelism } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 
 import { CONFIG_DEFAULTS } from "../common/config/defaults.js";
-import { atEnd } from "../test/support/at-end.js";
+import { atEnd, withCleanup } from "../test/support/at-end.js";
 import { watchCpuLoad } from "./support/cpu-load.js";
 import { harmsOf } from "./support/failover-report.js";
 import { readOptions, textTable } from "./support/figures.js";
 import { startClients } from "./support/redis-clients.js";
-import { startClusterduckSide, withCleanup } from "./support/redis-sides.js";
+import { startClusterduckSide } from "./support/redis-sides.js";
 
 const { numbers, isJson } = readOptions(process.argv.slice(2), {
   seconds: 600,

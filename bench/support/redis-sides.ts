@@ -1,7 +1,6 @@
 /** The sides of the failover benchmarks: three Redis hosts and HAProxy, managed by clusterduck or by Redis Sentinel. */
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Redis } from "ioredis";
 
 import { atEnd } from "../../test/support/at-end.js";
 import { succeed } from "../../test/support/duckctl.js";
@@ -9,8 +8,9 @@ import { freePort } from "../../test/support/free-port.js";
 import { startHaproxy } from "../../test/support/haproxy.js";
 import { manageHosts } from "../../test/support/managed-hosts.js";
 import { runProgram } from "../../test/support/program.js";
-import { REDIS_PORT, SENTINEL_PORT, startRedisHosts } from "../../test/support/redis-hosts.js";
+import { startRedisHosts } from "../../test/support/redis-hosts.js";
 import type { CleanupContext, RedisHost, RedisHosts } from "../../test/support/redis-hosts.js";
+import { installSentinels } from "../../test/support/sentinel-hosts.js";
 import { until } from "../../test/support/until.js";
 
 export type RedisSide = RedisHosts & {
@@ -23,16 +23,6 @@ export type RedisSide = RedisHosts & {
   /** The loopback port on which HAProxy routes writes to the primary. */
   readonly proxyPort: number;
 };
-
-/** Runs the cleanups that `run` registers with `atEnd`, also if it fails. */
-export async function withCleanup<Value>(run: (context: CleanupContext) => Promise<Value>): Promise<Value> {
-  const cleanups: (() => unknown)[] = [];
-  try {
-    return await run({ after: (cleanup) => void cleanups.push(cleanup as () => unknown) });
-  } finally {
-    for (const cleanup of cleanups) await cleanup();
-  }
-}
 
 export async function startClusterduckSide(context: CleanupContext, downAfterMs: number): Promise<RedisSide> {
   const network = await startRedisHosts(context);
@@ -77,33 +67,12 @@ async function startManagedHaproxy(
 export async function startSentinelSide(context: CleanupContext, downAfterMs: number): Promise<RedisSide> {
   const network = await startRedisHosts(context);
   const { hosts } = network;
-  // Sentinel searches for replicas only every ten seconds.
-  for (const replica of hosts.slice(1)) await until(() => replica.replicatesFrom(hosts[0]), "replication");
-  const sentinels = hosts.map((host) => {
-    const file = join(host.folder, "sentinel.conf");
-    writeFileSync(
-      file,
-      `port ${SENTINEL_PORT}
-dir ${host.folder}
-protected-mode no
-sentinel monitor cache ${hosts[0].ip} ${REDIS_PORT} 2
-sentinel down-after-milliseconds cache ${downAfterMs}
-`,
-    );
-    host.installCommand("sentinel", ["redis-server", file, "--sentinel"]);
-    const client = new Redis({ host: host.ip, port: SENTINEL_PORT });
-    atEnd(context, () => client.disconnect());
-    return client.on("error", () => undefined);
+  const { sentinels, untilAllReport } = await installSentinels(context, {
+    hosts,
+    primary: hosts[0],
+    replicas: hosts.slice(1),
+    downAfterMs,
   });
-  const untilAllReport = async (text: string, command: string, ...args: readonly string[]): Promise<void> => {
-    for (const sentinel of sentinels)
-      await until(
-        async () => String(await sentinel.call(command, ...args).catch(() => "")).includes(text),
-        `the Sentinels report ${text}`,
-      );
-  };
-  // A Sentinel that has not discovered the others cannot win an election.
-  await untilAllReport("slaves=2,sentinels=3", "INFO", "sentinel");
   return {
     ...network,
     proxyPort: await startCheckingHaproxy(context, network),

@@ -40,3 +40,15 @@ export async function temporaryFolder(t: Pick<TestContext, "after">, prefix = "d
   atEnd(t, () => rm(folder, { recursive: true, force: true, maxRetries: 10 }));
   return folder;
 }
+
+/** Outside a test, runs the cleanups that `run` registers with `atEnd`, also if it fails. */
+export async function withCleanup<Value>(
+  run: (context: Pick<TestContext, "after">) => Promise<Value>,
+): Promise<Value> {
+  const cleanups: (() => unknown)[] = [];
+  try {
+    return await run({ after: (cleanup) => void cleanups.push(cleanup as () => unknown) });
+  } finally {
+    for (const cleanup of cleanups) await cleanup();
+  }
+}

@@ -7,6 +7,7 @@ import { atEnd } from "./at-end.js";
 import { runDuckctl } from "./duckctl.js";
 import { READY_FOR_FAILOVER, fencingMemories } from "./lease-terms.js";
 import { runProgram } from "./program.js";
+import type { RunningProgram } from "./program.js";
 import { SENTINEL_PORT } from "./redis-hosts.js";
 import type { CleanupContext, RedisHost, RedisHosts } from "./redis-hosts.js";
 import { createTlsTier } from "./tls.js";
@@ -16,19 +17,51 @@ const GRPC_PORT = 7400;
 const RAFT_PORT = 9910;
 
 export type ManagedHostsOptions = {
-  /** The indexes of the hosts that run a coordinator. Default: all. */
+  /** The indexes of the hosts that run a coordinator. Default: the first three. */
   readonly coordinatorsOn?: readonly number[];
   /** The cluster's `failover_policy`, and the section `balancers`. */
-  readonly policy?: Readonly<Record<string, string>>;
+  readonly policy?: Readonly<Record<string, string | number>>;
   readonly balancers?: object;
+  /** The hosts with a Redis server and an agent. Default: all. */
+  readonly servers?: readonly RedisHost[];
+  readonly zoneOf?: (host: RedisHost) => string;
+  /** Called at every start of a program. */
+  readonly onLaunch?: (host: RedisHost, service: "agent" | "coordinator", running: RunningProgram) => void;
 };
 
 /** Resolves when both replicas can be promoted. */
 export async function manageHosts(
   context: CleanupContext,
   { hosts }: RedisHosts,
-  { coordinatorsOn = [0, 1, 2], policy = {}, balancers = {} }: ManagedHostsOptions,
+  options: ManagedHostsOptions,
 ) {
+  const managed = await installClusterduck(context, hosts, options);
+  await managed.untilReady(hosts[0]);
+  return managed;
+}
+
+/** Launches the coordinators and agents, and does not wait for them. */
+export async function installClusterduck(
+  context: CleanupContext,
+  hosts: readonly RedisHost[],
+  {
+    coordinatorsOn = [0, 1, 2],
+    policy = {},
+    balancers = {},
+    servers = hosts,
+    zoneOf,
+    onLaunch,
+  }: ManagedHostsOptions,
+) {
+  const install = (host: RedisHost, service: "agent" | "coordinator", config: object): void => {
+    const file = join(host.folder, `${service}.yaml`);
+    writeFileSync(file, JSON.stringify(config));
+    host.install(service, () => {
+      const running = runProgram(`duck-${service}`, ["-c", file], process.env, host.prefix);
+      onLaunch?.(host, service, running);
+      return running;
+    });
+  };
   const authority = await createTlsTier();
   atEnd(context, () => authority.remove());
   const members = hosts.filter((_host, at) => coordinatorsOn.includes(at));
@@ -38,7 +71,7 @@ export async function manageHosts(
     type: "redis",
     failover: "auto",
     failover_policy: policy,
-    nodes: hosts.map(({ addr }) => addr),
+    nodes: servers.map(({ addr }) => addr),
     health_checks: [{ type: "info" }],
   };
   for (const host of members) {
@@ -52,9 +85,11 @@ export async function manageHosts(
       transports: [{ type: "raft", address: `${ip}:${RAFT_PORT}`, bootstrap }],
     });
   }
-  for (const host of hosts) {
+  for (const host of servers) {
     const tls = await authority.issue("agent", host.name, { hosts: [host.ip] });
-    install(host, "agent", { agent: { id: host.name, state_dir: "agent", coordinators, tls } });
+    install(host, "agent", {
+      agent: { id: host.name, zone: zoneOf?.(host), state_dir: "agent", coordinators, tls },
+    });
   }
 
   const { ca, cert, key } = await authority.issue("client", "admin");
@@ -88,21 +123,18 @@ export async function manageHosts(
       await duckctl("coordinators", "transfer-leader", name);
       return false;
     }, `${name} is the Raft leader`);
-
-  await untilPromotable(hosts[0], hosts.slice(1));
-  for (const host of hosts.slice(1))
-    await until(
-      () => memoryOf(host)?.upstream !== undefined,
-      `the agent on ${host.name} has seen the primary`,
-    );
-  for (const { addr } of hosts) await sees(["nodes", "list"], new RegExp(`${addr} +healthy `));
-  return { authority, coordinators, cache, duckctl, sees, untilPromotable, moveLeaderTo };
-}
-
-function install(host: RedisHost, service: "agent" | "coordinator", config: object): void {
-  const file = join(host.folder, `${service}.yaml`);
-  writeFileSync(file, JSON.stringify(config));
-  host.install(service, () => runProgram(`duck-${service}`, ["-c", file], process.env, host.prefix));
+  /** Waits until all servers are healthy, and every replica can replace the primary. */
+  const untilReady = async (primary: RedisHost): Promise<void> => {
+    const replicas = servers.filter((host) => host !== primary);
+    await untilPromotable(primary, replicas);
+    for (const host of replicas)
+      await until(
+        () => memoryOf(host)?.upstream !== undefined,
+        `the agent on ${host.name} has seen the primary`,
+      );
+    for (const { addr } of servers) await sees(["nodes", "list"], new RegExp(`${addr} +healthy `));
+  };
+  return { authority, coordinators, cache, env, duckctl, sees, untilPromotable, untilReady, moveLeaderTo };
 }
 
 /** The replicas in the lease terms that the host's agent has stored. */

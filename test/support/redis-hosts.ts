@@ -87,12 +87,19 @@ export class RedisHost {
     this.#services.set(service, { launch, running: launch() });
   }
 
-  installCommand(service: Service, command: readonly string[]): void {
+  /** With `isGroup`, all signals but SIGTERM reach the program's children too, as under systemd. */
+  installCommand(service: Service, command: readonly string[], { isGroup = false } = {}): void {
     const [program = "", ...args] = [...this.prefix, ...command];
     this.install(service, () => {
-      const child = spawn(program, args, { stdio: "ignore" });
+      const child = spawn(program, args, { stdio: "ignore", detached: isGroup });
       const ended = once(child, "exit").then(() => child.exitCode);
-      return { signal: (signal) => void child.kill(signal), ended };
+      const signal = (name: NodeJS.Signals): void => {
+        const isRunning = child.exitCode === null && child.signalCode === null;
+        if (isGroup && isRunning && name !== "SIGTERM" && child.pid !== undefined)
+          process.kill(-child.pid, name);
+        else child.kill(name);
+      };
+      return { signal, ended };
     });
   }
 
