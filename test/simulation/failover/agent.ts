@@ -22,6 +22,7 @@ export type SimulatedAgentOptions = {
   readonly redis: SimulatedRedis;
   readonly servers: ReadonlyMap<string, SimulatedRedis>;
   readonly others: readonly string[];
+  readonly zone: string;
   readonly logger: Logger;
   /** Sends the agent's lease request to all coordinators. */
   readonly requestLeases: (agent: SimulatedAgent, request: LeaseRequest) => void;
@@ -32,6 +33,7 @@ export type SimulatedAgentOptions = {
 export class SimulatedAgent {
   readonly id: string;
   readonly redis: SimulatedRedis;
+  readonly zone: string;
   readonly #options: SimulatedAgentOptions;
   /** The fencing state that the agent persists, which survives a restart. */
   #memories: Fencers["memories"] = new Map();
@@ -50,6 +52,7 @@ export class SimulatedAgent {
   constructor(options: SimulatedAgentOptions) {
     this.#options = options;
     this.redis = options.redis;
+    this.zone = options.zone;
     this.id = `agent-${options.redis.host}`;
     this.start();
   }
@@ -137,7 +140,8 @@ export class SimulatedAgent {
   }
 
   #scheduleRequest(process: SimulatedProcess): void {
-    if (this.#isRequestScheduled) return;
+    // The code of a killed process may still settle a promise, and must not block the requests of the next one.
+    if (this.#isRequestScheduled || process.isDead) return;
     this.#isRequestScheduled = true;
     process.after(0, () => {
       this.#isRequestScheduled = false;

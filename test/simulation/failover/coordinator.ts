@@ -124,7 +124,7 @@ export class SimulatedCoordinator {
   }
 
   /** The agent reconnects as soon as this coordinator is reachable. */
-  #connect({ id, boot, process: agent }: SimulatedAgent): Stream | undefined {
+  #connect({ id, boot, zone, process: agent }: SimulatedAgent): Stream | undefined {
     const { network, member } = this.#options;
     const { process } = member;
     const { host } = agent;
@@ -144,7 +144,7 @@ export class SimulatedCoordinator {
       id,
       host,
       bootId: String(boot),
-      zone: "",
+      zone,
       labels: {},
       version: VERSION,
       proxies: [],

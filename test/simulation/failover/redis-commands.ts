@@ -60,7 +60,7 @@ export function execute(
 function query(redis: CommandTarget, name: string, args: readonly string[]): RedisReply {
   if (name === "PING") return "PONG";
   if (name === "ROLE") return roleReply(redis);
-  if (name === "DBSIZE") return redis.entries.length;
+  if (name === "DBSIZE") return redis.keys;
   if (name === "INFO")
     return infoReply(
       redis,

@@ -4,7 +4,7 @@ export type Persistence = "aof-always" | "aof-everysec" | "rdb" | "none";
 /** A place in a replication stream. The offset is in bytes. */
 export type StreamPosition = { readonly id: string; readonly offset: number };
 
-/** One acknowledged write. Each adds one key. */
+/** One acknowledged write. */
 export type RedisWrite = { readonly write: number };
 
 /** The contents of an RDB file. A server without a replication position stores none. */
@@ -23,6 +23,7 @@ export class RedisDisk {
   #stored = EMPTY;
   /** Number of writes in the AOF that survive a power loss. */
   #fsynced = 0;
+  #isAofSuspended = false;
 
   get hasAof(): boolean {
     return this.persistence.startsWith("aof");
@@ -37,6 +38,13 @@ export class RedisDisk {
   save(snapshot: RdbSnapshot): void {
     this.#stored = snapshot;
     this.#fsynced = snapshot.entries.length;
+    this.#isAofSuspended = false;
+  }
+
+  /** The AOF keeps these writes, whatever happens to the memory, until the next `save` or restart. */
+  suspendAof(memory: readonly RedisWrite[]): void {
+    this.close(memory, false);
+    this.#isAofSuspended = true;
   }
 
   fsync(writes: number): void {
@@ -46,6 +54,7 @@ export class RedisDisk {
   /** Redis appends to the AOF before it replies, so only a power loss can lose the tail. */
   close(memory: readonly RedisWrite[], isPowerLoss: boolean): void {
     if (!this.hasAof) return;
+    if (this.#isAofSuspended) return this.save(this.#stored);
     const losesTail = isPowerLoss && this.persistence === "aof-everysec";
     this.save({ entries: losesTail ? memory.slice(0, this.#fsynced) : memory, position: null });
   }

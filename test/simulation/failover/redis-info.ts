@@ -6,6 +6,7 @@ import type { ReplicationHost } from "./redis-replication.js";
 
 export interface InfoSource extends ReplicationHost {
   readonly run: number;
+  readonly keys: number;
   readonly runId: string;
   readonly startedMs: number;
   readonly disk: RedisDisk;
@@ -102,8 +103,8 @@ function replicaFields(redis: InfoSource, primary: string): readonly string[] {
 }
 
 /** A loading server reports the keys that it has read so far. */
-function keyCount({ entries, isLoading }: InfoSource): number {
-  return isLoading ? Math.floor(entries.length / 2) : entries.length;
+function keyCount({ keys, isLoading }: InfoSource): number {
+  return isLoading ? Math.floor(keys / 2) : keys;
 }
 
 /** Redis subtracts whole Unix seconds. */

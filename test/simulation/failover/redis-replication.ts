@@ -14,6 +14,9 @@ const PING_PERIOD = 10;
 const TIMEOUT_MS = 60_000;
 const NO_ID = "0".repeat(40);
 
+/** `repl-diskless-load`. Valkey's `flush-before-load` is the only mode that loses the old dataset when a transfer fails. */
+export type DisklessLoad = "disabled" | "on-empty-db" | "swapdb" | "flush-before-load";
+
 export type FullSyncWatcher = {
   /** The source has sent the last byte of the snapshot. */
   readonly onSent: () => void;
@@ -36,9 +39,12 @@ export interface ReplicationHost {
   readonly syncDelayMs: number;
   readonly transferMs: number;
   readonly backlogBytes: number;
+  readonly disklessLoad: DisklessLoad;
   newId(): string;
   watchFullSync(replica: ReplicationHost): FullSyncWatcher;
   replaceDataset(snapshot: RdbSnapshot, onLoaded: () => void): void;
+  flushDataset(): void;
+  abandonLoad(): void;
   onSynced(): void;
 }
 
@@ -83,6 +89,10 @@ export class SimulatedReplication {
   /** What arrives from the primary while the snapshot of a full sync is loading. */
   readonly #unread: (() => void)[] = [];
   readonly #accepted = new Set<Connection>();
+  /** The clients that are blocked in WAIT 1. */
+  readonly #waiting = new Set<{ readonly offset: number; readonly reply: (isConfirmed: boolean) => void }>();
+  /** The replica has flushed its dataset, and reads the snapshot from its connection. */
+  #isLoadingFromSocket = false;
   #cronRuns = 0;
 
   constructor(server: ReplicationHost, primary: string | null) {
@@ -124,6 +134,7 @@ export class SimulatedReplication {
   /** REPLICAOF with a new address. The server's own replicas stay connected. */
   replicateFrom(addr: string): void {
     if (this.primary === null) this.hasPosition = true;
+    for (const { reply } of this.#waiting) reply(false);
     this.disconnect();
     this.primary = addr;
     this.connect();
@@ -139,9 +150,29 @@ export class SimulatedReplication {
     if (this.primary === null && this.backlog !== null) this.#feed(this.offset + GETACK_BYTES, "getack");
   }
 
+  /** WAIT 1, by a client whose last write is the latest one. */
+  waitForReplica(timeoutMs: number, onReply: (isConfirmed: boolean) => void): void {
+    if (this.primary !== null) return onReply(false);
+    const reply = (isConfirmed: boolean): void => {
+      if (this.#waiting.delete(client)) onReply(isConfirmed);
+    };
+    const client = { offset: this.offset, reply };
+    this.#waiting.add(client);
+    this.#process.after(timeoutMs, () => reply(false));
+    this.requestAcks();
+  }
+
+  /** A burst of writes that neither the replicas' buffers nor the backlog can hold. It leaves the dataset unchanged. */
+  overflow(): void {
+    if (this.primary !== null || this.backlog === null) return;
+    this.disconnectReplicas();
+    this.offset += 2 * this.server.backlogBytes;
+  }
+
   /** Runs once per second. */
   cron(): void {
-    const { nowMs } = this.server;
+    const { nowMs, isLoading } = this.server;
+    if (isLoading && !this.#isLoadingFromSocket) return;
     if (this.#upstream !== null && nowMs - this.lastIoMs > TIMEOUT_MS) this.disconnect();
     if (this.link === "connect") this.connect();
     else if (this.link === "connected") this.#acknowledge();
@@ -197,6 +228,8 @@ export class SimulatedReplication {
   disconnect(): void {
     const connection = this.#upstream;
     if (this.link === "connected") this.linkDownSinceMs = this.server.nowMs;
+    if (this.#isLoadingFromSocket) this.server.abandonLoad();
+    this.#isLoadingFromSocket = false;
     this.link = "connect";
     this.#upstream = null;
     connection?.up.send(() => this.#dropOnPrimary(connection));
@@ -211,7 +244,8 @@ export class SimulatedReplication {
     this.#process.run(() => {
       if (connection !== this.#upstream) return;
       this.lastIoMs = this.server.nowMs;
-      if (this.server.isLoading) this.#unread.push(() => this.#receive(connection, task));
+      if (this.server.isLoading && !this.#isLoadingFromSocket)
+        this.#unread.push(() => this.#receive(connection, task));
       else task();
     });
   }
@@ -234,11 +268,25 @@ export class SimulatedReplication {
     this.#onSynced();
   }
 
-  /** The old data and position stay intact until the whole snapshot has arrived. */
-  #onSnapshot(snapshot: RdbSnapshot & { readonly position: StreamPosition }): void {
+  /** A replica that flushes goes on reporting its old replication ID and offset, also after a failed transfer. */
+  #onTransfer(): void {
+    this.link = "sync";
+    if (this.server.disklessLoad !== "flush-before-load") return;
+    this.#discardPosition();
+    this.#isLoadingFromSocket = true;
+    this.server.flushDataset();
+  }
+
+  #discardPosition(): void {
     this.hasPosition = false;
     this.backlog = null;
     this.disconnectReplicas();
+  }
+
+  /** In the other modes, the old data and position stay intact until the whole snapshot has arrived. */
+  #onSnapshot(snapshot: RdbSnapshot & { readonly position: StreamPosition }): void {
+    this.#discardPosition();
+    this.#isLoadingFromSocket = false;
     this.server.replaceDataset(snapshot, () => {
       this.id = snapshot.position.id;
       this.offset = snapshot.position.offset;
@@ -273,6 +321,8 @@ export class SimulatedReplication {
       primary.#process.run(() => {
         connection.ackOffset = offset;
         connection.ackMs = this.server.nowMs;
+        if (primary.#accepted.has(connection))
+          for (const client of primary.#waiting) if (offset >= client.offset) client.reply(true);
       }),
     );
   }
@@ -327,7 +377,7 @@ export class SimulatedReplication {
       if (!this.#accepted.has(connection)) return;
       const snapshot = { entries: [...server.entries], position: { id: this.id, offset: this.offset } };
       connection.buffered = [];
-      this.#send(connection, () => (replica.link = "sync"));
+      this.#send(connection, () => replica.#onTransfer());
       this.#process.after(server.transferMs * (1 + server.network.random()), () => {
         if (!this.#accepted.has(connection)) return;
         watcher.onSent();

@@ -43,6 +43,55 @@ async function restartBoth(
   await world.run(500);
 }
 
+// test/long/chaos.test.ts shows the same on Valkey.
+test("a replica that flushes before a failed transfer loses its data and keeps its offset", async () => {
+  const { world, primary, replica } = await startPair("none");
+  const position = fields(replica, "master_replid", "master_repl_offset");
+  replica.disklessLoad = "flush-before-load";
+
+  primary.replication.overflow();
+  await world.run(50);
+  assert.deepEqual(fields(replica, "loading"), ["1"]);
+  primary.crash();
+  await world.run(50);
+
+  assert.deepEqual(fields(replica, "loading", "db0", "repl_backlog_active"), ["0", undefined, "0"]);
+  assert.deepEqual(fields(replica, "master_replid", "master_repl_offset"), position);
+});
+
+test("in the other diskless modes a replica keeps its data after a failed transfer", async () => {
+  for (const mode of ["disabled", "on-empty-db", "swapdb"] as const) {
+    const { world, primary, replica } = await startPair("none");
+    replica.disklessLoad = mode;
+
+    primary.replication.overflow();
+    await world.run(50);
+    assert.equal(replica.link, "sync");
+    primary.crash();
+    await world.run(50);
+
+    assert.equal(replica.entries.length, 3, mode);
+  }
+});
+
+test("WAIT 1 confirms a write only when a replica has it", async () => {
+  const { world, primary, replica } = await startPair("none");
+  const replies: boolean[] = [];
+  const writeAndWait = async (write: number): Promise<void> => {
+    primary.write(write);
+    primary.replication.waitForReplica(1_000, (isConfirmed) => replies.push(isConfirmed));
+    await world.run(100);
+  };
+
+  await writeAndWait(-3);
+  assert.deepEqual(replies, [true]);
+  world.network.cut(primary.host, replica.host);
+  await writeAndWait(-4);
+  await world.run(1_000);
+
+  assert.deepEqual(replies, [true, false]);
+});
+
 test("a restart from an AOF keeps the data and loses the replication position", async () => {
   const { world, primary, replica } = await startPair("aof-always");
   const { id } = primary.replication;

@@ -5,7 +5,7 @@ import type { CommandTarget, ClientSession } from "./redis-commands.js";
 import { RedisDisk } from "./redis-disk.js";
 import type { RedisWrite, RdbSnapshot } from "./redis-disk.js";
 import { SimulatedReplication } from "./redis-replication.js";
-import type { FullSyncWatcher, ReplicationHost } from "./redis-replication.js";
+import type { DisklessLoad, FullSyncWatcher, ReplicationHost } from "./redis-replication.js";
 
 export type RedisEvents = {
   /** After anything that may change which servers accept writes. */
@@ -45,6 +45,9 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
   syncDelayMs = 0;
   /** Sending a snapshot takes between this and twice this. */
   transferMs = TRANSFER_MS;
+  disklessLoad: DisklessLoad = "disabled";
+  /** Each write adds a key. Otherwise all writes change the same key. */
+  addsKeys = true;
   /** `repl-backlog-size`. */
   backlogBytes = 2 ** 20;
   /** Interval of RDB snapshots. */
@@ -83,7 +86,7 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
   readonly #sessions = new Set<ClientSession>();
   #pausedUntilMs = 0;
   isShuttingDown = false;
-  #pausedWrites: number[] = [];
+  #pausedWrites: (() => void)[] = [];
   #savedMs = 0;
   /** Closing the clients' connections discards the writes that wait in them. */
   #disconnections = 0;
@@ -121,6 +124,10 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
 
   get takesWrites(): boolean {
     return this.process.isRunning && this.primary === null && !this.isLoading && !this.isPaused;
+  }
+
+  get keys(): number {
+    return this.addsKeys ? this.entries.length : Math.min(1, this.entries.length);
   }
 
   get isPaused(): boolean {
@@ -187,7 +194,7 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
         replication.replicas.every(({ ackOffset }) => ackOffset === replication.offset);
       const poll = (): void => {
         if (!isReady() && this.nowMs < deadlineMs) return void this.process.after(SHUTDOWN_POLL_MS, poll);
-        if (!this.isLoading) this.#saveRdb();
+        if (!this.isLoading) this.saveRdb();
         this.crash();
       };
       if (!isReady() && !this.isPaused) replication.requestAcks();
@@ -196,13 +203,15 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
     });
   }
 
-  /** A local client writes. Only `onWrite` reports success; a refused client tries another server. */
-  write(write: number): void {
+  /** A local client writes. It gets no reply if its connection is closed first. */
+  write(write: number, onReply?: (isAcknowledged: boolean) => void): void {
     const disconnections = this.#disconnections;
     this.process.run(() => {
-      if (this.primary !== null || this.isLoading || disconnections !== this.#disconnections) return;
-      if (this.isPaused) this.#pausedWrites.push(write);
-      else this.#commit(write);
+      if (disconnections !== this.#disconnections) return;
+      if (this.primary !== null || this.isLoading) return onReply?.(false);
+      if (this.isPaused) return void this.#pausedWrites.push(() => this.write(write, onReply));
+      this.#commit(write);
+      onReply?.(true);
     });
   }
 
@@ -289,13 +298,33 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
     this.events.note(this.addr, what, detail);
   }
 
-  /** A full sync replaces both memory and disk. */
+  /** Empties the memory to load a snapshot from the socket. The files stay, and the AOF is not written until the next sync. */
+  flushDataset(): void {
+    this.note("flushes before loading", { had: this.entries.length });
+    this.disk.suspendAof(this.entries);
+    this.entries = [];
+    this.isLoading = true;
+  }
+
+  abandonLoad(): void {
+    this.isLoading = false;
+  }
+
+  /** A full sync replaces the memory. It replaces the RDB file too, unless the snapshot is loaded from the socket. */
   replaceDataset(snapshot: RdbSnapshot, onLoaded: () => void): void {
+    const { disklessLoad, entries, disk } = this;
+    const isDiskless = disklessLoad === "on-empty-db" ? entries.length === 0 : disklessLoad !== "disabled";
     const detail = { from: this.primary, had: this.entries.length, has: snapshot.entries.length };
     this.note("full sync", detail);
     this.entries = [...snapshot.entries];
-    this.disk.save(snapshot);
+    if (!isDiskless || disk.hasAof) disk.save(snapshot);
     this.#load(this.network.random() * 20, onLoaded);
+  }
+
+  saveRdb(): void {
+    if (this.disk.persistence !== "rdb") return;
+    this.#savedMs = this.nowMs;
+    this.disk.save({ entries: [...this.entries], position: this.replication.position });
   }
 
   /** A run ID or replication ID. */
@@ -316,7 +345,7 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
 
   #resumeWrites(): void {
     if (this.isPaused) return;
-    for (const write of this.#pausedWrites.splice(0)) this.write(write);
+    for (const retry of this.#pausedWrites.splice(0)) retry();
     this.events.onChange();
   }
 
@@ -332,16 +361,11 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
   #scheduleCron(): void {
     this.process.after(CRON_MS, () => {
       this.#scheduleCron();
-      if (this.isLoading) return;
-      this.disk.fsync(this.entries.length);
-      if (this.nowMs - this.#savedMs >= this.saveEveryMs) this.#saveRdb();
+      if (!this.isLoading) {
+        this.disk.fsync(this.entries.length);
+        if (this.nowMs - this.#savedMs >= this.saveEveryMs) this.saveRdb();
+      }
       this.replication.cron();
     });
-  }
-
-  #saveRdb(): void {
-    if (this.disk.persistence !== "rdb") return;
-    this.#savedMs = this.nowMs;
-    this.disk.save({ entries: [...this.entries], position: this.replication.position });
   }
 }

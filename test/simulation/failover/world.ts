@@ -1,43 +1,34 @@
 import { leavesRolesAlone } from "../../../common/config/cluster-types.js";
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
-import type { CheckConfig } from "../../../common/config/checks/index.js";
 import type { FailoverPolicy } from "../../../common/config/schema/failover-policy.js";
-import { silentLogger } from "../../../common/logging/logger.js";
-import type { LogFields, Logger } from "../../../common/logging/logger.js";
+import type { LogFields } from "../../../common/logging/logger.js";
 import { nextTurn } from "../../../common/async/next-turn.js";
 import { seededRandom } from "../../support/seeded-random.js";
 import type { Random } from "../../../common/async/random.js";
 import { nodeKey } from "../../../common/model/node.js";
-import { VERSION } from "../../../common/version.js";
 import { VirtualClock } from "../../support/virtual-clock.js";
-import { encodeCommand } from "../../../coordinator/state/codec.js";
 import type { Command } from "../../../coordinator/state/commands.js";
 import { failoverInProgress } from "../../../coordinator/state/failover/failovers.js";
-import { FEATURE_LEVEL } from "../../../coordinator/state/features.js";
 import { failoverPolicyOf, primaryRecord } from "../../../coordinator/state/failover/primary.js";
-import { nodeOf } from "../../support/cluster-config.js";
-import { aCheck, aCluster } from "../../support/decision-fixtures.js";
 import { Trace } from "../raft/trace.js";
 import { must } from "../raft/violation.js";
-import { SimulatedAgent } from "./agent.js";
+import type { SimulatedAgent } from "./agent.js";
 import { AvailabilityRules } from "./availability-rules.js";
-import { SimulatedCoordinator } from "./coordinator.js";
+import type { SimulatedCoordinator } from "./coordinator.js";
 import { Exemptions } from "./exemptions.js";
 import { FailoverNetwork } from "./network.js";
 import { FencingRules } from "./fencing-rules.js";
+import { CLUSTER, SimulatedInstallation } from "./installation.js";
+import type { FailoverMode } from "./installation.js";
 import type { SimulatedProcess } from "./process.js";
 import { OPERATOR, PromotionRules } from "./promotion-rules.js";
 import type { ClientSession } from "./redis-commands.js";
 import { WRITE_BYTES } from "./redis-replication.js";
 import { SimulatedRedis } from "./redis.js";
 import type { RedisEvents } from "./redis.js";
-import { TierModel } from "./tier-model.js";
+import type { TierModel } from "./tier-model.js";
 import { WriteLedger } from "./write-ledger.js";
 
-type Mode = "auto" | "manual" | "observe" | "off";
-
-const CLUSTER = "cache";
-const CHECKS: readonly CheckConfig[] = [aCheck({ id: "info", type: "info" })];
 const ADDRS = ["10.0.0.1:6379", "10.0.0.2:6379", "10.0.0.3:6379"];
 const POLICY = CONFIG_DEFAULTS.failover;
 const SAMPLE_EVERY_MS = 100;
@@ -52,13 +43,14 @@ export class FailoverWorld {
   readonly trace: Trace;
   readonly servers: readonly SimulatedRedis[];
   /** The server that has each address now. It may be a foreign one. */
-  readonly listeners = new Map<string, SimulatedRedis>();
+  readonly listeners: Map<string, SimulatedRedis>;
   readonly hosts: readonly string[];
   readonly agents: readonly SimulatedAgent[];
   readonly tier: TierModel;
   readonly coordinators: readonly SimulatedCoordinator[];
   readonly fencingRules: FencingRules;
   readonly ledger: WriteLedger;
+  readonly #installation: SimulatedInstallation;
   readonly #exemptions = new Exemptions(this.clock, (redis) => this.agentOf(redis));
   readonly #promotions: PromotionRules;
   readonly #availability: AvailabilityRules;
@@ -93,7 +85,6 @@ export class FailoverWorld {
     this.random = seededRandom(seed);
     this.network = new FailoverNetwork(this.clock, this.random);
     this.trace = new Trace(echo);
-    const note = (who: string, what: string, detail?: unknown): void => this.note(who, what, detail);
     this.fencingRules = new FencingRules({
       nowMs: () => this.clock.monotonicMs(),
       servers: () => this.servers,
@@ -122,42 +113,22 @@ export class FailoverWorld {
       agentOf: (redis) => this.agentOf(redis),
       isInMaintenance: (redis) => this.#isInMaintenance(redis),
     });
-    const peers = this.listeners;
-    for (const addr of ADDRS)
-      peers.set(addr, new SimulatedRedis(addr, this.network, peers, this.#redisEvents()));
-    this.servers = [...peers.values()];
-    this.tier = new TierModel(["c1", "c2", "c3"], this.network, note);
+    this.#installation = new SimulatedInstallation({
+      network: this.network,
+      addrs: ADDRS,
+      coordinatorHosts: ["c1", "c2", "c3"],
+      events: this.#redisEvents(),
+      onError: (fields) => this.loggedErrors.push(fields),
+      onLease: ({ redis }, response, requestedAtWorldMs) =>
+        this.#check(() => this.fencingRules.onLease(redis, response, requestedAtWorldMs)),
+      backUp: (redis, client) => this.backUp(redis, client),
+    });
+    this.servers = this.#installation.servers;
+    this.listeners = this.#installation.listeners;
+    this.tier = this.#installation.tier;
+    this.agents = this.#installation.agents;
+    this.coordinators = this.#installation.coordinators;
     this.hosts = [...this.servers.map(({ host }) => host), ...this.tier.members.map(({ id }) => id)];
-    this.agents = this.servers.map(
-      (redis) =>
-        new SimulatedAgent({
-          redis,
-          servers: peers,
-          cluster: CLUSTER,
-          checks: CHECKS,
-          network: this.network,
-          others: ADDRS.filter((addr) => addr !== redis.addr),
-          logger: this.#logger(`agent ${redis.host}`),
-          requestLeases: (agent, request) => {
-            for (const coordinator of this.coordinators) coordinator.requestLeases(agent, request);
-          },
-          onLease: (_agent, response, requestedAtWorldMs) =>
-            this.#check(() => this.fencingRules.onLease(redis, response, requestedAtWorldMs)),
-        }),
-    );
-    this.coordinators = this.tier.members.map(
-      (member) =>
-        new SimulatedCoordinator({
-          member,
-          network: this.network,
-          agents: this.agents,
-          servers: peers,
-          logger: this.#logger(member.id),
-          backUp: (redis, client) => this.backUp(redis, client),
-        }),
-    );
-    this.#execute({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: VERSION });
-    this.#execute(configCommand({}, "auto"));
     this.#write();
     this.#sample();
   }
@@ -179,14 +150,14 @@ export class FailoverWorld {
 
   /** Why the leader waits for the operator. */
   get problems(): readonly string[] {
-    const leader = this.coordinators.find(({ member }) => member === this.tier.leader);
+    const { leader } = this.#installation;
     return leader?.failovers.problemsOf(CLUSTER).map(({ message }) => message) ?? [];
   }
 
   /** Applies a configuration as soon as there is a leader. */
-  configure(policy: Partial<FailoverPolicy>, mode: Mode = "auto"): void {
+  configure(policy: Partial<FailoverPolicy>, mode: FailoverMode = "auto"): void {
     if (mode !== "manual") this.#isLeftAlone = leavesRolesAlone(mode);
-    this.#commands.push(configCommand(policy, mode));
+    this.#commands.push(this.#installation.configCommand(policy, mode));
     for (const agent of this.agents) agent.assign(mode);
   }
 
@@ -293,7 +264,7 @@ export class FailoverWorld {
 
   /** Sends the request of `duckctl nodes promote` to the leader. */
   promote(addr: string, { force = false } = {}): void {
-    const leader = this.coordinators.find(({ member }) => member === this.tier.leader);
+    const { leader } = this.#installation;
     const request = { cluster: CLUSTER, addr };
     this.#availability.onRequest();
     this.note("operator", `promotes ${addr}`, { force });
@@ -337,11 +308,6 @@ export class FailoverWorld {
         `${id} ${process.isRunning ? "" : "away "}${isLeader ? "leads" : "follows"} in ${term}`,
     );
     return [...servers, ...agents, ...members].join("\n");
-  }
-
-  #execute(command: Command): void {
-    const atMs = Math.round(this.clock.wallMs());
-    this.tier.append(encodeCommand({ atMs, by: "simulation", command }));
   }
 
   /** The state of the coordinator that has applied the most entries. It exists also without a leader. */
@@ -426,7 +392,7 @@ export class FailoverWorld {
   #sample(): void {
     const { leader } = this.tier;
     this.clock.after(SAMPLE_EVERY_MS, () => this.#sample());
-    if (leader !== null) for (const command of this.#commands.splice(0)) this.#execute(command);
+    if (leader !== null) for (const command of this.#commands.splice(0)) this.#installation.execute(command);
     const primary = this.committedPrimary;
     if (primary === undefined) return;
     const isReached = leader !== null && this.network.reachesRedis(leader.id, primary.host);
@@ -450,32 +416,4 @@ export class FailoverWorld {
       this.failure ??= thrown as Error;
     }
   }
-
-  #logger(who: string): Logger {
-    const write = (event: string, fields?: LogFields): void => this.note(who, event, fields ?? null);
-    const logger: Logger = {
-      ...silentLogger,
-      info: write,
-      warn: write,
-      error: (event, fields) => {
-        this.loggedErrors.push({ who, event, ...fields });
-        write(event, fields);
-      },
-      child: () => logger,
-    };
-    return logger;
-  }
-}
-
-function configCommand(policy: Partial<FailoverPolicy>, failover: Mode): Command {
-  const cluster = aCluster({
-    name: CLUSTER,
-    type: "redis",
-    failover,
-    failoverPolicy: { ...POLICY, ...policy },
-    checks: CHECKS,
-    nodes: ADDRS.map((addr) => nodeOf(addr)),
-  });
-  const config = { clusters: { [CLUSTER]: cluster }, balancers: {} };
-  return { type: "applyConfig", config, yaml: "", source: "file", fileHash: "", ifRevision: null };
 }
