@@ -129,6 +129,17 @@ test("production code imports no test", () => {
   assert.deepEqual(violations, []);
 });
 
+test("the judge of test/chaos/ imports nothing from the product, not even a type", () => {
+  const isJudge = (file: string): boolean =>
+    /^test\/chaos\/(judge\/|history\.ts|schedule\.ts)/.test(file) && !isTest(file);
+
+  assert.ok(sources.some(isJudge));
+  assert.deepEqual(
+    imports.filter(({ from, to }) => isJudge(from) && !isJudge(to)),
+    [],
+  );
+});
+
 test("every source file is imported, a program, a test or a bench", () => {
   const imported = new Set(imports.map((each) => each.to));
   const isRoot = (file: string): boolean =>

@@ -1,0 +1,66 @@
+/** Everything that the judge may know about a run: what an operator and the clients saw. All times are on one clock. */
+import type { Action, Host, Program, Setup } from "./schedule.js";
+
+export type History = {
+  readonly setup: Setup;
+  /** The schedule as it was played, with hosts instead of roles. */
+  readonly disturbances: readonly Disturbance[];
+  /** In the order of their responses. */
+  readonly writes: readonly Write[];
+  /** In the order of their responses. The last read of each server gives its final dataset. */
+  readonly reads: readonly Read[];
+  readonly statuses: readonly Status[];
+  /** The writes in each backup file that exists at the end. */
+  readonly backups: readonly (readonly number[])[];
+  /** When the clients stopped writing. */
+  readonly endMs: number;
+};
+
+/** What a fault does to one program, one direction of one link, or one host. */
+export type Effect =
+  | { readonly state: "down" | "stalled" | "starved"; readonly host: Host; readonly program: Program }
+  | { readonly state: "cut"; readonly host: Host; readonly to: Host }
+  | { readonly state: "off" | "switchover" | "fullSync"; readonly host: Host };
+
+/** A program is `down` until it has started again. */
+export type Disturbance = Effect & {
+  readonly cause: Action["kind"];
+  readonly fromMs: number;
+  readonly untilMs: number;
+};
+
+/** Each server has two local clients that keep trying to write. Only the `waiting` one sends `WAIT 1` after a write. */
+export type Write = {
+  readonly id: number;
+  readonly host: Host;
+  readonly client: "plain" | "waiting";
+  readonly sentMs: number;
+  readonly endedMs: number;
+  /** False: an error reply, or a closed connection. */
+  readonly isAcknowledged: boolean;
+  readonly isConfirmed: boolean;
+};
+
+export type Role = {
+  /** The host that the server replicates from. Null for a primary, and for a fenced server. */
+  readonly source: Host | null;
+  readonly link: "up" | "syncing" | "down";
+};
+
+/** A third local client reads each server's role and its list of writes. */
+export type Read = Role & {
+  readonly host: Host;
+  readonly sentMs: number;
+  readonly endedMs: number;
+  /** The difference from the last list that was read. Null while the server is loading. */
+  readonly change: { readonly gained: readonly number[]; readonly lost: readonly number[] } | null;
+};
+
+export const NO_PROBLEMS = "No problems";
+
+export type Status = {
+  readonly sentMs: number;
+  readonly endedMs: number;
+  /** `NO_PROBLEMS`, the first problem that `duckctl status` printed, or why the command failed. */
+  readonly text: string;
+};

@@ -1,0 +1,85 @@
+/** Rule 2: no write that `WAIT 1` confirmed is lost if a server that holds it responds to the coordinators within `down_after`. */
+import type { Write } from "../history.js";
+import { SETTINGS } from "../schedule.js";
+import type { Host } from "../schedule.js";
+import { isUnattended } from "./assumptions.js";
+import { countWrites } from "./finding.js";
+import type { Breach, Evidence } from "./finding.js";
+import { LIMITS } from "./limits.js";
+import type { Reign } from "./reigns.js";
+import { lengthOf, periodsOf } from "./timeline.js";
+
+/** Each lost write counts against the first later primary from whose dataset the final one descends. */
+export function judgeConfirmedWrites(evidence: Evidence): readonly Breach[] {
+  const { timeline, reigns } = evidence;
+  const isInUse = inUseAtEnd(evidence);
+  // Of two concurrent writers, one has to lose its writes. Rule 1 reports them.
+  const hadRival = ({ host, endedMs }: Write): boolean =>
+    reigns.some(
+      (each) => each.host !== host && each.first.endedMs <= endedMs && endedMs <= each.last.endedMs,
+    );
+  const unexplained = new Set(lostConfirmedWrites(evidence).filter((write) => !hadRival(write)));
+  return reigns
+    .filter(({ first }) => isInUse(first.id))
+    .flatMap((reign): readonly Breach[] => {
+      const { host, first } = reign;
+      const missing = [...unexplained].filter(({ endedMs }) => endedMs <= first.sentMs);
+      for (const write of missing) unexplained.delete(write);
+      if (missing.length === 0) return [];
+      const [best] = timeline.servers
+        .filter((holder) => holder !== host)
+        .map((holder) => ({ holder, count: countAvailable(evidence, holder, missing, reign) }))
+        .sort((left, right) => right.count - left.count);
+      if (best === undefined || best.count === 0) return [];
+      const text = `${host} became the primary without ${countWrites(best.count)} that WAIT 1 had confirmed and ${best.holder} held`;
+      const excuse = isUnattended(evidence, host, first.endedMs) ? "starts-fenced" : null;
+      return [{ atMs: first.endedMs, text, excuse }];
+    });
+}
+
+export function lostConfirmedWrites(evidence: Evidence): readonly Write[] {
+  const isInUse = inUseAtEnd(evidence);
+  return evidence.history.writes.filter(({ id, isConfirmed }) => isConfirmed && !isInUse(id));
+}
+
+/** Whether the last primary has a write at the end. If that primary has lost its own last write, any copy counts. */
+function inUseAtEnd({ history, datasets }: Evidence): (id: number) => boolean {
+  const last = history.writes.findLast(({ isAcknowledged }) => isAcknowledged);
+  if (last === undefined || !datasets.endsWith(last.host, last.id)) return (id) => datasets.isKept(id);
+  return (id) => datasets.endsWith(last.host, id);
+}
+
+/** How many of the writes a server offered at the promotion, or after a silence that was shorter than `down_after`. */
+function countAvailable(
+  evidence: Evidence,
+  holder: Host,
+  writes: readonly Write[],
+  { first }: Reign,
+): number {
+  const { timeline, datasets, history } = evidence;
+  const { reactionMs } = LIMITS;
+  const promotedMs = first.endedMs;
+  const around = { fromMs: promotedMs - SETTINGS.downAfterMs, untilMs: promotedMs + SETTINGS.downAfterMs };
+  const responsive = periodsOf(around, (atMs) => timeline.responds(holder, atMs)).filter(
+    (period) => lengthOf(period) >= reactionMs,
+  );
+  const before = responsive.findLast(({ fromMs }) => fromMs <= promotedMs - reactionMs);
+  const deadlineMs = Math.max(
+    promotedMs,
+    Math.min(promotedMs, before?.untilMs ?? -Infinity) + SETTINGS.downAfterMs,
+  );
+  const all = datasets.readsOf(holder);
+  // The last read before the promotion shows what the server had at it, unless the server may have flushed since.
+  const previous = all.findLast(({ endedMs }) => endedMs < promotedMs);
+  const firstMs = history.setup.disklessLoad === "flush-before-load" ? promotedMs : (previous?.endedMs ?? 0);
+  const reads = all.filter(
+    ({ endedMs }) =>
+      endedMs >= firstMs &&
+      endedMs <= deadlineMs + reactionMs &&
+      responsive.some(
+        ({ fromMs, untilMs }) =>
+          fromMs <= endedMs && Math.max(endedMs, promotedMs) <= untilMs && fromMs + reactionMs <= deadlineMs,
+      ),
+  );
+  return writes.filter(({ id }) => reads.some((read) => datasets.shows(read, id))).length;
+}

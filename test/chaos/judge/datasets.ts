@@ -1,0 +1,78 @@
+/** Which server held which write, and when. Derived from the readers' and the writers' responses. */
+import type { History, Read } from "../history.js";
+import type { Host } from "../schedule.js";
+
+/** One server's copy of one write. */
+export type Copy = {
+  readonly host: Host;
+  readonly fromMs: number;
+  /** The last moment at which the copy is known to have existed. Infinity: it exists at the end. */
+  readonly lastSeenMs: number;
+  /** The first read that lacked it. */
+  readonly missedMs: number;
+};
+
+type OpenCopy = { -readonly [Key in keyof Copy]: Copy[Key] };
+
+export class Datasets {
+  readonly #copies = new Map<number, OpenCopy[]>();
+  readonly #reads = new Map<Host, readonly Read[]>();
+  readonly #backedUp: ReadonlySet<number>;
+
+  constructor(history: History) {
+    this.#backedUp = new Set(history.backups.flat());
+    for (const host of new Set(history.reads.map((read) => read.host))) this.#index(host, history);
+  }
+
+  /** The reads that returned the server's dataset. */
+  readsOf(host: Host): readonly Read[] {
+    return this.#reads.get(host) ?? [];
+  }
+
+  copiesOf(id: number): readonly Copy[] {
+    return this.#copies.get(id) ?? [];
+  }
+
+  /** Whether the dataset that a read returned has the write. */
+  shows({ host, endedMs }: Read, id: number): boolean {
+    return this.copiesOf(id).some(
+      (copy) => copy.host === host && copy.fromMs <= endedMs && endedMs <= copy.lastSeenMs,
+    );
+  }
+
+  endsWith(host: Host, id: number): boolean {
+    return this.copiesOf(id).some((copy) => copy.host === host && copy.lastSeenMs === Infinity);
+  }
+
+  /** Whether a server or a backup has the write at the end. */
+  isKept(id: number): boolean {
+    return this.#backedUp.has(id) || this.copiesOf(id).some(({ lastSeenMs }) => lastSeenMs === Infinity);
+  }
+
+  #index(host: Host, history: History): void {
+    const reads = history.reads.filter((read) => read.host === host && read.change !== null);
+    const writes = history.writes.filter((write) => write.host === host && write.isAcknowledged);
+    this.#reads.set(host, reads);
+    const held = new Map<number, OpenCopy>();
+    const gain = (id: number, fromMs: number): OpenCopy => {
+      const copy = { host, fromMs, lastSeenMs: Infinity, missedMs: Infinity };
+      this.#copies.set(id, [...(this.#copies.get(id) ?? []), copy]);
+      return copy;
+    };
+    const isNew = (id: number): boolean => this.copiesOf(id).every((copy) => copy.host !== host);
+    let [previousMs, next] = [-Infinity, 0];
+    for (const { sentMs, endedMs, change } of reads) {
+      const lose = (copy: OpenCopy | undefined): void => {
+        if (copy !== undefined)
+          Object.assign(copy, { lastSeenMs: Math.max(copy.fromMs, previousMs), missedMs: endedMs });
+      };
+      for (const id of change?.lost ?? []) lose(held.get(id));
+      for (const id of change?.gained ?? []) held.set(id, gain(id, endedMs));
+      // A server held every write that it acknowledged, even if no read saw it there.
+      for (let write = writes[next]; write !== undefined && write.endedMs < sentMs; write = writes[++next])
+        if (isNew(write.id)) lose(gain(write.id, write.endedMs));
+      previousMs = endedMs;
+    }
+    for (const { id, endedMs } of writes.slice(next)) if (isNew(id)) gain(id, endedMs);
+  }
+}

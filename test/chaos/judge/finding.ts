@@ -1,0 +1,46 @@
+/** The rules and their only exceptions. docs/explanation/failover-guarantees.md states both, under these names. */
+import type { History } from "../history.js";
+import type { Datasets } from "./datasets.js";
+import type { Reign } from "./reigns.js";
+import type { Timeline } from "./timeline.js";
+
+export const RULES = [
+  "one-writer",
+  "confirmed-writes",
+  "last-copy",
+  "no-refusal",
+  "writable-in-time",
+  "honest-status",
+] as const;
+export type Rule = (typeof RULES)[number];
+
+/**
+ * - `agent-runs`: only its own agent can fence a primary that the coordinators cannot reach.
+ * - `starts-fenced`: a server that restarts without `--replicaof 127.0.0.1 0` acts before anything can stop it.
+ */
+export const ASSUMPTIONS = ["agent-runs", "starts-fenced"] as const;
+export type Assumption = (typeof ASSUMPTIONS)[number];
+
+export type Breach = {
+  readonly atMs: number;
+  readonly text: string;
+  /** The assumption that the schedule broke, which excuses this. Null: a violation. */
+  readonly excuse: Assumption | null;
+};
+export type Finding = Breach & { readonly rule: Rule };
+
+/** The history, with the indexes that the rules share. */
+export type Evidence = {
+  readonly history: History;
+  readonly timeline: Timeline;
+  readonly datasets: Datasets;
+  readonly reigns: readonly Reign[];
+};
+
+export function seconds(durationMs: number): string {
+  return `${(durationMs / 1_000).toFixed(1)} s`;
+}
+
+export function countWrites(count: number): string {
+  return count === 1 ? "1 write" : `${count} writes`;
+}

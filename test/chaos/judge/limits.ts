@@ -1,0 +1,17 @@
+/** The times that the rules allow. They state what an operator needs, and follow from the settings, not from the product. */
+import { SETTINGS } from "../schedule.js";
+
+export const LIMITS = {
+  /** A program that runs, or a server that can be reached, gets this long to act or to be noticed. */
+  reactionMs: 1_000,
+  /** A primary must outlast a fault that is shorter than this. */
+  harmlessMs: SETTINGS.downAfterMs - 2_000,
+  /** A fence or a failover that began during a fault may still take effect this long after the fault. */
+  aftermathMs: 3_000,
+  /** TCP's backoff prolongs a partition by up to its own length. After this time a program should have reconnected. */
+  reconnectMs: 2_000,
+  /** The time for a failover, which may include a Raft election and a second `down_after` for a silent replica. */
+  writableWithinMs: 2 * SETTINGS.downAfterMs + 5_000,
+  /** Writes that have failed for this long keep failing. */
+  reportedWithinMs: SETTINGS.downAfterMs + 2_000,
+} as const;

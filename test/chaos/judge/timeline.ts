@@ -1,0 +1,101 @@
+/** What the schedule did to programs and links, by time. */
+import type { Disturbance, History } from "../history.js";
+import { LAYOUTS } from "../schedule.js";
+import type { Host, Layout, Program } from "../schedule.js";
+import { LIMITS } from "./limits.js";
+
+export const TICK_MS = 50;
+
+export type Period = { readonly fromMs: number; readonly untilMs: number };
+
+export class Timeline {
+  readonly servers: readonly Host[];
+  readonly #coordinators: readonly Host[];
+  readonly #disturbances: readonly Disturbance[];
+
+  constructor({ setup, disturbances }: History) {
+    const layout: Layout = LAYOUTS[setup.layout];
+    this.servers = layout.servers;
+    this.#coordinators = layout.coordinators;
+    this.#disturbances = disturbances.map((each) => {
+      const backoffMs = each.state === "cut" ? Math.min(each.untilMs - each.fromMs, LIMITS.reconnectMs) : 0;
+      return { ...each, untilMs: each.untilMs + backoffMs };
+    });
+  }
+
+  /** The disturbances that overlap a period. */
+  during({ fromMs, untilMs }: Period): readonly Disturbance[] {
+    return this.#disturbances.filter((each) => each.fromMs <= untilMs && each.untilMs >= fromMs);
+  }
+
+  /** The disturbances of one program that overlap a period. */
+  of(host: Host, program: Program, period: Period): readonly Disturbance[] {
+    return this.during(period).filter(
+      (each) => "program" in each && each.host === host && each.program === program,
+    );
+  }
+
+  /** When the server's process exited, if it was down at some time in the period. */
+  exitOf(host: Host, period: Period): number | undefined {
+    return this.of(host, "redis", period).find(({ state }) => state === "down")?.fromMs;
+  }
+
+  /** A starved program runs, although slowly. */
+  runs(host: Host, program: Program, atMs: number): boolean {
+    return this.of(host, program, moment(atMs)).every(({ state }) => state === "starved");
+  }
+
+  connects(one: Host, other: Host, atMs: number): boolean {
+    const pair = [one, other];
+    return !this.during(moment(atMs)).some(
+      (each) => each.state === "cut" && pair.includes(each.host) && pair.includes(each.to),
+    );
+  }
+
+  /** Whether the program runs, and reaches a majority of the coordinators that also reach each other. */
+  reachesMajority(host: Host, program: Program, atMs: number): boolean {
+    const reached = this.#coordinators.filter(
+      (each) => this.runs(each, "coordinator", atMs) && this.connects(each, host, atMs),
+    );
+    const canLead = (one: Host): boolean =>
+      2 * reached.filter((other) => this.connects(one, other, atMs)).length > this.#coordinators.length;
+    return this.runs(host, program, atMs) && reached.some(canLead);
+  }
+
+  /** Whether a server responds to a majority of the coordinators, or would if they ran. */
+  responds(host: Host, atMs: number): boolean {
+    const isConnected = this.#coordinators.every((each) => this.connects(each, host, atMs));
+    return this.reachesMajority(host, "redis", atMs) || (isConnected && this.runs(host, "redis", atMs));
+  }
+
+  /** Whether the coordinators can reach a server throughout a period. */
+  isReachable(host: Host, period: Period): boolean {
+    return ticks(period).every((atMs) => this.reachesMajority(host, "redis", atMs));
+  }
+}
+
+export function moment(atMs: number): Period {
+  return { fromMs: atMs, untilMs: atMs };
+}
+
+export function ticks({ fromMs, untilMs }: Period): readonly number[] {
+  return Array.from(
+    { length: Math.floor((untilMs - fromMs) / TICK_MS) + 1 },
+    (_, at) => fromMs + at * TICK_MS,
+  );
+}
+
+/** The parts of a period in which a condition holds. Parts that are at most `gapMs` apart are joined. */
+export function periodsOf(period: Period, holds: (atMs: number) => boolean, gapMs = 0): readonly Period[] {
+  const found: { fromMs: number; untilMs: number }[] = [];
+  for (const atMs of ticks(period).filter(holds)) {
+    const last = found.at(-1);
+    if (last !== undefined && atMs - last.untilMs < gapMs + 1.5 * TICK_MS) last.untilMs = atMs;
+    else found.push({ fromMs: atMs, untilMs: atMs });
+  }
+  return found;
+}
+
+export function lengthOf({ fromMs, untilMs }: Period): number {
+  return untilMs - fromMs;
+}

@@ -1,0 +1,125 @@
+/** A schedule is plain data: an installation, and the faults that hit it. The simulation and real servers play the same one. */
+
+export type Host = "h1" | "h2" | "h3" | "h4" | "h5";
+export type Program = "redis" | "agent" | "coordinator";
+
+export type Layout = {
+  /** The hosts with a Redis server and an agent. */
+  readonly servers: readonly Host[];
+  /** The hosts with a coordinator, or with a Sentinel. */
+  readonly coordinators: readonly Host[];
+  readonly zones: readonly (readonly Host[])[];
+};
+
+export const LAYOUTS = {
+  three: { servers: ["h1", "h2", "h3"], coordinators: ["h1", "h2", "h3"], zones: [["h1"], ["h2"], ["h3"]] },
+  witness: { servers: ["h1", "h2"], coordinators: ["h1", "h2", "h3"], zones: [["h1"], ["h2"], ["h3"]] },
+  zones: {
+    servers: ["h1", "h2", "h3", "h4", "h5"],
+    coordinators: ["h1", "h3", "h5"],
+    zones: [["h1", "h2"], ["h3", "h4"], ["h5"]],
+  },
+} as const satisfies Record<string, Layout>;
+
+/** The operator's settings in every schedule. Sentinel's `down-after-milliseconds` is the same. */
+export const SETTINGS = { downAfterMs: 5_000, maxLagMs: 5_000 } as const;
+
+/** The longest pause of a starved program. */
+export const STARVED_PAUSE_MAX_MS = 2_000;
+
+export type Setup = {
+  readonly layout: keyof typeof LAYOUTS;
+  readonly server: "redis" | "valkey";
+  /** `aof-always` and `aof-everysec` name the `appendfsync` policy. */
+  readonly persistence: "aof-always" | "aof-everysec" | "rdb" | "none";
+  /** `repl-diskless-load`. Only Valkey has `flush-before-load`; Redis 8.8 calls it `flushdb`. */
+  readonly disklessLoad: "disabled" | "on-empty-db" | "swapdb" | "flush-before-load";
+  /** `repl-diskless-sync-delay`. */
+  readonly syncDelayMs: number;
+  /** Redis starts with `--replicaof 127.0.0.1 0`. */
+  readonly startsFenced: boolean;
+  /** Each write adds a key. Otherwise the writes change one key, and the number of keys stays the same. */
+  readonly addsKeys: boolean;
+  /** The primary at the start. Null: all servers are empty, and the faults begin with the first write. */
+  readonly primary: Host | null;
+  /** The host of the Raft leader at the start. */
+  readonly leader: Host;
+};
+
+/** Hosts by their role at the moment of the fault. Replicas and zones are counted in host order, starting after the primary. */
+export type Target =
+  | "primary"
+  | "first replica"
+  | "second replica"
+  | "replicas"
+  | "leader"
+  | "primary's zone"
+  | "next zone"
+  | "last zone"
+  | "all but one zone"
+  | "all";
+
+export type Action =
+  /** SIGKILL, SIGTERM and SIGSTOP. With `isWiped`, Redis returns without its data files. */
+  | { readonly kind: "crash"; readonly programs: readonly Program[]; readonly isWiped: boolean }
+  | { readonly kind: "stop" | "stall"; readonly programs: readonly Program[] }
+  /** As under a CPU quota, the programs run only briefly after each pause. */
+  | { readonly kind: "starve"; readonly programs: readonly Program[]; readonly pauseMs: number }
+  /** No connection is closed, and what was not synced to disk is lost. */
+  | { readonly kind: "powerLoss" }
+  /** A paused virtual machine: its programs and its network stop. */
+  | { readonly kind: "freeze" }
+  /** Drops the packets between the target and `peers`. A flapping link is down and up in turn. */
+  | {
+      readonly kind: "cut";
+      readonly peers: Target;
+      readonly direction: "both" | "in" | "out";
+      readonly flap: { readonly downMs: number; readonly upMs: number } | null;
+    }
+  /** The operator requests a switchover to the target. */
+  | { readonly kind: "switchover" }
+  /** A burst of writes overflows the replicas' buffers and the backlog. */
+  | { readonly kind: "fullSync" };
+
+export type Fault = Action & {
+  readonly target: Target;
+  /** `previous`: the start of the previous fault. An event that does not happen is skipped after a while. */
+  readonly after: "previous" | "promotion" | "sync";
+  readonly delayMs: number;
+  /** A `lasting` fault ends when writes have resumed, or when they should have. */
+  readonly durationMs: number | "lasting";
+  /** Left out by shrinking. Its delay stays, so that the other faults keep their times. */
+  readonly isOmitted?: true;
+};
+
+export type Schedule = { readonly seed: number; readonly setup: Setup; readonly faults: readonly Fault[] };
+
+export function hostsOf({ layout }: Setup): readonly Host[] {
+  return LAYOUTS[layout].zones.flat();
+}
+
+export function programsOn({ layout }: Setup, host: Host): readonly Program[] {
+  const { servers, coordinators }: Layout = LAYOUTS[layout];
+  return [
+    ...(coordinators.includes(host) ? (["coordinator"] as const) : []),
+    ...(servers.includes(host) ? (["agent", "redis"] as const) : []),
+  ];
+}
+
+/** The zone's name, as its agents report it. */
+export function zoneOf({ layout }: Setup, host: Host): string {
+  const { zones }: Layout = LAYOUTS[layout];
+  return `zone-${zones.findIndex((zone) => zone.includes(host)) + 1}`;
+}
+
+/** The numbers of the faults that are played, counted from 1. */
+export function faultNumbers({ faults }: Schedule): readonly number[] {
+  return faults.flatMap(({ isOmitted }, at) => (isOmitted ? [] : [at + 1]));
+}
+
+export function withOnly(schedule: Schedule, numbers: readonly number[]): Schedule {
+  const faults = schedule.faults.map((fault, at): Fault =>
+    numbers.includes(at + 1) ? fault : { ...fault, isOmitted: true },
+  );
+  return { ...schedule, faults };
+}
