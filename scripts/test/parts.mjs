@@ -39,7 +39,9 @@ export const LONG_CHECKS = ["dead code", "package"];
 
 /** These load every core, so the servers of concurrent tests would time out. */
 const EXCLUSIVE = new Set(
-  ["fuzz", "no-false-failure", "redis-host-faults", "stress"].map((name) => `test/long/${name}.test.ts`),
+  ["chaos", "fuzz", "no-false-failure", "redis-host-faults", "stress"].map(
+    (name) => `test/long/${name}.test.ts`,
+  ),
 );
 
 /** These measure or stall their process, or change it for good. */

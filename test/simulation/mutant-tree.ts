@@ -17,6 +17,7 @@ const COPIED = [
   "redis",
   "sentinel",
   "triggers",
+  "test/chaos",
   "test/simulation",
   "test/support",
   "package.json",

@@ -109,6 +109,7 @@ export const MUTANTS: readonly Mutant[] = [
     " by ${evidence?.runId}/${evidence?.history[0]?.id}",
     "",
   ],
+  ["no replica is eligible", `${FAILOVER}/candidates.ts`, "if (status.priority === 0)", "if (true)"],
   ["every replica is eligible", `${FAILOVER}/candidates.ts`, "return recorded === null ||", "return true ||"],
   [
     "the replica with the least data is promoted",

@@ -1,0 +1,67 @@
+/** `npm run chaos`. options.ts has the usage, and docs/how-to/testing.md the method. */
+import { spawnSync } from "node:child_process";
+
+import { describeSchedule } from "./describe.js";
+import { hunt } from "./hunt.js";
+import { USAGE, parseOptions } from "./options.js";
+import type { ChaosOptions } from "./options.js";
+import { Simulators } from "./simulators.js";
+
+/** Set inside the namespaces. The shell is process 1 there, so its end takes all servers with it. */
+const ISOLATED = "DUCK_CHAOS_ISOLATED";
+const ISOLATE = ["--net", "--pid", "--mount-proc", "--kill-child", "sh", "-c"];
+/** The private /run holds the hosts' namespaces and data, so that an interrupted run leaves no files. */
+const PREPARE = `mount -t tmpfs tmpfs /run && mkdir /run/data && ip link set lo up || exit 2
+DUCK_TESTS_DATA=/run/data TMPDIR=/run/data "$@"; exit $?`;
+
+const print = (text: string): void => void process.stdout.write(text);
+// A reader such as `head` may stop early.
+process.stdout.on("error", () => process.exit(2));
+
+try {
+  process.exitCode = await run(parseOptions(process.argv.slice(2)));
+} catch (thrown) {
+  process.stderr.write(
+    `error: ${thrown instanceof Error ? thrown.message : String(thrown)}\nFor the options, run: npm run chaos -- --help\n`,
+  );
+  process.exitCode = 2;
+}
+
+async function run(options: ChaosOptions): Promise<number> {
+  if (options.mode === "help") print(USAGE);
+  if (options.mode === "list")
+    for (const seed of options.seeds)
+      print(`seed ${seed}: ${describeSchedule(options.scheduleOf(seed)).join("\n  ")}\n`);
+  if (options.mode !== "play") return 0;
+  if (options.isSimulated) {
+    const simulators = new Simulators();
+    return hunt({ ...options, play: (schedule) => simulators.play(schedule), print }).finally(() =>
+      simulators.close(),
+    );
+  }
+  if (process.env[ISOLATED] === undefined) return runIsolated();
+  const { playReal } = await import("./real/real-lab.js");
+  // Every refused write creates an error, and their stacks would take CPU time from the servers.
+  Error.stackTraceLimit = 0;
+  return hunt({ ...options, play: playReal, print });
+}
+
+/** Runs this program again in namespaces of its own: no packet can leave them, and nothing outlives them. */
+async function runIsolated(): Promise<number> {
+  const { installPrograms } = await import("../../scripts/programs/install.mjs");
+  const { needProgram } = await import("../support/needs.js");
+  const programs = ["redis-server", "valkey-server", "ip", "nft"] as const;
+  await installPrograms([...programs]);
+  for (const name of programs) needProgram(name);
+  const unshare = [...(process.getuid?.() === 0 ? [] : ["--map-root-user"]), ...ISOLATE];
+  const trial = spawnSync("unshare", [...unshare, "true"], { encoding: "utf8" });
+  if (trial.status !== 0)
+    throw new Error(
+      `Cannot create namespaces: ${trial.error?.message ?? trial.stderr.trim()}. Run as root on Linux, allow user namespaces, or use --simulate`,
+    );
+  const command = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
+  const env = { ...process.env, [ISOLATED]: "1" };
+  // The kernel kills unshare when this process ends, for whatever reason.
+  const args = ["--pdeathsig", "KILL", "unshare", ...unshare, PREPARE, "sh", ...command];
+  return spawnSync("setpriv", args, { stdio: "inherit", env }).status ?? 2;
+}

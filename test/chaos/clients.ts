@@ -1,0 +1,115 @@
+/** Two writers and a reader on each server's host, and what they saw. Network faults do not affect them. */
+import type { Read, Write } from "./history.js";
+import type { Lab, LabClient } from "./lab.js";
+import { LAYOUTS } from "./schedule.js";
+import type { Host } from "./schedule.js";
+
+/** The pauses between requests, which are also the resolution of the history. */
+const PAUSE_MS = { plain: 25, waiting: 100, reader: 100 };
+const WAIT_TIMEOUT_MS = 1_000;
+
+export class Clients {
+  readonly writes: Write[] = [];
+  readonly reads: Read[] = [];
+  /** The latest acknowledged write. */
+  latest: Write | undefined;
+  /** When a server last began to acknowledge writes. */
+  promotedMs = -Infinity;
+  readonly #lab: Lab;
+  readonly #lastReads = new Map<Host, Read>();
+  #writeCount = 0;
+  #isWriting = true;
+  #isReading = true;
+
+  constructor(lab: Lab) {
+    this.#lab = lab;
+    for (const host of LAYOUTS[lab.setup.layout].servers) {
+      void this.#write(host, "plain");
+      void this.#write(host, "waiting");
+      void this.#read(host);
+    }
+  }
+
+  get isSyncing(): boolean {
+    return [...this.#lastReads.values()].some(({ link }) => link === "syncing");
+  }
+
+  /** Whether all other servers have been seen to replicate from the primary since `sinceMs`. */
+  isReplicating(sinceMs: number): boolean {
+    return LAYOUTS[this.#lab.setup.layout].servers.every((host) => {
+      const read = this.#lastReads.get(host);
+      const isLinked = read?.link === "up" && read.source === this.latest?.host;
+      return read !== undefined && read.sentMs >= sinceMs && (isLinked || host === this.latest?.host);
+    });
+  }
+
+  /** Whether every server's dataset has been read since `sinceMs`. */
+  hasReadAll(sinceMs: number): boolean {
+    return LAYOUTS[this.#lab.setup.layout].servers.every((host) => {
+      const read = this.#lastReads.get(host);
+      return read !== undefined && read.change !== null && read.sentMs > sinceMs;
+    });
+  }
+
+  stopWriting(): void {
+    this.#isWriting = false;
+  }
+
+  stop(): void {
+    this.#isWriting = false;
+    this.#isReading = false;
+  }
+
+  async #write(host: Host, client: Write["client"]): Promise<void> {
+    const lab = this.#lab;
+    const connection = lab.connect(host);
+    let wasAcknowledged = false;
+    while (this.#isWriting) {
+      const [id, sentMs] = [++this.#writeCount, lab.nowMs()];
+      const isAcknowledged = await connection.append(id).then(
+        () => true,
+        () => false,
+      );
+      if (!this.#isWriting) return;
+      const write = { id, host, client, sentMs, endedMs: lab.nowMs(), isAcknowledged, isConfirmed: false };
+      this.writes.push(write);
+      if (isAcknowledged) this.latest = write;
+      if (isAcknowledged && !wasAcknowledged && client === "plain") this.promotedMs = write.endedMs;
+      wasAcknowledged = isAcknowledged;
+      if (isAcknowledged && client === "waiting")
+        write.isConfirmed = await connection.waitForReplica(WAIT_TIMEOUT_MS).catch(() => false);
+      await lab.sleep(PAUSE_MS[client]);
+    }
+  }
+
+  async #read(host: Host): Promise<void> {
+    const lab = this.#lab;
+    const connection = lab.connect(host);
+    const known: number[] = [];
+    while (this.#isReading) {
+      const sentMs = lab.nowMs();
+      const role = await connection.role().catch(() => null);
+      if (role !== null) {
+        const change = await readChange(connection, known).catch(() => null);
+        const read = { ...role, host, sentMs, endedMs: lab.nowMs(), change };
+        this.reads.push(read);
+        this.#lastReads.set(host, read);
+      }
+      await lab.sleep(PAUSE_MS.reader);
+    }
+  }
+}
+
+/** Updates `known`. A write is executed once, so two lists that have it at the same index are equal up to there. */
+async function readChange(connection: LabClient, known: number[]): Promise<Read["change"]> {
+  const [overlap, ...appended] = await connection.list(Math.max(0, known.length - 1));
+  if (overlap === known.at(-1)) {
+    known.push(...appended);
+    return { gained: appended, lost: [] };
+  }
+  const list = await connection.list(0);
+  const differsAt = known.findIndex((id, at) => id !== list[at]);
+  const kept = differsAt === -1 ? known.length : differsAt;
+  const gained = list.slice(kept);
+  return { gained, lost: known.splice(kept, Infinity, ...gained) };
+}

@@ -1,0 +1,87 @@
+/** Translates a fault, which names roles, into its effects on hosts. */
+import type { Effect } from "./history.js";
+import type { Lab } from "./lab.js";
+import { LAYOUTS, hostsOf, programsOn } from "./schedule.js";
+import type { Fault, Host, Layout, Program, Setup, Target } from "./schedule.js";
+
+export type Roles = { readonly primary: Host; readonly leader: Host };
+
+export function effectsOf(
+  fault: Fault,
+  { setup, manager }: Pick<Lab, "setup" | "manager">,
+  roles: Roles,
+): readonly Effect[] {
+  const hosts = resolve(fault.target, setup, roles);
+  const hit = (state: "down" | "stalled" | "starved", programs?: readonly Program[]): readonly Effect[] =>
+    hosts.flatMap((host) =>
+      programsOn(setup, host)
+        .filter((program) => programs === undefined || isAmong(program, programs, manager))
+        .map((program) => ({ state, host, program })),
+    );
+  switch (fault.kind) {
+    case "crash":
+    case "stop":
+      return hit("down", fault.programs);
+    case "stall":
+      return hit("stalled", fault.programs);
+    case "starve":
+      return hit("starved", fault.programs);
+    case "powerLoss":
+      return [...hosts.map((host): Effect => ({ state: "off", host })), ...hit("down")];
+    case "freeze":
+      return [...cuts(hosts, hostsOf(setup), "both"), ...hit("stalled")];
+    case "cut":
+      return cuts(hosts, peersOf(hosts, resolve(fault.peers, setup, roles)), fault.direction);
+    case "switchover":
+    case "fullSync":
+      return hosts.map((host) => ({ state: fault.kind, host }));
+  }
+}
+
+function isAmong(program: Program, programs: readonly Program[], manager: Lab["manager"]): boolean {
+  const isSentinel = manager === "sentinel" && program !== "redis";
+  return isSentinel ? programs.some((each) => each !== "redis") : programs.includes(program);
+}
+
+/** A group that is partitioned from other hosts keeps its own links. */
+function peersOf(hosts: readonly Host[], peers: readonly Host[]): readonly Host[] {
+  const outside = peers.filter((peer) => !hosts.includes(peer));
+  return outside.length > 0 ? outside : peers;
+}
+
+function cuts(hosts: readonly Host[], peers: readonly Host[], direction: "both" | "in" | "out"): Effect[] {
+  return hosts.flatMap((host) =>
+    peers
+      .filter((peer) => peer !== host)
+      .flatMap((peer): Effect[] => [
+        ...(direction === "in" ? [] : [{ state: "cut", host, to: peer } as const]),
+        ...(direction === "out" ? [] : [{ state: "cut", host: peer, to: host } as const]),
+      ]),
+  );
+}
+
+function resolve(target: Target, setup: Setup, { primary, leader }: Roles): readonly Host[] {
+  const { servers, zones }: Layout = LAYOUTS[setup.layout];
+  const [, ...replicas] = startingAt(servers, servers.indexOf(primary));
+  const [ownZone = [], nextZone = [], lastZone = []] = startingAt(
+    zones,
+    zones.findIndex((zone) => zone.includes(primary)),
+  );
+  const byTarget: Record<Target, readonly Host[]> = {
+    primary: [primary],
+    "first replica": replicas.slice(0, 1),
+    "second replica": replicas.slice(0, 2).slice(-1),
+    replicas,
+    leader: [leader],
+    "primary's zone": ownZone,
+    "next zone": nextZone,
+    "last zone": lastZone,
+    "all but one zone": [...ownZone, ...nextZone],
+    all: hostsOf(setup),
+  };
+  return byTarget[target];
+}
+
+function startingAt<Item>(items: readonly Item[], at: number): readonly Item[] {
+  return [...items.slice(at), ...items.slice(0, at)];
+}

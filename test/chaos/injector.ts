@@ -1,0 +1,143 @@
+/** Applies faults to a lab. They overlap freely: a program or a link works again when its last fault has ended. */
+import type { Disturbance, Effect } from "./history.js";
+import type { Lab, Link } from "./lab.js";
+import { hostsOf, programsOn } from "./schedule.js";
+import type { Fault, Host, Program } from "./schedule.js";
+
+/** How long a starved program runs between two pauses. */
+const STARVED_RUN_MS = 40;
+
+type ProgramState = "running" | "stalled" | "down";
+type Active = { readonly fault: Fault; readonly effects: readonly Effect[] };
+
+export class Injector {
+  readonly disturbances: Disturbance[] = [];
+  readonly #lab: Lab;
+  readonly #active = new Set<Active>();
+  readonly #states = new Map<`${Host} ${Program}`, ProgramState>();
+  readonly #poweredOff = new Set<Host>();
+  /** The hosts whose Redis loses its data files before its next start. */
+  readonly #wiped = new Set<Host>();
+  /** The links that are cut in the lab, as text. Null if a rebooted host has forgotten its rules. */
+  #cuts: string | null = "";
+  #applying: Promise<void> = Promise.resolve();
+
+  constructor(lab: Lab) {
+    this.#lab = lab;
+  }
+
+  /** Resolves when the fault is over. @param healed Ends a lasting fault. */
+  async inject(fault: Fault, effects: readonly Effect[], healed: AbortSignal): Promise<void> {
+    const lab = this.#lab;
+    const active = { fault, effects };
+    const untilMs = lab.nowMs() + (fault.durationMs === "lasting" ? Infinity : fault.durationMs);
+    const isOver = (): boolean => healed.aborted || lab.nowMs() >= untilMs;
+    const sleep = async (durationMs: number): Promise<void> => {
+      const endMs = Math.min(untilMs, lab.nowMs() + durationMs);
+      // Timers take no infinite duration, and may fire a little early.
+      while (!healed.aborted && lab.nowMs() < endMs)
+        await lab.sleep(Math.min(60_000, Math.ceil(endMs - lab.nowMs())), healed);
+    };
+    const [host = "h1"] = effects.map((effect) => effect.host);
+    if (fault.kind === "switchover") return this.#record(active, () => lab.switchOver(host));
+    if (fault.kind === "fullSync") return this.#record(active, () => lab.forceFullSync(host));
+    if (fault.kind === "starve")
+      return this.#record(active, async () => {
+        while (!isOver()) {
+          await this.#hold(active, () => sleep(fault.pauseMs));
+          await sleep(STARVED_RUN_MS);
+        }
+      });
+    const { downMs, upMs } = (fault.kind === "cut" ? fault.flap : null) ?? { downMs: Infinity, upMs: 0 };
+    do {
+      await this.#record(active, () => this.#hold(active, () => sleep(downMs)));
+      await sleep(upMs);
+    } while (!isOver());
+  }
+
+  /** The recorded time covers the fault completely, including the time to apply and to remove it. */
+  async #record({ fault, effects }: Active, run: () => Promise<void>): Promise<void> {
+    const lab = this.#lab;
+    const fromMs = lab.nowMs();
+    await run();
+    await Promise.all(
+      effects.map(async (effect) => {
+        if (effect.state === "down") await lab.untilStarted(effect.host, effect.program);
+        this.disturbances.push({ ...effect, cause: fault.kind, fromMs, untilMs: lab.nowMs() });
+      }),
+    );
+  }
+
+  async #hold(active: Active, wait: () => Promise<void>): Promise<void> {
+    this.#active.add(active);
+    await this.#apply();
+    await wait();
+    this.#active.delete(active);
+    await this.#apply();
+  }
+
+  /** Brings the lab to the state that the active faults describe. The calls run in turn. */
+  #apply(): Promise<void> {
+    const active = [...this.#active];
+    this.#applying = this.#applying.then(async () => {
+      const effects = active.flatMap((each) => each.effects);
+      await this.#applyPower(effects);
+      await this.#applyCuts(effects);
+      const { setup } = this.#lab;
+      for (const host of hostsOf(setup))
+        for (const program of programsOn(setup, host)) await this.#applyProgram(host, program, active);
+    });
+    return this.#applying;
+  }
+
+  async #applyPower(effects: readonly Effect[]): Promise<void> {
+    const lab = this.#lab;
+    await Promise.all(
+      hostsOf(lab.setup).map(async (host) => {
+        const isOff = effects.some((effect) => effect.state === "off" && effect.host === host);
+        if (isOff === this.#poweredOff.has(host)) return;
+        if (isOff) {
+          this.#poweredOff.add(host);
+          return lab.powerOff(host);
+        }
+        this.#poweredOff.delete(host);
+        this.#cuts = null;
+        return lab.powerOn(host);
+      }),
+    );
+  }
+
+  async #applyCuts(effects: readonly Effect[]): Promise<void> {
+    const links = effects.flatMap((effect): Link[] =>
+      effect.state === "cut" ? [[effect.host, effect.to]] : [],
+    );
+    if (links.join() === this.#cuts) return;
+    this.#cuts = links.join();
+    await this.#lab.cut(links);
+  }
+
+  async #applyProgram(host: Host, program: Program, active: readonly Active[]): Promise<void> {
+    const lab = this.#lab;
+    const hits = active.flatMap(({ fault, effects }) =>
+      effects
+        .filter((effect) => "program" in effect && effect.host === host && effect.program === program)
+        .map(({ state }) => ({ fault, state })),
+    );
+    const exits = hits.filter(({ state }) => state === "down").map(({ fault }) => fault);
+    const wanted = exits.length > 0 ? "down" : hits.length > 0 ? "stalled" : "running";
+    const before = this.#states.get(`${host} ${program}`) ?? "running";
+    this.#states.set(`${host} ${program}`, wanted);
+    if (program === "redis" && exits.some((fault) => fault.kind === "crash" && fault.isWiped))
+      this.#wiped.add(host);
+    if (wanted === before) return;
+    if (wanted === "down") {
+      // A stalled process would not handle SIGTERM.
+      const isGraceful = before === "running" && exits.every(({ kind }) => kind === "stop");
+      return lab.signal(host, program, isGraceful ? "SIGTERM" : "SIGKILL");
+    }
+    if (before === "down")
+      await lab.launch(host, program, { isWiped: program === "redis" && this.#wiped.delete(host) });
+    if (wanted === "stalled" || before === "stalled")
+      lab.signal(host, program, wanted === "stalled" ? "SIGSTOP" : "SIGCONT");
+  }
+}

@@ -1,0 +1,58 @@
+/** The installation that a schedule is played on: real servers in `real/`, or test/simulation/failover/chaos-lab.ts. */
+import type { History, Role } from "./history.js";
+import type { Host, Program, Setup } from "./schedule.js";
+
+export type Link = readonly [from: Host, to: Host];
+
+/** The outcome of one schedule. The log is for people: the judge does not get it. */
+export type Run = { readonly history: History; readonly log: readonly string[] };
+
+/** A lab has launched all its programs when it is created. */
+export interface Lab {
+  readonly setup: Setup;
+  /** A Sentinel does the work of its host's coordinator and agent, so it gets the faults of both. */
+  readonly manager: "clusterduck" | "sentinel";
+  nowMs(): number;
+  /** Ends early when `signal` aborts. */
+  sleep(durationMs: number, signal?: AbortSignal): Promise<void>;
+  /** Resolves when the servers have saved some data, the leader is on its host, and a failover is possible. */
+  settle(): Promise<void>;
+  connect(host: Host): LabClient;
+  /** The host of the latest Raft leader. */
+  leader(): Host;
+
+  signal(host: Host, program: Program, signal: "SIGKILL" | "SIGTERM" | "SIGSTOP" | "SIGCONT"): void;
+  /** Kills what is left of the previous process, and launches the next one. */
+  launch(host: Host, program: Program, options: { readonly isWiped: boolean }): Promise<void>;
+  /** Resolves when the launched process has started or exited. */
+  untilStarted(host: Host, program: Program): Promise<void>;
+  /** Kills the host's programs without closing their connections, and discards what Redis had not synced. */
+  powerOff(host: Host): Promise<void>;
+  /** Launches nothing. */
+  powerOn(host: Host): Promise<void>;
+  /** Drops the packets on exactly these links. */
+  cut(links: readonly Link[]): Promise<void>;
+  /** Resolves when the operator's command has succeeded or failed. */
+  switchOver(to: Host): Promise<void>;
+  forceFullSync(primary: Host): Promise<void>;
+
+  /** The result of `duckctl status` at the coordinator on this host, as in `Status.text`. */
+  status(host: Host): Promise<string>;
+  backups(): Promise<readonly (readonly number[])[]>;
+  /** The programs' log lines, in order. Each starts with its second, and names hosts instead of their addresses. */
+  log(): readonly string[];
+}
+
+/**
+ * A connection to the server on the client's own host, with one request at a time and no timeout. A request rejects on an
+ * error reply or a closed connection. The next one reconnects.
+ */
+export interface LabClient {
+  /** Appends to the list of writes. */
+  append(id: number): Promise<void>;
+  /** `WAIT 1` on the connection of the last write. Resolves with false after `timeoutMs`. */
+  waitForReplica(timeoutMs: number): Promise<boolean>;
+  role(): Promise<Role>;
+  /** The list of writes from this index on. */
+  list(from: number): Promise<readonly number[]>;
+}

@@ -1,0 +1,172 @@
+/** Plays a schedule on a lab, and returns the history. No operator helps: the only commands are the schedule's switchovers. */
+import { Clients } from "./clients.js";
+import { effectsOf } from "./effects.js";
+import { NO_PROBLEMS } from "./history.js";
+import type { History, Status } from "./history.js";
+import { Injector } from "./injector.js";
+import { LIMITS } from "./judge/limits.js";
+import type { Lab, Run } from "./lab.js";
+import { LAYOUTS, SETTINGS } from "./schedule.js";
+import type { Fault, Schedule } from "./schedule.js";
+
+const POLL_MS = 20;
+const START_MAX_MS = 60_000;
+/** How long a fault waits for its event. */
+const EVENT_MAX_MS = SETTINGS.downAfterMs + 3_000;
+/** Lasting faults end after this time with writes, because a needless fence comes up to one lease late. */
+const STEADY_MS = SETTINGS.downAfterMs + 3_000;
+/** Without writes they end after this time, which is enough for the judge to see that a primary is overdue. */
+const LASTING_MAX_MS = LIMITS.writableWithinMs + 7_000;
+/** Time for all servers to rejoin after the faults. Sentinel needs up to 20 s to demote a former primary. */
+const RECOVERY_MAX_MS = 30_000;
+const FINAL_READ_MAX_MS = 10_000;
+/** Clients that get no acknowledgement for this long have an outage, and the operator runs `duckctl status`. */
+const OUTAGE_MS = 1_000;
+const STATUS_EVERY_MS = 1_000;
+
+/** The lab did not start, could not apply a fault, or could not load a backup. */
+export class PlayError extends Error {
+  readonly log: readonly string[];
+
+  constructor(cause: unknown, log: readonly string[]) {
+    super(cause instanceof Error ? cause.message : String(cause), { cause });
+    this.log = log;
+  }
+}
+
+/** @throws PlayError */
+export async function play({ faults }: Schedule, lab: Lab): Promise<Run> {
+  const player = new Player(lab);
+  try {
+    return { history: await player.play(faults), log: lab.log() };
+  } catch (thrown) {
+    throw new PlayError(thrown, lab.log());
+  } finally {
+    player.stop();
+  }
+}
+
+class Player {
+  readonly #lab: Lab;
+  readonly #clients: Clients;
+  readonly #injector: Injector;
+  readonly #statuses: Status[] = [];
+  readonly #healing = new AbortController();
+  #isStopped = false;
+
+  constructor(lab: Lab) {
+    this.#lab = lab;
+    this.#clients = new Clients(lab);
+    this.#injector = new Injector(lab);
+  }
+
+  async play(faults: readonly Fault[]): Promise<History> {
+    const [lab, clients] = [this.#lab, this.#clients];
+    if (!(await this.#until(() => clients.latest !== undefined, START_MAX_MS)))
+      throw new Error(`No server accepted a write within ${START_MAX_MS / 1_000} s of the start`);
+    if (lab.setup.primary !== null) {
+      await lab.settle();
+      if (lab.manager === "clusterduck") await this.#untilNoProblems();
+    }
+    void this.#watchStatus();
+    await this.#injectAll(faults);
+
+    const healedMs = lab.nowMs();
+    await this.#until(
+      () => this.#writingMs(healedMs) > OUTAGE_MS && clients.isReplicating(healedMs),
+      RECOVERY_MAX_MS,
+    );
+    clients.stopWriting();
+    const endMs = lab.nowMs();
+    await this.#until(() => clients.hasReadAll(endMs), FINAL_READ_MAX_MS);
+    this.stop();
+    await this.#queryStatus();
+    return {
+      setup: lab.setup,
+      disturbances: this.#injector.disturbances.toSorted((left, right) => left.fromMs - right.fromMs),
+      writes: clients.writes,
+      reads: [...clients.reads],
+      statuses: [...this.#statuses],
+      backups: await lab.backups(),
+      endMs,
+    };
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#healing.abort();
+    this.#clients.stop();
+  }
+
+  async #injectAll(faults: readonly Fault[]): Promise<void> {
+    const [lab, clients] = [this.#lab, this.#clients];
+    const running: Promise<void>[] = [];
+    let lastChangeMs = lab.nowMs();
+    for (const fault of faults) {
+      const sinceMs = lab.nowMs();
+      if (fault.after === "promotion") await this.#until(() => clients.promotedMs > sinceMs, EVENT_MAX_MS);
+      if (fault.after === "sync") await this.#until(() => clients.isSyncing, EVENT_MAX_MS);
+      if (fault.delayMs > 0) await lab.sleep(fault.delayMs);
+      if (fault.isOmitted) continue;
+      const roles = { primary: clients.latest?.host ?? "h1", leader: lab.leader() };
+      const injected = this.#injector.inject(fault, effectsOf(fault, lab, roles), this.#healing.signal);
+      // A failure is thrown below, and must not count as unhandled until then.
+      injected.catch(() => undefined);
+      running.push(injected);
+      lastChangeMs = Math.max(
+        lastChangeMs,
+        lab.nowMs() + (fault.durationMs === "lasting" ? 0 : fault.durationMs),
+      );
+    }
+    await lab.sleep(Math.max(0, lastChangeMs - lab.nowMs()));
+    await this.#until(() => this.#writingMs(lastChangeMs) > STEADY_MS, LASTING_MAX_MS);
+    this.#healing.abort();
+    await Promise.all(running);
+  }
+
+  /** For how long the current primary has acknowledged writes since `sinceMs`. */
+  #writingMs(sinceMs: number): number {
+    const { latest, promotedMs } = this.#clients;
+    return (latest?.endedMs ?? -Infinity) - Math.max(sinceMs, promotedMs);
+  }
+
+  /** A lasting warning would satisfy rule 6 whatever happened later. */
+  async #untilNoProblems(): Promise<void> {
+    const untilMs = this.#lab.nowMs() + START_MAX_MS;
+    for (;;) {
+      await this.#queryStatus();
+      const text = this.#statuses.at(-1)?.text;
+      if (text === NO_PROBLEMS) return;
+      if (this.#lab.nowMs() > untilMs) throw new Error(`Status reports a problem before any fault: ${text}`);
+      await this.#lab.sleep(STATUS_EVERY_MS);
+    }
+  }
+
+  async #watchStatus(): Promise<void> {
+    const lab = this.#lab;
+    while (!this.#isStopped) {
+      if (lab.nowMs() - (this.#clients.latest?.endedMs ?? 0) > OUTAGE_MS) await this.#queryStatus();
+      await lab.sleep(STATUS_EVERY_MS);
+    }
+  }
+
+  /** Queries the coordinators in turn. Sentinel has no such command. */
+  async #queryStatus(): Promise<void> {
+    const lab = this.#lab;
+    if (lab.manager === "sentinel") return;
+    const { coordinators } = LAYOUTS[lab.setup.layout];
+    const sentMs = lab.nowMs();
+    const text = await lab.status(coordinators[this.#statuses.length % coordinators.length] ?? "h1");
+    this.#statuses.push({ sentMs, endedMs: lab.nowMs(), text });
+  }
+
+  /** Resolves with false after `limitMs`. */
+  async #until(isDone: () => boolean, limitMs: number): Promise<boolean> {
+    const untilMs = this.#lab.nowMs() + limitMs;
+    while (!isDone()) {
+      if (this.#lab.nowMs() >= untilMs) return false;
+      await this.#lab.sleep(POLL_MS);
+    }
+    return true;
+  }
+}

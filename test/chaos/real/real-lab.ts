@@ -1,0 +1,194 @@
+/** A lab of network namespaces with real servers. Needs root, or the root user of a user namespace. */
+import { mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+
+import { atEnd, withCleanup } from "../../support/at-end.js";
+import { DATA_PARENT } from "../../support/data-parent.js";
+import { needProgram } from "../../support/needs.js";
+import { NO_NETWORK_FAULTS, createNetwork } from "../../support/netns.js";
+import type { Network } from "../../support/netns.js";
+import { RedisHost } from "../../support/redis-hosts.js";
+import type { CleanupContext, Service } from "../../support/redis-hosts.js";
+import { until } from "../../support/until.js";
+import type { Lab, LabClient, Link, Run } from "../lab.js";
+import { play } from "../play.js";
+import { LAYOUTS, hostsOf } from "../schedule.js";
+import type { Host, Layout, Program, Schedule, Setup } from "../schedule.js";
+import { readBackups } from "./backups.js";
+import { RealClient } from "./client.js";
+import { startClusterduck, startSentinel } from "./managers.js";
+import type { LogLine, Manager } from "./managers.js";
+import { RealServer } from "./server.js";
+
+const FSYNC_EVERY_MS = 1_000;
+/** The first command to a server that hangs would hold up the schedule. */
+const COMMAND_TIMEOUT_MS = 1_000;
+
+type Parts = {
+  readonly context: CleanupContext;
+  readonly folder: string;
+  readonly network: Network;
+  readonly hosts: ReadonlyMap<Host, RedisHost>;
+  readonly servers: ReadonlyMap<Host, RealServer>;
+  readonly system: Manager;
+};
+
+/** Plays a schedule on new hosts, and removes them afterwards. */
+export function playReal(schedule: Schedule, manager: Lab["manager"] = "clusterduck"): Promise<Run> {
+  const { setup } = schedule;
+  // Sentinel needs a primary to start from, and would never promote a server that starts fenced.
+  const own =
+    manager === "sentinel" ? { ...setup, startsFenced: false, primary: setup.primary ?? "h1" } : setup;
+  return withCleanup(async (context) => play(schedule, await startLab(context, own, manager)));
+}
+
+async function startLab(context: CleanupContext, setup: Setup, manager: Lab["manager"]): Promise<Lab> {
+  needProgram(`${setup.server}-server`);
+  const folder = mkdtempSync(join(DATA_PARENT, "duck-chaos-"));
+  atEnd(context, () => rmSync(folder, { recursive: true, force: true, maxRetries: 20 }));
+  const network = await createNetwork(hostsOf(setup));
+  atEnd(context, () => network.close());
+  const hosts = new Map(
+    hostsOf(setup).map((name) => [name, new RedisHost(context, network, name, join(folder, name))]),
+  );
+  const hostAt = (host: Host): RedisHost => hosts.get(host) as RedisHost;
+  const layout: Layout = LAYOUTS[setup.layout];
+  const sourceOf = (host: Host): RedisHost | undefined =>
+    setup.primary === null || host === setup.primary ? undefined : hostAt(setup.primary);
+  const servers = new Map(
+    layout.servers.map((host) => [host, new RealServer(hostAt(host), setup, sourceOf(host))]),
+  );
+  for (const server of servers.values()) server.launch({ isFenced: setup.primary === null });
+  const syncing = setInterval(() => servers.forEach((server) => server.sync()), FSYNC_EVERY_MS);
+  atEnd(context, () => clearInterval(syncing));
+  const system = await (manager === "sentinel" ? startSentinel : startClusterduck)(context, setup, hostAt);
+  return new RealLab(setup, manager, { context, folder, network, hosts, servers, system });
+}
+
+class RealLab implements Lab {
+  readonly setup: Setup;
+  readonly manager: Lab["manager"];
+  readonly #parts: Parts;
+  readonly #originMs = performance.now();
+
+  constructor(setup: Setup, manager: Lab["manager"], parts: Parts) {
+    this.setup = setup;
+    this.manager = manager;
+    this.#parts = parts;
+  }
+
+  nowMs(): number {
+    return performance.now() - this.#originMs;
+  }
+
+  async sleep(durationMs: number, signal?: AbortSignal): Promise<void> {
+    await delay(durationMs, undefined, { signal }).catch(() => undefined);
+  }
+
+  async settle(): Promise<void> {
+    const { servers, system } = this.#parts;
+    const primary = this.setup.primary ?? "h1";
+    await system.untilReady(primary);
+    await servers.get(primary)?.fill();
+    // The data reaches the replicas and the disks.
+    await this.sleep(FSYNC_EVERY_MS + 500);
+    if (this.setup.persistence !== "rdb") return;
+    for (const { host } of servers.values()) await host.call("BGSAVE");
+    for (const { host } of servers.values())
+      await until(async () => (await host.info("rdb_bgsave_in_progress")) === "0", `${host.name} has saved`);
+  }
+
+  connect(host: Host): LabClient {
+    const { context, hosts } = this.#parts;
+    const client = new RealClient({
+      path: join(this.#host(host).folder, "redis.sock"),
+      addsKeys: this.setup.addsKeys,
+      hostAt: (ip) => [...hosts].find(([, each]) => each.ip === ip)?.[0] ?? null,
+    });
+    atEnd(context, () => client.close());
+    return client;
+  }
+
+  leader(): Host {
+    return this.#parts.system.leader();
+  }
+
+  signal(host: Host, program: Program, signal: NodeJS.Signals): void {
+    this.#host(host).signal(signal, ...this.#services(program));
+  }
+
+  async launch(host: Host, program: Program, options: { readonly isWiped: boolean }): Promise<void> {
+    await this.#host(host).stop("SIGKILL", ...this.#services(program));
+    if (program === "redis") this.#parts.servers.get(host)?.launch(options);
+    else this.#host(host).start(...this.#services(program));
+  }
+
+  async untilStarted(host: Host, program: Program): Promise<void> {
+    if (program !== "redis") return this.#parts.system.untilStarted(host, program);
+    // Another fault may keep the server down for longer than this waits.
+    await until(async () => (await this.#host(host).info("loading")) !== "", "a reply").catch(
+      () => undefined,
+    );
+  }
+
+  async powerOff(host: Host): Promise<void> {
+    await this.#host(host).powerOff();
+    this.#parts.servers.get(host)?.loseUnsyncedData();
+  }
+
+  powerOn(host: Host): Promise<void> {
+    return this.#host(host).powerOn();
+  }
+
+  cut(cuts: readonly Link[]): Promise<void> {
+    return this.#parts.network.become({ ...NO_NETWORK_FAULTS, cuts });
+  }
+
+  switchOver(to: Host): Promise<void> {
+    return this.#parts.system.switchOver(to);
+  }
+
+  async forceFullSync(primary: Host): Promise<void> {
+    await Promise.race([this.#parts.servers.get(primary)?.overflowReplicas(), delay(COMMAND_TIMEOUT_MS)]);
+  }
+
+  status(host: Host): Promise<string> {
+    return this.#parts.system.status(host);
+  }
+
+  backups(): Promise<readonly (readonly number[])[]> {
+    return readBackups(this.#parts.folder, this.setup);
+  }
+
+  log(): readonly string[] {
+    const { hosts, system } = this.#parts;
+    const originWallMs = Date.now() - this.nowMs();
+    const names = new Map([...hosts].map(([name, { ip }]) => [ip, name]));
+    const named = (text: string): string =>
+      text.replaceAll(/\d+\.\d+\.\d+\.\d+/g, (ip) => names.get(ip) ?? ip);
+    return [...system.log(), ...[...hosts.values()].flatMap(serverLog)]
+      .sort((left, right) => left.wallMs - right.wallMs)
+      .map(({ wallMs, text }) => `${((wallMs - originWallMs) / 1_000).toFixed(3)} ${named(text)}`);
+  }
+
+  #host(host: Host): RedisHost {
+    return this.#parts.hosts.get(host) as RedisHost;
+  }
+
+  #services(program: Program): readonly Service[] {
+    const service = program === "redis" ? program : this.#parts.system.serviceOf(program);
+    return service === null ? [] : [service];
+  }
+}
+
+/** The lines of Redis and Sentinel, which look like `81:M 29 Dec 2026 09:30:27.942 * Text`. */
+function serverLog({ name, folder }: RedisHost): readonly LogLine[] {
+  return readdirSync(folder)
+    .filter((file) => file.endsWith(".log"))
+    .flatMap((file) =>
+      [...readFileSync(join(folder, file), "utf8").matchAll(/^\d+:\w (\d+ \w+ \d+ [\d:.]+) . (.*)$/gm)].map(
+        ([, time = "", text]) => ({ wallMs: Date.parse(time), text: `${name} ${file.slice(0, -4)} ${text}` }),
+      ),
+    );
+}

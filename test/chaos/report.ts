@@ -1,0 +1,83 @@
+/** The totals of many schedules, for clusterduck and for Sentinel. */
+import { describeHarm } from "./describe.js";
+import { ASSUMPTIONS, RULES, seconds } from "./judge/finding.js";
+import type { Harm, Judgement } from "./judge/judge.js";
+
+export type Result = {
+  readonly seed: number;
+  readonly clusterduck: Judgement;
+  readonly sentinel?: Judgement;
+};
+
+/**
+ * Sentinel did better if clusterduck's harm exceeds this. Smaller differences are chance: the two sides write for different
+ * times before the first fault, each connection has one write in flight, and timers fire up to a second apart.
+ */
+const TIE_LIMITS: Readonly<Record<keyof Harm, (sentinel: number) => number>> = {
+  confirmedLost: (writes) => 2 * writes,
+  destroyed: (writes) => 2 * writes + 2,
+  twoWritersMs: (durationMs) => durationMs + 100,
+  outageMs: (durationMs) => durationMs + 1_000,
+};
+const HARM_NAMES: Readonly<Record<keyof Harm, string>> = {
+  confirmedLost: "confirmed writes lost",
+  destroyed: "writes destroyed",
+  twoWritersMs: "two writers",
+  outageMs: "longest outage",
+};
+
+export function report(results: readonly Result[]): string {
+  const sentinel = results.flatMap((result) => result.sentinel ?? []);
+  const sides = [results.map(({ clusterduck }) => clusterduck), ...(sentinel.length > 0 ? [sentinel] : [])];
+  const row = (title: string, cell: (side: readonly Judgement[]) => string | number): string[] => [
+    title,
+    ...sides.map((side) => String(cell(side))),
+  ];
+  const count = (title: string, matches: (each: Judgement) => boolean): string[] =>
+    row(title, (side) => side.filter(matches).length);
+  const sum = (side: readonly Judgement[], value: (each: Judgement) => number): number =>
+    side.reduce((total, each) => total + value(each), 0);
+  const rows = [
+    ["", "clusterduck", ...(sentinel.length > 0 ? ["Sentinel"] : [])],
+    count("Schedules", () => true),
+    count("  with a violation", ({ violations }) => violations.length > 0),
+    ...RULES.map((rule) =>
+      count(`    ${rule}`, ({ violations }) => violations.some((each) => each.rule === rule)),
+    ),
+    ...ASSUMPTIONS.map((name) =>
+      count(`  excused by ${name}`, ({ excused }) => excused.some(({ excuse }) => excuse === name)),
+    ),
+    row("Failovers and switchovers", (side) => sum(side, ({ failovers }) => failovers)),
+    row("Writes acknowledged", (side) => sum(side, ({ acknowledged }) => acknowledged)),
+    row("  destroyed", (side) => sum(side, ({ harm }) => harm.destroyed)),
+    row("Writes confirmed by WAIT 1", (side) => sum(side, ({ confirmed }) => confirmed)),
+    row("  lost", (side) => sum(side, ({ harm }) => harm.confirmedLost)),
+    row("Time with two writers", (side) => seconds(sum(side, ({ harm }) => harm.twoWritersMs))),
+    row("Sum of the longest outages", (side) => seconds(sum(side, ({ harm }) => harm.outageMs))),
+  ];
+  const table = rows.map(
+    ([title = "", ...cells]) => title.padEnd(28) + cells.map((cell) => cell.padStart(13)).join(""),
+  );
+  const leads = results.flatMap(describeSentinelLead);
+  const heading = leads.length > 0 ? "Sentinel did better in:" : "Sentinel did better in no schedule.";
+  return [
+    ...table,
+    "The totals include losses and outages that the rules permit.",
+    ...(sentinel.length > 0 ? ["", heading, ...leads] : []),
+    "",
+  ].join("\n");
+}
+
+/** Lists a schedule if Sentinel caused less harm of any one kind, even if it caused more of another. */
+function describeSentinelLead({ seed, clusterduck, sentinel }: Result): readonly string[] {
+  if (sentinel === undefined) return [];
+  const kinds = (Object.keys(TIE_LIMITS) as (keyof Harm)[]).filter(
+    (kind) => clusterduck.harm[kind] > TIE_LIMITS[kind](sentinel.harm[kind]),
+  );
+  if (kinds.length === 0) return [];
+  return [
+    `  seed ${seed}: ${kinds.map((kind) => HARM_NAMES[kind]).join(", ")}`,
+    `    clusterduck: ${describeHarm(clusterduck.harm)}`,
+    `    Sentinel:    ${describeHarm(sentinel.harm)}`,
+  ];
+}

@@ -1,0 +1,33 @@
+/** Runs simulations in child processes, one at a time in each. Two in one process would not be repeatable. */
+import { fork } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
+import { fileURLToPath } from "node:url";
+
+import type { Run } from "./lab.js";
+import type { Schedule } from "./schedule.js";
+
+const PROGRAM = fileURLToPath(new URL("simulator-program.ts", import.meta.url));
+
+export class Simulators {
+  readonly #idle: ChildProcess[] = [];
+
+  /** Rejects if the simulation fails, or if the product's code ends its process. */
+  play(schedule: Schedule): Promise<Run> {
+    const child = this.#idle.pop() ?? fork(PROGRAM, { serialization: "advanced" });
+    return new Promise((resolve, reject) => {
+      const onExit = (code: number | null, signal: string | null): void =>
+        reject(new Error(`the simulation exited with ${signal ?? `exit code ${code}`}`));
+      child.once("exit", onExit).once("message", (reply: Run | string) => {
+        this.#idle.push(child.off("exit", onExit));
+        if (typeof reply === "string") reject(new Error(reply));
+        else resolve(reply);
+      });
+      child.send(schedule);
+    });
+  }
+
+  /** Call when no simulation is running. */
+  close(): void {
+    for (const child of this.#idle.splice(0)) child.disconnect();
+  }
+}

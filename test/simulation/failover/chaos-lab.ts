@@ -1,0 +1,256 @@
+/** Plays the schedules of test/chaos/ in virtual time, on the real failover and fencing code. Only that judge applies here. */
+import { nextTurn } from "../../../common/async/next-turn.js";
+import type { ControlContext } from "../../../coordinator/api/context.js";
+import { nodeProblems } from "../../../coordinator/api/status/node-problems.js";
+import { NO_PROBLEMS } from "../../chaos/history.js";
+import type { Lab, LabClient, Link, Run } from "../../chaos/lab.js";
+import { play } from "../../chaos/play.js";
+import { LAYOUTS, SETTINGS, programsOn, zoneOf } from "../../chaos/schedule.js";
+import type { Host, Layout, Program, Schedule, Setup } from "../../chaos/schedule.js";
+import { seededRandom } from "../../support/seeded-random.js";
+import { VirtualClock } from "../../support/virtual-clock.js";
+import { SimulatedClient } from "./chaos-client.js";
+import type { SimulatedCoordinator } from "./coordinator.js";
+import { CLUSTER, SimulatedInstallation } from "./installation.js";
+import { FailoverNetwork } from "./network.js";
+import type { SimulatedProcess } from "./process.js";
+import { WRITE_BYTES } from "./redis-replication.js";
+import { DETACHED } from "./redis.js";
+import type { SimulatedRedis } from "./redis.js";
+
+/** The durations that the real lab's dataset and settings lead to. */
+const TRANSFER_MS = 1_000;
+const SAVE_EVERY_MS = 10_000;
+const BACKUP_MS = 500;
+/** Time for the leader to make the replicas promotable. */
+const SETTLE_MS = 3_000;
+const STEP_MS = 1_000;
+
+export async function simulate(schedule: Schedule): Promise<Run> {
+  const lab = new SimulatedLab(schedule);
+  await lab.joinAgents();
+  const played = play(schedule, lab);
+  let isOver = false;
+  const end = (): boolean => (isOver = true);
+  played.then(end, end);
+  while (!isOver) {
+    await lab.clock.advance(STEP_MS);
+    await nextTurn();
+  }
+  return played;
+}
+
+class SimulatedLab implements Lab {
+  readonly manager = "clusterduck";
+  readonly setup: Setup;
+  readonly clock = new VirtualClock({ turns: 0 });
+  readonly #layout: Layout;
+  readonly #network: FailoverNetwork;
+  readonly #installation: SimulatedInstallation;
+  readonly #backups: (readonly number[])[] = [];
+  readonly #log: string[] = [];
+  #cuts: readonly Link[] = [];
+
+  constructor({ seed, setup }: Schedule) {
+    this.setup = setup;
+    this.#layout = LAYOUTS[setup.layout];
+    const { servers, coordinators } = this.#layout;
+    const ignore = (): void => undefined;
+    this.#network = new FailoverNetwork(this.clock, seededRandom(seed));
+    this.#installation = new SimulatedInstallation({
+      network: this.#network,
+      addrs: servers.map(addrOf),
+      zones: servers.map((host) => zoneOf(setup, host)),
+      coordinatorHosts: coordinators.map(ipOf),
+      events: {
+        note: (who, what, detail) =>
+          this.#log.push(
+            `${(this.nowMs() / 1_000).toFixed(3)} ${who} ${what} ${JSON.stringify(detail ?? "")}`,
+          ),
+        onChange: ignore,
+        onStart: ignore,
+        onWrite: ignore,
+        onRoleChange: ignore,
+        onCommand: ignore,
+        onFullSync: () => ({ onSent: ignore, onReceived: ignore }),
+      },
+      backUp: (redis, client) => this.#backUp(redis, client),
+    });
+    const firstStart = setup.primary === null ? { bootstrapExpect: servers.length } : {};
+    this.#installation.execute(this.#installation.configCommand({ ...SETTINGS, ...firstStart }, "auto"));
+    // The member with the shortest timeout wins the first election.
+    for (const { member } of this.#installation.coordinators)
+      if (member.id !== ipOf(setup.leader)) member.electionTimeoutMs *= 3;
+    for (const host of servers) this.#configure(host);
+  }
+
+  /** A real agent gets its first assignment from a leader. */
+  async joinAgents(): Promise<void> {
+    const { agents, tier } = this.#installation;
+    for (const agent of agents) agent.kill();
+    await this.clock.advanceUntil(() => tier.leader !== null, 10_000, 10);
+    for (const agent of agents) agent.start();
+  }
+
+  #configure(host: Host): void {
+    const { persistence, primary, startsFenced, syncDelayMs, disklessLoad, addsKeys } = this.setup;
+    const redis = this.#redis(host);
+    const source = primary === null ? DETACHED : host === primary ? null : addrOf(primary);
+    redis.syncDelayMs = syncDelayMs;
+    redis.disklessLoad = disklessLoad;
+    redis.addsKeys = addsKeys;
+    redis.startsDetached = startsFenced;
+    redis.transferMs = TRANSFER_MS;
+    redis.saveEveryMs = SAVE_EVERY_MS;
+    redis.disk.persistence = persistence;
+    redis.disk.configuredPrimary = source;
+    redis.replication.primary = source;
+  }
+
+  nowMs(): number {
+    return this.clock.monotonicMs();
+  }
+
+  sleep(durationMs: number, signal?: AbortSignal): Promise<void> {
+    return this.clock.sleep(durationMs, signal);
+  }
+
+  async settle(): Promise<void> {
+    const { servers } = this.#installation;
+    const untilMs = this.nowMs() + 60_000;
+    while (
+      this.#installation.leader === undefined ||
+      servers.some(({ primary, link }) => primary !== null && link !== "connected")
+    ) {
+      if (this.nowMs() > untilMs) throw new Error("The replicas did not sync within 60 s of the start");
+      await this.sleep(100);
+    }
+    for (const redis of servers) redis.saveRdb();
+    await this.sleep(SETTLE_MS + this.#network.random() * 1_000);
+  }
+
+  connect(host: Host): LabClient {
+    const { servers } = this.#layout;
+    return new SimulatedClient(
+      this.#redis(host),
+      (addr) => servers.find((each) => addrOf(each) === addr) ?? null,
+    );
+  }
+
+  leader(): Host {
+    const term = (host: Host): number => {
+      const { leadership } = this.#coordinator(host).member;
+      return leadership.isLeader ? leadership.term : 0;
+    };
+    return this.#layout.coordinators.reduce(
+      (best, host) => (term(host) > term(best) ? host : best),
+      this.setup.leader,
+    );
+  }
+
+  signal(host: Host, program: Program, signal: "SIGKILL" | "SIGTERM" | "SIGSTOP" | "SIGCONT"): void {
+    const redis = this.#redis(host);
+    const agent = this.#installation.agents.find((each) => each.redis === redis);
+    const { process } =
+      program === "redis" ? redis : program === "agent" && agent ? agent : this.#coordinator(host).member;
+    if (signal === "SIGSTOP") process.freeze();
+    else if (signal === "SIGCONT") process.wake();
+    else if (program === "coordinator") process.kill();
+    else if (program === "agent") agent?.kill();
+    else if (signal === "SIGTERM") redis.shutDown();
+    else redis.crash();
+  }
+
+  async launch(host: Host, program: Program, options: { readonly isWiped: boolean }): Promise<void> {
+    this.signal(host, program, "SIGKILL");
+    const redis = this.#redis(host);
+    if (program === "redis") redis.start(options);
+    else if (program === "agent") this.#installation.agents.find((each) => each.redis === redis)?.start();
+    else this.#coordinator(host).restart();
+  }
+
+  async untilStarted(): Promise<void> {}
+
+  async powerOff(host: Host): Promise<void> {
+    this.#network.power(ipOf(host), false);
+    for (const program of programsOn(this.setup, host)) this.signal(host, program, "SIGKILL");
+  }
+
+  async powerOn(host: Host): Promise<void> {
+    this.#network.power(ipOf(host), true);
+  }
+
+  async cut(links: readonly Link[]): Promise<void> {
+    for (const [from, to] of links) this.#network.cut(ipOf(from), ipOf(to));
+    for (const [from, to] of this.#cuts) this.#network.restore(ipOf(from), ipOf(to));
+    this.#cuts = links;
+  }
+
+  async switchOver(to: Host): Promise<void> {
+    const node = { cluster: CLUSTER, addr: addrOf(to) };
+    const promoted = this.#installation.leader?.failovers.promote(node, { by: "operator", requestId: "" });
+    // A leader that dies never responds, and duckctl gives up.
+    await Promise.race([promoted?.catch(() => undefined), this.sleep(10_000)]);
+  }
+
+  async forceFullSync(primary: Host): Promise<void> {
+    const { process, replication } = this.#redis(primary);
+    process.run(() => replication.overflow());
+  }
+
+  /** The problems of nodes and failovers come from the real code. Those of coordinators and agents are derived here. */
+  async status(host: Host): Promise<string> {
+    const { member, failovers } = this.#coordinator(host);
+    const { leader, members } = this.#installation.tier;
+    const isMissing = ({ id, process }: typeof member): boolean =>
+      !process.isRunning || leader === null || !this.#network.connects(leader.id, id);
+    if (members.some(isMissing)) return "A coordinator is missing";
+    if ([...member.state.agents.values()].some(({ state }) => state === "lost"))
+      return "An agent is disconnected";
+    const context = {
+      replica: member.replica,
+      clock: member.process,
+      failovers,
+      readiness: { problemsOf: () => [] },
+      balancers: { balancers: () => [] },
+      knowledge: { factsOf: () => ({}), evidenceOf: () => [], warningsOf: () => [], ballotOf: () => null },
+    };
+    return nodeProblems(context as unknown as ControlContext)[0]?.message ?? NO_PROBLEMS;
+  }
+
+  async backups(): Promise<readonly (readonly number[])[]> {
+    return this.#backups;
+  }
+
+  log(): readonly string[] {
+    return this.#log.map((line) => line.replaceAll("10.0.0.", "h"));
+  }
+
+  async #backUp(redis: SimulatedRedis, client: SimulatedProcess): Promise<{ readonly bytes: number }> {
+    const { process } = redis;
+    const isReachable = (): boolean =>
+      process.isRunning && !redis.isLoading && this.#network.connects(client.host, redis.host);
+    const writes = isReachable() ? redis.entries.map(({ write }) => write) : null;
+    await client.sleep(BACKUP_MS);
+    if (writes === null || !isReachable())
+      throw new Error(`Cannot back up ${redis.addr}: the transfer failed`);
+    this.#backups.push(writes);
+    return { bytes: writes.length * WRITE_BYTES };
+  }
+
+  #redis(host: Host): SimulatedRedis {
+    return this.#installation.listeners.get(addrOf(host)) as SimulatedRedis;
+  }
+
+  #coordinator(host: Host): SimulatedCoordinator {
+    return this.#installation.coordinators[this.#layout.coordinators.indexOf(host)] as SimulatedCoordinator;
+  }
+}
+
+function ipOf(host: Host): string {
+  return `10.0.0.${host.slice(1)}`;
+}
+
+function addrOf(host: Host): string {
+  return `${ipOf(host)}:6379`;
+}
