@@ -8,9 +8,10 @@ export function backupProcessesOf(parent: number): number[] {
     .filter((pid) => /duck-redis-backup|backup-program/.test(readProcessFile(pid, "cmdline")));
 }
 
-/** The peak resident memory so far. 0 if the process has exited. */
+/** The peak resident memory so far. 0 only if the process has exited: one that has just started counts as 1 MiB. */
 export function peakMebibytesOf(pid: number): number {
-  return Math.round(Number(/VmHWM:\s+(\d+)/.exec(readProcessFile(pid, "status"))?.[1] ?? 0) / 1_024);
+  const kibibytes = /VmHWM:\s+(\d+)/.exec(readProcessFile(pid, "status"))?.[1];
+  return kibibytes === undefined ? 0 : Math.max(1, Math.round(Number(kibibytes) / 1_024));
 }
 
 function readProcessFile(pid: number, name: string): string {
