@@ -47,7 +47,8 @@ export const startClusterduck: Start = async (context, setup, hostAt) => {
   /** Resolves with the output, or with the error message if the command fails. */
   const duckctl = (server: string | undefined, ...args: readonly string[]): Promise<string> =>
     promisify(execFile)(process.execPath, [DUCKCTL, ...args], {
-      env: { ...managed.env, DUCK_SERVER: server },
+      // duckctl would otherwise read the contexts of the user who runs the test.
+      env: { ...managed.env, DUCK_SERVER: server, HOME: managed.authority.folder },
     }).then(
       ({ stdout }) => stdout,
       (thrown: { readonly stderr: string }) => thrown.stderr,
