@@ -1,7 +1,7 @@
 /** One member of a replicated log, with a store of registers and lists. Uses JSON lines on stdin and stdout. */
 import { createInterface } from "node:readline";
 import { systemClock } from "../../common/async/clock.js";
-import { ClusterduckError } from "../../common/errors.js";
+import { ClusterduckError, hasCode } from "../../common/errors.js";
 import { createGrpcServer } from "../../common/grpc/server.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { systemRandom } from "../../common/async/random.js";
@@ -126,7 +126,11 @@ async function apply(): Promise<void> {
         applyOne(entry);
         if (entry.index - base < SNAPSHOT_ENTRIES) continue;
         base = entry.index;
-        await log.saveSnapshot({ last: { index: entry.index, term: entry.term }, data: [machine.save()] });
+        const last = { index: entry.index, term: entry.term };
+        // Like a coordinator, the member survives a store that is unavailable, and takes the next snapshot that is due.
+        await log.saveSnapshot({ last, data: [machine.save()] }).catch((thrown: unknown) => {
+          if (!hasCode(thrown, "UNREACHABLE") && !hasCode(thrown, "TIMED_OUT")) throw thrown;
+        });
       }
       return;
     } catch (thrown) {
