@@ -38,10 +38,14 @@ test("Redis switches over before its agent and coordinator stop, and starts fenc
   const page = readFileSync(new URL("../../docs/how-to/redis-failover.md", import.meta.url), "utf8");
   run((page.match(/(?<=^sudo ).*/gm) ?? []).join("\n"));
   const journal = (): string => run("journalctl -u redis-server -u 'duck-*' | tail -n 60");
+  // The coordinator names a successor even before the agent, which `pre-stop` needs, has received its servers.
   const wouldPromote = (port: number) =>
     until(
-      () => run("duckctl failovers check cache 2>&1 || true").includes(`Would promote: 127.0.0.1:${port}`),
-      journal,
+      () => {
+        const checklist = run("duckctl failovers check cache 2>&1 || true");
+        return checklist.includes(`Would promote: 127.0.0.1:${port}`) && /^ok +fencing /m.test(checklist);
+      },
+      () => `${port} is ready to take over\n${journal()}`,
     );
   await wouldPromote(6380);
 
@@ -49,7 +53,10 @@ test("Redis switches over before its agent and coordinator stop, and starts fenc
   const units = "duck-coordinator.service duck-agent.service redis-server.service";
   run(`systemd-run --wait -p "Conflicts=${units}" -p "After=${units}" true`);
 
-  await until(() => run("journalctl -u redis-server").includes("127.0.0.1:6380 is now the primary"), journal);
+  await until(
+    () => run("journalctl -u redis-server").includes("127.0.0.1:6380 is now the primary"),
+    () => `pre-stop has switched over\n${journal()}`,
+  );
   run("systemctl start --job-mode=ignore-dependencies redis-server");
   assert.match(run("redis-cli info replication"), /master_port:0\r/);
   run("systemctl start duck-coordinator duck-agent");
