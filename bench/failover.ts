@@ -126,7 +126,7 @@ function log({ result, name }: Trial, text: string): void {
 }
 
 function faultsNamed(name: string): readonly RedisFault[] {
-  const all = Object.values(REDIS_FAULTS);
+  const all = Object.values(REDIS_FAULTS).filter(({ needsValkey }) => !needsValkey);
   const groups = new Map<string, readonly RedisFault[]>([
     ["failures", all.filter(({ isHarmless }) => !isHarmless)],
     ["harmless", all.filter(({ isHarmless }) => isHarmless)],

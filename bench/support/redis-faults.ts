@@ -12,6 +12,8 @@ export type RedisFault = {
   readonly lostHost?: number;
   /** The primary can safely go on, so no write should be refused. */
   readonly isHarmless?: true;
+  /** `redis-server` must be Valkey 9 or newer, so the row runs only by name. */
+  readonly needsValkey?: true;
   /** Upper bounds for clusterduck's median outage divided by Sentinel's. */
   readonly ratiosMax?: { readonly ioredisMs: number; readonly haproxyMs: number };
 };
@@ -34,6 +36,11 @@ export const REDIS_FAULTS: Readonly<Record<string, RedisFault>> = {
     ratiosMax: { ioredisMs: 0.2, haproxyMs: 0.2 },
   },
   switchover: { title: "planned switchover", inject: ({ promote }) => promote() },
+  "switchover-coordinated": {
+    title: "planned switchover, COORDINATED",
+    inject: ({ promote }) => promote("COORDINATED"),
+    needsValkey: true,
+  },
   freeze: { title: "frozen for 12 s", inject: ({ hosts }) => hosts[0].pause(OUTAGE_MS, "redis") },
   partition: { title: "host partitioned for 12 s", inject: ({ hosts }) => hosts[0].partitionFor(OUTAGE_MS) },
   restart: { title: "restarted without data", inject: (side) => restartEmpty(side) },

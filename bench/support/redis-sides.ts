@@ -14,8 +14,8 @@ import { installSentinels } from "../../test/support/sentinel-hosts.js";
 import { until } from "../../test/support/until.js";
 
 export type RedisSide = RedisHosts & {
-  /** Starts a planned switchover to a replica. */
-  readonly promote: () => Promise<unknown>;
+  /** Starts a planned switchover to a replica. Only Sentinel has options. */
+  readonly promote: (...options: readonly string[]) => Promise<unknown>;
   /** Makes the coordinator on this host the Raft leader. Sentinel elects a leader per failover, so there it does nothing. */
   readonly moveLeaderTo: (host: RedisHost) => Promise<unknown>;
   /** Kills the Redis of the third host, and resolves when the side has noticed. */
@@ -76,7 +76,7 @@ export async function startSentinelSide(context: CleanupContext, downAfterMs: nu
   return {
     ...network,
     proxyPort: await startCheckingHaproxy(context, network),
-    promote: async () => sentinels[0]?.call("SENTINEL", "FAILOVER", "cache"),
+    promote: async (...options) => sentinels[0]?.call("SENTINEL", "FAILOVER", "cache", ...options),
     moveLeaderTo: async () => undefined,
     loseReplica: async () => {
       await hosts[2].stop("SIGKILL", "redis");
