@@ -10,7 +10,7 @@ import { atEnd } from "../test/support/at-end.js";
 import { freePort } from "../test/support/free-port.js";
 import { needProgram } from "../test/support/needs.js";
 import { until } from "../test/support/until.js";
-import { findRedisProcess } from "./find-process.js";
+import { findRedisProcess, guessRedisProcess } from "./find-process.js";
 import { parseInfo } from "./info-text.js";
 
 const skip =
@@ -107,4 +107,17 @@ test("a server is found although its uptime is not the age of its process", { sk
     assert.equal((await findRedisProcess(shifted, clientInfo))?.hasExited?.(), false);
     assert.deepEqual(Object.keys((await findRedisProcess(shifted, denied)) ?? {}), ["activity"]);
   }
+});
+
+test("a stopped server is found by its port, unless it listens in another network", { skip }, async (t) => {
+  const port = await freePort();
+  await startContainer(t, { port, hasOwnNetwork: true });
+  assert.equal(await guessRedisProcess(port), null);
+
+  const { pid } = await startContainer(t, { port });
+  process.kill(pid, "SIGSTOP");
+  const guess = await guessRedisProcess(port);
+
+  await until(() => guess?.activity() === "stopped", "the server is seen stopped");
+  assert.deepEqual(Object.keys(guess), ["activity"]);
 });

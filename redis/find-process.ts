@@ -63,6 +63,18 @@ export async function findRedisProcess(
   return likely === undefined ? null : { activity: () => likely.process.activity() };
 }
 
+/**
+ * For a server that has never responded: the only Redis process that listens on the port in the caller's network. It is
+ * a guess, so its exit proves nothing. Never rejects.
+ */
+export async function guessRedisProcess(port: number): Promise<RedisProcess | null> {
+  const titled = numberedEntries("/proc")
+    .flatMap((pid) => readCandidate(pid, 0))
+    .filter(({ pid, title }) => title?.port === port && isRedis(pid));
+  const likely = onlyOne(await owning(titled, { local: port, remote: 0, network: "self" }));
+  return likely === undefined ? null : { activity: () => likely.process.activity() };
+}
+
 /** CLIENT INFO describes the connection as the server sees it, so this works behind NAT and a container's port proxy. */
 async function withConnection(
   candidates: readonly Candidate[],
@@ -133,10 +145,12 @@ function numberedEntries(directory: string): readonly number[] {
  */
 async function mayOwnSocket(
   pid: number,
-  ports: { readonly local: number; readonly remote: number },
+  ports: { readonly local: number; readonly remote: number; readonly network?: "self" },
 ): Promise<boolean> {
   const tables = await Promise.all(
-    ["tcp", "tcp6"].map((name) => readFile(`/proc/${pid}/net/${name}`, "latin1").catch(() => "")),
+    ["tcp", "tcp6"].map((name) =>
+      readFile(`/proc/${ports.network ?? pid}/net/${name}`, "latin1").catch(() => ""),
+    ),
   );
   const row = new RegExp(`:${hex(ports.local)} \\w+:${hex(ports.remote)} (?:01|0A) (.*)`, "g");
   const sockets = [...tables.join("").matchAll(row)].map(

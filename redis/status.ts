@@ -16,6 +16,8 @@ export type ServerStatus = {
   /** The address that a replica replicates from, as the replica reports it. Empty for other roles. */
   readonly source: string;
   readonly isLinkUp: boolean;
+  /** The replica receives or loads the dataset of a full sync. */
+  readonly isSyncing: boolean;
   /** How long the link to the primary has been down: 0 while up, null if it was never up since the server started. */
   readonly linkDownMs: number | null;
   readonly replicationId: string;
@@ -30,6 +32,8 @@ export type ServerStatus = {
   readonly activeReplicas: number;
   /** How often agents have queried the server for the failsafe. Null if it has no such counter, as before Redis 6.2. */
   readonly failsafeQueries: number | null;
+  /** All error replies, which include those queries. Redis drops its counters by kind when there are too many kinds. */
+  readonly errorReplies: number | null;
   /** Falls only when the statistics, and with them `failsafeQueries`, are reset. */
   readonly commandCount: number;
   /** The server waits for its replicas before it exits. */
@@ -72,6 +76,7 @@ export function parseStatus(fields: InfoFields): ServerStatus {
     role,
     source: role === "replica" ? source : "",
     isLinkUp,
+    isSyncing: fields.get("master_sync_in_progress") === "1",
     linkDownMs: isLinkUp ? 0 : wasNeverUp ? null : downSeconds * 1_000,
     replicationId: fields.get("master_replid") ?? "",
     offset: numberOf(fields, "master_repl_offset") ?? 0,
@@ -83,6 +88,7 @@ export function parseStatus(fields: InfoFields): ServerStatus {
     connectedReplicas,
     activeReplicas: replicaLines.filter((line) => /\blag=[01]\b/.test(line)).length,
     failsafeQueries: queries === undefined ? null : Number(queries),
+    errorReplies: numberOf(fields, "total_error_replies") ?? null,
     commandCount: numberOf(fields, "total_commands_processed") ?? 0,
     isShuttingDown: fields.has("shutdown_in_milliseconds"),
     keys: countKeys(fields),

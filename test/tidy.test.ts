@@ -58,7 +58,13 @@ for (const [place, folder] of COORDINATOR_LAYERS.entries()) {
 const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = { "coordinator/main/dev/": ["agent"] };
 
 /** Pure folders get the time, randomness and I/O only through their arguments. */
-const PURE = ["coordinator/log/raft/", "coordinator/state/", "coordinator/decide/", "coordinator/render/"];
+const PURE = [
+  "coordinator/log/raft/",
+  "coordinator/state/",
+  "coordinator/decide/",
+  "coordinator/render/",
+  "redis/safety/",
+];
 /** The loop that drives the pure decision code. It owns the clock and the streams. */
 const IMPURE = ["coordinator/decide/loop/"];
 /** Folders from which pure code may import values. From any other impure folder it may import only types. */

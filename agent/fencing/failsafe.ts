@@ -1,7 +1,7 @@
 /** Queries the other nodes of a cluster while the leader renews no lease. `permit.ts` evaluates the replies. */
 import type { Clock } from "../../common/async/clock.js";
 import type { RedisDriver } from "../../redis/driver.js";
-import type { PeerReply } from "./permit.js";
+import type { PeerReply } from "../../redis/safety/permit.js";
 
 type Peer = Pick<RedisDriver, "countedStatus" | "close">;
 

@@ -3,26 +3,32 @@ import { backoffMs } from "../../common/async/backoff.js";
 import type { Clock } from "../../common/async/clock.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
-import { RENEW_EVERY_MS } from "../../common/model/lease.js";
+import { TIMING } from "../../common/model/failover-timing.js";
 import type { FencingReport, FencingState } from "../../common/model/lease.js";
 import { ACL_HINT, replyErrorOf } from "../../redis/driver.js";
 import type { Failsafe } from "./failsafe.js";
-import { deadlineMs, isResumable, startFencer, stepFencer, withoutCommands } from "./fencer.js";
-import type { FenceReason, FencerEvent, FencerState, FencerStep, FencerPhase } from "./fencer-model.js";
+import {
+  isResumable,
+  mayResume,
+  nextTickMs,
+  startFencer,
+  stepFencer,
+  withoutCommands,
+} from "../../redis/safety/fencer.js";
+import type {
+  FenceReason,
+  FencerEvent,
+  FencerState,
+  FencerStep,
+  FencerPhase,
+} from "../../redis/safety/fencer-model.js";
 import type { LocalRedis } from "./local-redis.js";
 import type { FencingMemoryStore } from "./memory.js";
-import { allPeers } from "./permit.js";
+import { allPeers } from "../../redis/safety/permit.js";
 import type { UpstreamWatch } from "./upstream-watch.js";
 
-const CHECK_EVERY_MS = 250;
 /** A restarted server accepts writes until the agent reaches it, and most servers are restarted immediately. */
-const RETRY_BACKOFF = { firstMs: 2, maxMs: 20, factor: 1.05 };
-/** The other nodes are queried only while the newest lease is older than this. */
-const RENEWAL_LATE_MS = RENEW_EVERY_MS + 150;
-/** An unused connection to another node may have died silently, so it is closed after this time. */
-const PEERS_IDLE_MS = 10_000;
-/** Redis acts on SIGTERM within 100 ms, and may then save its data or wait for replicas. */
-const EXIT_WAIT_MS = { min: 250, max: 8_000 };
+const RETRY_BACKOFF = { firstMs: TIMING.spinMs, maxMs: TIMING.instantMs, factor: 1.05 };
 
 const REASONS: Readonly<Record<FenceReason, string>> = {
   restarted: "the server restarted, and may hold less data than its replicas",
@@ -47,7 +53,7 @@ export type FenceChange =
 export type FencerOptions = {
   readonly addr: string;
   readonly redis: Pick<LocalRedis, keyof LocalRedis>;
-  readonly upstream: Pick<UpstreamWatch, "follow" | "sighting" | "close">;
+  readonly upstream: Pick<UpstreamWatch, "follow" | "sighting" | "onLiving" | "close">;
   readonly failsafe: Pick<Failsafe, "query" | "close">;
   readonly memory: FencingMemoryStore;
   readonly clock: Clock;
@@ -59,6 +65,7 @@ export type FencerOptions = {
   readonly onFenceChange: (change: FenceChange) => void;
   /** The stopped runner whose connection settings have changed. Its permit continues, and expires on time. */
   readonly previous?: FencerRunner | undefined;
+  readonly firstLeaseMs?: number | undefined;
 };
 
 export class FencerRunner {
@@ -78,7 +85,7 @@ export class FencerRunner {
     this.#options = options;
     this.#state =
       previous === undefined
-        ? startFencer(options.addr, options.memory.read(), options.clock.monotonicMs())
+        ? startFencer(options.addr, options.memory.read(), options.clock.monotonicMs(), options.firstLeaseMs)
         : withoutCommands(previous.#state);
   }
 
@@ -92,7 +99,7 @@ export class FencerRunner {
     const upstream = this.#options.upstream.sighting();
     return {
       state: this.#reportedState(),
-      isResumable: isResumable(this.#state),
+      isResumable: mayResume(this.#state),
       liveness: redis.liveness(),
       runId: this.runId,
       termsId: memory.savedTermsId(),
@@ -114,6 +121,11 @@ export class FencerRunner {
       memory.update({ runId: state.knownRunId, terms: state.permit.terms });
     this.#announce(before, state);
     this.#scheduleTick();
+  }
+
+  /** The leader has just heard that these primary processes exist. */
+  onLiving(runIds: readonly string[]): void {
+    this.#options.upstream.onLiving(runIds);
   }
 
   /** Triggers an immediate check of the server. */
@@ -158,7 +170,7 @@ export class FencerRunner {
     let failures = 0;
     while (!signal.aborted) {
       this.#sleep = new AbortController();
-      let sleepMs = CHECK_EVERY_MS;
+      let sleepMs: number = TIMING.heartbeatMs;
       try {
         await this.#check();
         const { phase } = this.#state;
@@ -172,7 +184,10 @@ export class FencerRunner {
     }
   }
 
-  /** Waits for a primary that was told to stop together with the agent, because only the agent can prove its exit. */
+  /**
+   * Waits for a primary that was told to stop together with the agent, because only the agent can prove its exit.
+   * Redis acts on SIGTERM within 100 ms, and may then save its data or wait for replicas.
+   */
   async awaitExit(): Promise<void> {
     const { clock, redis } = this.#options;
     const startedMs = clock.monotonicMs();
@@ -181,12 +196,18 @@ export class FencerRunner {
       const { activity, silentMs } = redis.liveness();
       const isStaying =
         redis.isResponding &&
-        waitedMs - (silentMs ?? 0) >= EXIT_WAIT_MS.min &&
+        waitedMs - (silentMs ?? 0) >= TIMING.heartbeatMs &&
         !this.#state.status?.isShuttingDown;
       this.wake();
       // Also lets the last report reach the streams.
       await clock.sleep(RETRY_BACKOFF.maxMs);
-      if (isStaying || activity === "gone" || activity === "stopped" || waitedMs >= EXIT_WAIT_MS.max) return;
+      if (
+        isStaying ||
+        activity === "gone" ||
+        activity === "stopped" ||
+        waitedMs >= TIMING.restartMs - TIMING.commandMs
+      )
+        return;
     }
   }
 
@@ -219,6 +240,9 @@ export class FencerRunner {
         return void succeeds(redis.fence(this.runId !== knownRunId)).then((isConfirmed) =>
           this.handle({ kind: "fenceEnded", isConfirmed }),
         );
+      case "pause":
+        void redis.pauseWrites(TIMING.wakeMs);
+        return this.wake();
       case "promote":
         return void succeeds(redis.promote()).then(() => this.handle({ kind: "promoteEnded" }));
       case "detach":
@@ -236,7 +260,7 @@ export class FencerRunner {
   #scheduleTick(): void {
     const { clock } = this.#options;
     const nowMs = clock.monotonicMs();
-    const atMs = Math.max(nowMs, Math.min(nowMs + CHECK_EVERY_MS, deadlineMs(this.#state)));
+    const atMs = nextTickMs(this.#state, nowMs);
     if (atMs >= this.#tick.atMs) return;
     this.#tick.cancel();
     const cancel = clock.after(Math.ceil(atMs - nowMs), () => {
@@ -251,11 +275,13 @@ export class FencerRunner {
     const { clock, failsafe, redis } = this.#options;
     const { phase, permit, others } = this.#state;
     const nowMs = clock.monotonicMs();
-    const isLate = phase.kind === "primary" && nowMs - permit.renewedMs >= RENEWAL_LATE_MS;
+    const isLate = phase.kind === "primary" && nowMs - permit.renewedMs >= TIMING.lateMs;
     if (others.length > 0 && !redis.hasExited && (isLate || isResumable(this.#state))) {
       this.#queriedMs = nowMs;
       failsafe.query(allPeers(permit, others), (reply) => this.handle({ kind: "peer", ...reply }));
-    } else if (nowMs - this.#queriedMs >= PEERS_IDLE_MS) failsafe.close();
+    }
+    // An unused connection may have died silently.
+    if (nowMs - this.#queriedMs >= TIMING.restartMs) failsafe.close();
   }
 
   #announce(before: FencerState, { phase, permit, status }: FencerState): void {
@@ -286,7 +312,7 @@ export class FencerRunner {
 
   #reportChange(): void {
     const { redis, onChange } = this.#options;
-    const reported = [this.#reportedState(), isResumable(this.#state), this.runId, redis.hasExited].join();
+    const reported = [this.#reportedState(), mayResume(this.#state), this.runId, redis.hasExited].join();
     if (reported === this.#reported) return;
     this.#reported = reported;
     onChange();

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
-import { LEASE_MS, RENEW_EVERY_MS } from "../../common/model/lease.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { nodeKey } from "../../common/model/node.js";
 import { seededRandom } from "../../test/support/seeded-random.js";
@@ -90,13 +89,13 @@ test("a lease that the agent's previous process requested is ignored", async () 
   const [before, now] = [fencersOf(), fencersOf(new Map(), seededRandom(2))];
   const node = { cluster: "cache", addr: "a:1" };
   for (const { assign } of [before, now]) assign(node.addr);
-  await before.clock.advance(100 * LEASE_MS);
+  await before.clock.advance(120_000);
   const { askedAtMs = 0 } = before.fencers.leaseRequest() ?? {};
 
   await now.clock.advance(10);
   const answer = create(LeaseSchema, encodeLease({ askedAtMs, granted: [node], refused: [] }));
   now.fencers.onLease(answer);
-  await now.clock.advance(2 * LEASE_MS);
+  await now.clock.advance(3_500);
 
   assert.equal(now.fencers.leaseRequest()?.nodes?.[0]?.state, "fenced");
   for (const { fencers } of [before, now]) fencers.close();
@@ -191,10 +190,25 @@ test("lease renewal sets no timer until a server is assigned", async () => {
   assert.equal(clock.pendingTimers, 0);
 
   assign("a:1");
-  await clock.advance(10 * LEASE_MS);
+  await clock.advance(12_000);
   host.requests = 0;
-  await clock.advance(10 * RENEW_EVERY_MS);
+  await clock.advance(3_000);
 
   assert.equal(host.requests, 10);
   fencers.close();
+});
+
+test("an agent asks for a relay only while the leader does not respond directly", async () => {
+  const { clock, fencers, assign, respond } = fencersOf();
+  const needsRelay = async (afterMs: number) => {
+    await clock.advance(afterMs);
+    return fencers.leaseRequest().needsRelay;
+  };
+  assign("a:1");
+
+  assert.deepEqual([await needsRelay(300), await needsRelay(300)], [false, true]);
+  respond({ isRelayed: true });
+  assert.equal(await needsRelay(300), true);
+  respond({});
+  assert.equal(await needsRelay(300), false);
 });

@@ -4,13 +4,12 @@ import type { ScheduledNode } from "../../checks/schedule.js";
 import type { Clock } from "../../common/async/clock.js";
 import { Wakeup } from "../../common/async/wakeup.js";
 import type { Logger } from "../../common/logging/logger.js";
-import { RENEW_EVERY_MS } from "../../common/model/lease.js";
+import { TIMING } from "../../common/model/failover-timing.js";
 import type { GuardedNode } from "../../common/model/lease.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import type { Random } from "../../common/async/random.js";
-import { encodeFencingReport } from "../../common/wire/lease.js";
-import { fromDuration, fromNodeRef } from "../../common/wire/values.js";
+import { decodeLease, encodeLeaseRequest } from "../../common/wire/lease.js";
 import type { Lease, LeaseRequestSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { RedisDriver } from "../../redis/driver.js";
 import { Failsafe } from "./failsafe.js";
@@ -37,11 +36,6 @@ export type FencersOptions = Pick<LocalRedisOptions, "connect" | "findProcess"> 
 const TIME_ORIGIN_MAX_MS = 2 ** 40;
 /** How many unassigned servers keep their `FencingMemory`, because they may be assigned again. */
 const FORMER_SERVERS_MAX = 100;
-const PEER_TIMEOUT_MS = 2_000;
-/** A leader that has responded within this time reconfigures replicas itself, and may rely on one staying detached. */
-const LEADER_ABSENT_MS = 3_000;
-/** The pause before the next attempt to save lease terms. */
-const SAVE_RETRY_MS = 10_000;
 
 type FencerEntry = {
   readonly node: ScheduledNode;
@@ -64,6 +58,7 @@ export class Fencers {
   /** Resumes `#renew`, which sets no timer while there is no lease to renew and no save to retry. */
   readonly #work = new Wakeup();
   #leaderRespondedMs: number;
+  #directResponseMs: number;
   #assigned: ReadonlyMap<NodeKey, ScheduledNode> = new Map();
   #objections: Lease["objections"] = {};
   /** The processes that are about to stop. */
@@ -74,6 +69,7 @@ export class Fencers {
     this.#memories = new Map(options.memories);
     this.#saved = new Map(options.memories);
     this.#leaderRespondedMs = options.clock.monotonicMs();
+    this.#directResponseMs = this.#leaderRespondedMs;
     this.#timeOriginMs = 1 + Math.floor(options.random() * TIME_ORIGIN_MAX_MS);
   }
 
@@ -167,39 +163,34 @@ export class Fencers {
 
   /** Why the leader would not promote this replica now. Null if it would, or if there is no leader. */
   objectionTo(node: NodeRef): string | null {
-    const hasLeader = this.#options.clock.monotonicMs() - this.#leaderRespondedMs < LEADER_ABSENT_MS;
-    return hasLeader ? (this.#objections[nodeKey(node)] ?? null) : null;
+    return this.#hasLeader ? (this.#objections[nodeKey(node)] ?? null) : null;
   }
 
   /** Builds the lease request for all local servers, or returns null if there are none. */
   leaseRequest(): MessageInitShape<typeof LeaseRequestSchema> | null {
     if (this.#entries.size === 0) return null;
-    return {
-      askedAtMs: this.#timeOriginMs + this.#options.clock.monotonicMs(),
-      nodes: this.reports().map(({ node, ...report }) => encodeFencingReport(node, report)),
-    };
+    const nowMs = this.#options.clock.monotonicMs();
+    const needsRelay = nowMs - this.#directResponseMs >= TIMING.lateMs;
+    return encodeLeaseRequest({ askedAtMs: this.#timeOriginMs + nowMs, nodes: this.reports(), needsRelay });
   }
 
   /** @throws ClusterduckError INVALID_ARGUMENT for a malformed message. */
-  onLease(lease: Lease): void {
-    const durationMs = fromDuration(lease.durationMs, "the lease duration");
+  onLease(message: Lease): void {
+    const { refused, ...lease } = decodeLease(message);
     const nowMs = this.#options.clock.monotonicMs();
     const askedMs = lease.askedAtMs === 0 ? null : lease.askedAtMs - this.#timeOriginMs;
     if (askedMs !== null && (askedMs < 0 || askedMs > nowMs)) return;
     this.#leaderRespondedMs = nowMs;
+    if (!lease.isRelayed) this.#directResponseMs = nowMs;
     if (askedMs !== null) this.#objections = lease.objections;
-    const termsByNode = new Map(lease.terms.map((terms) => [nodeKey(fromNodeRef(terms.node)), terms]));
-    for (const node of lease.granted.map(fromNodeRef)) {
-      const { id = "", leaseMs = durationMs, watched = {} } = termsByNode.get(nodeKey(node)) ?? {};
-      const terms = { id, leaseMs: fromDuration(leaseMs, "the lease duration"), watched };
+    for (const { fencer } of this.#entries.values()) fencer.onLiving(lease.livingRunIds);
+    for (const { node, ...terms } of lease.terms)
       for (const fencer of this.#fencersOf(node)) fencer.handle({ kind: "granted", askedMs, terms });
-    }
-    const refused = lease.refused.map(fromNodeRef);
     const refusedFencers = new Set(refused.map((node) => this.#entries.get(nodeKey(node))?.fencer));
     for (const fencers of refused.map((node) => this.#fencersOf(node))) {
       // The leader always refuses the second address of a primary.
       if (askedMs !== null && !fencers.every((fencer) => refusedFencers.has(fencer))) continue;
-      for (const fencer of fencers) fencer.handle({ kind: "refused" });
+      for (const fencer of fencers) fencer.handle({ kind: "refused", askedMs });
     }
     // The leader waits for the next request as the acknowledgement of an unsolicited message.
     if (lease.askedAtMs === 0) this.#options.requestLeases();
@@ -219,13 +210,17 @@ export class Fencers {
     for (const { stopping } of this.#entries.values()) stopping.abort();
   }
 
+  get #hasLeader(): boolean {
+    return this.#options.clock.monotonicMs() - this.#leaderRespondedMs < TIMING.absentMs;
+  }
+
   async #renew(signal: AbortSignal): Promise<void> {
     const { clock, requestLeases } = this.#options;
     while (!signal.aborted) {
       if (this.#entries.size > 0) requestLeases();
       if (clock.monotonicMs() >= this.#saveRetryAtMs) void this.#save();
       if (this.#entries.size === 0 && this.#saveRetryAtMs === Infinity) await this.#work.wait(signal);
-      await clock.sleep(RENEW_EVERY_MS, signal);
+      await clock.sleep(TIMING.heartbeatMs, signal);
     }
   }
 
@@ -251,7 +246,7 @@ export class Fencers {
         clock,
         connect,
         onLoss,
-        timeoutMs: PEER_TIMEOUT_MS,
+        timeoutMs: TIMING.commandMs,
         routes: () => ({ [addr]: addr, ...this.#assigned.get(key)?.guard?.routes }),
         isDryRun: isObserved,
       });
@@ -276,13 +271,14 @@ export class Fencers {
         clock,
         detach: (primary, options) => fencer.detachFrom(primary, options),
         onReturn: (primary) => {
-          if (clock.monotonicMs() - this.#leaderRespondedMs >= LEADER_ABSENT_MS)
-            void fencer.reattachTo(primary);
+          // A leader reconfigures replicas itself, and may rely on one staying detached.
+          if (!this.#hasLeader) void fencer.reattachTo(primary);
         },
       }),
       failsafe: new Failsafe(clock, driverFor),
       onChange: requestLeases,
       previous,
+      firstLeaseMs: node.guard?.firstLeaseMs,
       onFenceChange: (change) => this.#options.onFenceChange?.(node.node, change, isObserved),
     });
     const entry = { node, fencer, stopping: new AbortController() };
@@ -313,7 +309,7 @@ export class Fencers {
     const memories = new Map(this.#memories);
     this.#saveRetryAtMs = Infinity;
     if ((await onMemoryChange()) === false) {
-      this.#saveRetryAtMs = clock.monotonicMs() + SAVE_RETRY_MS;
+      this.#saveRetryAtMs = clock.monotonicMs() + TIMING.restartMs;
       this.#work.wake();
       return;
     }

@@ -1,11 +1,13 @@
 /** Observes and fences the Redis server on the agent's host, and diagnoses why it does not respond. */
 import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError } from "../../common/errors.js";
+import { TIMING } from "../../common/model/failover-timing.js";
 import type { Activity, Liveness } from "../../common/model/lease.js";
+import { parseAddress } from "../../common/model/address.js";
 import { RedisDriver, driverCause, isForbidden, replyErrorOf } from "../../redis/driver.js";
 import type { DriverOptions } from "../../redis/driver.js";
 import type { InfoFields } from "../../redis/info-text.js";
-import { findRedisProcess } from "../../redis/find-process.js";
+import { findRedisProcess, guessRedisProcess } from "../../redis/find-process.js";
 import type { RedisProcess } from "../../redis/process-activity.js";
 import { isHangUp, isConnectionRefused } from "../../redis/resp/connection-error.js";
 import { parseStatus } from "../../redis/status.js";
@@ -14,19 +16,12 @@ import type { FencingMemoryStore } from "./memory.js";
 
 export type LocalRedisOptions = Pick<DriverOptions, "addr" | "checks" | "clock" | "connect" | "isDryRun"> & {
   readonly memory: FencingMemoryStore;
-  readonly findProcess?: ((fields: InfoFields) => RedisProcess | null) | undefined;
+  /** Replaces /proc in tests. `fields` is null for a server that has never responded. */
+  readonly findProcess?: ((fields: InfoFields | null) => RedisProcess | null) | undefined;
   /** The server closed the connection, so it may be restarting. */
   readonly onLoss: () => void;
 };
 
-/** A server that has not replied for this long is examined in /proc. */
-const OVERDUE_MS = 100;
-/** A server counts as busy for this long after it was seen busy, because work such as SAVE includes disk waits. */
-const BUSY_MEMORY_MS = 1_000;
-/** How often the server's ACL and settings are read again, because they can change at run time. */
-const INSPECT_EVERY_MS = 30_000;
-/** A running server that refuses or closes the agent's connections for this long cannot be fenced. */
-const LOCKED_OUT_MS = 1_000;
 const READ_ONLY = "replica-read-only";
 
 /** Requests never time out, so a paused server reads the fence command when it resumes. Throws like `RedisDriver`. */
@@ -36,6 +31,7 @@ export class LocalRedis {
   readonly #driver: RedisDriver;
   #process: RedisProcess | null = null;
   #lastInspection = { runId: "", atMs: Number.NEGATIVE_INFINITY };
+  #hasGuessed = false;
   #canChangeRole = true;
   #canSetReadOnly = true;
   #allowsReplicaWrites = false;
@@ -44,6 +40,7 @@ export class LocalRedis {
   #pendingSinceMs: number | null = null;
   #hasExited = false;
   #isResponding = false;
+  /** Since when the running server has refused or closed the agent's connections. */
   #lockedOutSinceMs = Infinity;
   #busyAtMs = Number.NEGATIVE_INFINITY;
 
@@ -73,12 +70,19 @@ export class LocalRedis {
   }
 
   get canFence(): boolean {
-    if (this.#clock.monotonicMs() - this.#lockedOutSinceMs >= LOCKED_OUT_MS) return false;
+    if (this.#clock.monotonicMs() - this.#lockedOutSinceMs >= TIMING.secondMs) return false;
     return this.#canChangeRole && (this.#canSetReadOnly || !this.#allowsReplicaWrites);
   }
 
   liveness(): Liveness {
     const nowMs = this.#clock.monotonicMs();
+    // No fence waits on a connection to another host, and its reply may be lost for good.
+    if (
+      nowMs - (this.#pendingSinceMs ?? nowMs) >= TIMING.commandMs &&
+      this.#driver.peer === "remote" &&
+      this.#mayBeElsewhere()
+    )
+      this.#driver.disconnect();
     return {
       activity: this.#sampleActivity(nowMs),
       silentMs: this.#respondedAtMs === null ? null : nowMs - this.#respondedAtMs,
@@ -100,24 +104,29 @@ export class LocalRedis {
     this.#pendingSinceMs = null;
     this.#hasExited = false;
     const { runId, atMs } = this.#lastInspection;
-    // Not awaited: a restarted server has to be fenced first.
-    if (status.runId !== runId || this.#respondedAtMs - atMs >= INSPECT_EVERY_MS)
+    // ACLs and settings can change at run time. Not awaited: a restarted server has to be fenced first.
+    if (status.runId !== runId || this.#respondedAtMs - atMs >= TIMING.refreshMs)
       void this.#inspect(fields, status);
     return status;
   }
 
   async fence(hasRestarted: boolean): Promise<void> {
-    const { memory, addr } = this.#options;
-    // A timer sends the fence, so it may find a new connection that `#assertOurs` has not accepted yet.
-    const isAccepted = this.#isResponding && this.#process?.hasExited?.() !== true;
-    if (!isAccepted && this.#driver.peer !== "local" && memory.read().isOnThisHost === true)
-      throw new ClusterduckError("UNREACHABLE", `${addr} does not lead to a server on this host`);
+    if (this.#mayBeElsewhere())
+      throw new ClusterduckError(
+        "UNREACHABLE",
+        `${this.#options.addr} does not lead to a server on this host`,
+      );
     this.#pendingSinceMs ??= this.#clock.monotonicMs();
     if (this.#allowsReplicaWrites) void this.#makeReadOnly();
     await this.#driver.fence({ hasRestarted }).catch((thrown: unknown) => {
       if (isForbidden(thrown)) this.#canChangeRole = false;
       throw thrown;
     });
+  }
+
+  /** Best effort: servers before Redis 6.2 cannot pause only writes, and an ACL may deny it. */
+  async pauseWrites(durationMs: number): Promise<void> {
+    if (!this.#mayBeElsewhere()) await this.#driver.pauseWrites(durationMs).catch(() => undefined);
   }
 
   promote(): Promise<void> {
@@ -159,6 +168,12 @@ export class LocalRedis {
 
   close(): void {
     this.#driver.close();
+  }
+
+  /** A timer sends the fence, so it may find a new connection that `#assertOurs` has not accepted yet. */
+  #mayBeElsewhere(): boolean {
+    const isAccepted = this.#isResponding && this.#process?.hasExited?.() !== true;
+    return !isAccepted && this.#driver.peer !== "local" && this.#options.memory.read().isOnThisHost === true;
   }
 
   #onFailure(thrown: unknown): void {
@@ -219,15 +234,28 @@ export class LocalRedis {
     if (runId === this.#lastInspection.runId) this.#process = found;
   }
 
+  /** The server was stalled already when the agent started. */
+  async #guessProcess(): Promise<void> {
+    const { findProcess, addr } = this.#options;
+    const address = parseAddress(addr);
+    this.#hasGuessed = true;
+    if (address.kind === "unix") return;
+    const found = findProcess === undefined ? await guessRedisProcess(address.port) : findProcess(null);
+    if (this.#lastInspection.runId === "") this.#process = found;
+  }
+
   #sampleActivity(nowMs: number): Activity {
     if (this.#hasExited) return "gone";
-    if (this.#pendingSinceMs === null || nowMs - this.#pendingSinceMs < OVERDUE_MS) return "responsive";
+    if (this.#pendingSinceMs === null || nowMs - this.#pendingSinceMs < TIMING.overdueMs) return "responsive";
     // A child process or a vanished network can keep the connection open after the exit.
     if (this.#isResponding && this.#process?.hasExited?.() === true) return "gone";
+    if (this.#lastInspection.runId === "" && this.#driver.peer === "local" && !this.#hasGuessed)
+      void this.#guessProcess();
     const activity = this.#process?.activity() ?? "unknown";
     if (activity === "stopped") return activity;
     if (activity === "busy") this.#busyAtMs = nowMs;
-    return nowMs - this.#busyAtMs < BUSY_MEMORY_MS ? "busy" : activity;
+    // Work such as SAVE includes disk waits.
+    return nowMs - this.#busyAtMs < TIMING.secondMs ? "busy" : activity;
   }
 }
 

@@ -1,4 +1,4 @@
-import type { LeaseTerms } from "../../common/model/lease.js";
+import type { StoredTerms } from "../../redis/safety/permit.js";
 
 /** What the agent stores about one local Redis server, so that fencing survives an agent restart. */
 export type FencingMemory = {
@@ -20,9 +20,6 @@ export type UpstreamPrimary = {
   /** The local process that the agent has detached from this primary, and may attach again. */
   readonly detachedRunId?: string | undefined;
 };
-
-/** `promotionId` is the replication ID before the server's last promotion. It names the period as primary. */
-export type StoredTerms = LeaseTerms & { readonly promotionId: string };
 
 export interface FencingMemoryStore {
   read(): FencingMemory;

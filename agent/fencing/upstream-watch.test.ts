@@ -48,7 +48,7 @@ function startWatch(memory: FencingMemory = { runId: "" }) {
     }
     return replica.role;
   };
-  return { replica, after };
+  return { replica, after, watch };
 }
 
 test("a replica is detached from a primary that exits or restarts", async () => {
@@ -77,7 +77,7 @@ test("a replica is not detached from a primary that its agent has never seen", a
   assert.equal(await after(REFUSED, 10_000), "replica");
 });
 
-test("a replica is detached from a silent host after five seconds, or as soon as that host has rebooted", async () => {
+test("a replica is detached from a silent host after ten seconds, or as soon as that host has rebooted", async () => {
   for (const [next, durationMs] of [
     [UNREACHABLE, 1_500],
     [REFUSED, 250],
@@ -86,8 +86,25 @@ test("a replica is detached from a silent host after five seconds, or as soon as
     const { after } = startWatch();
     await after("first");
 
-    assert.equal(await after(UNREACHABLE, 4_000), "replica");
+    assert.equal(await after(UNREACHABLE, 9_000), "replica");
     assert.equal(await after(next, durationMs), "fenced");
+  }
+});
+
+test("a replica stays with a silent host for as long as the leader hears from its process", async () => {
+  for (const [runId, role] of [
+    ["first", "replica"],
+    ["second", "fenced"],
+  ]) {
+    const { after, watch, replica } = startWatch();
+    await after("first");
+
+    for (let second = 0; second < 30; second++) {
+      watch.onLiving([runId]);
+      await after(UNREACHABLE, 1_000);
+    }
+
+    assert.equal(replica.role, role);
   }
 });
 
@@ -98,7 +115,7 @@ test("a detached replica may return only to the same process", async () => {
   ]) {
     const { after } = startWatch();
     await after("first");
-    assert.equal(await after(UNREACHABLE, 6_000), "fenced");
+    assert.equal(await after(UNREACHABLE, 11_000), "fenced");
 
     assert.equal(await after(next, 1_000), role);
   }
@@ -119,7 +136,7 @@ test("a detached replica that restarts is detached again from an unknown process
   ]) {
     const { replica, after } = startWatch();
     await after("first");
-    await after(UNREACHABLE, 6_000);
+    await after(UNREACHABLE, 11_000);
 
     Object.assign(replica, { runId, role: "replica", source: "a:1" });
 

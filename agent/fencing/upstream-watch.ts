@@ -3,17 +3,13 @@
  * address, even an empty server. The agent therefore polls the primary: a power loss closes no connection.
  */
 import type { Clock } from "../../common/async/clock.js";
+import { TIMING } from "../../common/model/failover-timing.js";
 import type { FencingReport } from "../../common/model/lease.js";
 import { driverCause } from "../../redis/driver.js";
 import type { RedisDriver } from "../../redis/driver.js";
 import { isHangUp, isConnectionRefused } from "../../redis/resp/connection-error.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { FencingMemoryStore } from "./memory.js";
-
-/** A host that accepts no connection for this long may be rebooting. A stalled Redis still accepts connections. */
-const HOST_SILENT_MS = 5_000;
-/** After this long without a response, the replica's own link may be dead although Redis reports it as up. */
-const LINK_DOUBTFUL_MS = 1_500;
 
 type Upstream = Pick<RedisDriver, "addr" | "status" | "isAccepted" | "close">;
 
@@ -35,6 +31,8 @@ export class UpstreamWatch {
   #isPolling = false;
   /** When the primary's host last accepted or refused a connection, responded, or sent data to the replica. */
   #reachedMs = 0;
+  /** When the leader last knew that the primary's process exists. */
+  #livingMs = 0;
   /** The last poll has failed, so the silence is not a stall of this agent. */
   #hasFailed = false;
   #sighting: { readonly runId: string; readonly atMs: number } | null = null;
@@ -68,8 +66,15 @@ export class UpstreamWatch {
     this.#replica = replica;
     // A poll after a failure opens a new connection. If the host accepts it, the host is up and Redis is only stalled.
     if (this.#hasFailed && this.#isPolling && this.#driver?.isAccepted === true) this.#reachedMs = nowMs;
-    if (this.#hasFailed && nowMs - this.#reachedMs >= HOST_SILENT_MS) void this.#detach({ keepsLink: false });
+    // Detaching a replica can cost a full sync, so the host must be silent to the leader too, for as long as a reboot takes.
+    const silentMs = nowMs - Math.max(this.#reachedMs, this.#livingMs);
+    if (this.#hasFailed && silentMs >= TIMING.restartMs) void this.#detach({ keepsLink: false });
     void this.#poll();
+  }
+
+  onLiving(runIds: readonly string[]): void {
+    const { memory, clock } = this.#options;
+    if (runIds.includes(memory.read().upstream?.runId ?? "")) this.#livingMs = clock.monotonicMs();
   }
 
   sighting(): FencingReport["upstream"] {
@@ -120,7 +125,8 @@ export class UpstreamWatch {
   /** A refused or closed connection proves no exit: a firewall or a full server does the same while the link works. */
   #onFailure({ isAccepted }: Upstream, cause: unknown, sentMs: number): void {
     const isRefused = isConnectionRefused(cause);
-    const wasHostSilent = this.#hasFailed && sentMs - this.#reachedMs >= LINK_DOUBTFUL_MS;
+    // After a silence, the replica's own link may be dead although Redis reports it as up.
+    const wasHostSilent = this.#hasFailed && sentMs - this.#reachedMs >= TIMING.leaseMinMs;
     if (isRefused || isAccepted || !this.#hasFailed) this.#reachedMs = Math.max(this.#reachedMs, sentMs);
     this.#hasFailed = true;
     if (isRefused || isHangUp(cause) || !isAccepted)

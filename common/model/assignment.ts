@@ -38,6 +38,8 @@ export type FencingPolicy = {
   readonly peers?: readonly string[];
   /** With `connect_by: ip`, the IP address and port of each node of the cluster, by its configured address. */
   readonly routes?: Readonly<Record<string, string>>;
+  /** For the primary: the lease with which an agent starts if it has never seen the server. Not stored. */
+  readonly firstLeaseMs?: number;
 };
 
 /** An observer's estimate of its own overload, after Lifeguard (Dadgar et al., 2018). */

@@ -1,15 +1,5 @@
-/** Leases, which permit a Redis primary to accept writes: the timings and types that agents and coordinators share. */
+/** Leases, which permit a Redis primary to accept writes: the types that agents and coordinators share. */
 import type { NodeRef } from "./node.js";
-
-/** The shortest lease, and the only duration that older versions know. A lease counts from the agent's request. */
-export const LEASE_MS = 1_200;
-/** How often the agent renews a lease. Short enough that several requests may get lost. */
-export const RENEW_EVERY_MS = 300;
-/**
- * Without a lease, a primary accepts writes for one lease duration after its agent has seen the watched replicas
- * replicate from it. It is only this long if the agent has no terms, or if a replica does not count the agent's queries.
- */
-export const FAILSAFE_MS = 1_000;
 
 /** A Redis server's state as its agent reports it. These are wire values; "following" means a replica. */
 export type FencingState =
@@ -35,7 +25,7 @@ export type Liveness = {
 
 export type FencingReport = {
   readonly state: FencingState;
-  /** The server is fenced, but may accept writes again without a lease (see `FAILSAFE_MS`). */
+  /** The server is fenced, but may accept writes again without a lease, by the failsafe. */
   readonly isResumable: boolean;
   /** Whether the server responds and its process runs. Null from older agents. */
   readonly liveness: Liveness | null;
@@ -58,6 +48,8 @@ export type LeaseTerms = {
   readonly leaseMs: number;
   /** The run IDs of the replicas that may be promoted, by address. No lease is needed while they all replicate. */
   readonly watched: Readonly<Record<string, string>>;
+  /** Every leader waits one lease after a failsafe query, however it is counted. Sent with a grant, and not stored. */
+  readonly trustsCounters?: boolean;
 };
 
 /** The newest terms, and what holds even if the agent still obeys earlier ones. */
@@ -72,13 +64,25 @@ export type CommittedTerms = LeaseTerms & {
 
 export type GuardedNode = FencingReport & { readonly node: NodeRef };
 
+export type LeaseRequest = {
+  /** When the agent sent the request, by its own clock. A lease counts from then. */
+  readonly askedAtMs: number;
+  readonly nodes: readonly GuardedNode[];
+  /** The leader has not responded directly of late, so every other coordinator passes the request on. */
+  readonly needsRelay?: boolean;
+};
+
 export type LeaseResponse = {
   /** When the agent sent its request, by its own clock. Zero if the message is unsolicited. */
   readonly askedAtMs: number;
   readonly granted: readonly NodeRef[];
   readonly refused: readonly NodeRef[];
-  /** A granted node without terms gets `LEASE_MS`. */
+  /** A granted node without terms gets the shortest lease. */
   readonly terms?: readonly (LeaseTerms & { readonly node: NodeRef })[];
   /** Why a replica could not take over from its primary now, by node key. */
   readonly objections?: Readonly<Record<string, string>>;
+  /** The run IDs of the primaries whose agents have just reported them to exist. */
+  readonly livingRunIds?: readonly string[];
+  /** Another coordinator has passed the request on to the leader. */
+  readonly isRelayed?: boolean;
 };

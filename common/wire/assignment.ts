@@ -26,8 +26,13 @@ export function encodeScheduledNode(scheduled: ScheduledNode): NodeInit {
   };
 }
 
-function encodeGuard({ others, peers = [], routes = {} }: FencingPolicy): NonNullable<NodeInit["guard"]> {
-  return { others: [...others], peers: [...peers], routes };
+function encodeGuard({
+  others,
+  peers = [],
+  routes = {},
+  firstLeaseMs = 0,
+}: FencingPolicy): NonNullable<NodeInit["guard"]> {
+  return { others: [...others], peers: [...peers], routes, firstLeaseMs };
 }
 
 /**
@@ -46,12 +51,18 @@ export function decodeScheduledNode(wire: pb.AssignedNode | undefined): Schedule
   };
 }
 
-function decodeGuard({ others, peers, routes }: NonNullable<pb.AssignedNode["guard"]>): FencingPolicy {
+function decodeGuard({
+  others,
+  peers,
+  routes,
+  firstLeaseMs,
+}: NonNullable<pb.AssignedNode["guard"]>): FencingPolicy {
   const read = (addr: string): string => fromName(addr, "the address of a fenced node's peer");
   return {
     others: others.map(read),
     ...(peers.length === 0 ? {} : { peers: peers.map(read) }),
     ...(Object.keys(routes).length === 0 ? {} : { routes: mapValues(routes, read) }),
+    ...(firstLeaseMs === 0 ? {} : { firstLeaseMs: fromDuration(firstLeaseMs, "the lease duration") }),
   };
 }
 

@@ -1,8 +1,16 @@
 /** Converts the lease requests and responses of Redis fencing to and from protobuf. */
 import type { MessageInitShape as Init } from "@bufbuild/protobuf";
 import type * as pb from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import { LEASE_MS } from "../model/lease.js";
-import type { Activity, FencingReport, FencingState, GuardedNode, LeaseResponse } from "../model/lease.js";
+import { TIMING } from "../model/failover-timing.js";
+import type {
+  Activity,
+  FencingReport,
+  FencingState,
+  GuardedNode,
+  LeaseRequest,
+  LeaseResponse,
+} from "../model/lease.js";
+import { nodeKey } from "../model/node.js";
 import type { NodeRef } from "../model/node.js";
 import { fromDuration, fromNodeRef } from "./values.js";
 
@@ -11,18 +19,57 @@ const STATES: readonly FencingState[] = ["leading", "following", "ready", "fence
 const ACTIVITIES: readonly Activity[] = ["responsive", "busy", "stopped", "stuck", "gone", "unknown"];
 
 export function encodeLease(lease: LeaseResponse): Init<typeof pb.LeaseSchema> {
-  const { askedAtMs, granted, refused, terms = [], objections = {} } = lease;
+  const {
+    askedAtMs,
+    granted,
+    refused,
+    terms = [],
+    objections = {},
+    livingRunIds = [],
+    isRelayed = false,
+  } = lease;
   return {
     askedAtMs,
-    durationMs: LEASE_MS,
+    durationMs: TIMING.leaseMinMs,
     granted: [...granted],
     refused: [...refused],
     terms: [...terms],
     objections,
+    livingRunIds: [...livingRunIds],
+    isRelayed,
   };
 }
 
-export function encodeFencingReport(
+/** Every granted node gets terms. @throws ClusterduckError INVALID_ARGUMENT for a malformed message. */
+export function decodeLease(lease: pb.Lease): Required<LeaseResponse> {
+  const { askedAtMs, durationMs, objections, livingRunIds, isRelayed } = lease;
+  const granted = lease.granted.map(fromNodeRef);
+  const termsByNode = new Map(lease.terms.map((terms) => [nodeKey(fromNodeRef(terms.node)), terms]));
+  const terms = granted.map((node) => {
+    const {
+      id = "",
+      leaseMs = durationMs,
+      watched = {},
+      trustsCounters = false,
+    } = termsByNode.get(nodeKey(node)) ?? {};
+    return { node, id, leaseMs: fromDuration(leaseMs, "the lease duration"), watched, trustsCounters };
+  });
+  return {
+    askedAtMs,
+    granted,
+    refused: lease.refused.map(fromNodeRef),
+    terms,
+    objections,
+    livingRunIds,
+    isRelayed,
+  };
+}
+
+export function encodeLeaseRequest({ nodes, ...request }: LeaseRequest): Init<typeof pb.LeaseRequestSchema> {
+  return { ...request, nodes: nodes.map(({ node, ...report }) => encodeFencingReport(node, report)) };
+}
+
+function encodeFencingReport(
   node: NodeRef,
   { liveness, upstream, ...report }: FencingReport,
 ): Init<typeof pb.GuardedNodeSchema> {
@@ -38,11 +85,12 @@ export function encodeFencingReport(
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT for a malformed message. */
-export function decodeLeaseRequest({ askedAtMs, nodes }: pb.LeaseRequest): {
-  readonly askedAtMs: number;
-  readonly nodes: readonly GuardedNode[];
-} {
-  return { askedAtMs: fromDuration(askedAtMs, "the time of a lease request"), nodes: nodes.map(decodeNode) };
+export function decodeLeaseRequest({ askedAtMs, nodes, needsRelay }: pb.LeaseRequest): LeaseRequest {
+  return {
+    askedAtMs: fromDuration(askedAtMs, "the time of a lease request"),
+    nodes: nodes.map(decodeNode),
+    needsRelay,
+  };
 }
 
 function decodeNode(wire: pb.GuardedNode): GuardedNode {

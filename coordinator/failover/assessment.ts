@@ -2,9 +2,10 @@
 import { plansFailover } from "../../common/config/cluster-types.js";
 import { eligibleReplicas, ineligibility } from "./candidates.js";
 import { isPromotable } from "./lease-terms.js";
-import { isFenceable } from "./old-primary.js";
+import { rankCandidates } from "./succession.js";
 import { isLive, serverAt } from "./view.js";
 import type { ClusterView, ServerView } from "./view.js";
+import { isFenceable } from "./writer-facts.js";
 
 export type Assessment = {
   readonly primary: string | null;
@@ -38,7 +39,9 @@ export function assess(observed: ClusterView, primaryAddr: string | undefined): 
   return {
     hasUnconfirmedTerms: watched.length > 0 && !watched.some((addr) => isPromotable(view, addr)),
     primary: primary?.addr ?? null,
-    wouldPromote: eligibleReplicas(view).find((server) => ineligibilityOf(server) === null)?.addr ?? null,
+    wouldPromote:
+      rankCandidates(view, eligibleReplicas(view)).find((server) => ineligibilityOf(server) === null)?.addr ??
+      null,
     nodes: view.servers.map((server) => ({
       addr: server.addr,
       isEligible: ineligibilityOf(server) === null,

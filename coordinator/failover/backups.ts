@@ -6,6 +6,7 @@ import { backupHostName } from "../../common/display/failover-text.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { isBackupRunning } from "../../common/model/backup.js";
 import type { BackupProgress, BackupState, DatasetOrder } from "../../common/model/backup.js";
+import { TIMING } from "../../common/model/failover-timing.js";
 import { BackupQueue } from "../../redis/backup/backup-queue.js";
 import type { FleetServer } from "../fleet/agent-streams.js";
 import type { Replica } from "../replica/replica.js";
@@ -34,10 +35,6 @@ type BackupDispatcherOptions = {
   readonly clock: Clock;
   readonly logger: Logger;
 };
-
-const ORDER_EVERY_MS = 1_000;
-/** How long a disconnected agent may take to restart before the coordinator takes its backup over. */
-const AGENT_WAIT_MS = 10_000;
 
 export class BackupDispatcher {
   readonly #options: BackupDispatcherOptions;
@@ -70,7 +67,7 @@ export class BackupDispatcher {
       const result = await this.#follow(request, { coordinator: "", agent }, (order) => {
         const delivery = fleet.backUp(agent, order);
         if (delivery === "sent") sentMs = clock.monotonicMs();
-        return delivery !== "unsupported" && clock.monotonicMs() - sentMs < AGENT_WAIT_MS;
+        return delivery !== "unsupported" && clock.monotonicMs() - sentMs < TIMING.restartMs;
       });
       if (result !== null) return result;
     }
@@ -108,7 +105,7 @@ export class BackupDispatcher {
         signal.throwIfAborted();
         onProgress(state, host);
         if (!send({ ...work, id })) return null;
-        await wakeup.wait(signal).finally(this.#options.clock.after(ORDER_EVERY_MS, () => wakeup.wake()));
+        await wakeup.wait(signal).finally(this.#options.clock.after(TIMING.secondMs, () => wakeup.wake()));
       }
     } finally {
       this.#receivers.delete(id);

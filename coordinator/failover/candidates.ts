@@ -1,13 +1,17 @@
-/** Which replicas automatic failover may promote, and in which order, given the `ReplicationEvidence`. */
-import { compareText } from "../../common/text/compare-text.js";
+/** Which replicas are recent enough for an automatic failover, given the `ReplicationEvidence`. */
+import { TIMING } from "../../common/model/failover-timing.js";
 import { formatDuration } from "../../common/text/duration.js";
+import {
+  NO_BACKLOG_ID,
+  hasEpoch,
+  hasUnrecordedPromotion,
+  isFlushed,
+  positionIn,
+} from "../../redis/safety/history.js";
 import type { ServerStatus } from "../../redis/status.js";
-import { NO_BACKLOG_ID, hasEpoch, hasUnrecordedPromotion, positionIn } from "./replication-history.js";
 import { isLive } from "./view.js";
 import type { ClusterView, LiveServer, ServerView } from "./view.js";
 
-/** Redis reports how long a link has been down in whole seconds. */
-const ROUNDING_MS = 1_000;
 /** Some keys expire or are deleted between the last observation and a crash. */
 const KEYS_TOLERANCE = 0.9;
 
@@ -18,22 +22,41 @@ export function ineligibility(view: ClusterView, server: ServerView): string | n
   if (status.role === "other") return "is not a standalone Redis server";
   if (status.isLoading) return "is loading its data";
   if (status.priority === 0) return "has replica-priority 0";
-  if (!canHoldLease(server)) return "has an agent that cannot reach the leader, and would fence it";
   return wasPromotedByUs(view, server) ? null : staleness(view, server.addr, status);
 }
 
 /** Why a replica's data may be older than the policy allows. Null if it is recent enough. */
 export function staleness(view: ClusterView, addr: string, status: ServerStatus): string | null {
+  const { evidence, policy } = view;
+  if (isFlushed(evidence, status)) return "is empty, probably after a full sync that did not complete";
+  const wasConnected = (disconnectedMs(view, status) ?? 0) <= policy.maxDisconnectMs + TIMING.secondMs;
+  // A position is a proof, whatever the leader thought of the replica before.
+  if (wasConnected && (positionIn(evidence, status) ?? -1) >= requiredPosition(view, status)) return null;
   // Without coordinators the primary may have accepted writes for any length of time after losing such a replica.
   const isUnwatched = view.mode === "auto" && view.record?.replication?.terms?.watched[addr] === undefined;
   const isUnobserved =
     view.record?.replication?.terms !== undefined &&
     view.primary?.writableMs === null &&
-    view.evidence?.lastSeen === undefined;
+    evidence?.lastSeen === undefined;
   if (isUnwatched && isUnobserved && !status.isLinkUp)
     return "was down or out of service when the primary was last seen";
-  const recorded = recordedStaleness(view, addr, status);
-  return recorded === null || isProvenByLink(view, addr, status) ? null : recorded;
+  return isProvenByLink(view, addr, status) ? null : recordedStaleness(view, addr, status);
+}
+
+/** The position from which a server lacks at most the writes of `max_lag`. Infinity if that is unknown. */
+function requiredPosition(view: ClusterView, { replicationId }: ServerStatus): number {
+  const { evidence, record, policy } = view;
+  const [own, inherited] = evidence?.history ?? [];
+  const reignMs = (lastWriteWallMs(view) ?? Infinity) - (record?.end.atMs ?? 0);
+  const isNewPrimary = reignMs <= policy.maxLagMs && record?.replaced !== record?.to;
+  // Under an earlier ID, the same offset may stand for less: a primary without a backlog does not count its writes.
+  const sampled = replicationId === own?.id ? evidence?.lastSeen?.requiredOffset : undefined;
+  return sampled ?? (isNewPrimary ? inherited?.endOffset : undefined) ?? Infinity;
+}
+
+/** When the committed primary was last known to accept writes, Unix milliseconds. */
+export function lastWriteWallMs({ primary, nowMs, wallMs }: ClusterView): number | null {
+  return primary?.writableMs == null ? null : wallMs - (nowMs - primary.writableMs);
 }
 
 function recordedStaleness(view: ClusterView, addr: string, status: ServerStatus): string | null {
@@ -46,11 +69,15 @@ function recordedStaleness(view: ClusterView, addr: string, status: ServerStatus
   if (entry.exclusion === "lagging")
     return `lagged by more than ${formatDuration(policy.maxLagMs)} (max_lag)`;
   if (entry.exclusion === "disconnected") return disconnected;
-  const position = positionIn(evidence.history, status);
+  const position = positionIn(evidence, status);
   if (status.runId === entry.runId) {
-    if (position === null && status.role === "replica" && status.source !== view.primary?.addr)
-      return `replicates from ${status.source}`;
-    return (disconnectedMs(view, status) ?? 0) > policy.maxDisconnectMs + ROUNDING_MS ? disconnected : null;
+    if (position === null)
+      return status.role === "replica" && status.source !== view.primary?.addr
+        ? `replicates from ${status.source}`
+        : "has copied a dataset that is not the primary's";
+    return (disconnectedMs(view, status) ?? 0) > policy.maxDisconnectMs + TIMING.secondMs
+      ? disconnected
+      : null;
   }
   if (entry.exclusion === "restarted" || entry.behindSinceMs !== null)
     return "restarted, and did not catch up before the primary was lost";
@@ -64,7 +91,7 @@ function recordedStaleness(view: ClusterView, addr: string, status: ServerStatus
 }
 
 /** Whether a replica's link status proves that it caught up after the leader's last observation. */
-function isProvenByLink(view: ClusterView, addr: string, status: ServerStatus): boolean {
+export function isProvenByLink(view: ClusterView, addr: string, status: ServerStatus): boolean {
   const { evidence, policy } = view;
   const exclusion = evidence?.replicas[addr]?.exclusion ?? "syncing";
   if (exclusion !== "syncing" && evidence?.lastSeen === undefined) return false;
@@ -82,41 +109,27 @@ function isProvenByLink(view: ClusterView, addr: string, status: ServerStatus): 
     hasSynced &&
     status.linkDownMs !== null &&
     (disconnectedMs(view, status) ?? status.linkDownMs - sinceLossMs) <=
-      policy.maxDisconnectMs + ROUNDING_MS &&
+      policy.maxDisconnectMs + TIMING.secondMs &&
     status.offset >= (evidence?.lastSeen?.settledOffset ?? 0)
   );
 }
 
-/** How long a replica's link had been down when the primary last accepted writes. Null if unknown. */
-function disconnectedMs({ primary, nowMs }: ClusterView, { linkDownMs }: ServerStatus): number | null {
+/** How long a replica's link was down while the committed primary accepted writes. Null if unknown. */
+function disconnectedMs(
+  { primary, record, nowMs, wallMs }: ClusterView,
+  { linkDownMs }: ServerStatus,
+): number | null {
   const writableMs = primary?.writableMs ?? null;
-  return linkDownMs === null || writableMs === null ? null : linkDownMs - (nowMs - writableMs);
+  const reignMs = wallMs - (record?.end.atMs ?? -Infinity);
+  return linkDownMs === null || writableMs === null
+    ? null
+    : Math.min(linkDownMs, reignMs) - (nowMs - writableMs);
 }
 
-/** Eligible replicas, best first: most data, then `replica-priority`, then the primary's zone. */
 export function eligibleReplicas(view: ClusterView): readonly LiveServer[] {
-  const eligible = view.servers
+  return view.servers
     .filter(isLive)
     .filter((server) => server !== view.primary && ineligibility(view, server) === null);
-  return rankCandidates(view, eligible);
-}
-
-export function rankCandidates(view: ClusterView, servers: readonly LiveServer[]): readonly LiveServer[] {
-  const zone = view.primary?.agent?.zone ?? "";
-  const criteria = (server: LiveServer): readonly number[] => [
-    Number(wasPromotedByUs(view, server)),
-    positionIn(view.evidence?.history ?? [], server.status) ?? -1,
-    server.status.offset,
-    server.status.offset === 0 ? server.status.keys : 0,
-    Number(server.addr === view.inProgress?.to),
-    -server.status.priority,
-    Number(zone !== "" && server.agent?.zone === zone),
-  ];
-  return servers.toSorted((left, right) => {
-    const [ours, theirs] = [criteria(left), criteria(right)];
-    const difference = ours.map((value, at) => (theirs[at] ?? 0) - value).find((each) => each !== 0);
-    return difference ?? compareText(left.addr, right.addr);
-  });
 }
 
 /** Whether the target of the failover in progress is already promoted. It may have accepted writes since. */
@@ -136,7 +149,7 @@ export function wasPromotedByUs(
 
 /** The bytes of writes that the primary is known to have accepted and a server lacks. */
 export function knownLossBytes({ evidence }: ClusterView, status: ServerStatus): number {
-  const position = positionIn(evidence?.history ?? [], status);
+  const position = positionIn(evidence, status);
   const lastSeen = evidence?.lastSeen;
   if (position === null || lastSeen === undefined) return 0;
   return position < lastSeen.settledOffset ? lastSeen.offset - position : 0;
@@ -147,7 +160,8 @@ export function isKnownBehind(view: ClusterView, { addr, status }: LiveServer): 
   const wasSeenBehind = (view.evidence?.replicas[addr]?.behindSinceMs ?? null) !== null;
   if (view.evidence?.lastSeen === undefined) return wasSeenBehind;
   return (
-    knownLossBytes(view, status) > 0 || (wasSeenBehind && (disconnectedMs(view, status) ?? 0) > ROUNDING_MS)
+    knownLossBytes(view, status) > 0 ||
+    (wasSeenBehind && (disconnectedMs(view, status) ?? 0) > TIMING.secondMs)
   );
 }
 
@@ -162,7 +176,7 @@ export function defersToPrimary(view: ClusterView, server: LiveServer): boolean 
   return view.policy.waitForPrimaryMs !== undefined && isRestartedReplica(view, server);
 }
 
-function isRestartedReplica({ evidence }: ClusterView, { addr, status }: LiveServer): boolean {
+export function isRestartedReplica({ evidence }: ClusterView, { addr, status }: LiveServer): boolean {
   return status.linkDownMs === null && evidence?.replicas[addr]?.runId !== status.runId;
 }
 
@@ -171,9 +185,4 @@ export function hasFewerKeys({ evidence }: ClusterView, { keys }: ServerStatus):
   if (evidence === undefined) return false;
   // Without `lastSeen` the committed count is accurate only within a factor of two.
   return keys < evidence.keys * (evidence.lastSeen === undefined ? 0.5 : KEYS_TOLERANCE);
-}
-
-/** False if the server's agent cannot reach the leader. That agent would fence it right after a promotion. */
-export function canHoldLease({ agentMissedMs }: ServerView): boolean {
-  return agentMissedMs === null;
 }

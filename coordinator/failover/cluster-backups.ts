@@ -8,6 +8,7 @@ import { backupHostName } from "../../common/display/failover-text.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { formatBytes } from "../../common/text/format-bytes.js";
+import { TIMING } from "../../common/model/failover-timing.js";
 import { datasetId } from "../../redis/status.js";
 import type { Replica } from "../replica/replica.js";
 import { allows } from "../state/features.js";
@@ -16,7 +17,7 @@ import type { Journal } from "./journal.js";
 import type { ClusterObserver } from "./observer.js";
 import { backupLimitReason, planBackup } from "./plan-backup.js";
 import { backupInProgress, divergedDataset } from "./problems.js";
-import { overwriteId } from "./replication-history.js";
+import { overwriteId } from "./overwrites.js";
 import { serverAt } from "./view.js";
 import type { ClusterView, FailoverProblem, LiveServer } from "./view.js";
 
@@ -39,7 +40,7 @@ type RunningBackup = {
 };
 
 /** A backup reads the whole dataset, so a failed one is repeated less often than other actions. */
-const BACKOFF = { firstMs: 5_000, maxMs: 600_000 };
+const BACKOFF = { firstMs: TIMING.restartMs / 2, maxMs: TIMING.rareMs };
 
 export class ClusterBackups {
   readonly #options: ClusterBackupsOptions;

@@ -11,7 +11,10 @@ const HISTORY = [
 ];
 
 function lost(status: Partial<ServerStatus>, hasRestarted: boolean, removedKeys = 0): number | null {
-  return lostBytesOf(HISTORY, aStatus({ replicationId: "old", ...status }), { hasRestarted, removedKeys });
+  return lostBytesOf({ history: HISTORY, keys: 100 }, aStatus({ replicationId: "old", ...status }), {
+    hasRestarted,
+    removedKeys,
+  });
 }
 
 test("the offset of a primary that kept running shows its loss, unless pings or expired keys explain it", () => {

@@ -1,11 +1,12 @@
 /** Measures the writes that a failover lost. An offset also counts pings and expired keys, which are not writes. */
 import { counted } from "../../common/text/plural.js";
+import { divergedBytes, hasEpoch, positionIn } from "../../redis/safety/history.js";
+import type { Lineage } from "../../redis/safety/history.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { Replica } from "../replica/replica.js";
-import type { ReplicationEpoch } from "../state/failover/model.js";
 import type { Journal } from "./journal.js";
+import { mayOverwrite } from "./overwrites.js";
 import { recordsOf } from "./records.js";
-import { divergedBytes, hasEpoch, mayOverwrite, positionIn } from "./replication-history.js";
 import { isLive } from "./view.js";
 import type { ClusterView, LiveServer } from "./view.js";
 
@@ -27,23 +28,23 @@ export function provesWrites(bytes: number, removedKeys = 0): boolean {
 }
 
 /**
- * The bytes of writes that a former primary has and `history` lacks. Null if unknown.
+ * The bytes of writes that a former primary has and the current one lacks. Null if unknown.
  * @param removedKeys The keys that expired or were evicted since the server was last seen as the primary.
  */
 export function lostBytesOf(
-  history: readonly ReplicationEpoch[],
+  primary: Lineage | undefined,
   status: ServerStatus,
   { hasRestarted, removedKeys }: { readonly hasRestarted: boolean; readonly removedKeys: number },
 ): number | null {
-  const position = positionIn(history, status);
+  const position = positionIn(primary, status);
   if (position === null) return null;
   if (!hasRestarted) {
-    const bytes = status.hasBacklog ? divergedBytes(history, status) : null;
+    const bytes = status.hasBacklog ? divergedBytes(primary, status) : null;
     return bytes === null || bytes === 0 || provesWrites(bytes, removedKeys) ? bytes : null;
   }
   // Only the snapshot's offset counts, because loading adds expired keys. A snapshot may lack the last writes, so it
   // never proves that nothing was lost.
-  const hasKeptId = hasEpoch(history, status.replicationId);
+  const hasKeptId = hasEpoch(primary?.history ?? [], status.replicationId);
   const bytes = (hasKeptId ? status.offset : (status.previous?.endOffset ?? position)) - position;
   return provesWrites(bytes) ? bytes : null;
 }
@@ -71,7 +72,7 @@ export class LossReporter {
     const { addr, status } = server;
     if (record === undefined || record.from !== null || addr !== (record.replaced ?? formerPrimary)) return;
     const lastSeen = this.#primaries.find(({ runId }) => runId === status.runId);
-    const bytes = lostBytesOf(evidence?.history ?? [], status, {
+    const bytes = lostBytesOf(evidence, status, {
       hasRestarted: !recordsOf(this.#replica.state, view.name).some(
         ({ replication, end }) => (replication?.runId ?? end?.run) === status.runId,
       ),

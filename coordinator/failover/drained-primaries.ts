@@ -2,6 +2,7 @@ import type { Clock } from "../../common/async/clock.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
+import { TIMING } from "../../common/model/failover-timing.js";
 import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { pendingSwitchovers } from "../state/agents/host-drains.js";
@@ -15,9 +16,6 @@ export type DrainedPrimariesOptions = {
   /** Switches over from this primary to another node. Rejects with the reason if that is not possible. */
   readonly switchOverFrom: (node: NodeRef, by: string) => Promise<void>;
 };
-
-/** Each attempt can pause writes for a second if the replica lags. */
-const RETRY_MS = 10_000;
 
 /** Switches over the primaries of drained hosts. The state lists those that remain, so a new leader continues. */
 export class DrainedPrimaries {
@@ -77,7 +75,7 @@ export class DrainedPrimaries {
         await replica.propose({ type: "noteHandOver", agentId, node, problem }, "leader");
       }
       if (problem === "") return;
-      await clock.sleep(RETRY_MS, signal);
+      await clock.sleep(TIMING.restartMs, signal);
     }
   }
 }

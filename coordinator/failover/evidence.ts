@@ -1,22 +1,20 @@
 /** Turns observations of a working primary into the evidence that decides, after its loss, which replicas are eligible. */
 import { isDeepStrictEqual } from "node:util";
 import type { FailoverPolicy } from "../../common/config/schema/failover-policy.js";
+import { TIMING } from "../../common/model/failover-timing.js";
 import type { ServerStatus } from "../../redis/status.js";
-import type { ReplicaEvidence, ReplicationEpoch, ReplicationEvidence } from "../state/failover/model.js";
-import {
-  divergedBytes,
-  epochsOf,
-  hasEpoch,
-  hasUnrecordedPromotion,
-  positionIn,
-} from "./replication-history.js";
-import type { ServerView } from "./view.js";
+import type { ReplicaEvidence, ReplicationEvidence } from "../state/failover/model.js";
+import { divergedBytes, epochsOf, hasEpoch, hasUnrecordedPromotion } from "../../redis/safety/history.js";
+import type { Lineage } from "../../redis/safety/history.js";
+import type { LiveServer, ServerView } from "./view.js";
 
 type Sample = { readonly atMs: number; readonly offset: number };
 
 export type ReplicationObservation = {
   readonly primary: ServerStatus;
   readonly replicas: readonly Pick<ServerView, "addr" | "status">[];
+  /** The primary has kept responding while its agent was silent. */
+  readonly isAgentAbsent?: boolean;
   readonly policy: FailoverPolicy;
   readonly nowMs: number;
   readonly wallMs: number;
@@ -24,9 +22,7 @@ export type ReplicationObservation = {
 };
 
 /** A replica counts as in sync if it has reached the offset that the primary had this long ago. */
-const SETTLE_MS = 900;
-/** A falling key count is committed rarely, so that a queue that fills and empties does not keep the log busy. */
-const SHRINK_COMMIT_MS = 600_000;
+const SETTLE_MS = 3 * TIMING.heartbeatMs;
 
 export class EvidenceTracker {
   /** The ID of the failover record that made this server the primary. */
@@ -52,19 +48,21 @@ export class EvidenceTracker {
     const before = this.#evidence;
     const isSameProcess = before?.runId === primary.runId;
     if (!isSameProcess) this.#samples = [];
-    const history = epochsOf(primary, before?.history ?? [], isSameProcess);
+    const lineage = { history: epochsOf(primary, before?.history ?? [], isSameProcess), keys: primary.keys };
     const entries = replicas.flatMap(({ addr, status }) => {
       const known = isSameProcess ? before.replicas[addr] : undefined;
-      const mayHaveDiverged = status !== null && mayHoldOwnWrites(status, known, history);
+      const mayHaveDiverged = status !== null && mayHoldOwnWrites(status, known, lineage);
       const entry = mayHaveDiverged ? undefined : this.#evaluateReplica(addr, status, known, observation);
       return entry === undefined ? [] : [[addr, entry] as const];
     });
     this.#evidence = {
       runId: primary.runId,
       term,
-      history,
-      keys: primary.keys,
+      ...lineage,
       replicas: Object.fromEntries(entries),
+      ...(observation.isAgentAbsent === true && {
+        agentAbsentAtMs: before?.agentAbsentAtMs ?? Math.round(wallMs),
+      }),
     };
     this.#samples.push({ atMs: nowMs, offset: primary.offset });
     while ((this.#samples[1]?.atMs ?? nowMs) <= nowMs - policy.maxLagMs) this.#samples.shift();
@@ -72,24 +70,14 @@ export class EvidenceTracker {
   }
 
   /** Stores the last observation of the primary as `lastSeen`. */
-  recordPrimaryLoss(): void {
+  recordPrimaryLoss({ maxLagMs }: FailoverPolicy): void {
     const last = this.#samples.at(-1);
     if (this.#evidence === undefined || last === undefined || this.#evidence.lastSeen !== undefined) return;
     const settledOffset = this.#offsetAt(last.atMs - SETTLE_MS) ?? 0;
-    const lastSeen = { atMs: Math.round(this.#seenWallMs), offset: last.offset, settledOffset };
+    const requiredOffset = this.#offsetAt(last.atMs - maxLagMs);
+    const required = requiredOffset === undefined ? {} : { requiredOffset };
+    const lastSeen = { atMs: Math.round(this.#seenWallMs), offset: last.offset, settledOffset, ...required };
     this.#evidence = { ...this.#evidence, lastSeen };
-  }
-
-  /** Call while an unidentified server has the primary's address. A replica that has copied it holds none of our data. */
-  recordForeignSyncs(servers: ReplicationObservation["replicas"]): void {
-    for (const { addr, status } of servers) {
-      const evidence = this.#evidence;
-      const known = evidence?.replicas[addr];
-      if (evidence === undefined || known === undefined || status?.hasBacklog !== true) continue;
-      if (positionIn(evidence.history, status) !== null) continue;
-      const entry = { ...known, exclusion: "syncing" } as const;
-      this.#evidence = { ...evidence, replicas: { ...evidence.replicas, [addr]: entry } };
-    }
   }
 
   /** Records that the leader pointed a server at the primary, whose sync may now overwrite its dataset. */
@@ -109,8 +97,9 @@ export class EvidenceTracker {
     const current = this.#evidence;
     if (current === undefined) return false;
     if (committed === undefined || current.keys > 2 * committed.keys) return true;
+    // A falling key count is committed rarely, so that a queue that fills and empties does not keep the log busy.
     if (current.keys >= committed.keys / 2) this.#keysNotHalvedAtMs = nowMs;
-    else if (nowMs - this.#keysNotHalvedAtMs >= SHRINK_COMMIT_MS) return true;
+    else if (nowMs - this.#keysNotHalvedAtMs >= TIMING.rareMs) return true;
     const ignored = { keys: 0, term: 0, terms: null };
     return !isDeepStrictEqual({ ...current, ...ignored }, { ...committed, ...ignored });
   }
@@ -157,21 +146,23 @@ export class EvidenceTracker {
 function mayHoldOwnWrites(
   status: ServerStatus,
   known: ReplicaEvidence | undefined,
-  history: readonly ReplicationEpoch[],
+  primary: Lineage,
 ): boolean {
   if (status.role === "primary") return true;
   if (status.replicationId === known?.releasedId) return false;
-  return hasUnrecordedPromotion(history, status) || (divergedBytes(history, status) ?? 0) > 0;
+  return hasUnrecordedPromotion(primary.history, status) || (divergedBytes(primary, status) ?? 0) > 0;
 }
 
 /**
- * The evidence with which a newly promoted primary starts. Replicas stay eligible only if the process is the same.
+ * The evidence with which a newly promoted primary starts.
  * @param candidate The same server just before its promotion.
+ * @param recent The other servers whose data was recent enough then. They stay eligible if the primary has all of it.
  */
 export function evidenceAfterPromotion(
   { candidate, primary }: { readonly candidate: ServerStatus; readonly primary: ServerStatus },
   before: ReplicationEvidence | undefined,
-  term: number,
+  recent: readonly Pick<LiveServer, "addr" | "status">[],
+  { term, wallMs }: Pick<ReplicationObservation, "term" | "wallMs">,
 ): ReplicationEvidence {
   const isSameProcess = before?.runId === primary.runId;
   const recorded = before?.history ?? [];
@@ -181,11 +172,18 @@ export function evidenceAfterPromotion(
     hasUnrecordedPromotion(recorded, candidate) &&
     hasEpoch(recorded, candidate.previous?.id);
   const earlier = wasPromoted ? epochsOf(candidate, recorded, isSameProcess) : recorded;
+  const lineage = { history: epochsOf(primary, earlier, isSameProcess), keys: primary.keys };
+  // The replicas of an adopted primary may lag by any amount.
+  const inherited = (candidate.role === "primary" ? [] : recent)
+    .filter(({ status }) => divergedBytes(lineage, status) === 0 && (primary.keys > 0 || status.keys === 0))
+    .map(({ addr, status: { runId, offset } }) => {
+      const behindSinceMs = offset >= candidate.offset ? null : Math.round(wallMs);
+      return [addr, { runId, behindSinceMs, exclusion: null }] as const;
+    });
   return {
     runId: primary.runId,
     term,
-    history: epochsOf(primary, earlier, isSameProcess),
-    keys: primary.keys,
-    replicas: isSameProcess ? before.replicas : {},
+    ...lineage,
+    replicas: isSameProcess ? before.replicas : Object.fromEntries(inherited),
   };
 }

@@ -5,12 +5,14 @@ import { ClusterduckError, assertNever, messageOf } from "../../common/errors.js
 import type { Logger } from "../../common/logging/logger.js";
 import { BY_ADOPTION, BY_INITIAL_PRIMARY } from "../../common/model/failover.js";
 import type { NodeRef } from "../../common/model/node.js";
+import { TIMING } from "../../common/model/failover-timing.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { allows } from "../state/features.js";
 import type { FailoverRecord, ReplicationEvidence } from "../state/failover/model.js";
 import type { Requester } from "../state/requests.js";
+import { staleness } from "./candidates.js";
 import type { ClusterBackups } from "./cluster-backups.js";
 import { provesWrites } from "./data-loss.js";
 import type { LossReporter } from "./data-loss.js";
@@ -18,9 +20,8 @@ import { evidenceAfterPromotion } from "./evidence.js";
 import type { Journal } from "./journal.js";
 import { firstTerms } from "./lease-terms.js";
 import type { Leases } from "./leases.js";
-import { overwriteId } from "./replication-history.js";
+import { overwriteId } from "./overwrites.js";
 import { dropLateClients } from "./late-clients.js";
-import { COMMAND_TIMEOUT_MS } from "./observer.js";
 import type { ClusterObserver } from "./observer.js";
 import { hasRestarted } from "./primary-health.js";
 import { withRoleChange } from "./role-changes.js";
@@ -45,7 +46,7 @@ export type ExecutorOptions = {
 
 export type ExecutableAction = Exclude<FailoverAction, { kind: "wait" | "probeAgain" | "refuse" }>;
 
-const BACKOFF = { firstMs: 1_000, maxMs: 60_000 };
+const BACKOFF = { firstMs: TIMING.secondMs, maxMs: TIMING.calmMs };
 
 export class Executor {
   readonly #options: ExecutorOptions;
@@ -77,12 +78,12 @@ export class Executor {
       case "begin":
         return this.#begin(view, null, action.choice, caller).then(() => undefined);
       case "promote":
-        return this.#promote(view, view.inProgress as FailoverRecord, action.lostBytes);
+        return this.#promote(view, view.inProgress as FailoverRecord, action);
       case "abort":
         return this.#abort(view, view.inProgress as FailoverRecord, action.note);
       case "switchover":
         observer.noteAttempt(action.choice.addr, { switchoverAtMs: view.nowMs + BACKOFF.maxMs });
-        return this.#switchOver(view, action.from, action.choice, caller);
+        return this.#switchOver(view, action, caller);
       case "backUp": {
         const server = serverAt(view, action.addr) as LiveServer;
         this.#options.losses.report(view, server);
@@ -125,9 +126,12 @@ export class Executor {
       journal.step("The coordinators stopped renewing the old primary's lease");
     leases.transfer(view.name, null, next);
     for (const addr of revoke) leases.revoke({ cluster: view.name, addr });
-    if (detach === null) return;
-    await this.#runWithBackoff(view, detach, () => observer.driverOf(detach).detach());
-    journal.step(`${detach} was detached, so that the agent of the old primary fences it`);
+    await Promise.all(
+      detach.map(async (addr) => {
+        await this.#runWithBackoff(view, addr, () => observer.driverOf(addr).detach());
+        journal.step(`${addr} was detached, so that the agent of the old primary fences it`);
+      }),
+    );
   }
 
   async #begin(
@@ -147,7 +151,11 @@ export class Executor {
     return record;
   }
 
-  async #promote(view: ClusterView, record: FailoverRecord, lostBytes: number): Promise<void> {
+  async #promote(
+    view: ClusterView,
+    record: FailoverRecord,
+    { clearance, lostBytes }: Extract<FailoverAction, { kind: "promote" }>,
+  ): Promise<void> {
     const { leases, observer, journal, clock } = this.#options;
     const { cluster, from, to } = record;
     if (this.#announcedRecordId !== record.id) {
@@ -159,9 +167,10 @@ export class Executor {
       return;
     }
     leases.transfer(cluster, to, to);
-    const role = serverAt(view, to)?.status?.role ?? "primary";
-    if (role !== "primary") {
-      await this.#runWithBackoff(view, to, () => observer.driverOf(to).promote()).catch(
+    if (clearance !== null) {
+      for (const addr of clearance.followers)
+        await this.#runWithBackoff(view, addr, () => observer.driverOf(addr).replicateFrom(to));
+      await this.#runWithBackoff(view, to, () => observer.driverOf(clearance.target).promote()).catch(
         async (thrown: unknown) => {
           // Without a reply the promotion may have happened. The next cycle finds out.
           if (isRejection(thrown)) await this.#abort(view, record, messageOf(thrown), true);
@@ -178,12 +187,11 @@ export class Executor {
 
   async #switchOver(
     view: ClusterView,
-    from: string,
-    choice: PrimaryChoice,
+    { from, choice, clearance }: Extract<FailoverAction, { kind: "switchover" }>,
     caller: Requester | null,
   ): Promise<void> {
     const { leases, observer, journal, clock, replica, log } = this.#options;
-    const { addr: to } = choice;
+    const to = clearance.target;
     const record = await this.#begin(view, from, choice, caller);
     let isDemoted = false;
     const pauseMs = await switchOver(observer.driverOf(from), observer.driverOf(to), {
@@ -203,6 +211,7 @@ export class Executor {
       if (isUntouched && log.leadership().isLeader) await this.#abort(view, record, messageOf(thrown), true);
       throw thrown;
     });
+    observer.noteAttempt(to, { switchoverAtMs: 0 });
     journal.recordLoss(0);
     await this.#complete(view, record, pauseMs);
   }
@@ -245,7 +254,14 @@ export class Executor {
     statuses: { readonly candidate: ServerStatus; readonly primary: ServerStatus },
   ): ReplicationEvidence {
     const { state } = this.#options.replica;
-    const evidence = evidenceAfterPromotion(statuses, view.evidence, state.term);
+    const recent = view.servers
+      .filter(isLive)
+      .filter(({ addr, status }) => addr !== to && status.role !== "primary" && !status.isLoading)
+      .filter(({ addr, status }) => staleness(view, addr, status) === null);
+    const evidence = evidenceAfterPromotion(statuses, view.evidence, recent, {
+      term: state.term,
+      wallMs: view.wallMs,
+    });
     if (view.mode !== "auto" || !allows(state, "leaseTerms")) return evidence;
     return { ...evidence, terms: firstTerms(view, to, statuses.candidate, `${id}.${state.term}`) };
   }
@@ -277,7 +293,7 @@ export class Executor {
     const driver = observer.driverOf(addr);
     if (view.primary?.status != null) await driver.setMasterAuth(observer.driverOf(primary));
     // This process may have stalled during that call. If so, the next cycle decides again with fresh observations.
-    if (clock.monotonicMs() - view.nowMs > COMMAND_TIMEOUT_MS) return;
+    if (clock.monotonicMs() - view.nowMs > TIMING.commandMs) return;
     await driver.replicateFrom(primary);
     observer.noteAttempt(addr, { allowedOverwrite: overwriteId(view, status) });
     observer.noteAttempt(addr, { roleChanges: withRoleChange(server, primary, view.nowMs) });

@@ -1,22 +1,24 @@
 /** Runs one reconciler per Redis cluster while this coordinator is the leader, and takes operators' requests. */
 import { CLUSTER_TYPES, hasRoleCheck, leavesRolesAlone } from "../../common/config/cluster-types.js";
 import { ClusterduckError } from "../../common/errors.js";
+import type { LeaseRequest, LeaseResponse } from "../../common/model/lease.js";
 import type { NodeRef } from "../../common/model/node.js";
-import { RedisDriver } from "../../redis/driver.js";
+import { TIMING } from "../../common/model/failover-timing.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Fleet } from "../fleet/fleet.js";
 import type { Command } from "../state/commands.js";
 import type { FailoverRecord } from "../state/failover/model.js";
-import { ipRoutesOf } from "../state/failover/routes.js";
-import { currentPrimary, failoverPolicyOf, primaryRecord } from "../state/failover/primary.js";
+import { currentPrimary, primaryRecord } from "../state/failover/primary.js";
 import type { Requester } from "../state/requests.js";
-import { clusterConfig, clusterNodes } from "../state/state.js";
+import { clusterConfig } from "../state/state.js";
 import { assess } from "./assessment.js";
 import type { Assessment } from "./assessment.js";
 import { knownLossBytes } from "./candidates.js";
 import { DrainedPrimaries } from "./drained-primaries.js";
+import { LeaderHandover } from "./leader-handover.js";
+import { relayLeases } from "./lease-relay.js";
+import type { LeaseRelayOptions } from "./lease-relay.js";
 import { Leases } from "./leases.js";
-import { COMMAND_TIMEOUT_MS } from "./observer.js";
 import { planRequest } from "./plan-request.js";
 import { failoverConflict } from "./problems.js";
 import { Reconciler } from "./reconciler.js";
@@ -26,18 +28,18 @@ import type { ReplicationSummary } from "./replication-summary.js";
 import { serverAt } from "./view.js";
 import type { FailoverAction, ClusterView, FailoverProblem, OperatorRequest } from "./view.js";
 
-export type FailoverOptions = Omit<ReconcilerOptions, "cluster" | "leases" | "log"> & {
-  readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership">;
-  readonly fleet: Pick<Fleet, "lease" | "listen">;
-};
+export type FailoverOptions = Omit<ReconcilerOptions, "cluster" | "leases" | "log" | "handover"> &
+  Pick<LeaseRelayOptions, "relayLease"> & {
+    readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership" | "transferLeadership">;
+    readonly fleet: Pick<Fleet, "lease" | "listen">;
+  };
 
 export type ResyncResult = { readonly primary: string; readonly keys: number; readonly isUnchanged: boolean };
-
-const PREVIEW_RETRY_MS = 100;
 
 export class FailoverManager {
   readonly #options: FailoverOptions;
   readonly #leases: Leases;
+  readonly #handover: LeaderHandover;
   readonly #drainedPrimaries: DrainedPrimaries;
   readonly #reconcilers = new Map<string, Reconciler>();
   readonly #stopping = new Set<Promise<void>>();
@@ -48,10 +50,11 @@ export class FailoverManager {
     this.#options = options;
     this.#leases = new Leases({
       ...options,
-      responds: (node, runId) => this.#responds(node, runId),
       onChange: (cluster) => this.#reconcilers.get(cluster)?.wake(),
     });
+    this.#handover = new LeaderHandover(log, options.logger);
     this.#unsubscribe = [
+      relayLeases(options),
       log.onLeadership(({ isLeader }) => this.#syncReconcilers(isLeader)),
       replica.onReplaced(() => this.#syncReconcilers(log.leadership().isLeader)),
       replica.onApplied(({ command, result }) => {
@@ -146,6 +149,11 @@ export class FailoverManager {
     return this.#reconcilerOf(cluster).recentView();
   }
 
+  /** Handles a lease request that another coordinator has passed on. */
+  onRelayedLease(agentId: string, request: LeaseRequest, relayedBy: string): Promise<LeaseResponse | null> {
+    return this.#leases.respond(agentId, request, relayedBy);
+  }
+
   /** Why a cluster needs the operator. Known only to the leader. */
   problemsOf(cluster: string): readonly FailoverProblem[] {
     return this.#reconcilers.get(cluster)?.problems ?? [];
@@ -173,7 +181,10 @@ export class FailoverManager {
       }
     }
     for (const cluster of wanted)
-      this.#reconcilers.set(cluster, new Reconciler({ ...this.#options, cluster, leases: this.#leases }));
+      this.#reconcilers.set(
+        cluster,
+        new Reconciler({ ...this.#options, cluster, leases: this.#leases, handover: this.#handover }),
+      );
   }
 
   async #dryRun(
@@ -185,7 +196,7 @@ export class FailoverManager {
       const action = planRequest(view, request);
       if (action.kind === "refuse") throw failoverConflict(action.problem.message, action.problem.hint);
       if (action.kind !== "probeAgain") return { view, action };
-      await this.#options.clock.sleep(PREVIEW_RETRY_MS);
+      await this.#options.clock.sleep(TIMING.retryMs);
     }
   }
 
@@ -212,22 +223,6 @@ export class FailoverManager {
     if (reconciler === undefined)
       throw new ClusterduckError("NOT_LEADER", "This coordinator is not the leader");
     return reconciler;
-  }
-
-  async #responds({ cluster, addr }: NodeRef, runId: string): Promise<boolean> {
-    const { replica, clock, connect } = this.#options;
-    const checks = clusterConfig(replica.state, cluster)?.checks ?? [];
-    const routes = () =>
-      ipRoutesOf(failoverPolicyOf(replica.state, cluster), clusterNodes(replica.state, cluster));
-    const driver = new RedisDriver({ addr, routes, checks, clock, connect, timeoutMs: COMMAND_TIMEOUT_MS });
-    try {
-      const status = await driver.status();
-      return runId === "" || status.runId === runId;
-    } catch {
-      return false;
-    } finally {
-      driver.close();
-    }
   }
 }
 

@@ -48,7 +48,7 @@ export class FenceRecorder {
       fleet.listen({
         onFences: (agentId, batch, respond) =>
           void this.#record(agentId, batch, respond).catch(this.#onFailure),
-        onLeaseRequest: (_agentId, _askedAtMs, nodes) => {
+        onLeaseRequest: (_agentId, { nodes }) => {
           for (const { node, state } of nodes) {
             const watched = this.#watched.get(nodeKey(node));
             if (watched !== undefined && state === "fenced") watched.confirmedMs = clock.monotonicMs();

@@ -1,12 +1,9 @@
 /** An address is not an identity: decides whether the process that responds at a node's address is that node. Pure. */
 import type { ClusterConfig } from "../../common/config/schema/cluster.js";
-import { LEASE_MS } from "../../common/model/lease.js";
+import { TIMING } from "../../common/model/failover-timing.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { NodeRecord } from "../state/model.js";
 import type { AgentView, ClusterView, FailoverProblem, ProbeFailure, ServerView } from "./view.js";
-
-/** The agent reports a restarted server within milliseconds, so a shorter mismatch is no problem. */
-const MISMATCH_REPORTED_AFTER_MS = 3_000;
 
 const UNIDENTIFIED: ProbeFailure = {
   kind: "unidentified",
@@ -25,7 +22,7 @@ export function identityFailure(
   status: ServerStatus,
 ): ProbeFailure | null {
   if (agent === null || isOldAgent(agent) || agent.runId === status.runId) return null;
-  const isReporting = agent.endedMs === null && nowMs - agent.reportedMs < LEASE_MS;
+  const isReporting = agent.endedMs === null && nowMs - agent.reportedMs < TIMING.leaseMinMs;
   const confirmedRunId =
     addr === record?.to ? (evidence?.runId ?? record.end.run) : evidence?.replicas[addr]?.runId;
   // A replica that restarted while its agent was stopped proves itself by replicating from the primary.
@@ -73,7 +70,8 @@ export function identityProblems({ name, servers, nowMs }: ClusterView): readonl
     const remove = `duckctl nodes remove ${name} ${addr}`;
     const message = `Failover ignores ${addr}, because ${failure?.message}`;
     if (failure?.kind === "duplicate") return [{ message, hint: `List each server only once: ${remove}` }];
-    if (failure?.kind !== "unidentified" || nowMs - probedMs < MISMATCH_REPORTED_AFTER_MS) return [];
+    // The agent reports a restarted server within milliseconds, so a short mismatch is no problem.
+    if (failure?.kind !== "unidentified" || nowMs - probedMs < TIMING.absentMs) return [];
     return [
       { message, hint: `If the server is yours, start its agent. If the address was reused: ${remove}` },
     ];

@@ -50,7 +50,7 @@ export class Journal {
 
   /** Commits the intent to change the primary. @throws ClusterduckError as `Replica.propose`, or CONFLICT. */
   async begin(
-    change: Pick<FailoverRecord, "from" | "to" | "isForStall"> & { readonly reason: string },
+    change: Pick<FailoverRecord, "from" | "to" | "isForStall" | "isInterim"> & { readonly reason: string },
     { by, requestId }: Requester,
   ): Promise<FailoverRecord> {
     const { cluster, replica } = this.#options;

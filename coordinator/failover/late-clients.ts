@@ -3,11 +3,9 @@
  * with the update. Envoy waits for its own health check, which tolerates failures for `down_after`.
  */
 import type { Clock } from "../../common/async/clock.js";
+import { TIMING } from "../../common/model/failover-timing.js";
 import type { RedisDriver } from "../../redis/driver.js";
 import type { StateView } from "../state/model.js";
-
-/** Envoy normally has the new endpoints within milliseconds. */
-const ENVOY_UPDATE_MS = 500;
 
 /** Closes the clients of a demoted primary a second time, if Envoy routes to its cluster. Never rejects. */
 export async function dropLateClients(
@@ -22,7 +20,8 @@ export async function dropLateClients(
   const { replica, clock, signal } = options;
   const balancers = Object.values(replica.state.config.value.balancers);
   if (!balancers.some(({ type, clusters }) => type === "envoy" && clusters.includes(cluster))) return;
-  await clock.sleep(ENVOY_UPDATE_MS, signal);
+  // Envoy normally has the new endpoints within milliseconds.
+  await clock.sleep(TIMING.pollMs, signal);
   const status = signal.aborted ? null : await driver.status().catch(() => null);
   if (status !== null && status.runId === runId && status.role !== "primary") await driver.dropClients();
 }

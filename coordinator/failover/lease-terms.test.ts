@@ -1,7 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
-import { NOW_MS, aServer, aStatus, aView, anAgent, withTerms } from "../../test/support/failover-views.js";
+import {
+  NOW_MS,
+  aServer,
+  aStatus,
+  aView,
+  anAgent,
+  someEvidence,
+  withTerms,
+} from "../../test/support/failover-views.js";
 import { assess } from "./assessment.js";
 import { firstTerms, nextTerms } from "./lease-terms.js";
 
@@ -19,16 +27,20 @@ test("a replica becomes promotable only after the agent has stored terms that wa
   assert.deepEqual(next(watched, watched.id).promotable, ["b:1", "c:1"]);
 });
 
-test("a replica is dropped when it is down, out of service or never to be promoted, but not while it reconnects", () => {
+test("a replica is watched from the start of its sync until it has exited or is no longer eligible", () => {
   const refused = { kind: "refused", message: "" };
-  for (const [status, changes, isKept] of [
-    [null, { unlinkedSinceMs: NOW_MS, failure: refused }, false],
-    [null, { unlinkedSinceMs: NOW_MS - 2_000 }, false],
-    [{}, { unlinkedSinceMs: NOW_MS - 1_999 }, true],
-    [{}, { isOutOfService: true }, false],
-    [{ priority: 0 }, {}, false],
+  for (const [status, changes, exclusion, isKept] of [
+    [null, {}, null, true],
+    [null, { failure: refused }, null, false],
+    [null, {}, "lagging", false],
+    [{}, { unlinkedSinceMs: NOW_MS - 5_000 }, "syncing", true],
+    [{}, { unlinkedSinceMs: NOW_MS - 15_000 }, "disconnected", false],
+    [{ role: "fenced" }, {}, "restarted", false],
+    [{}, { isOutOfService: true }, null, false],
+    [{ priority: 0 }, {}, null, false],
   ]) {
-    const { watched, promotable } = next({}, "terms", aServer("c:1", status, changes));
+    const evidence = someEvidence({ replicas: { "c:1": { runId: "run", behindSinceMs: 1, exclusion } } });
+    const { watched, promotable } = next({}, "terms", aServer("c:1", status, changes), { evidence });
 
     assert.deepEqual(["c:1" in watched, promotable.includes("c:1")], [isKept, isKept]);
   }

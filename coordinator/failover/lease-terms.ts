@@ -7,15 +7,12 @@
  * is raised in one commit and lowered in two.
  */
 import { isDeepStrictEqual } from "node:util";
-import { LEASE_MS } from "../../common/model/lease.js";
 import type { CommittedTerms, GuardedNode } from "../../common/model/lease.js";
+import { TIMING } from "../../common/model/failover-timing.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { PrimaryRecord } from "../state/failover/primary.js";
 import { isOldAgent } from "./identity.js";
 import type { ClusterView, ServerView } from "./view.js";
-
-/** A replica stays watched for this long after its link is lost. Replicas reconnect once per second. */
-const UNLINKED_MAX_MS = 2_000;
 
 /** Whether the primary's agent fences it when this server stops replicating from it. */
 export function isPromotable({ record, primary, mayBeRestored }: ClusterView, addr: string): boolean {
@@ -30,13 +27,15 @@ export function isPromotable({ record, primary, mayBeRestored }: ClusterView, ad
  * @param term The Raft term, which keeps IDs unique after a restore.
  */
 export function nextTerms(view: ClusterView, term: number): CommittedTerms {
-  const { record, primary, nowMs, mayBeRestored } = view;
+  const { record, primary, evidence, policy, nowMs, mayBeRestored } = view;
   const before = record?.replication?.terms;
-  const staysWatched = ({ addr, failure, unlinkedSinceMs }: ServerView): boolean =>
-    unlinkedSinceMs === null ||
+  // A replica is watched from the start of its sync, so that it is promotable at the end, and for as long as it is eligible.
+  const staysWatched = ({ addr, status, failure, unlinkedSinceMs }: ServerView): boolean =>
+    (status?.isLinkUp === true && status.replicationId === primary?.status?.replicationId) ||
+    (status?.source === primary?.addr && nowMs - (unlinkedSinceMs ?? nowMs) < policy.maxDisconnectMs) ||
     (before?.watched[addr] !== undefined &&
       failure?.kind !== "refused" &&
-      nowMs - unlinkedSinceMs < UNLINKED_MAX_MS);
+      evidence?.replicas[addr]?.exclusion === null);
   const wanted = wantedTerms(view, primary?.addr ?? "", staysWatched);
   const isStored = primary?.agent?.termsId === before?.id || isOldAgent(primary?.agent ?? null);
   const isUnchanged = before?.leaseMs === wanted.leaseMs && isDeepStrictEqual(before.watched, wanted.watched);
@@ -89,7 +88,7 @@ function wantedTerms(
   const watched = servers
     .filter((server) => server.addr !== primary && isWatched(server))
     .map(({ addr, status }) => [addr, status?.runId ?? known?.[addr] ?? ""] as const);
-  return { leaseMs: Math.max(policy.downAfterMs, LEASE_MS), watched: Object.fromEntries(watched) };
+  return { leaseMs: Math.max(policy.downAfterMs, TIMING.leaseMinMs), watched: Object.fromEntries(watched) };
 }
 
 /** For an agent's readiness probe: why a replica could not take over now, as a phrase after its address, or null. */

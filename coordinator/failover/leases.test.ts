@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { LEASE_MS } from "../../common/model/lease.js";
 import type { FencingState } from "../../common/model/lease.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
@@ -41,7 +40,6 @@ function leasesOf(
       },
     },
     clock: new VirtualClock(),
-    responds: async () => false,
     onChange: () => undefined,
   });
   const sendReport = (agentId: string, ...guarded: readonly NodeRef[]): void => {
@@ -51,7 +49,7 @@ function leasesOf(
       isResumable: false,
       liveness: null,
     }));
-    for (const { onLeaseRequest } of listeners) onLeaseRequest?.(agentId, 1, all);
+    for (const { onLeaseRequest } of listeners) onLeaseRequest?.(agentId, { askedAtMs: 1, nodes: all });
   };
   const loseAgent = (id: string, hasGoneSilent: boolean): void => {
     for (const { onLost } of listeners) onLost?.({ id, hasGoneSilent } as never, "");
@@ -59,7 +57,8 @@ function leasesOf(
   const isFenceable = (node: NodeRef): boolean => (leases.agentOf(node)?.state ?? "unable") !== "unable";
   const requestLease = async (node: NodeRef, fencing: FencingState): Promise<boolean> => {
     const report = { node, state: fencing, isResumable: false, liveness: null };
-    for (const { onLeaseRequest } of listeners) onLeaseRequest?.(node.addr, 1, [report]);
+    for (const { onLeaseRequest } of listeners)
+      onLeaseRequest?.(node.addr, { askedAtMs: 1, nodes: [report] });
     await nextTurn();
     return granted.splice(0).includes(node);
   };
@@ -106,7 +105,7 @@ test("a coordinator that is the leader from its start waits out the leases of it
 
   const { leases } = leasesOf([node], { a: node });
 
-  assert.equal(leases.agentOf(node)?.leaseUntilMs, new VirtualClock().monotonicMs() + LEASE_MS);
+  assert.equal(leases.agentOf(node)?.leaseUntilMs, new VirtualClock().monotonicMs() + 1_200);
 });
 
 test("the target of a promotion gets its lease in advance, but not before the promotion is announced", async () => {
@@ -127,4 +126,43 @@ test("the target of a promotion gets its lease in advance, but not before the pr
   leases.transfer("cache", null, old.addr);
   assert.equal(await requestLease(next, "ready"), false);
   assert.equal(await requestLease(old, "fenced"), false);
+});
+
+test("the leader answers a relayed request, unless it serves the agent directly", async () => {
+  const node = nodeAt("a:1");
+  const { leases } = leasesOf([node], {}, true);
+  const request = (askedAtMs: number, needsRelay: boolean, state = "leading") => ({
+    askedAtMs,
+    needsRelay,
+    nodes: [{ node, state, isResumable: false, liveness: null }],
+  });
+  leases.transfer("cache", node.addr, node.addr);
+
+  assert.deepEqual((await leases.respond("a", request(1_000, true), "c2")).granted, [node]);
+  assert.equal(leases.agentOf(node).relayedBy, "c2");
+  await leases.respond("a", request(900, true, "fenced"), "c3");
+  assert.equal(leases.agentOf(node).state, "leading", "an older report has overtaken a newer one");
+  await leases.respond("a", request(1_300, false));
+  assert.equal(await leases.respond("a", request(1_400, true), "c2"), null);
+  assert.equal(leases.agentOf(node).relayedBy, undefined);
+});
+
+test("an agent that started before its server has not seen that server's former process", async () => {
+  for (const [silentMs, formerRunId] of [
+    [0, "old"],
+    [null, undefined],
+  ]) {
+    const node = nodeAt("a:1");
+    const { leases } = leasesOf([node]);
+    const report = (askedAtMs: number, runId: string, silence: number | null) =>
+      leases.respond("a", {
+        askedAtMs,
+        nodes: [{ node, state: "fenced", runId, liveness: { silentMs: silence } }],
+      });
+
+    await report(1_000, "old", silentMs);
+    await report(1_300, "new", 0);
+
+    assert.equal(leases.agentOf(node).formerRunId, formerRunId);
+  }
 });

@@ -6,19 +6,19 @@
  * Source: Gray and Cheriton, "Leases", 1989.
  */
 import type { Clock } from "../../common/async/clock.js";
-import { LEASE_MS } from "../../common/model/lease.js";
-import type { FencingReport, GuardedNode, LeaseTerms } from "../../common/model/lease.js";
+import { Wakeup } from "../../common/async/wakeup.js";
+import { TIMING } from "../../common/model/failover-timing.js";
+import type { GuardedNode, LeaseRequest, LeaseResponse, LeaseTerms } from "../../common/model/lease.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
-import { Wakeup } from "../../common/async/wakeup.js";
-import type { Replica } from "../replica/replica.js";
-import type { ReplicatedLog } from "../log/replicated-log.js";
-import { AGENT_GRACE_MS } from "../decide/housekeeping.js";
 import type { Fleet } from "../fleet/fleet.js";
-import { fencingAgentOf, knownAgentOf } from "../state/agents/agents.js";
+import type { ReplicatedLog } from "../log/replicated-log.js";
+import type { Replica } from "../replica/replica.js";
 import { failoverInProgress } from "../state/failover/failovers.js";
-import { allows } from "../state/features.js";
 import { isObserved, primaryRecord } from "../state/failover/primary.js";
+import { allows } from "../state/features.js";
+import { AgentReports } from "./agent-reports.js";
+import type { AgentReport } from "./agent-reports.js";
 import { takeoverObjection } from "./lease-terms.js";
 import { mayPredateRestore } from "./records.js";
 import type { AgentView } from "./view.js";
@@ -28,31 +28,8 @@ export type LeaseOptions = {
   readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership">;
   readonly fleet: Pick<Fleet, "lease" | "listen">;
   readonly clock: Clock;
-  /** Whether this process responds to the coordinator at the node's address. An empty `runId` matches any. */
-  readonly responds: (node: NodeRef, runId: string) => Promise<boolean>;
   /** Called when an agent reports something that may change the plan for a cluster. */
   readonly onChange: (cluster: string) => void;
-};
-
-/** A connected agent acknowledges within milliseconds. */
-const ACK_TIMEOUT_MS = 1_000;
-/** Coordinators below feature level 15 grant leases of this length. */
-const LEGACY_LEASE_MS = 1_500;
-/** Allows for an agent whose clock runs slower than ours. */
-const CLOCK_DRIFT = 1.01;
-/** Reports of removed nodes are deleted once this many reports are stored. */
-const PRUNE_THRESHOLD = 100;
-
-type Report = FencingReport & {
-  readonly agentId: string;
-  readonly reportedMs: number;
-  readonly endedMs: number | null;
-  /** When the agent sent the report, by its own clock and by ours. */
-  readonly askedAtMs?: number;
-  readonly sentMs?: number;
-  /** When the server last responded to its agent, and when it last did so as a writable primary. */
-  readonly respondedMs: number | null;
-  readonly writableMs: number | null;
 };
 
 /** While the primary changes, `holder` gets the lease instead of the committed primary. Null withholds it. */
@@ -67,9 +44,7 @@ type Transfer = {
 
 export class Leases {
   readonly #options: LeaseOptions;
-  /** Followers collect reports too, so that a new leader knows how long an agent has been silent. */
-  readonly #reports = new Map<NodeKey, Report>();
-  #pruneThreshold = PRUNE_THRESHOLD;
+  readonly #reports: AgentReports;
   readonly #grantedUntilMs = new Map<NodeKey, number>();
   readonly #transfers = new Map<string, Transfer>();
   readonly #waiters = new Set<Wakeup>();
@@ -79,6 +54,7 @@ export class Leases {
   constructor(options: LeaseOptions) {
     const { log, fleet, clock } = options;
     this.#options = options;
+    this.#reports = new AgentReports(options.replica, clock);
     // A single coordinator is the leader from its start, and its previous process may have granted leases.
     this.#leaderSinceMs = clock.monotonicMs();
     this.#unsubscribe = [
@@ -87,28 +63,26 @@ export class Leases {
         else this.#transfers.clear();
       }),
       fleet.listen({
-        onLeaseRequest: (agentId, askedAtMs, nodes) => void this.#onRequest(agentId, askedAtMs, nodes),
+        onLeaseRequest: (agentId, request) =>
+          void this.respond(agentId, request).then((response) => response && fleet.lease(agentId, response)),
         onLost: ({ id, hasGoneSilent }) => {
-          for (const [key, report] of this.#reports)
-            if (report.agentId === id) void this.#onAgentLost(key, report, hasGoneSilent === true);
+          if (hasGoneSilent !== true)
+            for (const cluster of this.#reports.onEnded(id)) options.onChange(cluster);
         },
       }),
     ];
   }
 
-  /** The agent that fences the node, or null. A partitioned agent still fences; an exited or hung one is `unable`. */
-  agentOf(node: NodeRef): (AgentView & Pick<Report, "respondedMs" | "writableMs">) | null {
-    const report = this.#reportOf(node);
+  /** The agent that fences the node, or null. A partitioned agent still fences; one that has exited is `unable`. */
+  agentOf(node: NodeRef): (AgentView & Pick<AgentReport, "respondedMs" | "writableMs">) | null {
+    const report = this.#reports.of(node);
     if (report === undefined) return null;
     const { state } = this.#options.replica;
     // The agent has not learnt yet that the observation is over, so it would not fence.
     if (report.isObserved === true && !isObserved(state, node.cluster)) return null;
-    const inheritedMs = allows(state, "replicationEvidence")
-      ? (primaryRecord(state, node.cluster)?.replication?.terms?.leaseMaxMs ?? LEASE_MS)
-      : LEGACY_LEASE_MS;
     const leaseUntilMs = Math.max(
       this.#grantedUntilMs.get(nodeKey(node)) ?? 0,
-      this.#leaderSinceMs + inheritedMs,
+      this.#leaderSinceMs + this.#leaseMaxMs(node.cluster),
     );
     return {
       ...report,
@@ -144,7 +118,7 @@ export class Leases {
 
   /** Orders the node's agent to fence it immediately. Has no effect outside a transfer. */
   revoke(node: NodeRef): void {
-    const agentId = this.#reportOf(node)?.agentId;
+    const agentId = this.#reports.of(node)?.agentId;
     const revoked = this.#transfers.get(node.cluster)?.revoked;
     if (agentId === undefined || revoked?.has(node.addr) !== false) return;
     revoked.add(node.addr);
@@ -156,49 +130,64 @@ export class Leases {
     const { clock, fleet } = this.#options;
     const transfer = this.#transfers.get(node.cluster);
     if (transfer?.next === node.addr) transfer.isAnnounced = true;
-    const report = this.#reports.get(nodeKey(node));
+    const report = this.#reports.received(node);
     if (report === undefined || report.state === "unable") return;
     fleet.lease(report.agentId, { askedAtMs: 0, granted: [node], refused: [] });
     const sentMs = clock.monotonicMs();
     const isAcknowledged = ({ reportedMs, state } = report): boolean =>
       reportedMs >= sentMs && state !== "following";
     const [wakeup, timeout] = [new Wakeup(), new AbortController()];
-    const cancel = clock.deadline(ACK_TIMEOUT_MS, () => timeout.abort());
+    const cancel = clock.deadline(TIMING.secondMs, () => timeout.abort());
     this.#waiters.add(wakeup);
-    while (!isAcknowledged(this.#reports.get(nodeKey(node))) && !timeout.signal.aborted)
+    while (!isAcknowledged(this.#reports.received(node)) && !timeout.signal.aborted)
       await wakeup.wait(timeout.signal);
     this.#waiters.delete(wakeup);
     cancel();
   }
 
-  /** Discards the reports of an agent that was removed. Its servers then count as having no agent. */
   forgetAgent(agentId: string): void {
-    for (const [key, report] of this.#reports) if (report.agentId === agentId) this.#reports.delete(key);
+    this.#reports.forget(agentId);
   }
 
   close(): void {
     for (const unsubscribe of this.#unsubscribe) unsubscribe();
   }
 
-  async #onRequest(agentId: string, askedAtMs: number, nodes: readonly GuardedNode[]): Promise<void> {
-    const { log, replica, clock, fleet } = this.#options;
-    for (const node of nodes) this.#storeReport(agentId, askedAtMs, node);
-    if (this.#reports.size >= this.#pruneThreshold) this.#pruneRemovedNodes();
+  /**
+   * Takes note of an agent's reports. Resolves to the response, or to null unless this coordinator is the leader.
+   * @param relayedBy The coordinator that passed the request on. It gets no response if the agent is served directly.
+   */
+  async respond(
+    agentId: string,
+    { askedAtMs, nodes, needsRelay = false }: LeaseRequest,
+    relayedBy?: string,
+  ): Promise<LeaseResponse | null> {
+    const { log, replica, clock, onChange } = this.#options;
+    const isFresh = (report: AgentReport | undefined): report is AgentReport =>
+      report !== undefined && clock.monotonicMs() - report.reportedMs < TIMING.freshMs;
+    const isServed = (report: AgentReport | undefined): boolean =>
+      isFresh(report) && report.needsRelay !== true;
+    if (relayedBy !== undefined && nodes.some(({ node }) => isServed(this.#reports.received(node))))
+      return null;
+    for (const each of nodes) {
+      const { node } = each;
+      // The agent may have received a lease with its assignment.
+      if (this.#reports.received(node) === undefined) this.#extend(node, this.#leaseMaxMs(node.cluster));
+      const isNew = this.#reports.store({ agentId, askedAtMs, needsRelay, relayedBy }, each);
+      if (isNew || this.withheldSinceMs(node.cluster) !== null) onChange(node.cluster);
+    }
     for (const waiter of this.#waiters) waiter.wake();
-    if (!log.leadership().isLeader) return;
+    if (!log.leadership().isLeader) return null;
     // A leader that was deposed without noticing fails here.
     const isConfirmed = await replica.readBarrier().then(
       () => true,
       () => false,
     );
-    if (!isConfirmed || !log.leadership().isLeader) return;
+    if (!isConfirmed || !log.leadership().isLeader) return null;
     const nodesWith = (decision: string): readonly GuardedNode[] =>
       nodes.filter((each) => this.#decide(each) === decision);
     const terms = nodesWith("grant").map((each) => ({ node: each.node, ...this.#termsFor(each) }));
-    for (const { node, leaseMs } of terms) {
-      const untilMs = Math.max(this.#grantedUntilMs.get(nodeKey(node)) ?? 0, clock.monotonicMs() + leaseMs);
-      this.#grantedUntilMs.set(nodeKey(node), untilMs);
-    }
+    for (const { node, leaseMs } of terms) this.#extend(node, leaseMs);
     const refused = nodesWith("refuse").map(({ node }) => node);
     const objections = Object.fromEntries(
       nodes.flatMap((each) => {
@@ -206,7 +195,29 @@ export class Leases {
         return objection === null ? [] : [[nodeKey(each.node), objection]];
       }),
     );
-    fleet.lease(agentId, { askedAtMs, granted: terms.map(({ node }) => node), refused, terms, objections });
+    const livingRunIds = nodes
+      .map(({ node: { cluster } }) =>
+        this.#reports.received({ cluster, addr: primaryRecord(replica.state, cluster)?.to ?? "" }),
+      )
+      .flatMap((report) => (isFresh(report) && report.liveness?.activity !== "gone" && report.runId) || []);
+    return { askedAtMs, granted: terms.map(({ node }) => node), refused, terms, objections, livingRunIds };
+  }
+
+  /** The longest lease that the primary's agent may hold from any leader. */
+  #leaseMaxMs(cluster: string): number {
+    const { state } = this.#options.replica;
+    return allows(state, "replicationEvidence")
+      ? (primaryRecord(state, cluster)?.replication?.terms?.leaseMaxMs ?? TIMING.leaseMinMs)
+      : TIMING.legacyLeaseMs;
+  }
+
+  #extend(node: NodeRef, leaseMs: number): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    const untilMs = this.#grantedUntilMs.get(nodeKey(node));
+    if (untilMs === undefined)
+      for (const [key, endMs] of this.#grantedUntilMs)
+        if (endMs < nowMs - TIMING.calmMs) this.#grantedUntilMs.delete(key);
+    this.#grantedUntilMs.set(nodeKey(node), Math.max(untilMs ?? 0, nowMs + leaseMs));
   }
 
   /** Only the confirmed process of the committed primary learns the watched replicas, and not while they may change. */
@@ -215,12 +226,13 @@ export class Leases {
     const record = primaryRecord(state, node.cluster);
     const terms = record?.replication?.terms;
     if (record === undefined || terms === undefined || runId === undefined)
-      return { id: "", leaseMs: LEASE_MS, watched: {} };
+      return { id: "", leaseMs: TIMING.leaseMinMs, watched: {} };
     const { id, leaseMs, watched } = terms;
     const isSettled = !this.#transfers.has(node.cluster) && !mayPredateRestore(state, record);
+    const trustsCounters = allows(state, "safetyCore");
     return isSettled && runId === record.replication?.runId
-      ? { id, leaseMs, watched }
-      : { id: "", leaseMs, watched: {} };
+      ? { id, leaseMs, watched, trustsCounters }
+      : { id: "", leaseMs, watched: {}, trustsCounters };
   }
 
   #decide({
@@ -236,7 +248,7 @@ export class Leases {
     if (transfer !== undefined) {
       if (addr === transfer.holder) return "grant";
       // Without a lease in advance, a slow first renewal would get the new primary fenced right after its promotion.
-      const isWaiting = fencing === "ready" || fencing === "fenced";
+      const isWaiting = fencing !== "leading" && fencing !== "unable";
       if (addr === transfer.next && transfer.isAnnounced && isWaiting) return "grant";
       // Unless it is revoked, the old primary's lease just expires, so a false alarm stops no writes.
       const isExpiring = transfer.holder === null && addr === record?.to && !transfer.revoked.has(addr);
@@ -248,79 +260,4 @@ export class Leases {
     if (addr === record.to) return fencing === "leading" || fencing === "unable" ? "grant" : "ignore";
     return mayPredateRestore(state, record) ? "ignore" : "refuse";
   }
-
-  #storeReport(agentId: string, askedAtMs: number, { node, ...report }: GuardedNode): void {
-    const { clock, onChange } = this.#options;
-    const before = this.#reports.get(nodeKey(node));
-    const reportedMs = clock.monotonicMs();
-    const silentMs = report.liveness?.silentMs ?? null;
-    const respondedMs = silentMs === null ? (before?.respondedMs ?? null) : reportedMs - silentMs;
-    const writableMs =
-      report.state === "leading" && silentMs !== null ? respondedMs : (before?.writableMs ?? null);
-    this.#reports.set(nodeKey(node), {
-      ...report,
-      agentId,
-      reportedMs,
-      askedAtMs,
-      sentMs: sentMsOf(before, askedAtMs, reportedMs),
-      endedMs: null,
-      respondedMs,
-      writableMs,
-    });
-    const isNew =
-      report.state !== before?.state ||
-      report.runId !== before.runId ||
-      report.termsId !== before.termsId ||
-      report.liveness?.activity !== before.liveness?.activity;
-    if (isNew || this.withheldSinceMs(node.cluster) !== null) onChange(node.cluster);
-  }
-
-  /** An agent that is silent while its Redis responds is hung, not partitioned, and would not fence it. */
-  async #onAgentLost(key: NodeKey, report: Report, hasGoneSilent: boolean): Promise<void> {
-    const { replica, responds, onChange, clock } = this.#options;
-    const node = replica.state.nodes.get(key);
-    if (node === undefined) return;
-    if (hasGoneSilent && (!(await responds(node, report.runId ?? "")) || this.#reports.get(key) !== report))
-      return;
-    const endedMs = hasGoneSilent || report.state === "unable" ? null : clock.monotonicMs();
-    this.#reports.set(key, { ...report, state: "unable", endedMs });
-    onChange(node.cluster);
-  }
-
-  /** The agent's last report, or a placeholder if the agent has been unreachable since this coordinator started. */
-  #reportOf(node: NodeRef): Report | undefined {
-    const report = this.#reports.get(nodeKey(node));
-    if (report !== undefined) return report;
-    const { state } = this.#options.replica;
-    const agentId = knownAgentOf(state, node);
-    if (agentId === undefined) return undefined;
-    const reportedMs = Number.NEGATIVE_INFINITY;
-    const { clock } = this.#options;
-    const hasEnded = fencingAgentOf(state, node) === undefined;
-    const lostAgoMs = clock.wallMs() - (state.agents.get(agentId)?.sinceMs ?? 0) + AGENT_GRACE_MS;
-    return {
-      agentId,
-      state: hasEnded ? "unable" : "leading",
-      endedMs: hasEnded ? clock.monotonicMs() - lostAgoMs : null,
-      isResumable: false,
-      liveness: null,
-      reportedMs,
-      respondedMs: null,
-      writableMs: null,
-    };
-  }
-
-  #pruneRemovedNodes(): void {
-    const { nodes } = this.#options.replica.state;
-    for (const known of [this.#reports, this.#grantedUntilMs])
-      for (const key of known.keys()) if (!nodes.has(key)) known.delete(key);
-    this.#pruneThreshold = Math.max(PRUNE_THRESHOLD, 2 * this.#reports.size);
-  }
-}
-
-/** Dates a report by the agent's time since its previous one. A restarted agent has another time origin. */
-function sentMsOf(before: Report | undefined, askedAtMs: number, receivedMs: number): number {
-  const elapsedMs = askedAtMs - (before?.askedAtMs ?? Infinity);
-  if (before?.sentMs === undefined || elapsedMs < 0) return receivedMs;
-  return Math.min(receivedMs, before.sentMs + elapsedMs * CLOCK_DRIFT);
 }

@@ -3,8 +3,8 @@ import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../common/async/clock.js";
 import { plansFailover } from "../../common/config/cluster-types.js";
 import type { CheckConfig } from "../../common/config/checks/index.js";
-import { LEASE_MS } from "../../common/model/lease.js";
 import { nodeKey } from "../../common/model/node.js";
+import { TIMING } from "../../common/model/failover-timing.js";
 import { RedisDriver } from "../../redis/driver.js";
 import type { ConnectRedis } from "../../redis/driver.js";
 import type { ServerStatus } from "../../redis/status.js";
@@ -24,7 +24,14 @@ import type { Leases } from "./leases.js";
 import { isServing } from "./primary-health.js";
 import { Probe } from "./probe.js";
 import { cooldownUntilMs, formerPrimary, mayPredateRestore, recordsOf } from "./records.js";
-import type { ServerAttempts, ClusterView, OperatorRequest, ProbeFailure, ServerView } from "./view.js";
+import type {
+  AgentView,
+  ServerAttempts,
+  ClusterView,
+  OperatorRequest,
+  ProbeFailure,
+  ServerView,
+} from "./view.js";
 
 export type ObserverOptions = {
   readonly cluster: string;
@@ -34,13 +41,6 @@ export type ObserverOptions = {
   readonly connect?: ConnectRedis | undefined;
   readonly onChange: () => void;
 };
-
-export const COMMAND_TIMEOUT_MS = 2_000;
-
-/** A server that has not responded to its agent for this long gets a shorter probe timeout. */
-const SUSPECT_MS = 800;
-/** A server with less uptime has only just started. Redis counts its uptime in whole seconds. */
-const FRESH_START_MS = 2_000;
 
 const NO_ATTEMPTS: ServerAttempts = {
   failures: 0,
@@ -58,8 +58,8 @@ type TrackedServer = {
   readonly probe: Probe;
   attempts: ServerAttempts;
   writableMs: number | null;
-  agentMissedMs: number | null;
-  unlinkedSinceMs: number | null;
+  /** The time of the report after which the agent was found absent. */
+  absentReportMs: number | null;
   runId: string;
   wasFoundWritable: boolean;
 };
@@ -81,7 +81,7 @@ export class ClusterObserver {
     // A leader elected after the loss of a host already knows that the host's agent is silent.
     const isSuspect = (addr: string, { runId }: TrackedServer): boolean =>
       runId === "" &&
-      clock.monotonicMs() - (leases.agentOf({ cluster, addr })?.respondedMs ?? Infinity) > SUSPECT_MS;
+      clock.monotonicMs() - (leases.agentOf({ cluster, addr })?.respondedMs ?? Infinity) > TIMING.freshMs;
     const probeAll = (): Promise<boolean[]> =>
       Promise.all([...this.#servers].map(([addr, server]) => server.probe.refresh(isSuspect(addr, server))));
     if ((await probeAll()).includes(true)) await probeAll();
@@ -94,12 +94,17 @@ export class ClusterObserver {
     const records = recordsOf(state, cluster);
     const aborted = records.filter(({ id, end }) => Number(id) > Number(record?.id ?? 0) && end !== null);
     const inProgress = failoverInProgress(state, cluster);
-    const probed = clusterNodes(state, cluster).flatMap((node) => this.#serverView(node, aborted) ?? []);
-    const servers = withoutDuplicates(probed, [record?.to, inProgress?.to]).map((server) =>
-      withSightings(server, probed, server.addr === record?.to ? record.replication?.runId : undefined),
-    );
     if (record?.id !== this.#tracker?.recordId)
       this.#tracker = record === undefined ? null : new EvidenceTracker(record.id, record.replication);
+    const probed = clusterNodes(state, cluster).flatMap((node) => this.#serverView(node, aborted) ?? []);
+    const servers = withoutDuplicates(probed, [record?.to, inProgress?.to]).map((server) =>
+      withSightings(
+        server,
+        probed,
+        server.addr === record?.to ? this.#tracker?.evidence : undefined,
+        clock.monotonicMs(),
+      ),
+    );
     const mode = clusterConfig(state, cluster)?.failover ?? "manual";
     const wallMs = clock.wallMs();
     const view: ClusterView = {
@@ -107,6 +112,7 @@ export class ClusterObserver {
       mode: mode === "auto" && !allows(state, "bootstrap") ? "manual" : mode,
       policy: failoverPolicyOf(state, cluster),
       hasFailsafe: clusterConfig(state, cluster)?.failsafe !== false,
+      allowsInterim: allows(state, "safetyCore"),
       nowMs: clock.monotonicMs(),
       wallMs,
       servers,
@@ -166,25 +172,16 @@ export class ClusterObserver {
     if (isServing(view, primary)) {
       const replicas = servers.filter((server) => server !== primary);
       const { term } = this.#options.replica.state;
-      tracker.observe({ primary: primary.status, replicas, policy, nowMs, wallMs, term });
-      (this.#servers.get(primary.addr) as TrackedServer).writableMs = primary.probedMs;
-    } else tracker.recordPrimaryLoss();
-    if (primary.failure?.kind === "unidentified") tracker.recordForeignSyncs(servers);
-    const withLinks = servers.map((server) => {
-      if (server === primary) return server;
-      const tracked = this.#servers.get(server.addr) as TrackedServer;
-      const isLinked =
-        server.status?.isLinkUp === true && server.status.replicationId === primary.status?.replicationId;
-      tracked.unlinkedSinceMs =
-        isLinked || !isServing(view, primary) ? null : (tracked.unlinkedSinceMs ?? nowMs);
-      return { ...server, unlinkedSinceMs: tracked.unlinkedSinceMs };
-    });
-    return { ...view, servers: withLinks, evidence: tracker.evidence };
+      const tracked = this.#servers.get(primary.addr) as TrackedServer;
+      const isAgentAbsent = tracked.absentReportMs === primary.agent?.reportedMs;
+      tracker.observe({ primary: primary.status, replicas, isAgentAbsent, policy, nowMs, wallMs, term });
+      tracked.writableMs = primary.probedMs;
+    } else tracker.recordPrimaryLoss(policy);
+    return { ...view, evidence: tracker.evidence };
   }
 
   #serverView(node: NodeRecord, aborted: readonly FailoverRecord[]): ServerView | undefined {
-    const { replica, clock } = this.#options;
-    const nowMs = clock.monotonicMs();
+    const { replica } = this.#options;
     const server = this.#servers.get(node.addr);
     // The node was added while the others were being probed.
     if (server === undefined) return undefined;
@@ -192,7 +189,8 @@ export class ClusterObserver {
     if (result.status !== null && result.status.runId !== server.runId) {
       server.runId = result.status.runId;
       const { role, isLoading, uptimeMs } = result.status;
-      server.wasFoundWritable = role === "primary" && !isLoading && uptimeMs > FRESH_START_MS;
+      // Redis counts its uptime in whole seconds.
+      server.wasFoundWritable = role === "primary" && !isLoading && uptimeMs > 2 * TIMING.secondMs;
       // A restart may have fixed whatever made the last action fail.
       server.attempts = {
         ...server.attempts,
@@ -203,13 +201,7 @@ export class ClusterObserver {
         stopAnnouncedMs: undefined,
       };
     }
-    const agent = this.#agentOf(node.addr);
-    const isAgentOnTime =
-      agent === null ||
-      agent.state === "unable" ||
-      !Number.isFinite(agent.reportedMs) ||
-      nowMs - agent.reportedMs < LEASE_MS;
-    server.agentMissedMs = isAgentOnTime ? null : (server.agentMissedMs ?? nowMs);
+    const agent = this.#judgeAgent(node.addr, server);
     const writable = [server.writableMs, agent?.writableMs ?? null].filter((atMs) => atMs !== null);
     return {
       ...result,
@@ -222,14 +214,33 @@ export class ClusterObserver {
       writableMs: writable.length === 0 ? null : Math.max(...writable),
       agent,
       lastRunId: server.runId,
-      unlinkedSinceMs: null,
       wasFoundWritable: server.wasFoundWritable,
-      agentMissedMs: server.agentMissedMs,
       isForeign: isForeignNode(replica.state, node),
       mayHaveBeenPromoted: aborted.some(({ to, end }) => to === node.addr && end?.isUntouched !== true),
       isOutOfService: isOutOfService(replica.state, nodeKey(node)),
       attempts: server.attempts,
     };
+  }
+
+  /**
+   * A silent agent may be partitioned, and would then fence its server. It is absent instead, until its next report, if
+   * the server kept responding for long without it. An earlier leader has committed that finding for the primary.
+   */
+  #judgeAgent(addr: string, server: TrackedServer): ReturnType<Leases["agentOf"]> {
+    const { cluster, replica, clock } = this.#options;
+    const agent = this.#agentOf(addr);
+    if (agent === null || agent.endedMs !== null) return agent;
+    const { probedMs, respondingMs } = server.probe.result;
+    const patienceMs = Number.isFinite(agent.reportedMs) ? TIMING.absentMs : TIMING.restartMs;
+    const isPrimary = addr === primaryRecord(replica.state, cluster)?.to;
+    const foundAgoMs =
+      clock.wallMs() - ((isPrimary ? this.#tracker?.evidence?.agentAbsentAtMs : undefined) ?? -Infinity);
+    if (
+      Math.min(respondingMs, probedMs - agent.reportedMs) >= patienceMs ||
+      clock.monotonicMs() - foundAgoMs > agent.reportedMs
+    )
+      server.absentReportMs = agent.reportedMs;
+    return server.absentReportMs === agent.reportedMs ? { ...agent, state: "unable" } : agent;
   }
 
   /** Null for a node that agents are not told to fence, because any report on it is outdated. */
@@ -287,15 +298,14 @@ export class ClusterObserver {
         checks,
         clock,
         connect,
-        timeoutMs: COMMAND_TIMEOUT_MS,
+        timeoutMs: TIMING.commandMs,
         routes: () => this.#routes(),
       });
       this.#servers.set(addr, {
         probe: new Probe(driver, clock, onChange, (status) => this.#identify(addr, status)),
         attempts: NO_ATTEMPTS,
         writableMs: null,
-        agentMissedMs: null,
-        unlinkedSinceMs: null,
+        absentReportMs: null,
         runId: "",
         wasFoundWritable: false,
       });
@@ -303,21 +313,40 @@ export class ClusterObserver {
   }
 }
 
-/** A primary is not silent while the agent of a replica sees its process as a primary. */
+/** A primary is not silent while the agent of a replica sees its process as a primary, or a replica receives its writes. */
 function withSightings(
   server: ServerView,
   servers: readonly ServerView[],
-  runId: string | undefined,
+  evidence: ReplicationEvidence | undefined,
+  nowMs: number,
 ): ServerView {
-  const times = servers.flatMap(({ agent }) =>
-    agent?.upstream !== undefined && agent.upstream.runId === runId
-      ? [agent.reportedMs - agent.upstream.silentMs]
-      : [],
-  );
-  if (times.length === 0) return server;
+  // Writes can arrive long after they were sent, so they do not overrule the primary's own agent.
+  const isWitnessed = nowMs - (server.agent?.reportedMs ?? -Infinity) < TIMING.freshMs;
+  const seenMs = (dateOf: (agent: AgentView) => number): number =>
+    Math.max(
+      ...servers.flatMap(({ agent, status, advancedMs }) => [
+        agent?.upstream !== undefined && agent.upstream.runId === evidence?.runId
+          ? dateOf(agent) - agent.upstream.silentMs
+          : -Infinity,
+        !isWitnessed && status?.source === server.addr && status.replicationId === evidence?.history[0]?.id
+          ? advancedMs
+          : -Infinity,
+      ]),
+    );
+  // A report that arrives late postpones a failover, but must not make the replicas look disconnected for that long.
+  const writableMs =
+    server.writableMs === null
+      ? null
+      : Math.max(
+          server.writableMs,
+          seenMs((agent) => agent.sentMs ?? agent.reportedMs),
+        );
   return {
     ...server,
-    respondedMs: Math.max(server.respondedMs, ...times),
-    writableMs: server.writableMs === null ? null : Math.max(server.writableMs, ...times),
+    respondedMs: Math.max(
+      server.respondedMs,
+      seenMs(({ reportedMs }) => reportedMs),
+    ),
+    writableMs,
   };
 }

@@ -1,12 +1,14 @@
 /** Plans adoption: recording an existing primary as the committed one, at bootstrap or after external role changes. */
 import { BY_ADOPTION, BY_INITIAL_PRIMARY } from "../../common/model/failover.js";
+import { compareData } from "../../redis/safety/datasets.js";
+import type { Dataset } from "../../redis/safety/datasets.js";
 import { chooseFirstPrimary, missingServers } from "./bootstrap.js";
-import { compareData } from "./replication-history.js";
-import { planCommitOrPromote } from "./plan-promotion.js";
+import { planRecord } from "./plan-promotion.js";
 import { isServing, mayBeSlow } from "./primary-health.js";
 import { waitForOperator } from "./problems.js";
+import { datasetOf } from "./succession.js";
 import { isLive, serverAt, wait } from "./view.js";
-import type { FailoverAction, ClusterView, ServerView } from "./view.js";
+import type { FailoverAction, ClusterView, LiveServer, ServerView } from "./view.js";
 
 export function planBootstrap(view: ClusterView): FailoverAction {
   if (view.servers.length === 0) return wait("settled");
@@ -35,7 +37,7 @@ export function planBootstrap(view: ClusterView): FailoverAction {
   if (choice.kind === "undecided") return wait("blocked", choice.problem);
   const { problem, retryAtMs = 0 } = serverAt(view, choice.addr)?.attempts ?? {};
   if (view.nowMs < retryAtMs) return wait("backingOff", problem);
-  return planCommitOrPromote(view, { addr: choice.addr, by: BY_INITIAL_PRIMARY, reason: choice.reason });
+  return planRecord(view, { addr: choice.addr, by: BY_INITIAL_PRIMARY, reason: choice.reason });
 }
 
 /** Adopts another primary if the live topology contradicts the record. Null if the record is correct. */
@@ -60,7 +62,7 @@ export function planAdoption(view: ClusterView, primary: ServerView): FailoverAc
     ({ isForeign, status }) => isForeign && status?.role === "primary" && status.keys > 0,
   );
   if (withData === undefined || second !== undefined) return null;
-  return planCommitOrPromote(view, {
+  return planRecord(view, {
     addr: withData.addr,
     by: BY_INITIAL_PRIMARY,
     reason: `the only node with data (${primary.addr} was empty)`,
@@ -77,8 +79,12 @@ function planAfterRestore(view: ClusterView, primary: ServerView): FailoverActio
   const [root, second] = rootsWithReplicas.length > 0 ? rootsWithReplicas : primaries;
   // A root that has restarted since may hold less than the servers that are not connected to it.
   const candidate = root !== undefined && second === undefined ? root : primary;
+  const dataOf = (server: LiveServer): Dataset => ({
+    ...datasetOf({ ...view, evidence: undefined }, server),
+    standing: "unknown",
+  });
   const newer = isLive(candidate)
-    ? live.find(({ status }) => !status.isLinkUp && compareData([], status, candidate.status) > 0)
+    ? live.find((server) => !server.status.isLinkUp && compareData(dataOf(server), dataOf(candidate)) > 0)
     : undefined;
   if (newer !== undefined && !live.some(({ status }) => status.isLinkUp && status.source === candidate.addr))
     return waitForOperator(
@@ -91,5 +97,5 @@ function planAfterRestore(view: ClusterView, primary: ServerView): FailoverActio
 }
 
 function adopt(view: ClusterView, { addr }: ServerView, reason: string): FailoverAction {
-  return planCommitOrPromote(view, { addr, by: BY_ADOPTION, reason });
+  return planRecord(view, { addr, by: BY_ADOPTION, reason });
 }

@@ -7,7 +7,7 @@ import { aServer, aView } from "../../test/support/failover-views.js";
 import type { FailoverRecord } from "../state/failover/model.js";
 import { planBackup } from "./plan-backup.js";
 import { planRepairs } from "./plan-repairs.js";
-import { overwriteId } from "./replication-history.js";
+import { overwriteId } from "./overwrites.js";
 import type { ClusterView, LiveServer, ServerAttempts } from "./view.js";
 
 const primary = aServer("a:1", { role: "primary" }) as LiveServer;

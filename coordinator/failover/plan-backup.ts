@@ -1,8 +1,8 @@
 /** Decides how the dataset of a fenced server is protected before its resync. Pure. */
 import type { DatasetComparison, DatasetOrder } from "../../common/model/backup.js";
+import { divergedBytes, hasEpoch } from "../../redis/safety/history.js";
 import { datasetId } from "../../redis/status.js";
 import { ipRoutesOf } from "../state/failover/routes.js";
-import { divergedBytes, hasEpoch } from "./replication-history.js";
 import { isLive } from "./view.js";
 import type { ClusterView, LiveServer } from "./view.js";
 
@@ -13,7 +13,7 @@ export function planBackup(view: ClusterView, server: LiveServer): Omit<DatasetO
   return {
     node: { cluster: name, addr },
     datasetId: datasetId(status),
-    kind: isReplaced || divergedBytes(evidence?.history ?? [], status) !== null ? "diverged" : "precaution",
+    kind: isReplaced || divergedBytes(evidence, status) !== null ? "diverged" : "precaution",
     filesMax: backupLimitReason(view) === null ? policy.backups : 0,
     fileBytesMax: policy.maxBackupBytes,
     comparison: planComparison(view, server),
@@ -35,7 +35,7 @@ export function planComparison(
   const history = evidence?.history ?? [];
   if (!isLive(primary) || hasEpoch(history, status.replicationId)) return null;
   // An offset that grew after a restart counts either expired keys, or writes that exceed max_discard.
-  const discardBytesMax = divergedBytes(history, status) === null ? policy.maxDiscardBytes : 0;
+  const discardBytesMax = divergedBytes(evidence, status) === null ? policy.maxDiscardBytes : 0;
   const addr = ipRoutesOf(policy, [primary.node])[primary.addr] ?? primary.addr;
   return { primary: addr, runId: primary.status.runId, discardBytesMax };
 }

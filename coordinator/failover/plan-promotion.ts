@@ -1,87 +1,109 @@
-/** Plans the steps that lead to a promotion. No node is promoted while another one may accept writes. */
+/** Takes a chosen server through the gate: each way in which the gate is closed has one step that opens it. */
+import { assertNever } from "../../common/errors.js";
+import { clear } from "../../redis/safety/gate.js";
+import type { Blocked, Clearance } from "../../redis/safety/gate.js";
 import { knownLossBytes } from "./candidates.js";
-import {
-  fencedAtMs,
-  isConfirmedFenced,
-  isFenceable,
-  mayAcceptWrites,
-  presumedDeadAtMs,
-  replicaToDetach,
-  yieldsTo,
-} from "./old-primary.js";
-import { hasRestarted, hasFreshReport } from "./primary-health.js";
+import { hasRestarted } from "./primary-health.js";
 import { unfencedWriter, unwatchedTarget } from "./problems.js";
-import { isForeignPrimary, isLive, serverAt, wait } from "./view.js";
-import type { FailoverAction, PrimaryChoice, ClusterView, ServerView } from "./view.js";
+import { isLive, serverAt, wait } from "./view.js";
+import type { ClusterView, FailoverAction, PrimaryChoice } from "./view.js";
+import { writerFacts } from "./writer-facts.js";
 
 /** @param isForced The operator guarantees that servers without a working agent accept no writes. */
 export function planPromotion(view: ClusterView, choice: PrimaryChoice, isForced = false): FailoverAction {
-  const { nowMs } = view;
+  const verdict = clear(writerFacts(view, choice.addr), choice.addr, isForced);
+  if (verdict.kind !== "cleared") return planOpening(view, choice, verdict);
+  // A replica that points at the target would copy its dataset immediately, before any backup.
   const target = serverAt(view, choice.addr);
-  const others = view.servers.filter((server) => server !== target && !isForeignPrimary(server));
-  // 1. Fence servers that respond as primaries. One that is loading rejects the command, and is fenced afterwards.
-  const writer = others.find(({ status }) => status?.role === "primary" && !status.isLoading);
-  if (writer !== undefined) {
-    const { problem, retryAtMs } = writer.attempts;
-    if (nowMs >= retryAtMs) return { kind: "fence", addr: writer.addr };
-    if (!isForced) return wait("blocked", problem ?? unfencedWriter(view, writer, choice.addr));
-  }
-  // 2. Wait until the agents of unreachable servers have fenced them.
-  const possibleWriters = others.filter(
-    (server) => mayAcceptWrites(view, server) && !isConfirmedFenced(view, server),
-  );
-  const expiry = planExpiry(view, possibleWriters, choice, isForced);
-  if (expiry !== null) return expiry;
-  // 3. A replica that points at the target would copy its dataset immediately, before any backup.
   const isResumed = target === view.primary && isLive(target) && !hasRestarted(view, target.status);
-  const exposed = others.find(
-    ({ status, attempts }) =>
+  const exposed = view.servers.find(
+    ({ addr, status, attempts }) =>
       status?.source === choice.addr &&
       !status.isLinkUp &&
       !status.isLoading &&
       status.keys > 0 &&
-      attempts.retryAtMs <= nowMs,
+      addr !== view.inProgress?.from &&
+      attempts.retryAtMs <= view.nowMs,
   );
-  if (exposed !== undefined && !isResumed && view.inProgress?.from !== exposed.addr)
-    return { kind: "detach", addr: exposed.addr };
-  return planCommitOrPromote(view, choice);
+  if (exposed !== undefined && !isResumed) return { kind: "detach", addr: exposed.addr };
+  const old = view.primary?.addr ?? "";
+  const isPresumed = verdict.stopped[old] === "presumption" && choice.by !== null;
+  const reason = isPresumed ? `${old} vanished together with its agent, and is presumed dead` : choice.reason;
+  return planCommit(view, { ...choice, reason }, verdict);
+}
+
+/** A switchover replaces one writer by another, so only the other servers that respond as primaries must stop first. */
+export function planSwitchover(view: ClusterView, from: string, choice: PrimaryChoice): FailoverAction {
+  const facts = writerFacts(view, choice.addr);
+  const writers = facts.writers
+    .filter(({ state }) => state !== "silent")
+    .map((writer) => (writer.addr === from ? { ...writer, state: "handingOver" as const } : writer));
+  const verdict = clear({ ...facts, writers }, choice.addr);
+  return verdict.kind === "cleared"
+    ? { kind: "switchover", from, choice, clearance: verdict }
+    : planOpening(view, choice, verdict);
+}
+
+/** Records a server that is a primary already, or that does not respond. Any other server needs a promotion. */
+export function planRecord(view: ClusterView, choice: PrimaryChoice): FailoverAction {
+  const role = serverAt(view, choice.addr)?.status?.role ?? "primary";
+  return role === "primary" ? planCommit(view, choice, null) : planPromotion(view, choice);
 }
 
 /** Commits the intent first. The servers are probed again before the promotion, because a commit can take long. */
-export function planCommitOrPromote(view: ClusterView, choice: PrimaryChoice): FailoverAction {
+function planCommit(view: ClusterView, choice: PrimaryChoice, clearance: Clearance | null): FailoverAction {
   if (view.inProgress === undefined) return { kind: "begin", choice };
   const status = serverAt(view, choice.addr)?.status ?? null;
+  const lostBytes = status === null ? 0 : knownLossBytes(view, status);
   return {
     kind: "promote",
     addr: choice.addr,
-    lostBytes: status === null ? 0 : knownLossBytes(view, status),
+    clearance: status?.role === "primary" ? null : clearance,
+    lostBytes,
   };
 }
 
-/** Null when none of `writers` accepts writes any more. */
+function planOpening(view: ClusterView, choice: PrimaryChoice, blocked: Blocked): FailoverAction {
+  switch (blocked.kind) {
+    case "writable":
+      return { kind: "fence", addr: blocked.addr };
+    case "unfenceable":
+      return wait(
+        "blocked",
+        serverAt(view, blocked.addr)?.attempts.problem ?? unfencedWriter(view, blocked.addr, choice.addr),
+      );
+    case "unguarded":
+      return wait(
+        "blocked",
+        unfencedWriter(view, blocked.addr, choice.addr, blocked.untilMs),
+        blocked.untilMs,
+      );
+    case "unwatched":
+      return wait("blocked", unwatchedTarget(view, blocked.addr, choice.addr));
+    case "expiring":
+      return planExpiry(view, choice, blocked);
+    default:
+      return assertNever(blocked);
+  }
+}
+
+/** Detaches the writers' other replicas too, so that none of them confirms a write that the target lacks. */
 function planExpiry(
   view: ClusterView,
-  writers: readonly ServerView[],
   { addr: next, reason }: PrimaryChoice,
-  isForced: boolean,
-): FailoverAction | null {
-  const { nowMs, withheldSinceMs } = view;
-  const hasAgent = (server: ServerView): boolean =>
-    isFenceable(server) || isLive(server) || nowMs >= presumedDeadAtMs(view, server);
-  const expiring = writers.filter((server) => hasAgent(server) && yieldsTo(view, server, next));
-  const blocker = writers.find((server) => !expiring.includes(server));
-  if (blocker !== undefined && !isForced) {
-    if (hasAgent(blocker)) return wait("blocked", unwatchedTarget(view, blocker, next));
-    const untilMs = presumedDeadAtMs(view, blocker);
-    return wait("blocked", unfencedWriter(view, blocker, next, untilMs), untilMs);
-  }
-  const untilMs = Math.max(...expiring.map((server) => fencedAtMs(view, server, next)));
-  if (expiring.length === 0 || (withheldSinceMs !== null && nowMs >= untilMs)) return null;
-  const unbounded = expiring.find((server) => fencedAtMs(view, server, next) === Infinity);
-  const detach = unbounded === undefined ? null : replicaToDetach(view, unbounded, next);
-  const { problem = null, retryAtMs = 0 } = serverAt(view, detach ?? "")?.attempts ?? {};
-  if (problem !== null && nowMs < retryAtMs) return wait("backingOff", problem, retryAtMs);
+  { writers, detach: needed, untilMs }: Extract<Blocked, { kind: "expiring" }>,
+): FailoverAction {
+  const attached = view.servers
+    .filter(isLive)
+    .filter(
+      ({ addr, status }) => needed.includes(addr) || writers.some((each) => each.addr === status.source),
+    )
+    .filter(({ addr, status, isForeign }) => !status.isLoading && (!isForeign || addr === next));
+  const refusing = attached.filter(({ attempts }) => view.nowMs < attempts.retryAtMs);
+  const obstacle = refusing.find(({ addr }) => untilMs === Infinity && needed.includes(addr))?.attempts;
+  if (obstacle?.problem != null) return wait("backingOff", obstacle.problem, obstacle.retryAtMs);
+  const detach = attached.filter((server) => !refusing.includes(server)).map(({ addr }) => addr);
   // A silent agent may only be stalled. If it returns with a working primary, the failover is cancelled.
-  const revoke = expiring.filter((server) => hasFreshReport(view, server)).map(({ addr }) => addr);
+  const revoke = writers.filter(({ isReporting }) => isReporting).map(({ addr }) => addr);
   return { kind: "expireLeases", next, reason, revoke, detach, untilMs };
 }

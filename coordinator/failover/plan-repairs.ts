@@ -1,13 +1,11 @@
 /** Makes every server replicate from a working primary, without overwriting writes that only that server holds. */
-import { divergedBytes, mayOverwrite } from "./replication-history.js";
+import { TIMING } from "../../common/model/failover-timing.js";
+import { mayOverwrite, needsBackup } from "./overwrites.js";
 import { backupLimitReason, planComparison } from "./plan-backup.js";
 import { divergedDataset, foreignDataset } from "./problems.js";
 import { nextRoleChangeMs } from "./role-changes.js";
 import { isForeignPrimary, isLive, serverAt, wait } from "./view.js";
 import type { FailoverAction, ClusterView, LiveServer } from "./view.js";
-
-/** A changed password shows only when a replica reconnects, so `masterauth` is also checked while the link is up. */
-const AUTHENTICATE_EVERY_MS = { linkDown: 2_000, linkUp: 10_000 };
 
 export function planRepairs(view: ClusterView, primary: LiveServer): FailoverAction {
   const actions = view.servers
@@ -35,7 +33,8 @@ function planServer(view: ClusterView, server: LiveServer, primary: LiveServer):
     status.isLinkUp &&
     (status.source !== primary.addr || status.replicationId === primary.status.replicationId);
   if (isAttached && (isInSync || !needsBackup(view, server) || wasFoundSyncing(view, server))) {
-    const everyMs = status.isLinkUp ? AUTHENTICATE_EVERY_MS.linkUp : AUTHENTICATE_EVERY_MS.linkDown;
+    // A changed password shows only when a replica reconnects, so `masterauth` is also checked while the link is up.
+    const everyMs = status.isLinkUp ? TIMING.restartMs : TIMING.commandMs;
     const isDue = view.nowMs - attempts.authenticatedMs >= everyMs;
     return isDue ? { kind: "authenticate", addrs: [addr] } : wait("settled");
   }
@@ -57,18 +56,6 @@ function awaitsComparisons({ servers }: ClusterView, primary: LiveServer): boole
     primary.status.connectedReplicas === 0 &&
     servers.filter(isLive).some(({ status, attempts }) => status.isLoading || attempts.isComparing === true)
   );
-}
-
-/** Whether a resync could destroy more writes than the policy allows. */
-function needsBackup(view: ClusterView, server: LiveServer): boolean {
-  const { evidence, policy } = view;
-  const { addr, status, mayHaveBeenPromoted } = server;
-  if (status.keys === 0 || mayOverwrite(view, server)) return false;
-  const entry = evidence?.replicas[addr];
-  if (entry?.releasedId === status.replicationId) return false;
-  const bytes = divergedBytes(evidence?.history ?? [], status);
-  // A replica of this primary process holds nothing else, even if a restart has erased its offset.
-  return bytes === null ? entry === undefined || mayHaveBeenPromoted : bytes > policy.maxDiscardBytes;
 }
 
 /** The operator, not a failover, pointed the replica at this primary. */

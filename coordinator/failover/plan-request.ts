@@ -1,20 +1,23 @@
 /** What to do about an operator's request. The operator may choose a replica that automatic failover would not. */
 import { formatCause } from "../../common/display/cause-text.js";
 import { counted } from "../../common/text/plural.js";
-import { canHoldLease, rankCandidates, wasPromotedByUs } from "./candidates.js";
-import { compareData } from "./replication-history.js";
-import { planPromotion } from "./plan-promotion.js";
-import { agentExpectedUntilMs, isServing, mayBeSlow } from "./primary-health.js";
+import { TIMING } from "../../common/model/failover-timing.js";
+import { compareData } from "../../redis/safety/datasets.js";
+import { wasPromotedByUs } from "./candidates.js";
+import { planPromotion, planSwitchover } from "./plan-promotion.js";
+import { agentExpectedUntilMs, isAgentLate, isServing, mayBeSlow } from "./primary-health.js";
+import { datasetOf, isUnwanted, rankCandidates } from "./succession.js";
 import { isForeignPrimary, isLive, serverAt, wait } from "./view.js";
 import type { FailoverAction, ClusterView, LiveServer, OperatorRequest } from "./view.js";
 
-/** A server whose stop was announced is the last choice for a switchover for this long. */
-const STOP_EXPECTED_MS = 30_000;
-/** How long a switchover waits for the first report of the target's agent. Well below the timeout of a stop hook. */
-const FIRST_REPORT_WAIT_MS = 3_000;
-
 /** Returns the next action for a request. `wait` means that the request needs no action. */
 export function planRequest(view: ClusterView, request: OperatorRequest): FailoverAction {
+  const action = nextStep(view, request);
+  const [problem] = action.kind === "wait" ? action.problems : [];
+  return problem === undefined ? action : { kind: "refuse", problem };
+}
+
+function nextStep(view: ClusterView, request: OperatorRequest): FailoverAction {
   const server = serverAt(view, request.addr);
   if (server === undefined)
     return refuse(`${request.addr} is not a node of ${view.name}`, `duckctl nodes list ${view.name}`);
@@ -40,18 +43,13 @@ function planPromote(view: ClusterView, target: LiveServer, isForced: boolean): 
   if (status.isLoading) return refuse(`${addr} is loading its data`, "Wait until it has finished loading");
   if (isForeignPrimary(target))
     return refuse(`${addr} has never replicated from the primary of ${view.name}`, "Promote a replica");
-  if (!canHoldLease(target))
-    return refuse(
-      `the agent of ${addr} cannot reach the leader, and would fence it`,
-      "Promote another replica",
-    );
   const primaries = workingPrimaries(view);
   const from = primaries.find((server) => server !== target);
   const isRecorded = (view.primary ?? target) === target && view.inProgress === undefined;
   if (from === undefined && primaries.length === 1 && isRecorded) return wait("settled");
   if (from !== undefined && primaries.length === 1) {
     return status.isLinkUp
-      ? { kind: "switchover", from: from.addr, choice }
+      ? planSwitchover(view, from.addr, choice)
       : refuse(
           `${addr} is not in sync with its primary`,
           "Wait until it is in sync, or promote another replica",
@@ -66,21 +64,27 @@ function planPromote(view: ClusterView, target: LiveServer, isForced: boolean): 
   const others = view.servers.filter((server) => server !== target && !isForeignPrimary(server));
   if (others.some((server) => mayBeSlow(view, server) && server.node.state !== "down"))
     return { kind: "probeAgain" };
-  const history = view.evidence?.history ?? [];
-  const isNewer = (server: LiveServer): boolean => compareData(history, server.status, status) > 0;
+  const own = datasetOf(view, target);
+  const isNewer = (server: LiveServer): boolean => compareData(datasetOf(view, server), own) > 0;
   const [ahead] = rankCandidates(view, others.filter(isLive).filter(isNewer));
-  if (ahead !== undefined && !isForced && !wasPromotedByUs(view, target)) {
-    const bytes = ahead.status.offset - status.offset;
+  if (ahead !== undefined && !isForced && !wasPromotedByUs(view, target))
     return refuse(
-      bytes > 0 && (status.offset > 0 || status.hasBacklog)
-        ? `${ahead.addr} has ${counted(bytes, "byte")} of writes that ${addr} lacks`
-        : `${ahead.addr} has ${counted(ahead.status.keys, "key")}, and ${addr} has ${status.keys}`,
+      describeLead(view, ahead, target),
       `Promote ${ahead.addr}, or repeat the command with --force`,
     );
-  }
-  const action = planPromotion(view, choice, isForced);
-  const [problem] = action.kind === "wait" ? action.problems : [];
-  return problem === undefined ? action : { kind: "refuse", problem };
+  return planPromotion(view, choice, isForced);
+}
+
+function describeLead(view: ClusterView, ahead: LiveServer, behind: LiveServer): string {
+  const [more, less] = [datasetOf(view, ahead), datasetOf(view, behind)];
+  const bytes =
+    more.position === null || less.position === null
+      ? 0
+      : more.position - less.position || more.offset - less.offset;
+  const keys = `${counted(ahead.status.keys, "key")}, and ${behind.addr} has ${behind.status.keys}`;
+  return bytes > 0
+    ? `${ahead.addr} has ${counted(bytes, "byte")} of writes that ${behind.addr} lacks`
+    : `${ahead.addr} ${ahead.status.keys > behind.status.keys ? "" : "was in sync with the primary for longer. It "}has ${keys}`;
 }
 
 function planSwitchOverFrom(view: ClusterView, from: LiveServer, requestedMs: number): FailoverAction {
@@ -92,14 +96,12 @@ function planSwitchOverFrom(view: ClusterView, from: LiveServer, requestedMs: nu
   const isSuitable = (server: LiveServer): boolean =>
     server.status.isLinkUp &&
     server.status.replicationId === from.status.replicationId &&
-    server.status.priority > 0 &&
-    !server.isOutOfService &&
-    server.agent?.isStopping !== true &&
-    canHoldLease(server);
+    !isUnwanted(server) &&
+    server.agent?.isStopping !== true;
   // A switchover waits for the replica to catch up, so small differences in offset do not matter.
   const suitable = rankCandidates(view, view.servers.filter(isLive).filter(isSuitable));
   const isStopping = ({ attempts }: LiveServer): number =>
-    Number(view.nowMs - (attempts.stopAnnouncedMs ?? -Infinity) < STOP_EXPECTED_MS);
+    Number(view.nowMs - (attempts.stopAnnouncedMs ?? -Infinity) < TIMING.refreshMs);
   // A rolling update has already replaced the youngest replica, so the role need not move again.
   const ageMs = ({ addr, status }: LiveServer): number => {
     const known = view.evidence?.replicas[addr];
@@ -111,8 +113,8 @@ function planSwitchOverFrom(view: ClusterView, from: LiveServer, requestedMs: nu
   const [to] = suitable.toSorted(
     (left, right) =>
       isStopping(left) - isStopping(right) ||
+      Number(isAgentLate(view, left)) - Number(isAgentLate(view, right)) ||
       left.status.priority - right.status.priority ||
-      Number(isUnreported(left)) - Number(isUnreported(right)) ||
       ageMs(left) - ageMs(right),
   );
   if (to === undefined)
@@ -120,12 +122,12 @@ function planSwitchOverFrom(view: ClusterView, from: LiveServer, requestedMs: nu
       `${from.addr} has no replica that is in sync, is in service and can be promoted`,
       `duckctl failovers check ${view.name}`,
     );
-  if (isUnreported(to) && view.nowMs - requestedMs < FIRST_REPORT_WAIT_MS) return { kind: "probeAgain" };
-  return {
-    kind: "switchover",
-    from: from.addr,
-    choice: { addr: to.addr, by: null, reason: `${from.addr} is being taken out of service` },
-  };
+  if (isUnreported(to) && view.nowMs - requestedMs < TIMING.absentMs) return { kind: "probeAgain" };
+  return planSwitchover(view, from.addr, {
+    addr: to.addr,
+    by: null,
+    reason: `${from.addr} is being taken out of service`,
+  });
 }
 
 function planResync(view: ClusterView, { addr, status }: LiveServer): FailoverAction {

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
+import { BY_AUTO_FAILOVER } from "../../common/model/failover.js";
 import {
   NOW_MS,
   aServer,
@@ -14,7 +15,7 @@ import { nodeRecord } from "../../test/support/fake-replica.js";
 import type { Activity } from "../../common/model/lease.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { ReplicaEvidence } from "../state/failover/model.js";
-import { overwriteId } from "./replication-history.js";
+import { overwriteId } from "./overwrites.js";
 import { roleChangeProblems } from "./role-changes.js";
 import { plan } from "./plan.js";
 import type { ClusterView, ServerView } from "./view.js";
@@ -31,7 +32,7 @@ function planned(servers: readonly ServerView[], changes: Partial<ClusterView> =
     case "switchover":
       return `${action.kind} ${action.choice.addr}`;
     case "expireLeases":
-      return `expireLeases detach=${action.detach} revoke=${action.revoke.join()}`;
+      return `expireLeases detach=${action.detach.join()} revoke=${action.revoke.join()}`;
     case "authenticate":
       return `authenticate ${action.addrs.join()}`;
     case "abort":
@@ -76,10 +77,102 @@ test("the replica with the most data is promoted, then by replica-priority, then
   );
   assert.equal(planned([primary, aServer("b:1", {}, near), aServer("c:1", { priority: 1 })]), "begin c:1");
   assert.equal(planned([primary, aServer("b:1", {}), aServer("c:1", {}, near)]), "begin c:1");
-  assert.equal(
-    planned([primary, aServer("b:1", { priority: 0, offset: 1_001 }), aServer("c:1", {})]),
-    "begin c:1",
-  );
+  assert.equal(planned([primary, aServer("b:1", { priority: 0 }), aServer("c:1", {})]), "begin c:1");
+});
+
+test("a poor primary that is ahead is promoted, and hands over if it is unwanted", () => {
+  const absent = { agent: anAgent({ state: "unable", reportedMs: 0 }) };
+  for (const [status, changes, isInterim] of [
+    [{ priority: 0 }, {}, true],
+    [{}, { isOutOfService: true }, true],
+    [{}, absent, undefined],
+    [{}, { agent: anAgent({ isStopping: true }) }, undefined],
+  ]) {
+    const { choice } = plan(
+      aView([exited(), aServer("b:1", { ...status, offset: 1_001 }, changes), aServer("c:1", {})]),
+    );
+
+    assert.deepEqual([choice.addr, choice.isInterim], ["b:1", isInterim]);
+  }
+  const interim = { record: { ...aView([]).record, isInterim: true } };
+  assert.equal(planned([healthy, aServer("b:1", { isLinkUp: true })], interim), "switchover b:1");
+  assert.equal(planned([healthy, aServer("b:1", { isLinkUp: true, priority: 0 })], interim), "wait");
+  assert.equal(planned([healthy, fenced("b:1", {})], interim), "attach b:1");
+  assert.match(planned([exited(), aServer("b:1", { priority: 0 })]), /no replica is eligible/);
+});
+
+test("an interim primary hands over only to a replica that will stay, and needs coordinators that know it", () => {
+  const interim = { record: { ...aView([]).record, isInterim: true } };
+  for (const agent of [anAgent({ reportedMs: 0 }), anAgent({ isStopping: true })])
+    assert.equal(planned([healthy, aServer("b:1", { isLinkUp: true }, { agent })], interim), "wait");
+
+  const unwanted = aServer("b:1", { offset: 1_001 }, { isOutOfService: true });
+  assert.equal(planned([exited(), unwanted, aServer("c:1", {})], { allowsInterim: false }), "begin c:1");
+});
+
+test("a primary that restarts from an old snapshot while it is being resumed is compared with its replicas", () => {
+  const inProgress = {
+    id: "2",
+    cluster: "cache",
+    from: null,
+    to: "a:1",
+    by: BY_AUTO_FAILOVER,
+    beganAtMs: 0,
+    end: null,
+  };
+  const status = {
+    ...fromRdb(400),
+    role: "primary",
+    replicationId: "new",
+    previous: { id: "id", endOffset: 400 },
+  };
+
+  assert.equal(planned([aServer("a:1", status), aServer("b:1", {})], { inProgress }), "fence a:1");
+});
+
+test("a restarted primary with its last offset is not replaced by a replica without one", () => {
+  assert.equal(planned([fenced("a:1", fromRdb(1_000)), fenced("b:1", FROM_AOF)]), "begin a:1");
+});
+
+test("a replica that is ahead and has rejected its promotion is not passed over", () => {
+  const ahead = aServer("b:1", { offset: 1_001 });
+  const problem = { message: "b:1 rejected REPLICAOF", hint: "Grant it" };
+  const rejected = { ...ahead, attempts: { ...ahead.attempts, retryAtMs: NOW_MS + 1, problem } };
+
+  assert.match(planned([exited(), rejected, aServer("c:1", {})]), /^wait: b:1 rejected/);
+});
+
+test("the offset of a replica that has flushed its data proves nothing", () => {
+  const flushed = aServer("b:1", { keys: 0, hasBacklog: false });
+
+  assert.match(planned([exited(), flushed]), /no replica is eligible.*b:1 is empty/);
+  assert.equal(planned([fenced("a:1", fromRdb(400)), flushed]), "begin a:1");
+  assert.equal(planned([exited(), flushed], { evidence: someEvidence({ keys: 0 }) }), "begin b:1");
+});
+
+test("a replica that the leader saw lagging is eligible if its position shows that it has caught up", () => {
+  const lastSeen = { atMs: 0, offset: 1_000, settledOffset: 900, requiredOffset: 500 };
+  const evidence = { ...recorded({ exclusion: "lagging" }).evidence, lastSeen };
+
+  assert.equal(planned([exited(10_000), aServer("b:1", { offset: 500 })], { evidence }), "begin b:1");
+  assert.match(planned([exited(10_000), aServer("b:1", { offset: 499 })], { evidence }), /max_lag/);
+});
+
+test("the predecessor replaces a primary that is lost within max_lag of its promotion", () => {
+  const history = [
+    { id: "id", endOffset: null },
+    { id: "old", endOffset: 1_000 },
+  ];
+  const after = (reignMs: number): string => {
+    const { record } = aView([]);
+    return planned([exited(), fenced("b:1", { replicationId: "old" })], {
+      record: { ...record, replaced: "b:1", end: { ...record.end, atMs: NOW_MS - reignMs } },
+      evidence: someEvidence({ history, replicas: {} }),
+    });
+  };
+
+  assert.equal(after(1_000), "begin b:1");
+  assert.match(after(6_000), /no replica is eligible/);
 });
 
 const INELIGIBLE: readonly (readonly [string, Partial<ServerStatus>, Partial<ClusterView>, RegExp])[] = [
@@ -119,15 +212,24 @@ for (const [why, status, changes, message] of INELIGIBLE)
   });
 
 test("an eligible replica that may lack writes is promoted only after the primary had time to return", () => {
-  for (const status of [{ offset: 800 }, FROM_AOF, fromRdb(1_000)]) {
-    assert.match(planned([exited(29_000), aServer("b:1", status)]), /^wait: .*waits for the primary until/);
-    assert.equal(planned([exited(30_000), aServer("b:1", status)]), "begin b:1");
+  for (const [status, waitMs] of [
+    [{ offset: 800 }, 10_000],
+    [FROM_AOF, 30_000],
+    [fromRdb(1_000), 30_000],
+  ]) {
+    assert.match(
+      planned([exited(waitMs - 1_000), aServer("b:1", status)]),
+      /^wait: .*waits for the primary until/,
+    );
+    assert.equal(planned([exited(waitMs), aServer("b:1", status)]), "begin b:1");
   }
 });
 
 const RESTARTS: readonly (readonly [string, Partial<ServerStatus>, Partial<ServerStatus> | null, RegExp])[] =
   [
-    ["an AOF with as many keys as a running replica", FROM_AOF, {}, /^begin a:1/],
+    ["an AOF with as many keys as a running replica", FROM_AOF, {}, /^begin b:1/],
+    ["an AOF with more keys than a running replica", { ...FROM_AOF, keys: 105 }, {}, /^begin b:1/],
+    ["an AOF, and a running replica that lacks writes", FROM_AOF, { offset: 800 }, /^begin a:1/],
     ["an AOF with fewer keys than a running replica", { ...FROM_AOF, keys: 99 }, {}, /^begin b:1/],
     ["no persistence, even after it has accepted many new writes", { ...EMPTY, keys: 500 }, {}, /^begin b:1/],
     ["an AOF and more keys than the restarted replica", FROM_AOF, { ...FROM_AOF, keys: 10 }, /^begin a:1/],
@@ -159,13 +261,26 @@ for (const [what, primary, replica, expected] of RESTARTS)
     assert.match(planned([fenced("a:1", primary), other]), expected);
   });
 
+test("a primary that crashed on a running host stays if its AOF has more keys than the replica", () => {
+  const after = (keys: number, formerRunId?: string): string =>
+    planned([
+      { ...fenced("a:1", { ...FROM_AOF, keys }), agent: anAgent({ state: "fenced", formerRunId }) },
+      fenced("b:1", {}),
+    ]);
+
+  assert.deepEqual(
+    [after(101, "run"), after(100, "run"), after(101)],
+    ["begin a:1", "begin b:1", "begin b:1"],
+  );
+});
+
 test("a replica whose link is still reported up wins against a primary that restarted fenced from an old RDB file", () => {
   assert.equal(planned([fenced("a:1", fromRdb(400)), aServer("b:1", { isLinkUp: true })]), "begin b:1");
 });
 
 test("a restarted primary is fenced until the decision is made, and its replicas are detached before it resumes", () => {
   assert.equal(planned([aServer("a:1", { ...EMPTY, role: "primary" }), aServer("b:1", null)]), "fence a:1");
-  assert.equal(planned([fenced("a:1", FROM_AOF), aServer("b:1", {})]), "detach b:1");
+  assert.equal(planned([fenced("a:1", FROM_AOF), aServer("b:1", { offset: 800 })]), "detach b:1");
 });
 
 test("a new leader waits a limited time for the agent of a fenced primary before it resumes writes", () => {
@@ -197,12 +312,12 @@ test("a busy primary gets busy_timeout, and a stopped, stuck or vanished one get
 test("a lost host is replaced when its lease and its failsafe have both expired", () => {
   const after = (leaseAgoMs: number, detachedAgoMs: number): string => {
     const agent = anAgent({ reportedMs: NOW_MS - 10_000, leaseUntilMs: NOW_MS - leaseAgoMs });
-    const detached = aServer("c:1", { role: "fenced" }, { detachedSinceMs: NOW_MS - detachedAgoMs });
-    return planned([aServer("a:1", null, { agent }), aServer("b:1", {}), detached], { withheldSinceMs: 0 });
+    const detached = aServer("b:1", { role: "fenced" }, { detachedSinceMs: NOW_MS - detachedAgoMs });
+    return planned([aServer("a:1", null, { agent }), detached], { withheldSinceMs: 0 });
   };
 
-  assert.equal(after(299, 5_000), "expireLeases detach=null revoke=");
-  assert.equal(after(5_000, 1_299), "expireLeases detach=null revoke=");
+  assert.equal(after(299, 5_000), "expireLeases detach= revoke=");
+  assert.equal(after(5_000, 1_299), "expireLeases detach= revoke=");
   assert.equal(after(300, 1_300), "begin b:1");
 });
 
@@ -263,16 +378,16 @@ const lostHost = aServer("a:1", null, { agent: anAgent({ runId: "run", reportedM
 test("a lost host is replaced one lease after its agent last queried the detached replica", () => {
   const after = (queriedAgoMs: number, failsafeQueries: number | null): string => {
     const times = { detachedSinceMs: NOW_MS, queriedMs: NOW_MS - queriedAgoMs };
-    const detached = aServer("c:1", { role: "fenced", failsafeQueries }, times);
-    return planned([lostHost, aServer("b:1", {}), detached], { ...withTerms(), withheldSinceMs: 0 });
+    const detached = aServer("b:1", { role: "fenced", failsafeQueries }, times);
+    return planned([lostHost, detached], { ...withTerms(), withheldSinceMs: 0 });
   };
 
-  assert.equal(after(5_299, 1), "expireLeases detach=null revoke=");
+  assert.equal(after(5_299, 1), "expireLeases detach= revoke=");
   assert.equal(after(5_300, 1), "begin b:1");
-  assert.equal(after(5_300, null), "expireLeases detach=null revoke=");
+  assert.equal(after(5_300, null), "expireLeases detach= revoke=");
 });
 
-test("only a promotable replica replaces a silent primary, but any eligible one replaces an exited primary", () => {
+test("a silent primary is replaced only with the help of a promotable replica, and an exited one without", () => {
   const replicas = [aServer("b:1", { role: "fenced" }, { detachedSinceMs: 0 }), aServer("c:1", {})];
   const among = (primary: ServerView, promotable: string[]) =>
     planned([primary, ...replicas], { ...withTerms({ promotable }), withheldSinceMs: 0 });
@@ -280,6 +395,37 @@ test("only a promotable replica replaces a silent primary, but any eligible one 
   assert.equal(among(lostHost, ["c:1"]), "expireLeases detach=c:1 revoke=");
   assert.match(among(lostHost, []), /^wait: a:1 may still accept writes.*--force$/);
   assert.equal(among(exited(), []), "begin b:1");
+});
+
+test("a replica that is ahead but not promotable replaces a silent primary once a promotable one follows it", () => {
+  const detached = (addr: string, offset: number) =>
+    aServer(addr, { role: "fenced", offset }, { detachedSinceMs: 0 });
+  const inProgress = {
+    id: "2",
+    cluster: "cache",
+    from: null,
+    to: "b:1",
+    by: BY_AUTO_FAILOVER,
+    beganAtMs: 0,
+    end: null,
+  };
+  const changes = { ...withTerms({ promotable: ["c:1"] }), withheldSinceMs: 0, inProgress };
+
+  const { clearance } = plan(aView([lostHost, detached("b:1", 1_001), detached("c:1", 1_000)], changes));
+
+  assert.deepEqual([clearance.target, clearance.followers], ["b:1", ["c:1"]]);
+});
+
+test("a fenced node is adopted, and a switchover begins, only after every other primary is fenced", () => {
+  const rival = aServer("c:1", { role: "primary" });
+  const leaving = { request: { kind: "switchOverFrom", addr: "a:1" } as const };
+  const root = fenced("b:1", { replicationId: "later", offset: 5_000 });
+
+  assert.equal(planned([healthy, aServer("b:1", { isLinkUp: true }), rival], leaving), "fence c:1");
+  assert.equal(
+    planned([healthy, root, aServer("c:1", { source: "b:1", isLinkUp: true })], { mayBeRestored: true }),
+    "fence a:1",
+  );
 });
 
 test("the agent's report decides whether a primary that refuses connections has exited", () => {
@@ -349,10 +495,8 @@ test("a server whose agent does not report is the last choice, and is replaced i
   assert.equal(planned([exited(), aServer("b:1", {}, { agent }), aServer("c:1", {})]), "begin c:1");
   assert.equal(planned([exited(), aServer("b:1", {}, { agent })]), "begin b:1");
   assert.equal(planned([primary, aServer("b:1", {})]), "begin a:1");
-  assert.match(
-    planned([{ ...primary, attempts }, aServer("b:1", {}, { agent })]),
-    /^wait: .*cannot reach the leader/,
-  );
+  assert.equal(planned([{ ...primary, attempts }, aServer("b:1", {}, { agent })]), "begin a:1");
+  assert.equal(planned([{ ...primary, attempts }, aServer("b:1", { offset: 999 })]), "begin a:1");
   assert.match(planned([{ ...primary, attempts }, aServer("b:1", {})]), /^expireLeases detach=b:1/);
 });
 
@@ -405,13 +549,24 @@ test("a role that is undone again and again is corrected with a delay and report
   assert.deepEqual(roleChangeProblems(aView([healthy, flapping(replica, 7, 60_000)])), []);
 });
 
-test("a failover waits for a slow replica, which may have the most data", () => {
-  const slow = aServer("c:1", null, { probedMs: NOW_MS - 1_999 });
-  const reconnecting = aServer("c:1", {}, { agentMissedMs: NOW_MS - 100 });
+test("a failover waits down_after for a replica that may have confirmed the last writes", () => {
+  const refused = { failure: { kind: "refused", message: "" } };
+  const beside = (agoMs: number, changes = {}, view = {}): string => {
+    const times = { probedMs: NOW_MS - agoMs, respondedMs: NOW_MS - agoMs };
+    return planned([exited(), aServer("c:1", {}), aServer("b:1", null, { ...times, ...changes })], view);
+  };
 
-  assert.equal(planned([exited(), aServer("b:1", {}), slow]), "probeAgain");
-  assert.equal(planned([exited(), aServer("b:1", {}), reconnecting]), "probeAgain");
-  assert.equal(planned([exited(), aServer("b:1", {}), aServer("c:1", null)]), "begin b:1");
+  assert.deepEqual([beside(4_999), beside(5_000)], ["probeAgain", "begin c:1"]);
+  assert.equal(beside(100, refused), "probeAgain");
+  assert.equal(
+    beside(2_000, refused, {
+      evidence: someEvidence({
+        replicas: { ...someEvidence().replicas, "b:1": { runId: "run", behindSinceMs: 1, exclusion: null } },
+      }),
+    }),
+    "begin c:1",
+  );
+  assert.equal(planned([exited(), aServer("c:1", {}), aServer("b:1", { isLoading: true })]), "probeAgain");
 });
 
 test("the operator needs --force to promote a replica that has less than another", () => {
@@ -469,6 +624,13 @@ test("a server is resynchronised only when it holds nothing else, is within max_
     "attach b:1",
     "a replica of this primary that restarted",
   );
+});
+
+test("an empty primary overwrites no dataset without a backup, unless that server has replicated from it", () => {
+  const empty = aServer("a:1", { role: "primary", keys: 0 });
+
+  assert.equal(planned([empty, fenced("x:1", { offset: 500 })]), "backUp x:1");
+  assert.equal(planned([empty, fenced("b:1", { offset: 500 })]), "attach b:1");
 });
 
 test("permission to overwrite a dataset does not pass to the next primary", () => {

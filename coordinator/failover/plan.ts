@@ -3,7 +3,7 @@ import { leavesRolesAlone } from "../../common/config/cluster-types.js";
 import { isAutomatic } from "../../common/model/failover.js";
 import { defersToPrimary } from "./candidates.js";
 import { planAdoption, planBootstrap } from "./plan-adoption.js";
-import { planRecovery, planRejectingPrimary } from "./plan-recovery.js";
+import { planRecovery, planRelief } from "./plan-recovery.js";
 import { planRepairs } from "./plan-repairs.js";
 import { planRequest } from "./plan-request.js";
 import { isServing } from "./primary-health.js";
@@ -37,7 +37,7 @@ function desiredAction(view: ClusterView): FailoverAction {
   const adoption = planAdoption(view, primary);
   if (adoption !== null) return adoption;
   // 5. Keep a working primary, and make all other servers replicate from it.
-  if (isServing(view, primary)) return planRejectingPrimary(view, primary) ?? planRepairs(view, primary);
+  if (isServing(view, primary)) return planRelief(view, primary) ?? planRepairs(view, primary);
   // 6. Replace or resume a primary that does not work.
   if (mode === "auto") return planRecovery(view, primary);
   const hasNoWriter = view.servers.every(({ status }) => status?.role !== "primary");

@@ -2,18 +2,9 @@
 import { plansFailover } from "../../common/config/cluster-types.js";
 import { formatCause } from "../../common/display/cause-text.js";
 import { formatDuration } from "../../common/text/duration.js";
-import { LEASE_MS } from "../../common/model/lease.js";
+import { TIMING } from "../../common/model/failover-timing.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { ClusterView, LiveServer, ServerView } from "./view.js";
-
-/** An agent reports every 300 ms. A report older than this is stale. */
-const REPORT_FRESH_MS = 700;
-/** Agents need this long to reconnect to a coordinator that has just started. */
-const RECONNECT_MS = 10_000;
-/** A server may have become busy this long after its last response, at its next check. */
-const CHECK_INTERVAL_MS = 500;
-/** A slow server may hold the newest data, so decisions wait this long for it. */
-const SLOW_SERVER_MS = 2_000;
 
 export function isServing(view: ClusterView, primary: ServerView): primary is LiveServer {
   const { status } = primary;
@@ -57,21 +48,23 @@ export function diagnose(view: ClusterView, primary: ServerView): Diagnosis {
   };
   // An error reply carries no run ID, so it may come from another server at this address.
   const isOwnReply = agent === null || hasFreshReport(view, primary);
+  // It may have become busy as late as at its next check.
   if (failure?.kind === "busy")
-    return stalledAfter(policy.busyTimeoutMs, respondedMs + CHECK_INTERVAL_MS, "was busy");
+    return stalledAfter(policy.busyTimeoutMs, respondedMs + TIMING.pollMs, "was busy");
   if (failure?.kind === "rejected" && isOwnReply) return { kind: "uncertain" };
+  // Agents need time to reconnect to a coordinator that has just started.
   if (agent?.reportedMs === Number.NEGATIVE_INFINITY)
-    return failedAfter(Math.max(policy.downAfterMs, RECONNECT_MS), respondedMs, "was unreachable");
+    return failedAfter(Math.max(policy.downAfterMs, TIMING.restartMs), respondedMs, "was unreachable");
   if (agent === null || !hasFreshReport(view, primary))
     return failedAfter(policy.downAfterMs, respondedMs, "was unreachable");
   switch (agent.liveness?.activity ?? "unknown") {
     case "responsive":
       // Only the leader cannot reach it. That is no reason for a failover while it accepts writes.
       return agent.state === "leading" || agent.state === "unable"
-        ? { kind: "uncertain", untilMs: agent.reportedMs + REPORT_FRESH_MS }
+        ? { kind: "uncertain", untilMs: agent.reportedMs + TIMING.freshMs }
         : failedAfter(policy.downAfterMs, primary.writableMs ?? 0, "was unreachable and rejected writes");
     case "busy":
-      return stalledAfter(policy.busyTimeoutMs, respondedMs + CHECK_INTERVAL_MS, "was busy");
+      return stalledAfter(policy.busyTimeoutMs, respondedMs + TIMING.pollMs, "was busy");
     case "unknown":
       return stalledAfter(policy.busyTimeoutMs, respondedMs, "did not respond");
     case "stopped":
@@ -113,16 +106,16 @@ function hasExitReport({ primary, evidence }: ClusterView, server: ServerView): 
 /** Until when a new leader waits for the first report of an agent, which would fence the server again without a lease. */
 export function agentExpectedUntilMs({ agent }: ServerView): number {
   const isExpected = agent?.reportedMs === Number.NEGATIVE_INFINITY && agent.state !== "unable";
-  return isExpected ? agent.leaseUntilMs + RECONNECT_MS : Number.NEGATIVE_INFINITY;
+  return isExpected ? agent.leaseUntilMs + TIMING.restartMs : Number.NEGATIVE_INFINITY;
 }
 
 export function hasFreshReport({ nowMs }: ClusterView, { agent }: ServerView): boolean {
-  return agent !== null && nowMs - agent.reportedMs < REPORT_FRESH_MS;
+  return agent !== null && nowMs - agent.reportedMs < TIMING.freshMs;
 }
 
-/** The agent does not report although its server responds. It is dead, or partitioned and would fence a primary. */
-export function isAgentAbsent(view: ClusterView, server: ServerView): boolean {
-  return server.agent?.state === "unable" && !hasFreshReport(view, server);
+/** The agent is dead, slow, or without a leader, in which case it would fence a new primary. */
+export function isAgentLate({ nowMs }: ClusterView, { agent }: ServerView): boolean {
+  return agent !== null && (agent.endedMs !== null || nowMs - agent.reportedMs >= TIMING.leaseMinMs);
 }
 
 /** Whether an agent has just seen the confirmed process work as the primary. */
@@ -133,17 +126,13 @@ export function isSeenServing(view: ClusterView, primary: ServerView): boolean {
     if (agent === null || runId === undefined || !hasFreshReport(view, server)) return false;
     return server === primary
       ? agent.runId === runId && agent.state === "leading" && agent.liveness?.activity === "responsive"
-      : agent.upstream?.runId === runId && agent.upstream.silentMs < REPORT_FRESH_MS;
+      : agent.upstream?.runId === runId && agent.upstream.silentMs < TIMING.freshMs;
   });
 }
 
-/** Whether the server or its agent has been silent for so short a time that it may only be slow. */
-export function mayBeSlow(
-  { nowMs }: ClusterView,
-  { status, failure, probedMs, agentMissedMs }: ServerView,
-): boolean {
-  if (status !== null) return agentMissedMs !== null && nowMs - agentMissedMs < LEASE_MS;
+/** Whether the server has been silent for so short a time that it may only be slow. */
+export function mayBeSlow({ nowMs }: ClusterView, { failure, probedMs }: ServerView): boolean {
   return (
-    (failure?.kind === "silent" || failure?.kind === "unidentified") && nowMs - probedMs < SLOW_SERVER_MS
+    (failure?.kind === "silent" || failure?.kind === "unidentified") && nowMs - probedMs < TIMING.commandMs
   );
 }

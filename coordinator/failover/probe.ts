@@ -1,6 +1,7 @@
 import type { Clock } from "../../common/async/clock.js";
 import { raceDeadline } from "../../common/async/deadline.js";
 import { messageOf } from "../../common/errors.js";
+import { TIMING } from "../../common/model/failover-timing.js";
 import { driverCause, replyErrorOf } from "../../redis/driver.js";
 import type { RedisDriver } from "../../redis/driver.js";
 import { isHangUp, isConnectionRefused } from "../../redis/resp/connection-error.js";
@@ -9,11 +10,19 @@ import type { ProbeFailure, ServerView } from "./view.js";
 
 export type ProbeResult = Pick<
   ServerView,
-  "status" | "ip" | "failure" | "isRejectingWrites" | "probedMs" | "detachedSinceMs" | "queriedMs"
->;
-
-/** A cycle waits this long for a server. After that the server counts as silent, and delays no further cycle. */
-const OVERDUE_MS = { usual: 500, suspect: 100 };
+  | "status"
+  | "ip"
+  | "failure"
+  | "isRejectingWrites"
+  | "probedMs"
+  | "detachedSinceMs"
+  | "queriedMs"
+  | "unlinkedSinceMs"
+  | "advancedMs"
+> & {
+  /** For how long the process had responded without interruption, at `probedMs`. */
+  readonly respondingMs: number;
+};
 
 /** The leader's continuous observation of one Redis server. */
 export class Probe {
@@ -47,6 +56,9 @@ export class Probe {
       probedMs,
       detachedSinceMs: null,
       queriedMs: probedMs,
+      unlinkedSinceMs: null,
+      advancedMs: -Infinity,
+      respondingMs: 0,
     };
   }
 
@@ -56,13 +68,14 @@ export class Probe {
 
   /**
    * Probes the server. Resolves to true if the wait timed out, which makes other servers' results stale.
+   * A server that is silent delays no further cycle.
    * @param isSuspect The server's agent has gone silent, so its host is probably lost.
    */
   async refresh(isSuspect: boolean): Promise<boolean> {
     const wasSilent = this.#result.failure?.kind === "silent";
     this.#pending ??= this.#probe();
     if (wasSilent) return false;
-    const waitMs = isSuspect ? OVERDUE_MS.suspect : OVERDUE_MS.usual;
+    const waitMs = isSuspect ? TIMING.overdueMs : TIMING.pollMs;
     const startedMs = this.#clock.monotonicMs();
     const hasResponded = await raceDeadline(
       this.#clock,
@@ -97,12 +110,16 @@ export class Probe {
   #succeed(status: ServerStatus, isRejectingWrites: boolean): void {
     const before = this.#result;
     const probedMs = this.#clock.monotonicMs();
-    const sinceMs = before.status?.runId === status.runId ? before.detachedSinceMs : null;
-    const detachedSinceMs = status.role === "replica" ? null : (sinceMs ?? probedMs);
+    const previous = before.status?.runId === status.runId ? before : null;
+    const detachedSinceMs = status.role === "replica" ? null : (previous?.detachedSinceMs ?? probedMs);
+    const isUnlinked = status.role === "replica" && !status.isLinkUp && !status.isSyncing;
+    const hasAdvanced = previous?.status?.isLinkUp === true && status.offset > previous.status.offset;
+    const gapMs = probedMs - (previous?.probedMs ?? -Infinity);
     const last = this.#lastStatus;
     const isUnqueried =
       last?.runId === status.runId &&
       last.failsafeQueries === status.failsafeQueries &&
+      (status.failsafeQueries !== null || last.errorReplies === status.errorReplies) &&
       last.commandCount <= status.commandCount;
     const queriedMs = isUnqueried ? before.queriedMs : probedMs;
     this.#lastStatus = status;
@@ -114,6 +131,9 @@ export class Probe {
       probedMs,
       detachedSinceMs,
       queriedMs,
+      unlinkedSinceMs: isUnlinked ? (previous?.unlinkedSinceMs ?? probedMs) : null,
+      advancedMs: hasAdvanced ? before.probedMs : before.advancedMs,
+      respondingMs: gapMs < TIMING.commandMs ? before.respondingMs + gapMs : 0,
     };
     if (before.failure?.kind === "silent") this.#onLateResult();
   }

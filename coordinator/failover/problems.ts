@@ -1,11 +1,14 @@
 /** What `duckctl status` shows when failover needs the operator. No hint here may lead to split brain. */
 import { ClusterduckError } from "../../common/errors.js";
+import { TIMING } from "../../common/model/failover-timing.js";
 import { counted } from "../../common/text/plural.js";
 import { formatUtcTime } from "../../common/text/time-format.js";
 import type { BackupProgress } from "../../common/model/backup.js";
 import { formatBytes } from "../../common/text/format-bytes.js";
-import { ineligibility, rankCandidates } from "./candidates.js";
-import { divergedBytes, positionIn } from "./replication-history.js";
+import { divergedBytes, positionIn } from "../../redis/safety/history.js";
+import { ineligibility } from "./candidates.js";
+import { isServing } from "./primary-health.js";
+import { rankCandidates } from "./succession.js";
 import { isLive, wait } from "./view.js";
 import type { ClusterView, FailoverProblem, FailoverWait, LiveServer, ServerView } from "./view.js";
 
@@ -29,17 +32,35 @@ function describeLoss({ evidence }: ClusterView, { status }: LiveServer): string
   if (evidence === undefined) return has;
   const { lastSeen } = evidence;
   const keys = `${has} (the primary had ${lastSeen === undefined ? "about " : ""}${evidence.keys})`;
-  const position = positionIn(evidence.history, status);
+  const position = positionIn(evidence, status);
   if (position === null || lastSeen === undefined)
     return `${keys}; the data loss from promoting it is unknown`;
   if (position >= lastSeen.offset) return keys;
   return `${keys}; promoting it loses at least ${counted(lastSeen.offset - position, "byte")} of writes`;
 }
 
+/**
+ * The leader's own finding that no server accepts writes, whatever it is doing about that.
+ * @param view Null until this leader has examined the servers.
+ */
+export function outageProblems(name: string, view: ClusterView | null): readonly FailoverProblem[] {
+  const hint = `duckctl nodes list ${name}`;
+  if (view === null)
+    return [
+      { severity: "warning", isFallback: true, message: "The leader has not examined the servers yet", hint },
+    ];
+  const { primary, nowMs } = view;
+  if (primary === undefined || primary.node.overlay !== null || isServing(view, primary)) return [];
+  const isLasting = nowMs - (primary.writableMs ?? -Infinity) >= TIMING.absentMs;
+  return isLasting
+    ? [{ isFallback: true, message: `The primary ${primary.addr} accepts no writes`, hint }]
+    : [];
+}
+
 /** @param presumedDeadAtMs When failover goes ahead nevertheless. */
 export function unfencedWriter(
   view: ClusterView,
-  { addr }: ServerView,
+  addr: string,
   next: string,
   presumedDeadAtMs = Infinity,
 ): FailoverProblem {
@@ -54,7 +75,7 @@ export function unfencedWriter(
   };
 }
 
-export function unwatchedTarget(view: ClusterView, { addr }: ServerView, next: string): FailoverProblem {
+export function unwatchedTarget(view: ClusterView, addr: string, next: string): FailoverProblem {
   return {
     message: `${addr} may still accept writes, and its agent would not notice a promotion of ${next}, which was not promotable when ${addr} was last seen`,
     hint: forceHint(view, addr, next),
@@ -78,7 +99,7 @@ export function divergedDataset(
   { addr, status }: LiveServer,
   reason: string,
 ): FailoverProblem {
-  const bytes = divergedBytes(evidence?.history ?? [], status);
+  const bytes = divergedBytes(evidence, status);
   const holds = bytes === null ? "may hold writes" : `holds ${counted(bytes, "byte")} of writes`;
   return {
     message: `${addr} stays fenced because it ${holds} that ${primary?.addr} lacks, and its dataset was not backed up: ${reason}`,

@@ -3,6 +3,7 @@ import { plansFailover } from "../../common/config/cluster-types.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { Wakeup } from "../../common/async/wakeup.js";
 import { RepeatFilter } from "../../common/logging/failure-log-throttle.js";
+import { TIMING } from "../../common/model/failover-timing.js";
 import { failoverInProgress } from "../state/failover/failovers.js";
 import type { FailoverRecord } from "../state/failover/model.js";
 import { isObserved, primaryRecord } from "../state/failover/primary.js";
@@ -15,13 +16,14 @@ import { Executor } from "./executor.js";
 import type { ExecutableAction, ExecutorOptions } from "./executor.js";
 import { identityProblems } from "./identity.js";
 import { Journal } from "./journal.js";
+import type { LeaderHandover } from "./leader-handover.js";
 import { ObservationRecorder } from "./observe/observation.js";
 import type { ObservationOptions } from "./observe/observation.js";
 import { ClusterObserver } from "./observer.js";
 import type { ObserverOptions } from "./observer.js";
 import { plan } from "./plan.js";
 import { isServing } from "./primary-health.js";
-import { failoverConflict } from "./problems.js";
+import { failoverConflict, outageProblems } from "./problems.js";
 import { roleChangeProblems } from "./role-changes.js";
 import type { ClusterView, FailoverProblem, FailoverWait, OperatorRequest } from "./view.js";
 import { wait } from "./view.js";
@@ -32,13 +34,9 @@ export type ReconcilerOptions = Omit<
 > &
   Pick<ClusterBackupsOptions, "saveDataset"> &
   Pick<ObserverOptions, "cluster" | "connect"> &
-  Pick<ObservationOptions, "listenToSentinels">;
+  Pick<ObservationOptions, "listenToSentinels"> & { readonly handover: LeaderHandover };
 
-const POLL_MS = { auto: 500, observe: 500, manual: 2_000, off: 2_000 };
-/** The pause after a failed action, and between probes while a decision waits for a slow server. */
-const RETRY_MS = 50;
-/** An action is planned again if confirming the leadership took longer than this. */
-const VIEW_AGE_MAX_MS = 1_000;
+type Confirmation = { readonly step: string; readonly atMs: number };
 
 type PromiseResolvers<Result> = {
   readonly resolve: (result: Result) => void;
@@ -68,6 +66,8 @@ export class Reconciler {
   #problems: readonly FailoverProblem[] = [];
   readonly #failures = new RepeatFilter();
   #lastView: ClusterView | null = null;
+  /** An action that a quorum has confirmed, but that was not carried out because its view had aged meanwhile. */
+  #confirmed: Confirmation | null = null;
 
   constructor(options: ReconcilerOptions) {
     const onChange = (): void => this.wake();
@@ -85,7 +85,12 @@ export class Reconciler {
 
   /** Problems that only the operator can resolve, and the progress of backups. */
   get problems(): readonly FailoverProblem[] {
-    return [...this.#problems, ...this.#backups.progress];
+    const { cluster, replica } = this.#options;
+    const isWatched =
+      clusterConfig(replica.state, cluster)?.failover === "auto" &&
+      primaryRecord(replica.state, cluster) !== undefined;
+    const outage = isWatched && this.#problems.length === 0 ? outageProblems(cluster, this.#lastView) : [];
+    return [...this.#problems, ...outage, ...this.#backups.progress];
   }
 
   wake(): void {
@@ -95,7 +100,7 @@ export class Reconciler {
   /** Like `inspect`, but causes no probes while the loop polls the servers anyway. */
   async recentView(): Promise<ClusterView> {
     const view = this.#lastView;
-    return view !== null && this.#options.clock.monotonicMs() - view.nowMs <= POLL_MS.manual
+    return view !== null && this.#options.clock.monotonicMs() - view.nowMs <= TIMING.commandMs
       ? view
       : this.inspect();
   }
@@ -126,7 +131,7 @@ export class Reconciler {
         const message = messageOf(thrown);
         if (!signal.aborted && this.#failures.isNew(message))
           logger.error("failover.failed", { cluster, message });
-        await clock.sleep(RETRY_MS, signal);
+        await clock.sleep(TIMING.retryMs, signal);
         return 0;
       });
       if (sleepMs <= 0) continue;
@@ -152,6 +157,8 @@ export class Reconciler {
       this.#problems = [];
       return Infinity;
     }
+    const confirmed = this.#confirmed;
+    this.#confirmed = null;
     const inspections = this.#inspections.splice(0);
     const pending = this.#requests[0];
     await this.#observer.refresh();
@@ -170,12 +177,13 @@ export class Reconciler {
     const isIdle = view.inProgress === undefined && view.request === null;
     if (isIdle && view.primary !== undefined && isServing(view, view.primary))
       this.#options.leases.endTransfer(view.name);
+    if (await this.#options.handover.attempt(view)) return 0;
     const action = plan(view);
-    if (action.kind === "probeAgain") return RETRY_MS;
+    if (action.kind === "probeAgain") return this.#commitEvidence(view).then(() => TIMING.retryMs);
     if (action.kind === "wait") return this.#onIdle(view, action, pending);
     if (action.kind === "refuse")
       return this.#rejectRequest(failoverConflict(action.problem.message, action.problem.hint));
-    if (!(await this.#isStillCurrent(view, action))) return 0;
+    if (action.kind !== "authenticate" && !(await this.#isStillCurrent(view, action, confirmed))) return 0;
     try {
       await this.#executor.execute(action, view, pending?.caller ?? null);
     } catch (thrown) {
@@ -193,8 +201,8 @@ export class Reconciler {
       if (action.choice.by === null)
         pending.record = failoverInProgress(state, view.name) ?? primaryRecord(state, view.name);
     }
-    if (action.kind !== "expireLeases" || action.detach !== null) return 0;
-    return Math.max(1, Math.min(POLL_MS.auto, action.untilMs - this.#options.clock.monotonicMs()));
+    if (action.kind !== "expireLeases" || action.detach.length > 0) return 0;
+    return Math.max(1, Math.min(TIMING.pollMs, action.untilMs - this.#options.clock.monotonicMs()));
   }
 
   /** Runs when no action is needed: commits deferred steps and evidence, and resolves the pending request. */
@@ -208,34 +216,59 @@ export class Reconciler {
       logger.debug("failover.waiting", { cluster: view.name, reason: action.reason });
     leases.endTransfer(view.name);
     await this.#journal.flush();
-    const replication = this.#observer.evidenceToCommit(view);
-    if (replication !== null) await this.#journal.note(view.record?.id ?? "", [], { replication });
+    await this.#commitEvidence(view);
     if (view.request === null) {
       const problems = [...action.problems, ...identityProblems(view), ...roleChangeProblems(view)];
       if (problems.length > 0 && this.#problems.length === 0)
         logger.error("failover.impossible", { cluster: view.name, message: problems[0]?.message });
       this.#problems = problems;
     }
+    const pollMs = plansFailover(view.mode) ? TIMING.pollMs : TIMING.commandMs;
     if (pending === undefined)
-      return Math.max(1, Math.min(POLL_MS[view.mode], (action.untilMs ?? Infinity) - clock.monotonicMs()));
+      return Math.max(1, Math.min(pollMs, (action.untilMs ?? Infinity) - clock.monotonicMs()));
     const end = this.#options.replica.state.failovers.get(pending.record?.id ?? "")?.end;
     if (end?.isDone === false) return this.#rejectRequest(new ClusterduckError("CONFLICT", end.note));
     this.#requests.shift()?.resolve(view);
     return 0;
   }
 
-  /** A leader that was deposed while it was stalled must not act on a stale view. */
-  async #isStillCurrent(view: ClusterView, action: ExecutableAction): Promise<boolean> {
+  async #commitEvidence(view: ClusterView): Promise<void> {
+    const replication = this.#observer.evidenceToCommit(view);
+    if (replication !== null) await this.#journal.note(view.record?.id ?? "", [], { replication });
+  }
+
+  /**
+   * An action needs a recent confirmation of the leadership and a recent view. If the confirmation takes so long that
+   * the view is old, the next cycle takes a new view, and needs no confirmation if it arrives at the same action. So a
+   * slow quorum never stops the loop.
+   */
+  async #isStillCurrent(
+    view: ClusterView,
+    action: ExecutableAction,
+    confirmed: Confirmation | null,
+  ): Promise<boolean> {
     const { replica, log, clock } = this.#options;
-    if (action.kind === "authenticate") return true;
-    await replica.readBarrier();
+    const isRecent = (atMs: number): boolean => clock.monotonicMs() - atMs <= TIMING.secondMs;
+    const target =
+      "addr" in action
+        ? action.addr
+        : "next" in action
+          ? action.next
+          : "choice" in action
+            ? action.choice.addr
+            : "";
+    const step = `${action.kind} ${target}`;
+    if (confirmed?.step !== step || !isRecent(confirmed.atMs)) {
+      await replica.readBarrier();
+      if (!isRecent(view.nowMs)) this.#confirmed = { step, atMs: clock.monotonicMs() };
+    }
     const { state } = replica;
     return (
       log.leadership().isLeader &&
       !this.#stopping.signal.aborted &&
       primaryRecord(state, view.name)?.id === view.record?.id &&
       failoverInProgress(state, view.name)?.id === view.inProgress?.id &&
-      clock.monotonicMs() - view.nowMs <= VIEW_AGE_MAX_MS
+      isRecent(view.nowMs)
     );
   }
 

@@ -1,11 +1,9 @@
 /** Derives the cooldown, the former primary and restores from a cluster's failover records. Pure. */
+import { TIMING } from "../../common/model/failover-timing.js";
 import { TERM_JUMP } from "../log/storage/restore-snapshot.js";
 import type { FailoverRecord } from "../state/failover/model.js";
 import type { StateView } from "../state/model.js";
 import type { PrimaryRecord } from "../state/failover/primary.js";
-
-/** The pause between two failovers for stalls. The workload that stalled one primary would stall the next one too. */
-const COOLDOWN_MS = 60_000;
 
 /** A cluster's failover records since another tool last managed its roles, oldest first. */
 export function recordsOf(
@@ -16,10 +14,10 @@ export function recordsOf(
   return records.slice(records.findLastIndex(({ isExpired }) => isExpired === true) + 1);
 }
 
-/** The earliest time for the next automatic failover for a stall, Unix milliseconds. */
+/** The earliest time for the next automatic failover for a stall, Unix milliseconds. The same workload would stall the next primary too. */
 export function cooldownUntilMs(records: readonly FailoverRecord[]): number {
   const end = records.findLast((record) => record.isForStall === true && record.end?.isDone === true)?.end;
-  return end == null ? 0 : end.atMs + COOLDOWN_MS;
+  return end == null ? 0 : end.atMs + TIMING.calmMs;
 }
 
 /** The last primary other than the current one. */

@@ -1,19 +1,10 @@
 import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { counted } from "../../common/text/plural.js";
+import { TIMING } from "../../common/model/failover-timing.js";
 import { isForbidden } from "../../redis/driver.js";
 import type { RedisDriver } from "../../redis/driver.js";
 import { failoverConflict } from "./problems.js";
-
-/** The timeout of the write pause, so that writes resume if the leader dies. */
-const PAUSE_MAX_MS = 3_000;
-/** After this the pause may end before the demotion arrives, and the writes in between would be lost. */
-const DEMOTE_WITHIN_MS = 2_000;
-/** How long writers wait for a lagging replica before the switchover is abandoned. */
-const CATCH_UP_MS = 1_000;
-const POLL_MS = 1;
-/** A quorum that has just confirmed its leader elects no other leader within this time. */
-const CONFIRMATION_VALID_MS = 20;
 
 export type SwitchoverOptions = {
   readonly clock: Clock;
@@ -38,8 +29,10 @@ export async function switchOver(
   const undo = await stopWrites(from);
   try {
     await Promise.all([catchUp(from, to, clock), confirm()]);
-    if (clock.monotonicMs() - startedMs > CONFIRMATION_VALID_MS) await confirm();
-    if (clock.monotonicMs() - startedMs > DEMOTE_WITHIN_MS)
+    // A quorum that has just confirmed its leader elects no other.
+    if (clock.monotonicMs() - startedMs > TIMING.instantMs) await confirm();
+    // The pause could otherwise end before the demotion arrives, and the writes in between would be lost.
+    if (clock.monotonicMs() - startedMs > TIMING.commandMs)
       throw failoverConflict(`${from.addr} could not be demoted before its write pause ended`);
     await from.replicateFrom(to.addr);
     onDemoted();
@@ -58,7 +51,8 @@ export async function switchOver(
 /** Resolves to a function that allows writes again. */
 async function stopWrites(primary: RedisDriver): Promise<() => Promise<void>> {
   try {
-    await primary.pauseWrites(PAUSE_MAX_MS);
+    // The pause ends by itself if the leader dies.
+    await primary.pauseWrites(TIMING.absentMs);
     return () => primary.resumeWrites();
   } catch (thrown) {
     if (!isForbidden(thrown)) throw thrown;
@@ -71,7 +65,7 @@ async function stopWrites(primary: RedisDriver): Promise<() => Promise<void>> {
 }
 
 async function catchUp(from: RedisDriver, to: RedisDriver, clock: Clock): Promise<void> {
-  const deadlineMs = clock.monotonicMs() + CATCH_UP_MS;
+  const deadlineMs = clock.monotonicMs() + TIMING.secondMs;
   const primary = await from.status();
   if (primary.role === "replica") throw failoverConflict(`${from.addr} is no longer the primary`);
   if (primary.isWritableReplica)
@@ -90,9 +84,9 @@ async function catchUp(from: RedisDriver, to: RedisDriver, clock: Clock): Promis
     const missing = primary.offset - replica.offset;
     if (missing <= 0) return;
     if (isLastAttempt) {
-      const message = `${to.addr} was still ${counted(missing, "byte")} behind after ${CATCH_UP_MS} ms`;
+      const message = `${to.addr} was still ${counted(missing, "byte")} behind after ${TIMING.secondMs} ms`;
       throw failoverConflict(message, "Try again when its replication lag is lower");
     }
-    await clock.sleep(POLL_MS);
+    await clock.sleep(TIMING.spinMs);
   }
 }

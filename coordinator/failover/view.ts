@@ -1,6 +1,7 @@
 /** The input and output of `plan()`. Times are on the leader's monotonic clock unless a name says otherwise. */
 import type { FailoverPolicy } from "../../common/config/schema/failover-policy.js";
 import type { FencingReport } from "../../common/model/lease.js";
+import type { Clearance } from "../../redis/safety/gate.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { FailoverRecord, ReplicationEvidence } from "../state/failover/model.js";
 import type { NodeRecord } from "../state/model.js";
@@ -12,6 +13,8 @@ export type ClusterView = {
   readonly mode: "auto" | "manual" | "observe" | "off";
   readonly policy: FailoverPolicy;
   readonly hasFailsafe: boolean;
+  /** All coordinators know `FailoverRecord.isInterim`. */
+  readonly allowsInterim: boolean;
   readonly nowMs: number;
   readonly wallMs: number;
   readonly servers: readonly ServerView[];
@@ -55,14 +58,14 @@ export type ServerView = {
   readonly detachedSinceMs: number | null;
   /** No agent has queried the server for its failsafe since this time, as far as the server counts queries. */
   readonly queriedMs: number;
-  /** Since when the leader has seen the primary serve without this replica. Null while the replica is linked. */
+  /** Since when the server has been a replica without a link and without a sync. Null otherwise. */
   readonly unlinkedSinceMs: number | null;
+  /** The server's offset has grown since this time, so the primary that it replicates from was working then. */
+  readonly advancedMs: number;
   /** The process that last responded to the leader. Empty if none has. */
   readonly lastRunId: string;
   /** Null if no agent has ever reported on the server. */
   readonly agent: AgentView | null;
-  /** When the leader noticed that the agent's lease requests had stopped. Null unless they are overdue. */
-  readonly agentMissedMs: number | null;
   /** The server has never been part of this cluster's replication, so its data is unrelated. */
   readonly isForeign: boolean;
   /** An aborted failover to this server is newer than the committed primary, so it may have accepted writes. */
@@ -90,6 +93,10 @@ export type AgentView = FencingReport & {
   readonly endedMs: number | null;
   /** When the agent sent its last report, which is long before `reportedMs` if this coordinator was stalled. */
   readonly sentMs?: number;
+  /** The process before `runId`, if the same agent process saw both. The host has then not lost power in between. */
+  readonly formerRunId?: string | undefined;
+  /** The coordinator that passed the report on, because the agent does not reach the leader. */
+  readonly relayedBy?: string | undefined;
   /** When the last lease that any leader can have granted expires. */
   readonly leaseUntilMs: number;
 };
@@ -127,6 +134,8 @@ export type FailoverProblem = {
   readonly hint: string;
   /** Absent for an error, which needs the operator. */
   readonly severity?: "warning";
+  /** Shown only while the health checks report no outage of the cluster. */
+  readonly isFallback?: true;
 };
 
 /** Who makes `addr` the primary, and why. `by` is null for the operator's current request. */
@@ -135,6 +144,7 @@ export type PrimaryChoice = {
   readonly by: string | null;
   readonly reason: string;
   readonly isForStall?: true;
+  readonly isInterim?: true;
 };
 
 /** Why `plan()` takes no action. */
@@ -171,13 +181,24 @@ export type FailoverAction =
       readonly next: string;
       readonly reason: string;
       readonly revoke: readonly string[];
-      readonly detach: string | null;
+      readonly detach: readonly string[];
       readonly untilMs: number;
     }
   | { readonly kind: "begin"; readonly choice: PrimaryChoice }
-  | { readonly kind: "promote"; readonly addr: string; readonly lostBytes: number }
+  /** Without a clearance the server is only recorded as the primary. */
+  | {
+      readonly kind: "promote";
+      readonly addr: string;
+      readonly clearance: Clearance | null;
+      readonly lostBytes: number;
+    }
   | { readonly kind: "abort"; readonly note: string }
-  | { readonly kind: "switchover"; readonly from: string; readonly choice: PrimaryChoice }
+  | {
+      readonly kind: "switchover";
+      readonly from: string;
+      readonly choice: PrimaryChoice;
+      readonly clearance: Clearance;
+    }
   | { readonly kind: "backUp"; readonly addr: string }
   | { readonly kind: "attach"; readonly addr: string; readonly isConfirmed: boolean }
   | { readonly kind: "authenticate"; readonly addrs: readonly string[] };

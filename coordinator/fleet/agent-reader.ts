@@ -84,14 +84,14 @@ function handleMessage(agent: FleetAgent, { message }: ConnectRequest, options: 
       return;
     }
     case "leaseRequest": {
-      const { askedAtMs, nodes } = decodeLeaseRequest(message.value);
-      const local = nodes.filter(({ node }) => plan.localAgentOf(node) === id);
+      const request = decodeLeaseRequest(message.value);
+      const local = request.nodes.filter(({ node }) => plan.localAgentOf(node) === id);
       agent.guards = local.flatMap(({ node, state, isObserved }) =>
         state === "unable" || isObserved === true ? [] : [nodeKey(node)],
       );
       agent.guardsReportedMs = agent.lastMessageAtMs;
       agent.guardedRunIds = local.flatMap(({ runId, state }) => (state === "unable" ? [] : runId || []));
-      for (const listener of listeners) listener.onLeaseRequest?.(id, askedAtMs, local);
+      for (const listener of listeners) listener.onLeaseRequest?.(id, { ...request, nodes: local });
       return;
     }
     case "fences": {

@@ -14,6 +14,7 @@ import type { VerifiedLocation } from "./agent-location.js";
 import { mayAccessCluster } from "./declaration-rules.js";
 import type { AppliedEntry } from "../replica/replica.js";
 import { definitionOf } from "../state/commands.js";
+import { knownAgentOf } from "../state/agents/agents.js";
 import { allows } from "../state/features.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import { ipRoutesOf } from "../state/failover/routes.js";
@@ -209,20 +210,27 @@ function undeclaredByHost(nodes: PlanState["nodes"]): Map<string, NodeKey[]> {
 }
 
 /** A node's fencing settings. Null unless automatic failover is possible, because only then can a split brain arise. */
-function fencingPolicyOf(state: PlanState, record: NodeRecord): FencingPolicy | null {
+export function fencingPolicyOf(state: PlanState, record: NodeRecord): FencingPolicy | null {
   const cluster = clusterConfig(state, record.cluster);
   // A server that never joined the cluster has its own data and perhaps its own clients, so it is never fenced.
   if (record.hasJoined !== true || cluster === undefined || !plansFailover(cluster.failover)) return null;
-  if (!allows(state, "leases") || primaryRecord(state, cluster.name) === undefined) return null;
+  const primary = primaryRecord(state, cluster.name);
+  if (!allows(state, "leases") || primary === undefined) return null;
   const others = clusterNodes(state, cluster.name).filter((other) => other !== record);
   if (others.length === 0) return null;
   const routes = ipRoutesOf(failoverPolicyOf(state, cluster.name), [record, ...others]);
-  const routing = Object.keys(routes).length === 0 ? {} : { routes };
-  if (cluster.failsafe === false) return { others: [], ...routing };
+  // Once the log names the agent, a leader relies on it, so this coordinator must not grant a lease of its own.
+  const isNew = primary.to === record.addr && knownAgentOf(state, record) === undefined;
+  const leaseMs = isNew ? primary.replication?.terms?.leaseMs : undefined;
+  const shared = {
+    ...(Object.keys(routes).length === 0 ? {} : { routes }),
+    ...(leaseMs === undefined || !allows(state, "safetyCore") ? {} : { firstLeaseMs: leaseMs }),
+  };
+  if (cluster.failsafe === false) return { others: [], ...shared };
   const hasNames = others.some((other) => numericAddrOf(other) !== other.addr);
   return {
     others: others.map(numericAddrOf),
-    ...routing,
+    ...shared,
     ...(hasNames ? { peers: others.map(({ addr }) => addr) } : {}),
   };
 }

@@ -3,7 +3,7 @@ import type { RefusedWrites } from "../../common/model/refused-writes.js";
 import type { FileTrouble } from "../../common/config/files/file-trouble.js";
 import type { ApplyOutcome, Bundle } from "../../appliers/applier.js";
 import type { ScheduledNode, ObserverOverload } from "../../checks/schedule.js";
-import type { GuardedNode, LeaseResponse } from "../../common/model/lease.js";
+import type { LeaseRequest, LeaseResponse } from "../../common/model/lease.js";
 import type { FenceBatch, FenceReceipt } from "../../common/model/fence.js";
 import type { ProxyHealth } from "../../common/model/delivery.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
@@ -70,8 +70,8 @@ export type FleetListener = {
   readonly onFound?: (session: AgentSession) => void;
   readonly onLost?: (session: AgentSession, cause: string) => void;
   readonly onApplied?: (agentId: string, outcome: ApplyOutcome) => void;
-  /** An agent requests write leases for Redis servers. `nodes` has only those whose local agent is the sender. */
-  readonly onLeaseRequest?: (agentId: string, askedAtMs: number, nodes: readonly GuardedNode[]) => void;
+  /** An agent requests write leases for Redis servers. It lists only those whose local agent is the sender. */
+  readonly onLeaseRequest?: (agentId: string, request: LeaseRequest) => void;
   /** An agent reports fences, on any nodes. Their times are on this coordinator's monotonic clock. */
   readonly onFences?: (agentId: string, batch: FenceBatch, respond: (receipt: FenceReceipt) => void) => void;
   /** Called for each new stream, even one that replaces another. Messages in flight on the old stream may be lost. */

@@ -5,7 +5,7 @@
 import type { NodeRef } from "../../common/model/node.js";
 import { RedisDriver } from "../../redis/driver.js";
 import { parseStatus } from "../../redis/status.js";
-import { COMMAND_TIMEOUT_MS } from "../failover/observer.js";
+import { TIMING } from "../../common/model/failover-timing.js";
 import { serverAt } from "../failover/view.js";
 import { failoverInProgress } from "../state/failover/failovers.js";
 import { currentPrimary } from "../state/failover/primary.js";
@@ -25,7 +25,7 @@ export async function disconnectStrayClients(
   { replica, viewOf, clock, signal }: Pick<TaskContext, "replica" | "viewOf" | "clock" | "signal">,
 ): Promise<void> {
   const checks = clusterConfig(replica.state, cluster)?.checks ?? [];
-  const driver = new RedisDriver({ addr, checks, clock, timeoutMs: COMMAND_TIMEOUT_MS });
+  const driver = new RedisDriver({ addr, checks, clock, timeoutMs: TIMING.commandMs });
   /** The server's count of rejected writes at the last disconnect. Null while a disconnect is due. */
   let rejected: string | undefined | null = null;
   const check = async (): Promise<void> => {

@@ -2,7 +2,9 @@ import { join } from "node:path";
 import { createAppliers } from "../../appliers/registry.js";
 import { createHealthCheck } from "../../checks/registry.js";
 import { createSchedule } from "../../checks/schedule/scheduler.js";
+import { TIMING } from "../../common/model/failover-timing.js";
 import type { NodeRef } from "../../common/model/node.js";
+import { decodeLease, encodeLeaseRequest } from "../../common/wire/lease.js";
 import { coordinatorObserverId } from "../decide/context.js";
 import { DecisionLoop } from "../decide/loop/decision-loop.js";
 import type { MemberPresence } from "../decide/loop/vote-receiver.js";
@@ -12,6 +14,7 @@ import { ServiceCatalog } from "../discovery/service-catalog.js";
 import { BackupDispatcher } from "../failover/backups.js";
 import { listenToSentinels } from "../../redis/sentinel-hellos.js";
 import { FailoverManager } from "../failover/failover-manager.js";
+import type { LeaseRelayOptions } from "../failover/lease-relay.js";
 import { servePlannedStops } from "../failover/planned-stops.js";
 import { FenceRecorder } from "../failover/fence-recorder.js";
 import { runOwnerOf } from "../members/identity.js";
@@ -112,7 +115,9 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers) {
   const checkNow = (nodes: readonly NodeRef[]): void => loop.checkNow(nodes);
   const forFailover = { ...base("failover"), fleet, checkNow };
   const { saveDataset } = closers.own(new BackupDispatcher({ ...forFailover, dataDir }));
-  const failovers = closers.own(new FailoverManager({ ...forFailover, saveDataset, listenToSentinels }));
+  const failovers = closers.own(
+    new FailoverManager({ ...forFailover, saveDataset, listenToSentinels, relayLease: leaseRelay(parts) }),
+  );
   closers.own(new FenceRecorder({ ...forFailover, clock: logClock }));
   closers.add(servePlannedStops({ fleet, failovers, isLeader }));
   const coordinators = coordinatorProber(parts);
@@ -146,6 +151,15 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers) {
     failovers,
     readiness,
     redisClusters,
+  };
+}
+
+function leaseRelay({ options, tier }: ControlLoopOptions): LeaseRelayOptions["relayLease"] {
+  const relayedBy = options.file.config.coordinator.id;
+  return async (leaderId, agentId, request) => {
+    const call = { agentId, relayedBy, request: encodeLeaseRequest(request) };
+    const response = await tier()?.clients.to(leaderId).relayLease(call, { timeoutMs: TIMING.commandMs });
+    return response?.lease === undefined ? null : decodeLease(response.lease);
   };
 }
 

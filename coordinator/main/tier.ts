@@ -2,13 +2,14 @@ import type { FileTrouble } from "../../common/config/files/file-trouble.js";
 import { CONFIG_LIMITS } from "../../common/config/defaults.js";
 import { createGrpcServer } from "../../common/grpc/server.js";
 import { bindService } from "../../common/grpc/service.js";
+import { decodeLeaseRequest, encodeLease } from "../../common/wire/lease.js";
 import { TierService } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import { MAX_FRAME_BYTES } from "../log/transport/codec.js";
 import type { Peer } from "../log/transport/peer-transport.js";
 import { handleJoin } from "../members/join-handler.js";
 import { handleForwarded } from "../api/rpc/forward-to-leader.js";
 import type { FoundingView } from "../members/bootstrap-protocol.js";
-import { founderOf } from "../members/identity.js";
+import { assertIsMember, founderOf } from "../members/identity.js";
 import { bootId } from "../../common/process/processes.js";
 import { localProxiesToWire } from "../deliver/local-proxies.js";
 import { LeaderHistory } from "../members/leader-history.js";
@@ -49,7 +50,7 @@ export async function startTier(parts: TierOptions, closers: Closers): Promise<T
   const { options, opened, membership, identity, fileTrouble } = parts;
   const { id, raft, caKey } = options.file.config.coordinator;
   const { tls, passphrase, log, replica, watch, clock } = opened;
-  const { decisions, envoys } = parts.loops;
+  const { decisions, envoys, failovers } = parts.loops;
   const { clients, control, rateLimiter, notes, syncStatuses } = parts.servers;
   const { clusterId, incarnation, founders } = membership.file;
   const logger = options.logger.child("tier");
@@ -118,6 +119,13 @@ export async function startTier(parts: TierOptions, closers: Closers): Promise<T
         await replica.readBarrier();
         const { dataDir } = options.file.config.coordinator;
         return probeFromThisHost(cluster, { state: replica.state, dataDir, clock, signal });
+      },
+      relayLease: async ({ agentId, request, relayedBy }, { identity: caller }) => {
+        assertIsMember(log, caller);
+        const lease =
+          request &&
+          (await failovers.onRelayedLease(agentId, decodeLeaseRequest(request), caller?.name ?? relayedBy));
+        return lease == null ? {} : { lease: encodeLease(lease) };
       },
     },
     ["member"],

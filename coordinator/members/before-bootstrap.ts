@@ -82,6 +82,7 @@ export function bootstrapTierService(id: string, overrides: BootstrapHandlers = 
     challenge: notYet,
     join: notYet,
     probeCluster: notYet,
+    relayLease: notYet,
     forwardCall: notYet,
     report: async function* () {
       await notYet();

@@ -10,7 +10,7 @@ import type { MemberRecord } from "./tier/model.js";
  * something that older builds cannot apply. A feature in `SINCE` is used only once all coordinators support it, which
  * makes rolling upgrades safe. Also raise the version in package.json: level N is version 1.0.0-alpha.N.
  */
-export const FEATURE_LEVEL: number = 21;
+export const FEATURE_LEVEL: number = 22;
 
 /** The feature level at which each feature is enabled. */
 export const SINCE = {
@@ -162,6 +162,8 @@ export const SINCE = {
   podFailover: 21,
   /** Problems with Kubernetes objects are conditions. */
   kubernetesProblems: 21,
+  /** A failover may choose an interim primary. Agents get a first lease, and may rely on any counter of failsafe queries. */
+  safetyCore: 22,
 } as const;
 
 export type Feature = keyof typeof SINCE;

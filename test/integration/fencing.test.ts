@@ -9,7 +9,6 @@ import type { TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { Redis } from "ioredis";
 
-import { LEASE_MS } from "../../common/model/lease.js";
 import { atEnd } from "../support/at-end.js";
 import { eventually, startCoordinatorTier } from "../support/coordinator-tier.js";
 import type { CoordinatorTier } from "../support/coordinator-tier.js";
@@ -130,9 +129,9 @@ longTest(
     );
     await agents[0].kill();
     await startAgent(t, tier, "a1", [primary]);
-    await writer.forMs(3 * LEASE_MS);
+    await writer.forMs(3_600);
     for (const { program } of tier.members) await program().kill();
-    await writer.forMs(3 * LEASE_MS);
+    await writer.forMs(3_600);
     assert.deepEqual(writer.refused, [], "writes went on all the time");
 
     await two.kill("SIGKILL");

@@ -66,6 +66,48 @@ describe("Redis on three hosts", { concurrency: 4, skip }, () => {
     for (const replica of [second, third]) assert.ok(await replica.replicatesFrom(primary));
   });
 
+  test("a broken link between the primary and the leader refuses no write, and failover still works", async (t) => {
+    const lab = await start(t, { coordinatorsOn: [0, 1, 2] });
+    const { primary, second, third } = lab;
+    await lab.moveLeaderTo(second);
+    const assertUnharmed = await watchWrites(primary);
+
+    await lab.cutLink(primary, second);
+    await assertUnharmed("the link was cut", 2 * PAST_LEASE_MS);
+    assert.ok(await second.replicatesFrom(primary));
+    await lab.sees(["status", "-o", "json"], new RegExp(`"leaderId": "${third.name}"`));
+    await primary.stop("SIGKILL", "redis");
+
+    await lab.newPrimary([third]);
+  });
+
+  test("a replica with priority 0 that alone has a confirmed write passes it on when the primary's host is lost", async (t) => {
+    const lab = await start(t);
+    const { primary, second, third } = lab;
+    await third.call("CONFIG", "SET", "replica-priority", "0");
+    await lab.untilPromotable(primary, [second]);
+    await lab.cutLink(primary, second);
+    const client = primary.connect();
+    await client.set("1", "confirmed");
+    assert.equal(await client.wait(1, 0), 1);
+
+    await primary.powerOff();
+    await lab.newPrimary([second]);
+
+    assert.equal(await second.call("GET", "1"), "confirmed");
+    await until(() => third.replicatesFrom(second), "the interim primary is a replica again");
+  });
+
+  test("a primary that was stopped before its agent started is replaced after down_after", async (t) => {
+    const { primary, newPrimary } = await start(t, { policy: { busy_timeout: "10m" } });
+    await primary.stop("SIGKILL", "agent");
+    primary.signal("SIGSTOP", "redis");
+
+    primary.start("agent");
+
+    await newPrimary();
+  });
+
   test("a primary that stalls during a partition acknowledges no write that is sent after its replacement", async (t) => {
     const { primary, partition, heal, newPrimary } = await start(t, { policy: { down_after: "3s" } });
     const clients = Array.from({ length: 10 }, () => primary.connect());

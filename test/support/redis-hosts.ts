@@ -23,6 +23,7 @@ export type Service = "redis" | "agent" | "coordinator" | "sentinel";
 type ServiceProcess = Pick<RunningProgram, "signal" | "ended">;
 
 export type RedisHosts = {
+  readonly cutLink: (one: RedisHost, other: RedisHost) => Promise<void>;
   readonly hosts: readonly [RedisHost, RedisHost, RedisHost];
   readonly folder: string;
   /** Drops the packets between this host and the others. The test process still reaches all of them. */
@@ -52,6 +53,14 @@ export async function startRedisHosts(context: CleanupContext): Promise<RedisHos
       const cuts = others.flatMap((other) => [[other, name] as const, [name, other] as const]);
       return network.become({ ...NO_NETWORK_FAULTS, cuts });
     },
+    cutLink: (one, other) =>
+      network.become({
+        ...NO_NETWORK_FAULTS,
+        cuts: [
+          [one.name, other.name],
+          [other.name, one.name],
+        ],
+      }),
     resetConnections: ({ name }) => network.become({ ...NO_NETWORK_FAULTS, resetting: [name] }),
     heal: () => network.become(NO_NETWORK_FAULTS),
   };

@@ -1,6 +1,6 @@
 import { ClusterduckError } from "../../../common/errors.js";
 import { Wakeup } from "../../../common/async/wakeup.js";
-import { LEASE_MS } from "../../../common/model/lease.js";
+import { TIMING } from "../../../common/model/failover-timing.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { optionalBigInt } from "../../../common/wire/values.js";
 import type { Replica } from "../../replica/replica.js";
@@ -115,7 +115,9 @@ function guardedNodes({ fleet, replica }: ControlContext, cluster: string): stri
   const guarded = new Set(
     fleet
       .sessions()
-      .filter(({ lastHeartbeatMs, guardsReportedMs = 0 }) => lastHeartbeatMs - guardsReportedMs < LEASE_MS)
+      .filter(
+        ({ lastHeartbeatMs, guardsReportedMs = 0 }) => lastHeartbeatMs - guardsReportedMs < TIMING.leaseMinMs,
+      )
       .flatMap(({ guards }) => guards ?? []),
   );
   return clusterNodes(replica.state, cluster).flatMap((node) =>

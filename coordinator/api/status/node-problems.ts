@@ -38,9 +38,12 @@ export function nodeProblems(context: ControlContext): Problem[] {
     const nodes = groups.get(cluster.name) ?? [];
     if (nodes.length === 0) return needed.has(cluster.name) ? [emptyProblem(cluster)] : [];
     const inUse = nodes.filter((node) => node.overlay === null);
+    const outages = outageProblems(cluster, nodes, context);
     return [
-      ...outageProblems(cluster, nodes, context),
-      ...(CLUSTER_TYPES[cluster.type].hasFailover ? failoverProblems(cluster, context) : []),
+      ...outages,
+      ...(CLUSTER_TYPES[cluster.type].hasFailover
+        ? failoverProblems(cluster, context, outages.length > 0)
+        : []),
       ...(CLUSTER_TYPES[cluster.type].hasFailover ? fenceProblems(cluster, context) : []),
       ...(cluster.failover === "auto" ? [] : splitBrainProblems(cluster, inUse)),
       ...(hasRoleCheck(cluster) ? checkedRoleProblems(context.replica.state, cluster.name) : []),

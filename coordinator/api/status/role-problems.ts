@@ -8,10 +8,19 @@ import type { ControlContext, Problem } from "../context.js";
 import { roleAnomalyOf } from "./role-anomaly.js";
 
 /** Failovers that are waiting for an operator, with the reason and the options, and running backups. */
-export function failoverProblems({ name }: ClusterConfig, { failovers }: ControlContext): Problem[] {
+export function failoverProblems(
+  { name }: ClusterConfig,
+  { failovers }: ControlContext,
+  hasOutage: boolean,
+): Problem[] {
   return failovers
     .problemsOf(name)
-    .map((problem) => ({ severity: "error", ...problem, subject: `cluster ${name}` }));
+    .filter(({ isFallback }) => !(isFallback === true && hasOutage))
+    .map(({ isFallback: _isFallback, ...problem }) => ({
+      severity: "error",
+      ...problem,
+      subject: `cluster ${name}`,
+    }));
 }
 
 /** A fenced primary. Its agent reports that before a health check can, and a health check also without the agent. */

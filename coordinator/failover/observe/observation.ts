@@ -1,6 +1,7 @@
 /** The leader's work for `failover: observe`. It has no way to change a server: it gets views, and commits records. */
 import { BY_OBSERVATION } from "../../../common/model/failover.js";
 import type { NodeRef } from "../../../common/model/node.js";
+import { TIMING } from "../../../common/model/failover-timing.js";
 import type { Replica } from "../../replica/replica.js";
 import { isNewPrediction, openDecision } from "../../state/failover/predictions.js";
 import { clusterConfig } from "../../state/state.js";
@@ -19,9 +20,6 @@ export type ObservationOptions = AnnouncementsOptions & {
   /** Runs the health checks of these nodes now. */
   readonly checkNow: (nodes: readonly NodeRef[]) => void;
 };
-
-/** After a longer gap between two views, it is unknown when a change happened. */
-const GAP_MS = 3_000;
 
 export class ObservationRecorder {
   readonly #options: ObservationOptions;
@@ -53,7 +51,9 @@ export class ObservationRecorder {
           await replica.propose({ type: "predict", prediction }, "leader");
     if (actual !== undefined && (actual !== primary || !isServing(view, primary))) {
       const isWitnessed =
-        before !== null && view.nowMs - before.nowMs < GAP_MS && isLive(serverAt(before, actual.addr));
+        before !== null &&
+        view.nowMs - before.nowMs < TIMING.absentMs &&
+        isLive(serverAt(before, actual.addr));
       await this.#recordPrimary(view, actual, isWitnessed);
       return null;
     }

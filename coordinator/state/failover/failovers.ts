@@ -44,11 +44,12 @@ type BeginFailoverCommand = {
   readonly to: string;
   readonly reason?: string;
   readonly isForStall?: true;
+  readonly isInterim?: true;
 };
 
 export function beginFailover(
   context: ApplyContext,
-  { cluster, from, to, reason, isForStall }: BeginFailoverCommand,
+  { cluster, from, to, reason, isForStall, isInterim }: BeginFailoverCommand,
 ): CommandResult {
   const { state, index, atMs, by } = context;
   if (!state.nodes.has(nodeKey({ cluster, addr: to })))
@@ -64,7 +65,8 @@ export function beginFailover(
     ? { ...(replaced === null ? {} : { replaced }), ...(reason === undefined ? {} : { reason }) }
     : {};
   const cause = isForStall === true && allows(state, "leaseTerms") ? { isForStall } : {};
-  const record = { id, cluster, from, to, by, beganAtMs: atMs, end: null, ...details, ...cause };
+  const interim = isInterim === true && allows(state, "safetyCore") ? { isInterim } : {};
+  const record = { id, cluster, from, to, by, beganAtMs: atMs, end: null, ...details, ...cause, ...interim };
   state.failovers.set(id, record);
   trimHistory(state);
   reportBegin(context, record);

@@ -19,6 +19,8 @@ export type FailoverRecord = {
   readonly end: FailoverEnd | null;
   /** The old primary was busy, hung or unable to save, which the same workload may do to the new one. */
   readonly isForStall?: true;
+  /** `to` was chosen only because it had the newest data, and hands over as soon as another server has them too. */
+  readonly isInterim?: true;
   /** The timeline for operators. Absent in older records, and until the leader records it. */
   readonly steps?: readonly FailoverStep[];
   /** Bytes of the old primary's replication stream that never reached the new one. Absent if unknown. */
@@ -111,7 +113,7 @@ export type ReplicationEvidence = {
   readonly term: number;
   /** Replication IDs of the primary's dataset, newest first. */
   readonly history: readonly ReplicationEpoch[];
-  /** Absent below feature level 19: leases last `LEASE_MS`, and the primary's agent watches all other nodes. */
+  /** Absent below feature level 19: leases have the shortest duration, and the primary's agent watches all other nodes. */
   readonly terms?: CommittedTerms;
   /** The primary's key count. It is committed again when it has doubled or halved, and when the primary is lost. */
   readonly keys: number;
@@ -123,7 +125,11 @@ export type ReplicationEvidence = {
     readonly offset: number;
     /** The offset about a second earlier. Every connected replica had time to reach it. */
     readonly settledOffset: number;
+    /** The offset `max_lag` earlier. Absent in older records, and if the leader had not watched for so long. */
+    readonly requiredOffset?: number;
   };
+  /** When the leader found that the primary kept responding while its agent was silent. */
+  readonly agentAbsentAtMs?: number;
 };
 
 export type ReplicationEpoch = {

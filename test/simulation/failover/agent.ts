@@ -4,7 +4,7 @@ import type { CheckConfig } from "../../../common/config/checks/index.js";
 import { decodeLeaseRequest, encodeLease } from "../../../common/wire/lease.js";
 import type { FenceChange } from "../../../agent/fencing/fencer-runner.js";
 import { Fencers } from "../../../agent/fencing/fencers.js";
-import type { LeaseResponse } from "../../../common/model/lease.js";
+import type { LeaseRequest, LeaseResponse } from "../../../common/model/lease.js";
 import { LeaseRequestSchema, LeaseSchema } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { SimulatedRedisConnection } from "./redis-connection.js";
 import type { FailoverNetwork } from "./network.js";
@@ -12,8 +12,6 @@ import { SimulatedProcess } from "./process.js";
 import type { SimulatedRedis } from "./redis.js";
 
 export const SAVE_MS = 5;
-
-export type LeaseRequest = ReturnType<typeof decodeLeaseRequest>;
 
 export type SimulatedAgentOptions = {
   readonly network: FailoverNetwork;
@@ -81,8 +79,11 @@ export class SimulatedAgent {
         new SimulatedRedisConnection(network, process, () => servers.get(addr) as SimulatedRedis, onLoss),
       findProcess: (fields) => {
         const server = redis.process;
-        if (fields.get("run_id") !== redis.runId || server.isDead) return null;
-        return { activity: () => server.activity ?? "stuck", hasExited: () => server.isDead };
+        if ((fields?.get("run_id") ?? redis.runId) !== redis.runId || server.isDead) return null;
+        return {
+          activity: () => server.activity ?? "stuck",
+          ...(fields && { hasExited: () => server.isDead }),
+        };
       },
     });
     this.#fencers = fencers;
@@ -93,7 +94,7 @@ export class SimulatedAgent {
   }
 
   /** The agent fences its server only with `failover: auto`. */
-  assign(mode = this.#mode): void {
+  assign(mode = this.#mode, firstLeaseMs?: number): void {
     const { cluster, checks, redis, others } = this.#options;
     const node = {
       node: { cluster, addr: redis.addr },
@@ -102,8 +103,18 @@ export class SimulatedAgent {
       checks: [...checks],
     } as const;
     this.#mode = mode;
-    const guard = { auto: { guard: { others } }, observe: { observedGuard: { others } } }[mode];
+    const guard = { auto: { guard: { others, firstLeaseMs } }, observe: { observedGuard: { others } } }[mode];
     this.process.run(() => this.#fencers.assign([{ ...node, ...guard }]));
+  }
+
+  /** In a new cluster the agent fences nothing until a coordinator tells it to. */
+  awaitAssignment(): void {
+    this.#memories = new Map();
+    this.#mode = "unassigned";
+  }
+
+  get isUnassigned(): boolean {
+    return this.#mode === "unassigned";
   }
 
   kill(): void {

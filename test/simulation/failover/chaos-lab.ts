@@ -89,7 +89,10 @@ class SimulatedLab implements Lab {
     const { agents, tier } = this.#installation;
     for (const agent of agents) agent.kill();
     await this.clock.advanceUntil(() => tier.leader !== null, 10_000, 10);
-    for (const agent of agents) agent.start();
+    for (const agent of agents) {
+      if (this.setup.primary === null) agent.awaitAssignment();
+      agent.start();
+    }
   }
 
   #configure(host: Host): void {
@@ -200,7 +203,8 @@ class SimulatedLab implements Lab {
 
   /** The problems of nodes and failovers come from the real code. Those of coordinators and agents are derived here. */
   async status(host: Host): Promise<string> {
-    const { member, failovers } = this.#coordinator(host);
+    // Every coordinator returns the leader's status.
+    const { member, failovers } = this.#installation.leader ?? this.#coordinator(host);
     const { leader, members } = this.#installation.tier;
     const isMissing = ({ id, process }: typeof member): boolean =>
       !process.isRunning || leader === null || !this.#network.connects(leader.id, id);

@@ -1,14 +1,16 @@
 import type { Logger } from "../../../common/logging/logger.js";
 import type { Transition } from "../../../common/model/decision.js";
+import type { LeaseRequest, LeaseResponse } from "../../../common/model/lease.js";
 import type { NodeRef, NodeRole, NodeState } from "../../../common/model/node.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { VERSION } from "../../../common/version.js";
 import { agentChores } from "../../../coordinator/decide/housekeeping.js";
 import type { AgentSessionInfo } from "../../../coordinator/decide/housekeeping.js";
 import { FailoverManager } from "../../../coordinator/failover/failover-manager.js";
+import { fencingPolicyOf } from "../../../coordinator/fleet/assignment.js";
 import type { AgentSession, FleetListener } from "../../../coordinator/fleet/fleet.js";
 import type { NodeRecord } from "../../../coordinator/state/model.js";
-import type { LeaseRequest, SimulatedAgent } from "./agent.js";
+import type { SimulatedAgent } from "./agent.js";
 import { SimulatedRedisConnection } from "./redis-connection.js";
 import type { FailoverNetwork } from "./network.js";
 import type { SimulatedProcess } from "./process.js";
@@ -32,6 +34,7 @@ export type SimulatedCoordinatorOptions = {
   readonly network: FailoverNetwork;
   readonly member: MemberModel;
   readonly agents: readonly SimulatedAgent[];
+  readonly coordinatorOf: (id: string) => SimulatedCoordinator;
   readonly servers: ReadonlyMap<string, SimulatedRedis>;
   readonly logger: Logger;
   readonly backUp: (redis: SimulatedRedis, client: SimulatedProcess) => Promise<{ readonly bytes: number }>;
@@ -42,6 +45,7 @@ const CHECK_INTERVAL_MS = 200;
 const SILENT_MS = 1_500;
 /** The heartbeat timeout of real agent streams. */
 const STREAM_LOST_MS = 3_000;
+const RELAY_TIMEOUT_MS = 2_000;
 
 /** Runs the real failover code of one coordinator, with simplified health checks. It can be killed and restarted. */
 export class SimulatedCoordinator {
@@ -82,6 +86,7 @@ export class SimulatedCoordinator {
       log,
       logger,
       clock: process,
+      relayLease: (leaderId, agentId, request) => this.#relayLease(process, leaderId, agentId, request),
       checkNow: () => this.#checkServers(process),
       saveDataset: async ({ node, filesMax }) => {
         if (filesMax === 0) throw new Error("its dataset differs from that of the primary");
@@ -106,7 +111,7 @@ export class SimulatedCoordinator {
   }
 
   /** Sends the agent's lease request to this coordinator. */
-  requestLeases(agent: SimulatedAgent, { askedAtMs, nodes }: LeaseRequest): void {
+  requestLeases(agent: SimulatedAgent, request: LeaseRequest): void {
     const known = this.#streams.get(agent.id);
     const stream = known?.agent === agent.process ? known : this.#connect(agent);
     const receiver = this.member.process;
@@ -115,12 +120,35 @@ export class SimulatedCoordinator {
         if (this.#streams.get(agent.id) !== stream) return;
         stream.silentMs = 0;
         const session = this.#sessions.get(agent.id) as Session;
-        session.guards = nodes
+        session.guards = request.nodes
           .filter(({ state, isObserved }) => state !== "unable" && !isObserved)
           .map(({ node }) => nodeKey(node));
-        for (const { onLeaseRequest } of this.#listeners) onLeaseRequest?.(agent.id, askedAtMs, nodes);
+        for (const { onLeaseRequest } of this.#listeners) onLeaseRequest?.(agent.id, request);
       }),
     );
+  }
+
+  /** A call to the leader, which is lost if the link is down in either direction. */
+  #relayLease(
+    process: SimulatedProcess,
+    leaderId: string,
+    agentId: string,
+    request: LeaseRequest,
+  ): Promise<LeaseResponse | null> {
+    const { network, member, coordinatorOf } = this.#options;
+    const leader = coordinatorOf(leaderId);
+    const send = (to: SimulatedProcess, deliver: () => void): void => {
+      if (network.connects(member.id, leaderId))
+        to.after(0.1 + network.random() * network.maxDelayMs, deliver);
+    };
+    return new Promise((resolve) => {
+      process.after(RELAY_TIMEOUT_MS, () => resolve(null));
+      send(leader.member.process, () => {
+        void leader.failovers
+          .onRelayedLease(agentId, request, member.id)
+          .then((response) => send(process, () => resolve(response)));
+      });
+    });
   }
 
   /** The agent reconnects as soon as this coordinator is reachable. */
@@ -164,10 +192,21 @@ export class SimulatedCoordinator {
   #scheduleChecks(process: SimulatedProcess): void {
     process.after(CHECK_INTERVAL_MS, () => {
       this.#checkStreams();
+      this.#assignServers();
       this.#checkServers(process);
       if (this.member.isLeader) this.#recordAgents();
       this.#scheduleChecks(process);
     });
+  }
+
+  #assignServers(): void {
+    const { state } = this.member;
+    for (const agent of this.#options.agents.filter(({ isUnassigned }) => isUnassigned)) {
+      const node = [...state.nodes.values()].find(({ addr }) => addr === agent.redis.addr);
+      const guard = node === undefined ? null : fencingPolicyOf(state, node);
+      if (guard !== null && agent.process.isRunning && this.#reaches(agent.redis.host))
+        agent.assign("auto", guard.firstLeaseMs);
+    }
   }
 
   #checkStreams(): void {

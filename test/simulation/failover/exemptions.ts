@@ -11,8 +11,8 @@ const POLL_MS = 10;
 const DECISION_MS = 1_000;
 /** A replica's agent needs this long to learn which process its primary is. */
 const ACQUAINTED_MS = 3_000;
-/** A replica's agent detaches it from a host that is silent for 5 s. This includes the timeout of its last poll. */
-const SILENT_HOST_MS = 7_500;
+/** A replica's agent detaches it from a host that is silent for 10 s. This includes the timeout of its last poll. */
+const SILENT_HOST_MS = 12_500;
 
 export class Exemptions {
   readonly #clock: Clock;

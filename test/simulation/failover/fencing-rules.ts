@@ -1,6 +1,5 @@
 import type { NodeRef } from "../../../common/model/node.js";
 import type { LeaseResponse } from "../../../common/model/lease.js";
-import { LEASE_MS } from "../../../common/model/lease.js";
 import { must } from "../raft/violation.js";
 import type { SimulatedAgent } from "./agent.js";
 import type { SimulatedProcess } from "./process.js";
@@ -13,6 +12,7 @@ import type { SimulatedRedis } from "./redis.js";
 const SPLIT_BRAIN_MAX_MS = 700;
 /** An agent that starts or wakes may wait for one lease less `marginMs`, but at most `maxMs`, before it fences. */
 const GRACE = { marginMs: 2_000, maxMs: 3_000 };
+const LEASE_MS = 1_200;
 
 export type FencingRulesOptions = {
   readonly nowMs: () => number;

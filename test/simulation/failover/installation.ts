@@ -86,6 +86,8 @@ export class SimulatedInstallation {
           member,
           network,
           agents,
+          coordinatorOf: (id) =>
+            this.coordinators.find((each) => each.member.id === id) as SimulatedCoordinator,
           servers,
           logger: this.#logger(member.id),
           backUp,

@@ -1,5 +1,4 @@
 /** Single faults that do not end. Automatic failover must replace a primary that has one, within a bound. */
-import { LEASE_MS } from "../../../common/model/lease.js";
 import { must } from "../raft/violation.js";
 import { killPod, partition, powerOff, raiseFirewall, stallRedis, together } from "./host-faults.js";
 import type { EndFault } from "./host-faults.js";
@@ -39,7 +38,7 @@ export const LASTING_FAULTS = {
 /** How long the leader has to wait before it may replace the primary. */
 export function patienceMs({ downAfterMs }: FailoverWorld, [evidence]: LastingFault): number {
   if (evidence === "proof") return 0;
-  return Math.max(downAfterMs, LEASE_MS) + (evidence === "presumption" ? PRESUME_DEAD_MS : 0);
+  return Math.max(downAfterMs, 1_200) + (evidence === "presumption" ? PRESUME_DEAD_MS : 0);
 }
 
 /** Runs until the committed primary is another server than `lost`, and accepts writes. @throws Violation */

@@ -9,17 +9,18 @@ type Mutant = readonly [name: string, file: string, from: string, to: string];
 
 const FAILOVER = "coordinator/failover";
 const FENCING = "agent/fencing";
+const SAFETY = "redis/safety";
 
 export const MUTANTS: readonly Mutant[] = [
   [
     "an agent ignores the end of a lease",
-    `${FENCING}/fencer.ts`,
-    "LAST_CHECK_MS : expiryMs(permit, others)",
-    "LAST_CHECK_MS : Infinity",
+    `${SAFETY}/permit.ts`,
+    "Math.max(permit.leaseUntilMs, permit.graceUntilMs, failsafeMs)",
+    "Infinity",
   ],
   [
     "a restarted server is not fenced",
-    `${FENCING}/fencer.ts`,
+    `${SAFETY}/fencer.ts`,
     'if (hasRestarted) return fence(state, "restarted");',
     "",
   ],
@@ -31,15 +32,15 @@ export const MUTANTS: readonly Mutant[] = [
   ],
   [
     "the leader does not wait for a lease to expire",
-    `${FAILOVER}/plan-promotion.ts`,
-    "if (expiry !== null) return expiry;",
-    "",
+    `${SAFETY}/gate.ts`,
+    "withheldSinceMs !== null && nowMs >= untilMs",
+    "true",
   ],
   [
     "the leader does not wait for the failsafe to end",
-    `${FAILOVER}/old-primary.ts`,
-    "?? 0, failsafeMs)",
-    "?? 0)",
+    `${SAFETY}/gate.ts`,
+    "writer.leaseUntilMs, failsafeMs)",
+    "writer.leaseUntilMs)",
   ],
   [
     "the leader overlooks failsafe queries",
@@ -63,20 +64,20 @@ export const MUTANTS: readonly Mutant[] = [
   [
     "the lease ignores down_after",
     `${FAILOVER}/lease-terms.ts`,
-    "Math.max(policy.downAfterMs, LEASE_MS)",
-    "LEASE_MS",
+    "Math.max(policy.downAfterMs, TIMING.leaseMinMs)",
+    "TIMING.leaseMinMs",
   ],
   [
     "a replica that is down stays watched",
     `${FAILOVER}/lease-terms.ts`,
-    "unlinkedSinceMs === null ||",
-    "true ||",
+    'failure?.kind !== "refused" &&',
+    "true) || (",
   ],
   [
     "a server without an agent is always presumed dead",
-    `${FAILOVER}/plan-promotion.ts`,
-    "nowMs >= presumedDeadAtMs(view, server)",
-    "true",
+    `${SAFETY}/gate.ts`,
+    "nowMs < presumedDeadMs",
+    "false",
   ],
   [
     "the leader trusts any server at a node's address",
@@ -88,40 +89,45 @@ export const MUTANTS: readonly Mutant[] = [
   [
     "a replica stays attached to a silent host",
     `${FENCING}/upstream-watch.ts`,
-    "HOST_SILENT_MS = 5_000",
-    "HOST_SILENT_MS = Infinity",
+    "silentMs >= TIMING.restartMs",
+    "false",
   ],
   [
     "a copy of a foreign server is eligible",
-    `${FAILOVER}/observer.ts`,
-    "tracker.recordForeignSyncs(servers);",
-    ";",
+    `${FAILOVER}/candidates.ts`,
+    "    if (position === null)\n      return status.role",
+    "    if (false)\n      return status.role",
   ],
   [
     "a diverged dataset is overwritten",
-    `${FAILOVER}/plan-repairs.ts`,
+    `${FAILOVER}/overwrites.ts`,
     "if (status.keys === 0 ||",
     "if (true ||",
   ],
   [
     "any later primary may overwrite an attached replica",
-    `${FAILOVER}/replication-history.ts`,
+    `${FAILOVER}/overwrites.ts`,
     " by ${evidence?.runId}/${evidence?.history[0]?.id}",
     "",
   ],
   ["no replica is eligible", `${FAILOVER}/candidates.ts`, "if (status.priority === 0)", "if (true)"],
-  ["every replica is eligible", `${FAILOVER}/candidates.ts`, "return recorded === null ||", "return true ||"],
+  [
+    "every replica is eligible",
+    `${FAILOVER}/candidates.ts`,
+    "return isProvenByLink(view, addr, status) ?",
+    "return true ?",
+  ],
   [
     "the replica with the least data is promoted",
-    `${FAILOVER}/candidates.ts`,
-    "(theirs[at] ?? 0) - value",
-    "value - (theirs[at] ?? 0)",
+    `${SAFETY}/datasets.ts`,
+    "left.position - right.position ||",
+    "right.position - left.position ||",
   ],
   [
     "a busy primary counts as stuck",
     "agent/fencing/local-redis.ts",
-    `< BUSY_MEMORY_MS ? "busy"`,
-    `< BUSY_MEMORY_MS ? "stuck"`,
+    `< TIMING.secondMs ? "busy"`,
+    `< TIMING.secondMs ? "stuck"`,
   ],
 ];
 

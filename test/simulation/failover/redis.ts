@@ -22,6 +22,8 @@ export type RedisEvents = {
 };
 
 /** A replica of this address never connects, so it is read-only and keeps its data. */
+/** Clients time out after a second or more. */
+const HARMLESS_PAUSE_MS = 500;
 export const DETACHED = "127.0.0.1:0";
 /** Transfer time of a small dataset. */
 export const TRANSFER_MS = 100;
@@ -73,7 +75,8 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
   /** When a stranger last closed all connections, which discards a fence that waits in one. */
   strangerKillMs = 0;
   stats = { commands: 0, protocolErrors: 0 };
-  /** How often clients were paused or disconnected, or lost their primary. */
+  #pausedSinceMs = 0;
+  /** How often clients were paused for long or disconnected, or lost their primary. */
   interruptions = 0;
   /** When it last changed from primary to replica. */
   demotedMs = 0;
@@ -255,7 +258,8 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
 
   /** A second pause never shortens the first. */
   pauseWrites(durationMs: number): void {
-    this.interruptions++;
+    if (this.nowMs >= this.#pausedUntilMs) this.#pausedSinceMs = this.nowMs;
+    if (this.nowMs + durationMs - this.#pausedSinceMs > HARMLESS_PAUSE_MS) this.interruptions++;
     this.#pausedUntilMs = Math.max(this.#pausedUntilMs, this.nowMs + durationMs);
     this.process.after(durationMs, () => this.#resumeWrites());
     this.events.onChange();

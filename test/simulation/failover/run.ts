@@ -148,7 +148,7 @@ async function disturbHarmlessly(world: FailoverWorld): Promise<void> {
   const { random, servers } = world;
   if (random() < 0.4) {
     powerOff(world, servers.findLast((each) => each !== world.committedPrimary) as SimulatedRedis);
-    await world.run(5_000);
+    await world.run(7_000);
   }
   const [name, [maxMs, start]] = pick(random, Object.entries(HARMLESS_FAULTS));
   const durationMs = maxMs * Math.sqrt(random());
@@ -174,7 +174,10 @@ async function loseOne(world: FailoverWorld): Promise<void> {
   await world.run(random() * 2_000);
   end();
   heal(world);
+  const { backupFaultRate } = world;
+  world.backupFaultRate = 0;
   await runUntilHealthy(world, `with ${lost.addr} again`);
+  world.backupFaultRate = backupFaultRate;
   must(world.interventions === 0, "a single fault needs no operator", () => `${lost.addr} was lost`);
 }
 

@@ -92,8 +92,26 @@ export class TierModel {
           2 >
           this.members.length,
     );
-    if (candidate === undefined) return;
-    candidate.lastContactMs = nowMs;
+    if (candidate !== undefined) this.#install(candidate);
+  }
+
+  /** The successor campaigns at once, and wins if it reaches a majority. @throws ClusterduckError CONFLICT */
+  transfer(from: MemberModel, to: string | null): void {
+    const successor = this.members.find(({ id }) => id === to);
+    if (
+      this.leader !== from ||
+      successor === undefined ||
+      !this.#follows(successor) ||
+      !this.#hasMajority(successor)
+    )
+      throw new ClusterduckError("CONFLICT", "the successor did not take over");
+    from.follow(null, from.term);
+    successor.catchUp();
+    this.#install(successor);
+  }
+
+  #install(candidate: MemberModel): void {
+    candidate.lastContactMs = this.#network.clock.monotonicMs();
     candidate.lead(++this.#term);
     const term = this.#term;
     // A new leader learns what earlier leaders committed only when an entry of its own term commits.
@@ -187,6 +205,10 @@ export class MemberModel {
   get log() {
     return {
       leadership: (): Leadership => this.leadership,
+      transferLeadership: async (to: string | null): Promise<void> => {
+        await this.process.sleep(2 * this.#network.maxDelayMs);
+        this.#tier.transfer(this, to);
+      },
       onLeadership: (listener: (leadership: Leadership) => void) => {
         this.#leadershipListeners.add(listener);
         return () => void this.#leadershipListeners.delete(listener);

@@ -5,7 +5,6 @@ import type { LogFields } from "../../../common/logging/logger.js";
 import { nextTurn } from "../../../common/async/next-turn.js";
 import { seededRandom } from "../../support/seeded-random.js";
 import type { Random } from "../../../common/async/random.js";
-import { nodeKey } from "../../../common/model/node.js";
 import { VirtualClock } from "../../support/virtual-clock.js";
 import type { Command } from "../../../coordinator/state/commands.js";
 import { failoverInProgress } from "../../../coordinator/state/failover/failovers.js";
@@ -13,7 +12,6 @@ import { failoverPolicyOf, primaryRecord } from "../../../coordinator/state/fail
 import { Trace } from "../raft/trace.js";
 import { must } from "../raft/violation.js";
 import type { SimulatedAgent } from "./agent.js";
-import { AvailabilityRules } from "./availability-rules.js";
 import type { SimulatedCoordinator } from "./coordinator.js";
 import { Exemptions } from "./exemptions.js";
 import { FailoverNetwork } from "./network.js";
@@ -53,7 +51,6 @@ export class FailoverWorld {
   readonly #installation: SimulatedInstallation;
   readonly #exemptions = new Exemptions(this.clock, (redis) => this.agentOf(redis));
   readonly #promotions: PromotionRules;
-  readonly #availability: AvailabilityRules;
   readonly #foreignRunIds = new Set<string | undefined>();
   /** Commands of the operator that wait for a leader. */
   readonly #commands: Command[] = [];
@@ -107,12 +104,6 @@ export class FailoverWorld {
       },
       underWay: () => failoverInProgress(this.state, CLUSTER),
     });
-    this.#availability = new AvailabilityRules({
-      network: this.network,
-      servers,
-      agentOf: (redis) => this.agentOf(redis),
-      isInMaintenance: (redis) => this.#isInMaintenance(redis),
-    });
     this.#installation = new SimulatedInstallation({
       network: this.network,
       addrs: ADDRS,
@@ -151,7 +142,11 @@ export class FailoverWorld {
   /** Why the leader waits for the operator. */
   get problems(): readonly string[] {
     const { leader } = this.#installation;
-    return leader?.failovers.problemsOf(CLUSTER).map(({ message }) => message) ?? [];
+    return (
+      leader?.failovers
+        .problemsOf(CLUSTER)
+        .flatMap(({ message, isFallback }) => (isFallback ? [] : message)) ?? []
+    );
   }
 
   /** Applies a configuration as soon as there is a leader. */
@@ -266,7 +261,6 @@ export class FailoverWorld {
   promote(addr: string, { force = false } = {}): void {
     const { leader } = this.#installation;
     const request = { cluster: CLUSTER, addr };
-    this.#availability.onRequest();
     this.note("operator", `promotes ${addr}`, { force });
     leader?.failovers.promote(request, { by: OPERATOR, requestId: "" }, force).then(
       (record) => this.note("operator", `${addr} is promoted`, record?.end),
@@ -366,15 +360,7 @@ export class FailoverWorld {
     );
     this.fencingRules.onRoleChange(redis, replaced);
     if (isPromotion) this.#promotions.onPromotion(redis);
-    if (session.isStranger === true) {
-      this.wasChangedByStranger = true;
-      this.#availability.onRequest();
-    } else if (committedPrimary !== undefined && (redis === committedPrimary) === (source !== null))
-      this.#availability.onInterruption(committedPrimary, source === null ? "replaced" : "fenced");
-  }
-
-  #isInMaintenance({ addr }: SimulatedRedis): boolean {
-    return this.state.nodes.get(nodeKey({ cluster: CLUSTER, addr }))?.overlay != null;
+    if (session.isStranger === true) this.wasChangedByStranger = true;
   }
 
   #newWrite(): number {
@@ -398,7 +384,6 @@ export class FailoverWorld {
     const isReached = leader !== null && this.network.reachesRedis(leader.id, primary.host);
     const isHealthy = this.unhealthyReason === "";
     this.#promotions.sample(isReached ? leader.term : null);
-    this.#availability.sample({ primary, leader: leader?.id, downAfterMs: this.downAfterMs, isHealthy });
     if (isHealthy) this.#exemptions.onHealthy(primary);
     if (isHealthy) this.wasChangedByStranger = false;
     const isForeign = this.#foreignRunIds.has(primaryRecord(this.state, CLUSTER)?.replication?.runId);

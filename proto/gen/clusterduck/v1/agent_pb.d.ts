@@ -1915,6 +1915,13 @@ export declare type Guard = Message<"clusterduck.v1.Guard"> & {
    * @generated from field: map<string, string> routes = 3;
    */
   routes: { [key: string]: string };
+
+  /**
+   * For the primary: the lease with which an agent starts if it has never seen the server. Otherwise 0.
+   *
+   * @generated from field: double first_lease_ms = 4;
+   */
+  firstLeaseMs: number;
 };
 
 /**
@@ -2128,7 +2135,7 @@ export declare type Acknowledgement = Message<"clusterduck.v1.Acknowledgement"> 
 export declare const AcknowledgementSchema: GenMessage<Acknowledgement>;
 
 /**
- * Requests or renews the leases that let Redis primaries accept writes. Only the leader responds.
+ * Requests or renews the leases that let Redis primaries accept writes. Only the leader grants them.
  *
  * @generated from message clusterduck.v1.LeaseRequest
  */
@@ -2144,6 +2151,13 @@ export declare type LeaseRequest = Message<"clusterduck.v1.LeaseRequest"> & {
    * @generated from field: repeated clusterduck.v1.GuardedNode nodes = 2;
    */
   nodes: GuardedNode[];
+
+  /**
+   * The leader has not responded directly of late, so every other coordinator passes this request on.
+   *
+   * @generated from field: bool needs_relay = 3;
+   */
+  needsRelay: boolean;
 };
 
 /**
@@ -2414,6 +2428,20 @@ export declare type Lease = Message<"clusterduck.v1.Lease"> & {
    * @generated from field: map<string, string> objections = 6;
    */
   objections: { [key: string]: string };
+
+  /**
+   * The run_id of each primary whose agent has just reported that it exists. Its replicas need not be detached.
+   *
+   * @generated from field: repeated string living_run_ids = 7;
+   */
+  livingRunIds: string[];
+
+  /**
+   * Another coordinator has passed the request on to the leader.
+   *
+   * @generated from field: bool is_relayed = 8;
+   */
+  isRelayed: boolean;
 };
 
 /**
@@ -2449,6 +2477,13 @@ export declare type GrantedTerms = Message<"clusterduck.v1.GrantedTerms"> & {
    * @generated from field: map<string, string> watched = 4;
    */
   watched: { [key: string]: string };
+
+  /**
+   * Every leader waits `lease_ms` after a failsafe query, also if the replica counts it only in total_error_replies.
+   *
+   * @generated from field: bool trusts_counters = 5;
+   */
+  trustsCounters: boolean;
 };
 
 /**

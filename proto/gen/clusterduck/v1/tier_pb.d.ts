@@ -8,6 +8,7 @@ import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegen
 import type { Message } from "@bufbuild/protobuf";
 import type { Ballot, FileTrouble, NodeRef, ProxyHealth } from "./model_pb.js";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
+import type { Lease, LeaseRequest } from "./agent_pb.js";
 import type { PassphraseConfirmation, PassphraseProof } from "./passphrase_pb.js";
 
 /**
@@ -537,6 +538,52 @@ export declare type ForwardCallResponse = Message<"clusterduck.v1.ForwardCallRes
 export declare const ForwardCallResponseSchema: GenMessage<ForwardCallResponse>;
 
 /**
+ * @generated from message clusterduck.v1.RelayLeaseRequest
+ */
+export declare type RelayLeaseRequest = Message<"clusterduck.v1.RelayLeaseRequest"> & {
+  /**
+   * @generated from field: string agent_id = 1;
+   */
+  agentId: string;
+
+  /**
+   * Only the nodes whose local agent is the sender.
+   *
+   * @generated from field: clusterduck.v1.LeaseRequest request = 2;
+   */
+  request?: LeaseRequest | undefined;
+
+  /**
+   * @generated from field: string relayed_by = 3;
+   */
+  relayedBy: string;
+};
+
+/**
+ * Describes the message clusterduck.v1.RelayLeaseRequest.
+ * Use `create(RelayLeaseRequestSchema)` to create a new message.
+ */
+export declare const RelayLeaseRequestSchema: GenMessage<RelayLeaseRequest>;
+
+/**
+ * @generated from message clusterduck.v1.RelayLeaseResponse
+ */
+export declare type RelayLeaseResponse = Message<"clusterduck.v1.RelayLeaseResponse"> & {
+  /**
+   * Unset if this coordinator is not the leader, or responds to the agent directly.
+   *
+   * @generated from field: clusterduck.v1.Lease lease = 1;
+   */
+  lease?: Lease | undefined;
+};
+
+/**
+ * Describes the message clusterduck.v1.RelayLeaseResponse.
+ * Use `create(RelayLeaseResponseSchema)` to create a new message.
+ */
+export declare const RelayLeaseResponseSchema: GenMessage<RelayLeaseResponse>;
+
+/**
  * @generated from message clusterduck.v1.ProbeClusterRequest
  */
 export declare type ProbeClusterRequest = Message<"clusterduck.v1.ProbeClusterRequest"> & {
@@ -936,6 +983,16 @@ export declare const TierService: GenService<{
     methodKind: "unary";
     input: typeof ProbeClusterRequestSchema;
     output: typeof ProbeClusterResponseSchema;
+  },
+  /**
+   * Passes the lease request of an agent that does not reach the leader on to the leader.
+   *
+   * @generated from rpc clusterduck.v1.TierService.RelayLease
+   */
+  relayLease: {
+    methodKind: "unary";
+    input: typeof RelayLeaseRequestSchema;
+    output: typeof RelayLeaseResponseSchema;
   },
 }>;
 

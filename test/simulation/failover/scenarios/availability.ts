@@ -14,8 +14,9 @@ for (const [name, fault] of Object.entries(HARMLESS_FAULTS))
     const { world, servers } = await start();
     await runHarmless(world, fault);
 
+    // Until max_lag has passed, that replica could still replace the primary.
     powerOff(world, servers[2]);
-    await world.run(5_000);
+    await world.run(7_000);
     await runHarmless(world, fault);
   });
 

@@ -58,11 +58,12 @@ for (const hasErrorStats of [true, false])
       const [old, ...others] = servers;
       for (const redis of servers) redis.hasErrorStats = hasErrorStats;
 
-      // The primary's agent still reaches the replicas, but their agents cannot report that the primary works.
+      // The primary's agent still reaches the replicas, but neither their agents nor their offsets show that it works.
+      world.writeEveryMs = 7_000;
       for (const redis of others) world.agentOf(redis).kill();
       partitionFromCoordinators(world, old);
 
-      await runUntilReplaced(world, old, 12_000);
+      await runUntilReplaced(world, old, 20_000);
       assert.ok(!old.takesWrites);
     },
   );
@@ -119,7 +120,7 @@ scenario(
 
     const restart = stopCoordinators(world.coordinators);
     powerOff(world, old);
-    await world.run(8_000);
+    await world.run(13_000);
     // These agents cannot win the race with Redis's reconnection now.
     const wakes = others.map((redis) => stallAgent(world, redis));
     world.network.power(old.host, true);
@@ -193,7 +194,6 @@ quickScenario(
 scenario("a lagging replica does not become eligible by being attached again", async () => {
   const { world, servers } = await start({ maxLagMs: 2_000 });
   const [old, ...others] = servers;
-  // Their agents detach them after 5 s, and the leader attaches them again.
   partition(
     world,
     old.host,

@@ -272,21 +272,17 @@ scenario("a lease from before a switchover is invalid when its holder is promote
   }
 });
 
-scenario("writes that a primary accepts while partitioned from the coordinators are not lost", async () => {
+scenario("a primary that only its replicas can reach stays while they receive its writes", async () => {
   const { world, servers } = await start();
   const [old, ...others] = servers;
+  const { interruptions } = old;
 
-  // Otherwise the replicas' agents would report that the primary works, and it would stay.
-  world.network.firewalls.set(old.host, "redisConnect");
-  world.asStranger(old, "CLIENT", "KILL", "TYPE", "normal");
+  // Otherwise the replicas' agents would report that the primary works.
+  for (const redis of others) world.agentOf(redis).kill();
   partitionFromCoordinators(world, old);
-  await runUntil(world, 20, () => old.primary !== null);
-  const last = old.entries.at(-1)?.write ?? 0;
-  await runUntil(world, 20, () => others.some(({ primary }) => primary === null));
-  world.network.heal();
-  await runUntilHealthy(world, "with the old one again");
+  await world.run(30_000);
 
-  assertHasWrite(last, servers);
+  assert.deepEqual([old.takesWrites, old.interruptions], [true, interruptions]);
 });
 
 scenario(

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { silentLogger } from "../../common/logging/logger.js";
-import { FAILSAFE_MS, LEASE_MS } from "../../common/model/lease.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
 import type { ServerStatus } from "../../redis/status.js";
 import { aStatus } from "../../test/support/failover-views.js";
-import { deadlineMs, startFencer, stepFencer } from "./fencer.js";
+import { deadlineMs, startFencer, stepFencer } from "../../redis/safety/fencer.js";
 import { FencerRunner } from "./fencer-runner.js";
 import type { FencingMemory } from "./memory.js";
 
+const LEASE_MS = 1_200;
 const LINKED = { isLinkUp: true, failsafeQueries: 1 };
 const CONFIGURED = { isLinkUp: false, failsafeQueries: 1 };
 const TERMS = { id: "1", leaseMs: 5_000, watched: { "b:1": "b:1" } };
@@ -22,7 +22,7 @@ function start(
 ) {
   const clock = new VirtualClock();
   const peer = (_addr: string): Partial<ServerStatus> | null => null;
-  const world = { status, fences: 0, isStopped, peer, replyMs: 0 };
+  const world = { status, fences: 0, pausedUntilMs: 0, isStopped, peer, replyMs: 0 };
   const fencer = new FencerRunner({
     addr: "a:1",
     clock,
@@ -34,7 +34,12 @@ function start(
       update: (change) => void (memory = { ...memory, ...change }),
       savedTermsId: () => memory.terms?.id ?? "",
     },
-    upstream: { follow: () => undefined, sighting: () => undefined, close: () => undefined },
+    upstream: {
+      follow: () => undefined,
+      sighting: () => undefined,
+      onLiving: () => undefined,
+      close: () => undefined,
+    },
     failsafe: {
       query: (addrs, onReply) => {
         const sentMs = clock.monotonicMs();
@@ -58,6 +63,7 @@ function start(
         world.fences++;
         world.status = { ...world.status, role: "fenced" };
       },
+      pauseWrites: async (durationMs) => void (world.pausedUntilMs = clock.monotonicMs() + durationMs),
       promote: async () => void (world.status = { ...world.status, role: "primary" }),
       detachIf: async () => Boolean((world.status = { ...world.status, role: "fenced" })),
       attachIf: async () => false,
@@ -145,7 +151,7 @@ test("with the failsafe off, a primary needs its lease even if no replica is wat
 test("a distant replica's confirmation lasts one lease from the query, or a second if it counts no queries", async () => {
   for (const [failsafeQueries, validMs] of [
     [1, TERMS.leaseMs],
-    [null, FAILSAFE_MS],
+    [null, 1_000],
   ] as const) {
     const { clock, world } = start({ role: "primary" }, WAS_PRIMARY);
     Object.assign(world, { replyMs: 400, peer: () => ({ ...LINKED, failsafeQueries }) });
@@ -174,9 +180,89 @@ test("stored terms do not cover a server that was promoted again while its agent
   const memory = { runId: "run", terms: { ...WAS_PRIMARY.terms, watched: {} } };
   const { clock, state } = start({ role: "primary", previous: { id: "other", endOffset: 1 } }, memory);
 
-  await clock.advance(LEASE_MS + 1);
+  await clock.advance(3_100);
 
   assert.equal(state(), "fenced");
+});
+
+test("an agent that starts without a renewal pauses writes within a second, and refuses them only later", async () => {
+  for (const isRenewed of [false, true]) {
+    const { clock, world, grant } = start({ role: "primary" }, WAS_PRIMARY);
+    const isPausedAfter = async (durationMs: number): Promise<boolean> => {
+      await clock.advance(durationMs);
+      return world.pausedUntilMs > clock.monotonicMs();
+    };
+
+    assert.deepEqual([await isPausedAfter(500), await isPausedAfter(500)], [false, true]);
+    for (let step = 0; step < 30; step++) assert.ok(await isPausedAfter(50));
+    if (isRenewed) await grant();
+
+    assert.deepEqual([await isPausedAfter(1_000), world.fences], [false, Number(!isRenewed)]);
+  }
+});
+
+test("the first lease of an assignment counts only for a server that the agent has never seen", () => {
+  const deadlineOf = (runId: string): number => {
+    const status = aStatus({ role: "primary" });
+    return deadlineMs(
+      stepFencer(startFencer("a:1", { runId }, 0, 30_000), { kind: "status", status, sentMs: 0 }, 0).state,
+    );
+  };
+
+  assert.equal(deadlineOf(""), 30_000);
+  assert.ok(deadlineOf("run") <= 3_000);
+});
+
+test("a refusal that predates a promotion does not fence the new primary, but a later one does", async () => {
+  const { clock, fencer, world, grant } = start({});
+  await clock.advance(10);
+  const askedMs = clock.monotonicMs();
+  fencer.handle({ kind: "refused", askedMs });
+  await clock.advance(100);
+
+  world.status = { role: "primary" };
+  await clock.advance(300);
+  fencer.handle({ kind: "refused", askedMs });
+  await grant();
+  await clock.advance(1_000);
+  assert.equal(world.fences, 0);
+
+  fencer.handle({ kind: "refused", askedMs: clock.monotonicMs() });
+  await clock.advance(100);
+  assert.equal(world.fences, 1);
+});
+
+test("a replica that stalls when it may have been promoted is fenced like a primary", async () => {
+  for (const isStopped of [true, false])
+    for (const isRefused of [true, false]) {
+      const { clock, fencer, world, grant } = start({});
+      await grant({ id: "" });
+      world.isStopped = isStopped;
+      assert.ok(fencer.report().isResumable);
+
+      if (isRefused) fencer.handle({ kind: "refused", askedMs: clock.monotonicMs() });
+      await clock.advance(isRefused ? 100 : TERMS.leaseMs + 1);
+
+      assert.deepEqual([world.fences, fencer.report().isResumable], [Number(isStopped), false]);
+    }
+});
+
+test("a replica without error statistics confirms for a whole lease only if every leader counts on that", async () => {
+  for (const [trustsCounters, fences] of [
+    [true, 0],
+    [false, 1],
+  ]) {
+    const { clock, world, grant } = start();
+    const reply = () => ({ isLinkUp: true, failsafeQueries: null, errorReplies: 200 });
+    world.peer = reply;
+    await grant({ trustsCounters });
+    await clock.advance(20_000);
+
+    world.peer = () => null;
+    await clock.advance(2_500);
+
+    assert.equal(world.fences, fences);
+  }
 });
 
 test("an agent that wakes from a long stall gets time once, and only if replication went on", () => {
@@ -194,23 +280,44 @@ test("an agent that wakes from a long stall gets time once, and only if replicat
       ({ state } = stepFencer(state, event, nowMs));
 
     assert.equal(deadlineMs(state), 10_000 + graceMs);
-    assert.equal(stepFencer(state, { kind: "tick", lateMs: 9_000 }, 20_000).effect, "fence");
+    assert.notEqual(stepFencer(state, { kind: "tick", lateMs: 0 }, 10_200).effect, undefined);
+    const again = stepFencer(state, { kind: "tick", lateMs: 9_000 }, 20_000);
+    assert.equal(again.effect, "pause");
+    assert.equal(stepFencer(again.state, { kind: "tick", lateMs: 0 }, 20_002).effect, "fence");
+  }
+});
+
+test("an agent that is late at the end of its permit stops writes at once, however late it is", () => {
+  for (const lateMs of [0, 150, 250, 9_000]) {
+    const { state } = stepFencer(
+      startFencer("a:1", WAS_PRIMARY, 0),
+      { kind: "granted", askedMs: 0, terms: TERMS },
+      0,
+    );
+
+    assert.match(
+      stepFencer(state, { kind: "tick", lateMs }, TERMS.leaseMs + lateMs).effect,
+      /^(fence|pause)$/,
+    );
   }
 });
 
 test("an agent that gets little CPU after a long stall has up to 1.2 s to read the server's status", () => {
   const { state } = stepFencer(startFencer("a:1", WAS_PRIMARY, 0), { kind: "tick", lateMs: 9_000 }, 10_000);
-  const effectOf = (lateMs: number) => stepFencer(state, { kind: "tick", lateMs }, 10_200 + lateMs).effect;
+  const isHeld = (lateMs: number): boolean => {
+    const step = stepFencer(state, { kind: "tick", lateMs }, 10_200 + lateMs);
+    return step.effect === "pause" && deadlineMs(step.state) > 10_210 + lateMs;
+  };
 
-  assert.deepEqual([0, 100, 1_000].map(effectOf), ["fence", "check", "fence"]);
+  assert.deepEqual([0, 100, 1_000].map(isHeld), [false, true, false]);
 });
 
 test("a primary whose lease expired resumes when its replicas are back, unless it was refused or has restarted", async () => {
   for (const meanwhile of ["nothing", "refused", "restarted"]) {
     const { clock, fencer, world, state } = start();
-    await clock.advance(2 * LEASE_MS);
+    await clock.advance(4_000);
     assert.equal(state(), "fenced");
-    if (meanwhile === "refused") fencer.handle({ kind: "refused" });
+    if (meanwhile === "refused") fencer.handle({ kind: "refused", askedMs: null });
     if (meanwhile === "restarted") world.status = { ...world.status, runId: "new" };
 
     world.peer = () => (world.status.role === "primary" ? LINKED : CONFIGURED);
@@ -245,7 +352,7 @@ test("a resumed primary is fenced again if its replicas do not reconnect, and do
 test("a replica keeps replicating when its agent starts", async () => {
   const { clock, fencer, world, state } = start({});
 
-  fencer.handle({ kind: "refused" });
+  fencer.handle({ kind: "refused", askedMs: null });
   await clock.advance(LEASE_MS);
 
   assert.deepEqual([state(), world.fences], ["following", 0]);
@@ -274,7 +381,7 @@ test("a replaced primary is fenced, also while it is stopped, unless a switchove
     await clock.advance(10);
     Object.assign(world, change);
 
-    fencer.handle({ kind: "refused" });
+    fencer.handle({ kind: "refused", askedMs: null });
     await clock.advance(100);
 
     assert.equal(world.fences > 0, isFenced);

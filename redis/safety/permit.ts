@@ -2,10 +2,12 @@
  * How long a primary may accept writes: until its lease expires, or for longer by the failsafe. The failsafe holds while
  * every replica that a leader may promote confirms that it replicates from this server. Pure.
  */
-import { FAILSAFE_MS } from "../../common/model/lease.js";
+import { TIMING } from "../../common/model/failover-timing.js";
 import type { LeaseTerms } from "../../common/model/lease.js";
-import type { ServerStatus } from "../../redis/status.js";
-import type { StoredTerms } from "./memory.js";
+import type { ServerStatus } from "../status.js";
+
+/** `promotionId` is the replication ID before the server's last promotion. It names the period as primary. */
+export type StoredTerms = LeaseTerms & { readonly promotionId: string };
 
 export type Permit = {
   /** A response to a request from before this time belongs to an earlier period as primary, or to earlier terms. */
@@ -13,8 +15,12 @@ export type Permit = {
   /** When the agent requested its newest lease. */
   readonly renewedMs: number;
   readonly leaseUntilMs: number;
-  /** Time that the agent allows itself after its start, its own stall or a promotion. */
+  /** Time that the agent allows itself after its start or a promotion. */
   readonly graceUntilMs: number;
+  /** Further time for a renewal, in which the server's writes are paused instead of refused. */
+  readonly holdUntilMs: number;
+  /** The lease duration, if the leader waits that long for a query with either kind of counter, and without terms too. */
+  readonly trustedMs: number | null;
   readonly terms: StoredTerms | undefined;
   readonly peers: Readonly<Record<string, Confirmation>>;
 };
@@ -22,8 +28,8 @@ export type Permit = {
 /** Times are those at which the queries were sent, so a late reply is as safe as a prompt one. */
 type Confirmation = {
   readonly runId: string;
-  /** The replica counts the queries, so a leader can tell when the last one arrived. */
-  readonly isCounted: boolean;
+  /** How the replica counts the queries, so that a leader can tell when the last one arrived. */
+  readonly counter: "queries" | "errors" | "none";
   readonly confirmedMs: number;
   /** The time of the newest query, if its reply named this server as the primary. Otherwise -Infinity. */
   readonly configuredMs: number;
@@ -37,6 +43,8 @@ export const NO_PERMIT: Permit = {
   renewedMs: -Infinity,
   leaseUntilMs: -Infinity,
   graceUntilMs: -Infinity,
+  holdUntilMs: -Infinity,
+  trustedMs: null,
   terms: undefined,
   peers: {},
 };
@@ -49,10 +57,11 @@ export function expiryMs(permit: Permit, others: readonly string[]): number {
 
 /** Infinity if the terms name no replica, because no leader then replaces this primary on silence. */
 function failsafeUntilMs(permit: Permit, others: readonly string[]): number {
-  const { terms, peers } = permit;
+  const { terms, trustedMs, peers } = permit;
   const untilMs = (addr: string): number => {
-    const { confirmedMs = -Infinity, isCounted = false } = peers[addr] ?? {};
-    return confirmedMs + (isCounted && terms !== undefined ? terms.leaseMs : FAILSAFE_MS);
+    const { confirmedMs = -Infinity, counter = "none" } = peers[addr] ?? {};
+    const isCounted = trustedMs === null ? counter === "queries" : counter !== "none";
+    return confirmedMs + ((isCounted ? (terms?.leaseMs ?? trustedMs) : null) ?? TIMING.secondMs);
   };
   // A replica that has restarted may have been promoted in between, so it counts only if all nodes confirm.
   const hasRestarted = ([addr, runId]: [string, string]): boolean => (peers[addr]?.runId ?? runId) !== runId;
@@ -81,9 +90,11 @@ export function renewLease(
   grant: { readonly askedMs: number; readonly terms: LeaseTerms; readonly promotionId: string | null },
   nowMs: number,
 ): Permit {
-  const { askedMs, terms, promotionId } = grant;
+  const { askedMs, promotionId } = grant;
+  const { trustsCounters, ...terms } = grant.terms;
   if (askedMs < permit.validFromMs || askedMs < permit.renewedMs) return permit;
-  const lease = { ...permit, renewedMs: askedMs, leaseUntilMs: askedMs + terms.leaseMs };
+  const trustedMs = trustsCounters === true ? terms.leaseMs : null;
+  const lease = { ...permit, renewedMs: askedMs, leaseUntilMs: askedMs + terms.leaseMs, trustedMs };
   if (terms.id === "" || terms.id === permit.terms?.id || promotionId === null)
     return { ...lease, leaseUntilMs: Math.max(lease.leaseUntilMs, permit.leaseUntilMs) };
   // A leader reads its state after the request, so a request from now on cannot bring back earlier terms.
@@ -108,8 +119,10 @@ export function confirmPeer(
   const isLinkUp = isSelf || (status.isLinkUp && hasSameData);
   const configuredMs = isLinkUp || isSource ? sentMs : -Infinity;
   const before = permit.peers[addr];
-  const reply = { runId: status.runId, isCounted: status.failsafeQueries !== null, configuredMs, isLinkUp };
-  const isSame = before?.runId === reply.runId && before.isCounted === reply.isCounted;
+  const counter =
+    status.failsafeQueries !== null ? "queries" : status.errorReplies !== null ? "errors" : "none";
+  const reply = { runId: status.runId, counter, configuredMs, isLinkUp } as const;
+  const isSame = before?.runId === reply.runId && before.counter === counter;
   const earlierMs = isSame ? before.confirmedMs : -Infinity;
   const confirmedMs = isLinkUp || (isSource && local.isLinkOptional) ? sentMs : earlierMs;
   const peers = { ...permit.peers, [addr]: { ...reply, confirmedMs } };
@@ -130,6 +143,7 @@ export function resumed(permit: Permit): Permit {
   return {
     ...NO_PERMIT,
     validFromMs: permit.validFromMs,
+    trustedMs: permit.trustedMs,
     terms: permit.terms,
     peers: Object.fromEntries(peers),
   };

@@ -1,6 +1,6 @@
 /** The states, events and effects of `stepFencer`. Times are on the agent's monotonic clock. */
 import type { LeaseTerms } from "../../common/model/lease.js";
-import type { ServerStatus } from "../../redis/status.js";
+import type { ServerStatus } from "../status.js";
 import type { PeerReply, Permit } from "./permit.js";
 
 export type FenceReason = "restarted" | "replaced" | "expired";
@@ -39,7 +39,10 @@ export type FencerState = {
   /** `FencingMemory.runId`. */
   readonly knownRunId: string;
   readonly status: ServerStatus | null;
-  readonly startedMs: number;
+  /** A leader may have promoted the server. It is fenced at `untilMs`, unless a check from `sinceMs` on shows otherwise. */
+  readonly doubt: { readonly sinceMs: number; readonly untilMs: number } | null;
+  /** When the agent last found that someone else had promoted the server. */
+  readonly promotedMs: number;
   /** When the agent last lifted its fence. Reset once the replicas have reconnected. */
   readonly resumedMs: number;
 };
@@ -54,9 +57,9 @@ export type FencerEvent =
       /** The address that the server replicated from when it was last seen. */
       readonly knownSource: string | undefined;
     }
-  /** `askedMs` is null if the leader only announces a promotion and grants no lease time yet. */
+  /** `askedMs` is the time of the request. Null if there was none: a grant then only announces a promotion. */
   | { readonly kind: "granted"; readonly askedMs: number | null; readonly terms: LeaseTerms }
-  | { readonly kind: "refused" }
+  | { readonly kind: "refused"; readonly askedMs: number | null }
   | ({ readonly kind: "peer" } & PeerReply)
   | { readonly kind: "fenceEnded"; readonly isConfirmed: boolean }
   | { readonly kind: "promoteEnded" };
@@ -66,5 +69,5 @@ export type EventOf<Kind extends FencerEvent["kind"]> = Extract<FencerEvent, { k
 export type FencerStep = {
   readonly state: FencerState;
   /** `check` reads the server's status now, and `report` requests a lease now. The others are commands to Redis. */
-  readonly effect?: "fence" | "detach" | "promote" | "check" | "report";
+  readonly effect?: "fence" | "pause" | "detach" | "promote" | "check" | "report";
 };

@@ -2,18 +2,20 @@
  * Decides when one Redis server is fenced. Pure: `FencerRunner` supplies the events and executes the effects.
  *
  * Invariants:
- * 1. A primary is fenced by the first `tick` at or after `deadlineMs`. That depends on no reply from any server, so
- *    the command is queued in time even for a Redis that is stalled.
+ * 1. A primary accepts no write after its permit has expired. That depends on no reply from any server, so the fence is
+ *    queued in time even for a Redis that is stalled. An agent that was not running could not renew the permit, so it
+ *    first holds the writes back with a pause. After its start or a promotion it leaves them open for under a second.
  * 2. A permit belongs to one period of one process as the primary. A restart, a demotion or a promotion that this
  *    agent did not make ends it, and a lease that was requested earlier cannot renew it.
  * 3. A process that restarted as a primary is fenced, because it may hold less data than its replicas.
  * 4. The agent lifts only a fence for an expired permit, only while the failsafe holds, and never after a refusal.
  *    A report of a fence that is not resumable is therefore final.
  * 5. A fence is reported as soon as it is sent, and is sent again until the server confirms it.
+ * 6. A server that may have been promoted since its last reply is fenced like a primary.
  */
 import { assertNever } from "../../common/errors.js";
-import { LEASE_MS } from "../../common/model/lease.js";
-import type { ServerStatus } from "../../redis/status.js";
+import { TIMING } from "../../common/model/failover-timing.js";
+import type { ServerStatus } from "../status.js";
 import type {
   EventOf,
   FenceReason,
@@ -22,41 +24,44 @@ import type {
   FencerStep,
   FencerPhase,
 } from "./fencer-model.js";
-import type { FencingMemory } from "./memory.js";
 import { NO_PERMIT, allLinked, confirmPeer, expiryMs, renewLease, requiredPeers, resumed } from "./permit.js";
-
-/** The leader has this long to confirm a promotion that the agent has observed. */
-const PROMOTION_GRACE_MS = 300;
-/** A replaced primary that does not report a new role within this time is fenced without waiting for its reply. */
-const LAST_CHECK_MS = 50;
-/** An agent that was stalled first reads the responses that are waiting. Below the leader's margin for fencing. */
-const WAKE_GRACE_MS = 200;
-/** A tick that is this late shows a stall. After a `long` one, `activeReplicas` proves that replication continued. */
-const STALL_MS = { aftermath: 10, short: 250, long: 2_000 };
-/** Enough for an agent on a busy host to connect to the coordinators, or to distant replicas. */
-const FOLLOWED_GRACE_MAX_MS = 3_000;
-/** Replicas reconnect once per second, so a resumed primary waits this long for them. */
-const RECONNECT_GRACE_MS = 3_000;
-/** The delay before the next attempt when replicas did not reconnect to a resumed primary. */
-const RESUME_BACKOFF_MS = 60_000;
-/** A primary resumes only with this much of its permit left, so that it is not fenced again immediately. */
-const RESUME_PERMIT_MIN_MS = 500;
+import type { StoredTerms } from "./permit.js";
 
 type PrimaryPhase = Extract<FencerPhase, { kind: "primary" }>;
 
-export function startFencer(addr: string, { runId, terms }: FencingMemory, nowMs: number): FencerState {
-  return {
+/**
+ * @param known What the agent has stored about the server.
+ * @param firstLeaseMs The lease that comes with the assignment of a primary. It counts only for a server that is new to the agent.
+ */
+export function startFencer(
+  addr: string,
+  { runId, terms }: { readonly runId: string; readonly terms?: StoredTerms | undefined },
+  nowMs: number,
+  firstLeaseMs?: number,
+): FencerState {
+  const first =
+    runId === "" && firstLeaseMs !== undefined
+      ? { leaseUntilMs: nowMs + firstLeaseMs, trustedMs: firstLeaseMs }
+      : {};
+  const state: FencerState = {
     addr,
     others: [],
     // Stored terms show that the server was the primary, so it must be fenced even if it never responds.
     phase: terms === undefined ? { kind: "unseen" } : { kind: "primary", stall: null },
-    permit: { ...NO_PERMIT, terms, graceUntilMs: terms === undefined ? -Infinity : nowMs + terms.leaseMs },
+    permit: { ...NO_PERMIT, ...first, terms },
     decision: { kind: "none" },
     knownRunId: runId,
     status: null,
-    startedMs: nowMs,
+    doubt: null,
+    promotedMs: -Infinity,
     resumedMs: -Infinity,
   };
+  return terms === undefined ? state : awaitRenewal(state, nowMs, TIMING.freshMs);
+}
+
+/** The agent could not have renewed the permit earlier, so it must refuse no write while it does. */
+function awaitRenewal(state: FencerState, nowMs: number, graceMs: number): FencerState {
+  return allow(allow(state, "graceUntilMs", nowMs + graceMs), "holdUntilMs", nowMs + TIMING.absentMs);
 }
 
 /** The state after the connection to the server was closed, when no reply to a command can arrive any more. */
@@ -76,7 +81,7 @@ export function stepFencer(state: FencerState, event: FencerEvent, nowMs: number
     case "granted":
       return onGranted(state, event, nowMs);
     case "refused":
-      return onRefused(state, nowMs);
+      return onRefused(state, event, nowMs);
     case "peer":
       return onPeer(state, event, nowMs);
     case "fenceEnded":
@@ -90,35 +95,59 @@ export function stepFencer(state: FencerState, event: FencerEvent, nowMs: number
 }
 
 /** When the server must be fenced unless its permit is renewed. Infinity if it accepts no writes. */
-export function deadlineMs({ phase, decision, permit, others }: FencerState): number {
-  if (phase.kind !== "primary" && phase.kind !== "resuming") return Infinity;
-  return decision.kind === "refused" ? decision.sinceMs + LAST_CHECK_MS : expiryMs(permit, others);
+export function deadlineMs(state: FencerState): number {
+  const { decision, permit, others } = state;
+  if (!isWritable(state)) return state.doubt?.untilMs ?? Infinity;
+  // After a switchover, one more check shows that the replaced server is a replica.
+  if (decision.kind === "refused") return decision.sinceMs + TIMING.retryMs;
+  return Math.max(expiryMs(permit, others), permit.holdUntilMs);
+}
+
+/** Whether a server that was last seen fenced, or as a replica, may accept writes without a further grant. */
+export function mayResume(state: FencerState): boolean {
+  return isResumable(state) || state.doubt !== null;
 }
 
 export function isResumable({ phase }: FencerState): boolean {
   return (phase.kind === "fencing" || phase.kind === "fenced") && phase.isResumable;
 }
 
-function onTick(state: FencerState, { lateMs }: EventOf<"tick">, nowMs: number): FencerStep {
-  const { phase, decision } = state;
-  const stall =
-    phase.kind === "primary" && decision.kind !== "refused" ? excusedStall(phase, lateMs, nowMs) : null;
-  if (stall !== null)
-    return {
-      state: withGrace({ ...state, phase: { kind: "primary", stall } }, nowMs + WAKE_GRACE_MS),
-      effect: "check",
-    };
-  if (nowMs < deadlineMs(state)) return { state };
-  return fence(state, decision.kind === "refused" ? "replaced" : "expired");
+/** When the next `tick` is due. A pause ends by itself, so it is repeated throughout a hold. */
+export function nextTickMs(state: FencerState, nowMs: number): number {
+  const pauseMs = isWritable(state) ? expiryMs(state.permit, state.others) : Infinity;
+  const dueMs = nowMs < pauseMs ? Math.min(pauseMs, nowMs + TIMING.heartbeatMs) : nowMs + TIMING.overdueMs;
+  return Math.max(nowMs, Math.min(dueMs, deadlineMs(state)));
 }
 
-/** The stall for which a late tick gets grace. It is bounded per renewal, so that an agent that keeps stalling still fences. */
+function isWritable({ phase }: FencerState): boolean {
+  return phase.kind === "primary" || phase.kind === "resuming";
+}
+
+function onTick(before: FencerState, { lateMs }: EventOf<"tick">, nowMs: number): FencerStep {
+  const { phase, decision, doubt } = before;
+  if (!isWritable(before)) {
+    if (doubt === null || nowMs < doubt.untilMs) return { state: before };
+    return lateMs >= TIMING.wakeMs ? recheck(before, nowMs, TIMING.wakeMs) : fence(before, "replaced");
+  }
+  const stall =
+    phase.kind === "primary" && decision.kind !== "refused" ? excusedStall(phase, lateMs, nowMs) : null;
+  const excused: FencerState = stall === null ? before : { ...before, phase: { kind: "primary", stall } };
+  // Even without an excuse, a late agent first reads the replies that are waiting.
+  const holdMs = stall !== null ? TIMING.wakeMs : lateMs >= TIMING.wakeMs ? TIMING.spinMs : -Infinity;
+  const state = allow(excused, "holdUntilMs", nowMs + holdMs);
+  if (nowMs >= deadlineMs(state)) return fence(state, decision.kind === "refused" ? "replaced" : "expired");
+  if (decision.kind !== "refused" && nowMs >= expiryMs(state.permit, state.others))
+    return { state, effect: "pause" };
+  return stall === null ? { state } : { state, effect: "check" };
+}
+
+/** The stall for which a late tick gets a hold. It is bounded per renewal, so that an agent that keeps stalling still fences. */
 function excusedStall({ stall }: PrimaryPhase, lateMs: number, nowMs: number): PrimaryPhase["stall"] {
   // On a busy host, the agent may not have run for long enough since a stall to read the server's reply.
   if (stall?.isLong === true)
-    return lateMs >= STALL_MS.aftermath && nowMs - stall.endedMs < LEASE_MS ? stall : null;
-  const isLong = lateMs >= STALL_MS.long;
-  return isLong || (stall === null && lateMs >= STALL_MS.short) ? { endedMs: nowMs, isLong } : null;
+    return lateMs >= TIMING.instantMs && nowMs - stall.endedMs < TIMING.leaseMinMs ? stall : null;
+  const isLong = lateMs >= TIMING.commandMs;
+  return isLong || (stall === null && lateMs >= TIMING.wakeMs) ? { endedMs: nowMs, isLong } : null;
 }
 
 function onStatus(before: FencerState, event: EventOf<"status">, nowMs: number): FencerStep {
@@ -132,6 +161,7 @@ function onStatus(before: FencerState, event: EventOf<"status">, nowMs: number):
   const state: FencerState = {
     ...before,
     status,
+    doubt: status.role === "primary" || event.sentMs >= (before.doubt?.sinceMs ?? 0) ? null : before.doubt,
     permit: hasPeriodEnded ? { ...NO_PERMIT, validFromMs: nowMs } : permit,
     decision: hasRestarted && decision.kind === "granted" ? { kind: "none" } : decision,
   };
@@ -143,39 +173,37 @@ function onStatus(before: FencerState, event: EventOf<"status">, nowMs: number):
   if (hasRestarted) return fence(state, "restarted");
   if (phase.kind === "fencing") return fence(state, phase.reason);
   const known = { ...state, knownRunId: status.runId };
-  if (decision.kind === "refused") return fence(known, "replaced");
   const primary: FencerState = { ...known, phase: { kind: "primary", stall: null } };
-  const { terms } = state.permit;
-  // A restart of the agent must not stop writes.
-  if (before.status === null && (terms === undefined || nowMs - state.startedMs < LEASE_MS)) {
-    const graceUntilMs = nowMs + (isFollowed(state, status) ? followedGraceMs(state) : LEASE_MS);
-    return { state: { ...primary, permit: { ...state.permit, graceUntilMs } } };
-  }
-  if (phase.kind === "resuming") {
-    const kept = terms && { ...terms, promotionId: promotionIdOf(status) };
-    return { state: { ...primary, permit: { ...permit, terms: kept } } };
-  }
-  if (phase.kind === "primary" && !hasPeriodEnded) return { state: afterStall(known, phase, event) };
-  return { state: withGrace(withoutTerms(primary), nowMs + PROMOTION_GRACE_MS), effect: "report" };
+  if (before.status !== null && phase.kind !== "resuming" && (phase.kind !== "primary" || hasPeriodEnded))
+    return onPromoted(primary, nowMs);
+  if (decision.kind === "refused") return fence(known, "replaced");
+  if (before.status === null)
+    return {
+      state:
+        phase.kind === "primary" && !hasPeriodEnded ? known : awaitRenewal(primary, nowMs, TIMING.freshMs),
+    };
+  if (phase.kind === "primary") return { state: afterStall(known, phase, event) };
+  const terms = permit.terms && { ...permit.terms, promotionId: promotionIdOf(status) };
+  return { state: { ...primary, permit: { ...permit, terms } } };
 }
 
-/** If replication went on while the agent was stalled, the agent gets as much time as one that has just started. */
+/** Someone else has promoted the server. Writes stay open for one heartbeat, and are then held until a leader responds. */
+function onPromoted(state: FencerState, nowMs: number): FencerStep {
+  const decision = state.decision.kind === "refused" ? ({ kind: "none" } as const) : state.decision;
+  const promoted = withoutTerms({ ...state, decision, promotedMs: nowMs });
+  return { state: awaitRenewal(promoted, nowMs, TIMING.heartbeatMs), effect: "report" };
+}
+
+/** If replication went on while the agent was stalled, the agent gets as long a hold as one that has just started. */
 function afterStall(
   state: FencerState,
   { stall }: PrimaryPhase,
   { status, sentMs }: EventOf<"status">,
 ): FencerState {
-  if (stall?.isLong !== true || sentMs < stall.endedMs) return state;
-  return isFollowed(state, status) ? withGrace(state, stall.endedMs + followedGraceMs(state)) : state;
-}
-
-function isFollowed({ permit, others }: FencerState, { activeReplicas }: ServerStatus): boolean {
-  return activeReplicas >= Math.max(1, requiredPeers(permit, others).length);
-}
-
-/** The replicas reached the server moments ago, so a failover on silence is still most of a lease away. */
-function followedGraceMs({ permit }: FencerState): number {
-  return Math.max(LEASE_MS, Math.min(FOLLOWED_GRACE_MAX_MS, (permit.terms?.leaseMs ?? 0) - STALL_MS.long));
+  const isFollowed = status.activeReplicas >= Math.max(1, requiredPeers(state.permit, state.others).length);
+  return stall?.isLong === true && sentMs >= stall.endedMs && isFollowed
+    ? allow(state, "holdUntilMs", stall.endedMs + TIMING.absentMs)
+    : state;
 }
 
 function onNotPrimary(
@@ -200,26 +228,30 @@ function onNotPrimary(
 
 function onGranted(state: FencerState, { askedMs, terms }: EventOf<"granted">, nowMs: number): FencerStep {
   const { phase, status } = state;
-  const granted: FencerState = { ...state, decision: { kind: "granted" } };
+  const untilMs = (askedMs ?? nowMs) + terms.leaseMs;
+  const isDoubtful = (phase.kind === "replica" || phase.kind === "fenced") && untilMs > nowMs + TIMING.lateMs;
+  const doubt = isDoubtful ? { sinceMs: untilMs - TIMING.lateMs, untilMs } : state.doubt;
+  const granted: FencerState = { ...state, decision: { kind: "granted" }, doubt };
   if (askedMs === null) return { state: granted };
   const promotionId = phase.kind === "primary" && status !== null ? promotionIdOf(status) : null;
   const permit = renewLease(state.permit, { askedMs, terms, promotionId }, nowMs);
   return { state: renewed(granted, permit, askedMs) };
 }
 
-/** Another node is the primary, or is about to be. After a switchover, one more check shows that this one is a replica. */
-function onRefused(state: FencerState, nowMs: number): FencerStep {
-  const { phase, decision } = state;
-  if (decision.kind === "refused") return { state };
-  return {
-    state: {
-      ...state,
-      decision: { kind: "refused", sinceMs: nowMs },
-      permit: { ...NO_PERMIT, validFromMs: state.permit.validFromMs },
-      phase: phase.kind === "fencing" || phase.kind === "fenced" ? { ...phase, isResumable: false } : phase,
-    },
-    effect: "check",
+/** Another node is the primary, or is about to be. A replica is refused too, so a refusal from before a promotion is void. */
+function onRefused(state: FencerState, { askedMs }: EventOf<"refused">, nowMs: number): FencerStep {
+  const { phase, decision, doubt, promotedMs } = state;
+  const isNew = decision.kind !== "refused";
+  if ((askedMs ?? nowMs) < promotedMs || (!isNew && askedMs !== null)) return { state };
+  const refused: FencerState = {
+    ...state,
+    decision: isNew ? { kind: "refused", sinceMs: nowMs } : decision,
+    permit: { ...NO_PERMIT, validFromMs: state.permit.validFromMs },
+    phase: phase.kind === "fencing" || phase.kind === "fenced" ? { ...phase, isResumable: false } : phase,
   };
+  // A leader refuses a server unasked only if it takes it for a primary.
+  const isDoubtful = !isWritable(state) && phase.kind !== "fencing" && (doubt !== null || askedMs === null);
+  return isDoubtful ? recheck(refused, nowMs, TIMING.retryMs) : { state: refused, effect: "check" };
 }
 
 function onPeer(state: FencerState, event: EventOf<"peer">, nowMs: number): FencerStep {
@@ -228,19 +260,19 @@ function onPeer(state: FencerState, event: EventOf<"peer">, nowMs: number): Fenc
   const linked = others.filter((other) => state.permit.peers[other]?.isLinkUp === true);
   const expected = new Set([...linked, ...requiredPeers(state.permit, others)]);
   const isLinkOptional =
-    event.sentMs - resumedMs < RECONNECT_GRACE_MS || (status?.connectedReplicas ?? 0) >= expected.size;
+    event.sentMs - resumedMs < TIMING.absentMs || (status?.connectedReplicas ?? 0) >= expected.size;
   const permit = confirmPeer(state.permit, event, { addr, others, status, isLinkOptional });
   if (phase.kind === "primary") {
     const next = allLinked(permit, others, resumedMs) ? { ...state, resumedMs: -Infinity } : state;
     return { state: renewed(next, permit, event.sentMs) };
   }
   // A fenced server refuses its replicas, so it has to become the primary again before they can reconnect.
-  const mayResume =
+  const isDue =
     phase.kind === "fenced" &&
     phase.isResumable &&
-    nowMs - resumedMs >= RESUME_BACKOFF_MS &&
-    expiryMs(resumed(permit), others) - nowMs >= RESUME_PERMIT_MIN_MS;
-  if (!mayResume) return { state: { ...state, permit } };
+    nowMs - resumedMs >= TIMING.calmMs &&
+    expiryMs(resumed(permit), others) - nowMs >= TIMING.lateMs;
+  if (!isDue) return { state: { ...state, permit } };
   return {
     state: {
       ...state,
@@ -262,14 +294,18 @@ function onFenceEnded(state: FencerState, { isConfirmed }: EventOf<"fenceEnded">
 }
 
 function fence(state: FencerState, reason: FenceReason): FencerStep {
-  const mayResume = state.phase.kind === "fencing" ? state.phase.isResumable : state.others.length > 0;
+  const hasFailsafe = state.phase.kind === "fencing" ? state.phase.isResumable : state.others.length > 0;
   const phase = {
     kind: "fencing",
     reason,
     isInFlight: true,
-    isResumable: reason === "expired" && mayResume,
+    isResumable: reason === "expired" && hasFailsafe,
   } as const;
-  return { state: { ...state, phase }, effect: "fence" };
+  return { state: { ...state, phase, doubt: null }, effect: "fence" };
+}
+
+function recheck(state: FencerState, nowMs: number, withinMs: number): FencerStep {
+  return { state: { ...state, doubt: { sinceMs: nowMs, untilMs: nowMs + withinMs } }, effect: "check" };
 }
 
 /** Sets the permit, and clears the stall once a request that was sent after it has extended the permit. */
@@ -282,9 +318,8 @@ function renewed(state: FencerState, permit: FencerState["permit"], sentMs: numb
   return { ...state, permit, phase: hasRecovered ? { kind: "primary", stall: null } : phase };
 }
 
-function withGrace(state: FencerState, untilMs: number): FencerState {
-  const { permit } = state;
-  return { ...state, permit: { ...permit, graceUntilMs: Math.max(permit.graceUntilMs, untilMs) } };
+function allow(state: FencerState, allowance: "graceUntilMs" | "holdUntilMs", untilMs: number): FencerState {
+  return { ...state, permit: { ...state.permit, [allowance]: Math.max(state.permit[allowance], untilMs) } };
 }
 
 /** Keeps the lease, which the target of a promotion gets in advance. */

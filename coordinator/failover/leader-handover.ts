@@ -1,0 +1,49 @@
+/** A leader that cannot reach a Redis server passes the leadership to a coordinator that reaches the server's host. */
+import { messageOf } from "../../common/errors.js";
+import type { Logger } from "../../common/logging/logger.js";
+import { TIMING } from "../../common/model/failover-timing.js";
+import type { ReplicatedLog } from "../log/replicated-log.js";
+import { hasFreshReport, isServing } from "./primary-health.js";
+import type { ClusterView } from "./view.js";
+
+/** Outlives a term as the leader, so that two coordinators that each miss a server do not take turns without pause. */
+export class LeaderHandover {
+  readonly #log: Pick<ReplicatedLog, "transferLeadership">;
+  readonly #logger: Logger;
+  /** The last attempt for each server while its cluster had no visible primary. Under "", the last of any kind. */
+  readonly #attemptedMs = new Map<string, number>();
+
+  constructor(log: Pick<ReplicatedLog, "transferLeadership">, logger: Logger) {
+    this.#log = log;
+    this.#logger = logger;
+  }
+
+  /** Resolves to whether it tried to hand over. Never rejects. */
+  async attempt(view: ClusterView): Promise<boolean> {
+    const { name: cluster, servers, primary, nowMs } = view;
+    if (view.mode !== "auto" || view.inProgress !== undefined) return false;
+    for (const [key, atMs] of this.#attemptedMs)
+      if (nowMs - atMs >= TIMING.calmMs) this.#attemptedMs.delete(key);
+    const isUrgent = primary === undefined || !isServing(view, primary);
+    const unseen = servers
+      .filter(({ failure, probedMs }) => failure?.kind === "silent" && nowMs - probedMs >= TIMING.secondMs)
+      .filter((server) => hasFreshReport(view, server) && server.agent?.liveness?.activity === "responsive")
+      .find(
+        ({ addr, agent }) => agent?.relayedBy !== undefined && !this.#attemptedMs.has(isUrgent ? addr : ""),
+      );
+    const to = unseen?.agent?.relayedBy;
+    if (unseen === undefined || to === undefined) return false;
+    for (const key of isUrgent ? ["", unseen.addr] : [""]) this.#attemptedMs.set(key, nowMs);
+    const fields = { cluster, addr: unseen.addr, to };
+    this.#logger.warn("failover.handing_over", {
+      ...fields,
+      why: "only the other coordinator reaches this server",
+    });
+    await this.#log
+      .transferLeadership(to)
+      .catch((thrown: unknown) =>
+        this.#logger.warn("failover.failed", { ...fields, message: messageOf(thrown) }),
+      );
+    return true;
+  }
+}
