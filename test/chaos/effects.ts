@@ -12,7 +12,7 @@ export function effectsOf(
   roles: Roles,
 ): readonly Effect[] {
   const hosts = resolve(fault.target, setup, roles);
-  const hit = (state: "down" | "stalled" | "starved", programs?: readonly Program[]): readonly Effect[] =>
+  const hit = (state: "down" | "stalled", programs?: readonly Program[]) =>
     hosts.flatMap((host) =>
       programsOn(setup, host)
         .filter((program) => programs === undefined || isAmong(program, programs, manager))
@@ -25,7 +25,11 @@ export function effectsOf(
     case "stall":
       return hit("stalled", fault.programs);
     case "starve":
-      return hit("starved", fault.programs);
+      return hit("stalled", fault.programs).map((each) => ({
+        ...each,
+        state: "starved",
+        pauseMs: fault.pauseMs,
+      }));
     case "powerLoss":
       return [...hosts.map((host): Effect => ({ state: "off", host })), ...hit("down")];
     case "freeze":

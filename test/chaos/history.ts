@@ -18,7 +18,8 @@ export type History = {
 
 /** What a fault does to one program, one direction of one link, or one host. */
 export type Effect =
-  | { readonly state: "down" | "stalled" | "starved"; readonly host: Host; readonly program: Program }
+  | { readonly state: "down" | "stalled"; readonly host: Host; readonly program: Program }
+  | { readonly state: "starved"; readonly host: Host; readonly program: Program; readonly pauseMs: number }
   | { readonly state: "cut"; readonly host: Host; readonly to: Host }
   | { readonly state: "off" | "switchover" | "fullSync"; readonly host: Host };
 

@@ -56,8 +56,8 @@ export class Scene {
     return this.#disturb("stall", period, { state: "stalled", host, program });
   }
 
-  starve(host: Host, program: Program, period: Seconds): this {
-    return this.#disturb("starve", period, { state: "starved", host, program });
+  starve(host: Host, program: Program, period: Seconds, pauseMs = 500): this {
+    return this.#disturb("starve", period, { state: "starved", host, program, pauseMs });
   }
 
   powerOff(host: Host, period: Seconds): this {

@@ -1,9 +1,10 @@
 /** Whether the schedule broke an assumption. */
-import { STARVED_PAUSE_MAX_MS } from "../schedule.js";
+import type { Write } from "../history.js";
+import { SETTINGS, STARVED_PAUSE_MAX_MS } from "../schedule.js";
 import type { Host } from "../schedule.js";
 import type { Evidence } from "./finding.js";
 import { LIMITS } from "./limits.js";
-import { periodsOf, ticks } from "./timeline.js";
+import { lengthOf, periodsOf, ticks } from "./timeline.js";
 import type { Period } from "./timeline.js";
 
 /**
@@ -42,9 +43,68 @@ export function isUnfenceable({ timeline }: Evidence, host: Host, replacedMs: nu
  */
 export function periodsWithoutAgent({ timeline, history }: Evidence, host: Host): readonly Period[] {
   const isLost = (atMs: number): boolean => !timeline.reachesMajority(host, "agent", atMs);
-  return periodsOf({ fromMs: 0, untilMs: history.endMs }, isLost, LIMITS.reactionMs).filter(({ fromMs }) =>
-    timeline
-      .of(host, "agent", { fromMs: fromMs - LIMITS.reactionMs, untilMs: fromMs + LIMITS.reactionMs })
-      .some(({ cause }) => ["crash", "stop", "stall"].includes(cause)),
+  return periodsOf({ fromMs: 0, untilMs: history.endMs }, isLost, LIMITS.reactionMs).flatMap(
+    ({ fromMs, untilMs }) =>
+      timeline
+        .of(host, "agent", { fromMs: fromMs - LIMITS.reactionMs, untilMs })
+        .filter(({ cause }) => ["crash", "stop", "stall"].includes(cause))
+        .map((fault) => ({ fromMs: Math.max(fromMs, fault.fromMs), untilMs })),
   );
+}
+
+/** When each restart had been in sight of the agent and the coordinators for long enough. */
+const identifiedMs = new WeakMap<Period, number>();
+
+/** `agent-runs`: the server has restarted, and its agent has not told the coordinators so. */
+export function isUnidentified({ timeline, history }: Evidence, host: Host, atMs: number): boolean {
+  const exit = timeline
+    .of(host, "redis", { fromMs: -Infinity, untilMs: atMs })
+    .findLast(({ state }) => state === "down");
+  if (exit === undefined || exit.untilMs > atMs) return false;
+  if (!identifiedMs.has(exit)) {
+    const isSeen = (tickMs: number): boolean =>
+      timeline.runs(host, "agent", tickMs) && timeline.responds(host, tickMs);
+    const seen = periodsOf({ fromMs: exit.untilMs, untilMs: history.endMs }, isSeen).find(
+      (period) => lengthOf(period) >= LIMITS.reactionMs,
+    );
+    identifiedMs.set(exit, (seen?.fromMs ?? Infinity) + LIMITS.reactionMs);
+  }
+  return atMs < (identifiedMs.get(exit) ?? Infinity);
+}
+
+/**
+ * `replica-known`: before the primary's last write, the server had been the primary, been down, or lagged by `max_lag`,
+ * and has not replicated in sight of the coordinators for long enough since.
+ */
+export function isRejoining({ history, timeline, datasets }: Evidence, host: Host, last: Write): boolean {
+  const acknowledged = history.writes.filter(
+    ({ isAcknowledged, endedMs }) => isAcknowledged && endedMs <= last.endedMs,
+  );
+  const absences = acknowledged.map((write) => {
+    const copy = datasets.copiesOf(write.id).find((each) => each.host === host);
+    const arrivedMs = Math.min(copy?.fromMs ?? write.endedMs, last.endedMs);
+    const isLate = arrivedMs - write.endedMs > SETTINGS.maxLagMs - LIMITS.reactionMs;
+    return write.host === host || isLate ? arrivedMs : -Infinity;
+  });
+  const exits = timeline
+    .of(host, "redis", { fromMs: -Infinity, untilMs: last.endedMs })
+    .flatMap(({ state, fromMs, untilMs }) => (state === "down" && fromMs < last.sentMs ? untilMs : []));
+  const sinceMs = [...absences, ...exits].reduce(
+    (latest, each) => Math.max(latest, each),
+    history.setup.primary === null ? 0 : -Infinity,
+  );
+  if (host === last.host || sinceMs === -Infinity) return false;
+  const isInSight = (atMs: number): boolean =>
+    datasets.readsOf(host).findLast(({ endedMs }) => endedMs <= atMs)?.link === "up" &&
+    timeline.reachesMajority(host, "redis", atMs) &&
+    timeline.reachesMajority(last.host, "redis", atMs) &&
+    timeline.reachesMajority(last.host, "agent", atMs);
+  return !periodsOf({ fromMs: sinceMs, untilMs: last.endedMs }, isInSight).some(
+    (period) => lengthOf(period) >= LIMITS.rejoinMs,
+  );
+}
+
+/** `restart-keeps-data`: in this period the server restarted from an AOF. */
+export function hasLostOffset({ history, timeline }: Evidence, host: Host, period: Period): boolean {
+  return history.setup.persistence.startsWith("aof") && timeline.exitOf(host, period) !== undefined;
 }

@@ -2,7 +2,7 @@
 import type { Write } from "../history.js";
 import { SETTINGS } from "../schedule.js";
 import type { Host } from "../schedule.js";
-import { isUnattended } from "./assumptions.js";
+import { hasLostOffset, isUnattended, isUnidentified } from "./assumptions.js";
 import { countWrites } from "./finding.js";
 import type { Breach, Evidence } from "./finding.js";
 import { LIMITS } from "./limits.js";
@@ -28,13 +28,36 @@ export function judgeConfirmedWrites(evidence: Evidence): readonly Breach[] {
       if (missing.length === 0) return [];
       const [best] = timeline.servers
         .filter((holder) => holder !== host)
-        .map((holder) => ({ holder, count: countAvailable(evidence, holder, missing, reign) }))
-        .sort((left, right) => right.count - left.count);
-      if (best === undefined || best.count === 0) return [];
+        .map((holder) => ({
+          holder,
+          count: countAvailable(evidence, holder, missing, reign),
+          excuse: excuseOf(evidence, holder, reign, missing),
+        }))
+        .filter(({ count }) => count > 0)
+        .sort(
+          (left, right) =>
+            Number(left.excuse !== null) - Number(right.excuse !== null) || right.count - left.count,
+        );
+      if (best === undefined) return [];
       const text = `${host} became the primary without ${countWrites(best.count)} that WAIT 1 had confirmed and ${best.holder} held`;
-      const excuse = isUnattended(evidence, host, first.endedMs) ? "starts-fenced" : null;
-      return [{ atMs: first.endedMs, text, excuse }];
+      return [{ atMs: first.endedMs, text, excuse: best.excuse }];
     });
+}
+
+function excuseOf(
+  evidence: Evidence,
+  holder: Host,
+  { first }: Reign,
+  missing: readonly Write[],
+): Breach["excuse"] {
+  const isStray = (write: Write): boolean => isUnattended(evidence, write.host, write.endedMs);
+  if (isStray(first) || missing.every(isStray)) return "starts-fenced";
+  const untilMs = first.endedMs + SETTINGS.downAfterMs;
+  if (hasLostOffset(evidence, holder, { fromMs: missing[0]?.endedMs ?? 0, untilMs }))
+    return "restart-keeps-data";
+  return isUnidentified(evidence, holder, untilMs) || isUnidentified(evidence, holder, first.endedMs)
+    ? "agent-runs"
+    : null;
 }
 
 export function lostConfirmedWrites(evidence: Evidence): readonly Write[] {

@@ -15,10 +15,19 @@ export const RULES = [
 export type Rule = (typeof RULES)[number];
 
 /**
- * - `agent-runs`: only its own agent can fence a primary that the coordinators cannot reach.
+ * - `agent-runs`: only its own agent can fence a primary that the coordinators cannot reach, or identify a restarted server.
  * - `starts-fenced`: a server that restarts without `--replicaof 127.0.0.1 0` acts before anything can stop it.
+ * - `replica-known`: a primary cannot both ignore a missing replica and be replaced by it, so one that returns must be noticed.
+ * - `restart-keeps-data`: nothing shows how much a restarted server lacks if it has no offset, or if the primary's data is gone.
+ * - `majority-runs`: Raft elects no lasting leader among coordinators that keep pausing for longer than its timeout.
  */
-export const ASSUMPTIONS = ["agent-runs", "starts-fenced"] as const;
+export const ASSUMPTIONS = [
+  "agent-runs",
+  "starts-fenced",
+  "replica-known",
+  "restart-keeps-data",
+  "majority-runs",
+] as const;
 export type Assumption = (typeof ASSUMPTIONS)[number];
 
 export type Breach = {

@@ -340,6 +340,36 @@ describe("writable in time", () => {
     assert.deepEqual(findingsOf(restarted(20)), ["writable-in-time"]);
   });
 
+  test("a replica that has only just returned is excused, but not one that returned earlier", () => {
+    const returned = (at: number): Scene =>
+      new Scene({ layout: "witness" })
+        .primary("h1", [0, 20])
+        .replica("h2", "h1", [0, 5])
+        .replica("h2", "h1", [at, 20])
+        .powerOff("h1", [20, 60]);
+
+    assert.deepEqual(findingsOf(returned(19)), ["writable-in-time (replica-known)"]);
+    assert.deepEqual(findingsOf(returned(17)), ["writable-in-time"]);
+  });
+
+  test("coordinators that pause for longer than an election are excused, but not slow ones", () => {
+    assert.deepEqual(findingsOf(lost().starve("h2", "coordinator", [5, 60], 1_500)), [
+      "writable-in-time (majority-runs)",
+    ]);
+    assert.deepEqual(findingsOf(lost().starve("h2", "coordinator", [5, 60], 500)), ["writable-in-time"]);
+  });
+
+  test("after a restart of all servers, waiting is excused if the primary's data or a server's agent is gone", () => {
+    const restarted = (): Scene =>
+      healthy().powerOff("h1", [10, 12]).powerOff("h2", [10, 12]).powerOff("h3", [10, 12]);
+
+    assert.deepEqual(findingsOf(restarted().empty("h1", 11)), ["writable-in-time (restart-keeps-data)"]);
+    assert.deepEqual(findingsOf(restarted().crash("h3", "agent", [10, 60])), [
+      "writable-in-time (agent-runs)",
+    ]);
+    assert.deepEqual(findingsOf(restarted().empty("h3", 11)), ["writable-in-time"]);
+  });
+
   test("waiting is excused while the old primary can neither be reached nor fenced", () => {
     assert.deepEqual(findingsOf(lost().crash("h1", "agent", [5, 60])), ["writable-in-time (agent-runs)"]);
     const returned = healthy().crash("h1", "agent", [5, 20]).powerOff("h1", [10, 20]);
@@ -367,4 +397,18 @@ test("the guarantees page states every rule and every assumption by name", () =>
     [...RULES, ...ASSUMPTIONS].filter((name) => !page.includes(`\`${name}\``)),
     [],
   );
+});
+
+test("a confirmed write is excused only if its holder has restarted from an AOF", () => {
+  const passedOver = (): Scene =>
+    healthy()
+      .primary("h1", [10, 11], "h3")
+      .crash("h1", "redis", [11, 60])
+      .backUp("h3", 14)
+      .primary("h2", [13, 60]);
+
+  assert.deepEqual(findingsOf(passedOver()), ["confirmed-writes"]);
+  assert.deepEqual(findingsOf(passedOver().crash("h3", "redis", [11, 11.5])), [
+    "confirmed-writes (restart-keeps-data)",
+  ]);
 });

@@ -10,6 +10,10 @@ export const LIMITS = {
   aftermathMs: 3_000,
   /** TCP's backoff prolongs a partition by up to its own length. After this time a program should have reconnected. */
   reconnectMs: 2_000,
+  /** The default `election_timeout`. Raft keeps no leader with coordinators that pause for longer. */
+  electionMs: 1_000,
+  /** The coordinators get this long to notice that a replica is back in sync, and to tell the primary's agent. */
+  rejoinMs: 2_000,
   /** The time for a failover, which may include a Raft election and a second `down_after` for a silent replica. */
   writableWithinMs: 2 * SETTINGS.downAfterMs + 5_000,
   /** Writes that have failed for this long keep failing. */

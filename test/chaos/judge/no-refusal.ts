@@ -6,10 +6,11 @@ import type { Breach, Evidence } from "./finding.js";
 import { LIMITS } from "./limits.js";
 import { overlapsOf } from "./reigns.js";
 import type { Reign } from "./reigns.js";
-import { lengthOf, periodsOf } from "./timeline.js";
+import { lengthOf, periodsOf, ticks } from "./timeline.js";
 
 /** Judges the first refusal of each primary. Rule 5 limits how long the refusals last. */
 export function judgeNoRefusal(evidence: Evidence): readonly Breach[] {
+  const { timeline } = evidence;
   const overlaps = overlapsOf(evidence.reigns);
   return evidence.reigns.flatMap((reign): readonly Breach[] => {
     const { host, first, failed } = reign;
@@ -21,7 +22,18 @@ export function judgeNoRefusal(evidence: Evidence): readonly Breach[] {
     );
     if (isRivalled) return [];
     const text = `${host} refused writes, although it worked and had the coordinators or all its replicas`;
-    const excuse = isUnattended(evidence, host, first.endedMs) ? "starts-fenced" : null;
+    const recently = ticks({ fromMs: failed.endedMs - SETTINGS.downAfterMs, untilMs: failed.endedMs });
+    const isWithoutQuorum = recently.some(
+      (atMs) =>
+        timeline.reachesMajority(host, "agent", atMs) &&
+        !timeline.hasSteadyMajority(host, atMs) &&
+        !isFollowed(evidence, host, atMs),
+    );
+    const excuse = isUnattended(evidence, host, first.endedMs)
+      ? "starts-fenced"
+      : isWithoutQuorum
+        ? "majority-runs"
+        : null;
     return [{ atMs: failed.endedMs, text, excuse }];
   });
 }
@@ -53,8 +65,13 @@ function isSupported(evidence: Evidence, primary: Host, atMs: number): boolean {
   const { timeline } = evidence;
   return (
     timeline.runs(primary, "redis", atMs) &&
-    (timeline.reachesMajority(primary, "agent", atMs) ||
-      timeline.servers.every((host) => host === primary || follows(evidence, host, primary, atMs)))
+    (timeline.reachesMajority(primary, "agent", atMs) || isFollowed(evidence, primary, atMs))
+  );
+}
+
+function isFollowed(evidence: Evidence, primary: Host, atMs: number): boolean {
+  return evidence.timeline.servers.every(
+    (host) => host === primary || follows(evidence, host, primary, atMs),
   );
 }
 

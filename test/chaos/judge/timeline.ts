@@ -62,6 +62,16 @@ export class Timeline {
     return this.runs(host, program, atMs) && reached.some(canLead);
   }
 
+  /** Whether a majority remains for the host without the coordinators that keep pausing for longer than an election takes. */
+  hasSteadyMajority(host: Host, atMs: number): boolean {
+    const isSteady = (each: Host): boolean =>
+      this.of(each, "coordinator", moment(atMs)).every(
+        (fault) => fault.state === "starved" && fault.pauseMs < LIMITS.electionMs,
+      );
+    const steady = this.#coordinators.filter((each) => isSteady(each) && this.connects(each, host, atMs));
+    return 2 * steady.length > this.#coordinators.length;
+  }
+
   /** Whether a server responds to a majority of the coordinators, or would if they ran. */
   responds(host: Host, atMs: number): boolean {
     const isConnected = this.#coordinators.every((each) => this.connects(each, host, atMs));

@@ -1,38 +1,72 @@
 /** Rule 5: if a majority of the coordinators and a replica that was in sync can reach each other, a primary is writable in time. */
-import type { Write } from "../history.js";
+import type { Read, Write } from "../history.js";
 import { SETTINGS } from "../schedule.js";
 import type { Host } from "../schedule.js";
-import { isUnattended, periodsWithoutAgent } from "./assumptions.js";
+import { isRejoining, isUnattended, isUnidentified, periodsWithoutAgent } from "./assumptions.js";
 import { seconds } from "./finding.js";
-import type { Breach, Evidence } from "./finding.js";
+import type { Assumption, Breach, Evidence } from "./finding.js";
 import { LIMITS } from "./limits.js";
 import { outagesOf } from "./reigns.js";
 import type { Outage } from "./reigns.js";
 import { lengthOf, periodsOf } from "./timeline.js";
 import type { Period } from "./timeline.js";
 
+type Condition = (server: Host, atMs: number) => boolean;
+
 export function judgeWritableInTime(evidence: Evidence): readonly Breach[] {
   return outagesOf(evidence.history)
     .filter(isOverdue)
     .flatMap((found) => {
       const outage = { ...found, last: lastRightfulWrite(evidence, found) };
-      const { host } = outage.last;
-      const doubtful = periodsWithoutAgent(evidence, host);
-      const isFenceable = (atMs: number): boolean =>
-        evidence.timeline.reachesMajority(host, "redis", atMs) ||
-        !doubtful.some(({ fromMs, untilMs }) => fromMs <= atMs && atMs <= untilMs);
-      return (
-        findBreach(evidence, outage, null, isFenceable) ??
-        findBreach(evidence, outage, "agent-runs", () => true) ??
-        []
-      );
+      const assumptions = assumptionsOf(evidence, outage);
+      // The assumptions are waived one after another. The one whose waiver reveals a breach excuses it.
+      for (let waived = 0; waived <= assumptions.length; waived++) {
+        const breach = findBreach(evidence, outage, assumptions[waived - 1]?.[0] ?? null, (server, atMs) =>
+          assumptions.slice(waived).every(([, holds]) => holds(server, atMs)),
+        );
+        if (breach !== undefined) return breach;
+      }
+      return [];
     });
 }
 
-/** A server that wrote between its restart and its fence was no primary, and replicas are not measured against it. */
+function assumptionsOf(evidence: Evidence, outage: Outage): readonly (readonly [Assumption, Condition])[] {
+  const { timeline, datasets } = evidence;
+  const { host, id } = outage.last;
+  const doubtful = periodsWithoutAgent(evidence, host);
+  const rejoining = timeline.servers.filter((server) => isRejoining(evidence, server, outage.last));
+  const hasRestarted: Condition = (server, atMs) =>
+    timeline.exitOf(server, { fromMs: outage.fromMs, untilMs: atMs }) !== undefined;
+  const isFenceable = (atMs: number): boolean =>
+    (timeline.reachesMajority(host, "redis", atMs) && !isUnidentified(evidence, host, atMs)) ||
+    !doubtful.some(({ fromMs, untilMs }) => fromMs <= atMs && atMs <= untilMs);
+  // A server that has restarted is compared with all others, so they must all be identified.
+  const isIdentified: Condition = (server, atMs) =>
+    (hasRestarted(server, atMs) ? timeline.servers : [server]).every(
+      (each) => !isUnidentified(evidence, each, atMs),
+    );
+  const settled = settledWrite(evidence, outage);
+  const hasPrimaryData = (atMs: number): boolean =>
+    [id, settled.id].some((each) =>
+      datasets.copiesOf(each).some((copy) => copy.host === host && copy.missedMs > atMs),
+    );
+  return [
+    ["replica-known", (server) => !rejoining.includes(server)],
+    ["restart-keeps-data", (server, atMs) => !hasRestarted(server, atMs) || hasPrimaryData(atMs)],
+    ["majority-runs", (server, atMs) => timeline.hasSteadyMajority(server, atMs)],
+    ["agent-runs", (server, atMs) => isFenceable(atMs) && isIdentified(server, atMs)],
+  ];
+}
+
+/** A server that wrote before its fence, after a restart or after its replacement, was no primary to measure replicas against. */
 function lastRightfulWrite(evidence: Evidence, { last }: Outage): Write {
   const isRightful = ({ host, endedMs, isAcknowledged }: Write): boolean =>
-    isAcknowledged && endedMs <= last.endedMs && !isUnattended(evidence, host, endedMs);
+    isAcknowledged &&
+    endedMs <= last.endedMs &&
+    !isUnattended(evidence, host, endedMs) &&
+    evidence.reigns.findLast(
+      ({ first }) => first.endedMs <= endedMs && !isUnattended(evidence, first.host, first.endedMs),
+    )?.host === host;
   return evidence.history.writes.findLast(isRightful) ?? last;
 }
 
@@ -41,13 +75,13 @@ function findBreach(
   evidence: Evidence,
   outage: Outage,
   excuse: Breach["excuse"],
-  counts: (atMs: number) => boolean,
+  counts: Condition,
 ): Breach | undefined {
   const settled = settledWrite(evidence, outage);
   for (const host of evidence.timeline.servers) {
     const period = periodsOf(
       outage,
-      (atMs) => counts(atMs) && canTakeOver(evidence, host, settled, atMs),
+      (atMs) => canTakeOver(evidence, host, settled, atMs) && counts(host, atMs),
     ).find(isOverdue);
     if (period === undefined) continue;
     const text = `no server accepted writes for ${seconds(lengthOf(period))}, although ${host} was in sync and reachable`;
@@ -63,11 +97,14 @@ function isOverdue(period: Period): boolean {
 /** A server that has restarted cannot show that it was in sync, until all servers can be compared. */
 function canTakeOver(evidence: Evidence, server: Host, settled: Write, atMs: number): boolean {
   const { timeline, datasets } = evidence;
-  const isReachable = (host: Host): boolean => timeline.reachesMajority(host, "redis", atMs);
-  const read = datasets.readsOf(server).findLast(({ endedMs }) => endedMs <= atMs);
+  const lastRead = (host: Host): Read | undefined =>
+    datasets.readsOf(host).findLast(({ endedMs }) => endedMs <= atMs);
   // A server that has no recent read is loading, and may have flushed what it had.
-  if (read === undefined || atMs - read.endedMs > LIMITS.reactionMs) return false;
-  if (!isReachable(server) || !datasets.shows(read, settled.id)) return false;
+  const isReachable = (host: Host): boolean =>
+    atMs - (lastRead(host)?.endedMs ?? -Infinity) <= LIMITS.reactionMs &&
+    timeline.reachesMajority(host, "redis", atMs);
+  const read = lastRead(server);
+  if (read === undefined || !isReachable(server) || !datasets.shows(read, settled.id)) return false;
   const hasRestarted = timeline.exitOf(server, { fromMs: settled.endedMs, untilMs: atMs }) !== undefined;
   return !hasRestarted || timeline.servers.every(isReachable);
 }

@@ -1,7 +1,5 @@
 /** `npm run chaos -- --simulate` on fixed seeds: on this tree, and on copies with a bug that the judge must find. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 
@@ -9,17 +7,6 @@ import { temporaryFolder } from "../../support/at-end.js";
 import { longTest } from "../../support/effort.js";
 import { ROOT, runNode, withMutatedTree } from "../mutant-tree.js";
 import { MUTANTS, mutate } from "./mutants.js";
-
-/**
- * The open bugs that seeds 1 to 100 find. docs/explanation/failover-guarantees.md describes them. A fix removes its
- * rows, and no row may be added.
- */
-const KNOWN_VIOLATIONS = [
-  "18 confirmed-writes",
-  "22 writable-in-time",
-  "41 last-copy",
-  "96 writable-in-time",
-];
 
 const BUGS = [
   ["one-writer", "an agent ignores the end of a lease"],
@@ -66,21 +53,41 @@ test("simulated clients write, confirm and fail over without a violation", async
     assert.match(output, new RegExp(`^${total} +[1-9]`, "m"));
 });
 
-longTest("random schedules violate no rule, apart from the known bugs", async (t) => {
+longTest("random schedules violate no rule", async (t) => {
   const output = await simulate(t, ROOT, "1-100");
 
   assert.match(output, /^Schedules +100$/m);
-  assert.deepEqual(violationsIn(output), KNOWN_VIOLATIONS, output);
+  assert.deepEqual(violationsIn(output), [], output);
 });
 
-longTest("each known bug on the guarantees page shows with the options in its row", async (t) => {
-  const page = readFileSync(join(ROOT, "docs/explanation/failover-guarantees.md"), "utf8");
-  const rows = [...page.matchAll(/\| `--seeds ([^`]+)`/g)].map(([, options = ""]) => options.split(" "));
-  assert.notEqual(rows.length, 0);
+/** Schedules that once found a bug, as options of `npm run chaos -- --simulate --seeds`. */
+const REGRESSIONS = {
+  "a flushed replica keeps its offset": "1742 --faults 1,4",
+  "the replica that is ahead has just resynced": "772 --faults 2,3,4",
+  "the link to the leader fails": "325 --faults 1",
+  "a link flaps, and then the host is lost": "948 --faults 1,4,5",
+  "the replicas stall before the primary is lost": "1809 --faults 2,5",
+  "the coordinators are overloaded after the first promotion": "192 --faults 1",
+  "an agent wakes behind a partition": "443",
+  "an agent starts beside a stalled primary": "531 --faults 1,2",
+  "only another coordinator reaches the replica": "567",
+  "the primary loses power during a full sync": "754",
+  "the coordinators read old reports after a stall": "1344 --faults 1,5",
+  "a primary stalls before its agent has seen its promotion": "1486",
+  "a new leader has not examined the servers": "3465 --faults 1,3",
+  "the new primary's agent hears from the leader late": "1185 --faults 2,3",
+  "writes arrive late from a stalled primary": "4524",
+};
 
-  for (const [seed = "", ...more] of rows)
-    assert.notDeepEqual(violationsIn(await simulate(t, ROOT, seed, ...more)), [], `seed ${seed}`);
-});
+for (const [situation, options] of Object.entries(REGRESSIONS))
+  longTest(`no rule is violated when ${situation}`, async (t) => {
+    const [seed = "", ...more] = options.split(" ");
+
+    const output = await simulate(t, ROOT, seed, ...more);
+
+    assert.match(output, /^Schedules +1$/m);
+    assert.deepEqual(violationsIn(output), [], output);
+  });
 
 longTest("a seed gives the same run every time, whatever was played before it", async (t) => {
   const totals = async (seeds: string) => (await simulate(t, ROOT, seeds)).replace(/^[^]*\nSchedules/, "");
@@ -96,7 +103,7 @@ for (const [rule, name] of BUGS)
     const output = await withMutatedTree(mutate(mutant), (folder) => simulate(t, folder, "1-35"));
 
     assert.ok(
-      violationsIn(output).some((each) => each.endsWith(` ${rule}`) && !KNOWN_VIOLATIONS.includes(each)),
+      violationsIn(output).some((each) => each.endsWith(` ${rule}`)),
       output,
     );
   });
