@@ -39,7 +39,9 @@ function commands(
 ): readonly Command[] {
   const agents = new Map(record === null ? [] : [[record.id, record]]);
   const featureLevel = { level: FEATURE_LEVEL, version: "1" };
-  return agentChores({ agents, featureLevel }, seen, () => 0, awayMs).map(({ command }) => command);
+  return agentChores({ agents, joinedAgents: new Map(), featureLevel }, seen, () => 0, awayMs).map(
+    ({ command }) => command,
+  );
 }
 
 function chores(...args: Parameters<typeof commands>): readonly string[] {

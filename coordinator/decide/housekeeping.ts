@@ -31,7 +31,7 @@ export const AGENT_RETENTION_MS = 86_400_000;
 
 /** Records agents that connected, changed or stayed disconnected. `disconnectedAtMs` uses the clock of `nowMs`. */
 export function agentChores(
-  state: Pick<StateView, "agents" | "featureLevel">,
+  state: Pick<StateView, "agents" | "joinedAgents" | "featureLevel">,
   sessions: readonly AgentSessionInfo[],
   disconnectedAtMs: (agentId: string) => number,
   nowMs: number,
@@ -54,7 +54,9 @@ export function agentChores(
         ...(storesFencing && guards.length > 0 ? { guards } : {}),
         ...(commands.length > 0 ? { commands } : {}),
       };
-      return { key: `agent ${id}`, command: { type: "agentFound", agent } };
+      const hasJoined = allows(state, "conditionalAgents") && state.joinedAgents.has(id);
+      const condition = hasJoined ? { ifJoined: true as const } : {};
+      return { key: `agent ${id}`, command: { type: "agentFound", agent, ...condition } };
     });
   const byId = new Map(sessions.map((agent) => [agent.id, agent]));
   const lost = [...state.agents.values()]

@@ -164,6 +164,8 @@ export const SINCE = {
   kubernetesProblems: 21,
   /** A failover may choose an interim primary. Agents get a first lease, and may rely on any counter of failsafe queries. */
   safetyCore: 22,
+  /** `agentFound` has `ifJoined`. */
+  conditionalAgents: 22,
 } as const;
 
 export type Feature = keyof typeof SINCE;

@@ -26,10 +26,14 @@ export function knownAgentOf(state: Pick<StateView, "agents">, node: NodeRef): s
 type AgentFoundCommand = {
   readonly type: "agentFound";
   readonly agent: Omit<AgentRecord, "state" | "sinceMs" | "drain">;
+  /** The agent has a self-signed certificate. Its removal, which revokes that, may precede this command in the log. */
+  readonly ifJoined?: true;
 };
 
 /** Records that an agent has connected, or that its details have changed. */
-export function agentFound(context: ApplyContext, { agent }: AgentFoundCommand): CommandResult {
+export function agentFound(context: ApplyContext, { agent, ifJoined }: AgentFoundCommand): CommandResult {
+  if (ifJoined === true && !context.state.joinedAgents.has(agent.id))
+    return refused("CONFLICT", `Agent "${agent.id}" was removed in the meantime`);
   const existing = context.state.agents.get(agent.id);
   const isNewConnection =
     existing === undefined || existing.state === "lost" || existing.bootId !== agent.bootId;

@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { restoreMachine, snapshotOf } from "../../../test/support/snapshots.js";
+import { agentChores } from "../../decide/housekeeping.js";
 import type { Command } from "../commands.js";
 import { encodeCommand } from "../codec.js";
+import { FEATURE_LEVEL } from "../features.js";
 import { StateMachine } from "../machine.js";
 import type { CommandResult } from "../model.js";
 
@@ -183,3 +185,24 @@ test("the shared token keeps its right to a name across renewals, an expiry and 
 
   assert.ok(certify("a", "ee", 300).isAccepted);
 });
+
+for (const isRecorded of [true, false])
+  test(`a removed agent can join again although its ${isRecorded ? "update" : "first record"} was in flight`, () => {
+    const { machine, apply, join } = tierWith();
+    apply({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: "1.0.0" });
+    const details = { id: "web-1", bootId: "b1", host: "h1", zone: "", version: "1", networkIdentity: "n" };
+    const commandsFor = (labels: Record<string, string>): readonly Command[] => {
+      const session = { ...details, labels, proxies: [], isConnected: true, lostCause: "" };
+      return agentChores(machine.view, [session], () => 0, 0).map(({ command }) => command);
+    };
+    join("web-1", "aa");
+    if (isRecorded) for (const command of commandsFor({})) assert.ok(apply(command).isAccepted);
+    const inFlight = commandsFor({ rack: "7" });
+    assert.equal(inFlight.length, 1);
+
+    apply({ type: "removeAgent", agentId: "web-1", isForGood: true, isConnectedToo: true });
+    for (const command of inFlight) apply(command);
+
+    assert.deepEqual([...machine.view.agents.keys()], []);
+    assert.ok(join("web-1", "bb").isAccepted);
+  });
