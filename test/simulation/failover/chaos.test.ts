@@ -8,9 +8,11 @@ import { longTest } from "../../support/effort.js";
 import { ROOT, runNode, withMutatedTree } from "../mutant-tree.js";
 import { MUTANTS, mutate } from "./mutants.js";
 
+/** The rule, the bug, and seeds among those that violate no rule without it. The default is 1 to 35. */
 const BUGS = [
   ["one-writer", "an agent ignores the end of a lease"],
-  ["confirmed-writes", "the replica with the least data is promoted"],
+  // Replicas must differ by a confirmed write at a failover, which about 3 of 100 schedules achieve.
+  ["confirmed-writes", "the replica with the least data is promoted", "66-100"],
   ["last-copy", "a diverged dataset is overwritten"],
   ["no-refusal", "the lease ignores down_after"],
   ["writable-in-time", "no replica is eligible"],
@@ -95,12 +97,12 @@ longTest("a seed gives the same run every time, whatever was played before it", 
   assert.equal(await totals("9,4"), await totals("4,9"));
 });
 
-for (const [rule, name] of BUGS)
+for (const [rule, name, seeds = "1-35"] of BUGS)
   longTest(`random schedules violate ${rule} if ${name}`, async (t) => {
     const mutant = [...MUTANTS, STATUS_MUTANT].find((each) => each[0] === name);
     assert.ok(mutant !== undefined);
 
-    const output = await withMutatedTree(mutate(mutant), (folder) => simulate(t, folder, "1-35"));
+    const output = await withMutatedTree(mutate(mutant), (folder) => simulate(t, folder, seeds));
 
     assert.ok(
       violationsIn(output).some((each) => each.endsWith(` ${rule}`)),
