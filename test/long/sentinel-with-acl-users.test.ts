@@ -166,8 +166,9 @@ test("a Sentinel with its own Redis user", async (t) => {
 
     assert.ok(readFileSync(sentinel.file, "utf8").includes(`auth-user ${NAME} sen\n`));
     await send(sentinel, `SENTINEL failover ${NAME}`);
+    // Sentinel closes the connections of all clients when it promotes a server.
     await until(
-      async () => (await send(replica, "ROLE")).startsWith("master"),
+      async () => (await send(replica, "ROLE").catch(String)).startsWith("master"),
       "Sentinel promotes the replica",
     );
   });
