@@ -5,7 +5,9 @@ import { Redis } from "ioredis";
 import { systemClock } from "../common/async/clock.js";
 import { parseConfigText } from "../common/config/load.js";
 import { atEnd } from "../test/support/at-end.js";
+import { freePort } from "../test/support/free-port.js";
 import { startRedis } from "../test/support/redis-server.js";
+import { createTlsTier } from "../test/support/tls.js";
 import { until } from "../test/support/until.js";
 import { RedisDriver } from "./driver.js";
 
@@ -56,6 +58,48 @@ test("a command is never sent to a process that started after the last status", 
   assert.notEqual(after.runId, before.runId);
   assert.equal(after.role, "fenced");
 });
+
+for (const [transport, end] of [
+  ["TCP", "times out"],
+  ["TCP", "is given up"],
+  ["TLS", "times out"],
+])
+  test(`a command that ${end} over ${transport} before it reaches the server's host never runs`, async (t) => {
+    const authority = await createTlsTier();
+    atEnd(t, () => authority.remove());
+    const files = await authority.issue("member", "redis", { hosts: ["127.0.0.1"] });
+    const tlsPort = await freePort();
+    const server = await startRedis({
+      config: {
+        replicaof: "127.0.0.1 0",
+        "tls-port": String(tlsPort),
+        "tls-auth-clients": "no",
+        "tls-cert-file": files.cert,
+        "tls-key-file": files.key,
+      },
+    });
+    atEnd(t, () => server.stop());
+    const check = { type: "info", ...(transport === "TLS" && { tls: { ca_file: files.ca } }) };
+    const yaml = `clusters: ${JSON.stringify({ cache: { type: "redis", health_checks: [check] } })}`;
+    const { checks } = parseConfigText(yaml, "test.yaml", {}).replicated.clusters.cache;
+    const addr = transport === "TLS" ? `127.0.0.1:${tlsPort}` : server.addr;
+    const driver = new RedisDriver({ addr, checks, clock: systemClock, timeoutMs: 2_000 });
+    atEnd(t, () => driver.close());
+    await driver.status();
+
+    // The first command fills the stopped server's receive buffer, so the second waits in the sender's kernel.
+    await server.kill("SIGSTOP");
+    const sent = Promise.allSettled([driver.setConfig("masterauth", "x".repeat(300_000)), driver.promote()]);
+    if (end === "is given up") driver.disconnect();
+    await sent;
+    await server.kill("SIGCONT");
+
+    await until(
+      async () => (await driver.info()).get("connected_clients") === "1",
+      "the old connection ends",
+    );
+    assert.equal((await driver.status()).role, "fenced");
+  });
 
 for (const [why, config, canChangeRole] of [
   ["REPLICAOF is renamed", { "rename-command": "REPLICAOF hidden" }, true],

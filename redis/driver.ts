@@ -264,7 +264,7 @@ export class RedisDriver {
 
   /** Closes the connection. The next status opens a new one, and resolves the address again. */
   disconnect(): void {
-    this.#connection?.destroy();
+    if (this.#connection !== null) this.#end(this.#connection, null);
   }
 
   close(): void {
@@ -339,7 +339,7 @@ export class RedisDriver {
       timeoutMs === null
         ? ignore
         : clock[timer](timeoutMs, () =>
-            connection.destroy(new ConnectionError("socket", `no response within ${timeoutMs} ms`)),
+            this.#end(connection, new ConnectionError("socket", `no response within ${timeoutMs} ms`)),
           );
     try {
       return await send(connection);
@@ -348,6 +348,12 @@ export class RedisDriver {
     } finally {
       cancel();
     }
+  }
+
+  /** A command with a timeout must not run later, when another leader may have changed the server's role. */
+  #end(connection: RedisSocket, reason: ConnectionError | null): void {
+    if (this.#options.timeoutMs === null) connection.destroy(reason);
+    else connection.abort(reason);
   }
 
   #connect(): RedisSocket {

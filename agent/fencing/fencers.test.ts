@@ -28,6 +28,7 @@ function fencersOf(memories: ReadonlyMap<string, FencingMemory> = new Map(), ran
       password: undefined,
       open: async () => undefined,
       destroy: () => void open.delete(addr),
+      abort: () => void open.delete(addr),
       send: async (name, args) => {
         if (name === "REPLICAOF" && args[1] === "0")
           role = "role:slave\r\nmaster_host:127.0.0.1\r\nmaster_port:0";

@@ -23,7 +23,7 @@ export type RedisEndpoint = {
 /** The part of `RedisConnection` that tests replace. */
 export type RedisSocket = Pick<
   RedisConnection,
-  "isOpen" | "isEnded" | "password" | "open" | "send" | "destroy"
+  "isOpen" | "isEnded" | "password" | "open" | "send" | "destroy" | "abort"
 > &
   Partial<Pick<RedisConnection, "isConnected" | "peer" | "remoteIp">>;
 
@@ -47,6 +47,8 @@ export class RedisConnection {
   /** One per command in flight, oldest first. Redis replies in the same order. */
   readonly #waiters: InFlight[] = [];
   #socket: Socket | null = null;
+  /** The TCP socket, which is below `#socket` with TLS. Null for a Unix socket. */
+  #tcp: Socket | null = null;
   #opening: Promise<void> | null = null;
   #failure: ConnectionError | null = null;
   #isConnected = false;
@@ -136,6 +138,15 @@ export class RedisConnection {
     this.#rejectAll();
   }
 
+  /**
+   * Like `destroy`, but discards the commands that have not reached the server's host. After a normal close the kernel
+   * keeps sending them, so they would run when a partition ends.
+   */
+  abort(reason: ConnectionError | null = null): void {
+    if (this.#waiters.length > 0 && !this.#isEnded) this.#tcp?.resetAndDestroy();
+    this.destroy(reason);
+  }
+
   async #connect(): Promise<void> {
     try {
       const endpoint = await this.#loadEndpoint();
@@ -155,19 +166,19 @@ export class RedisConnection {
     const target =
       address.kind === "tcp" ? { host: address.host, port: address.port } : { path: address.path };
     const onBytes = (bytes: Buffer): void => this.#onBytes(bytes);
+    const plain = connect(tls === undefined ? { onread: sharedReads(onBytes), ...target } : target);
     const socket =
-      tls === undefined
-        ? connect({ onread: sharedReads(onBytes), ...target })
-        : connectTls({ ...target, ...tls }).on("data", onBytes);
+      tls === undefined ? plain : connectTls({ ...target, ...tls, socket: plain }).on("data", onBytes);
     this.#socket = socket;
-    socket.setNoDelay(true);
+    this.#tcp = address.kind === "tcp" ? plain : null;
+    plain.setNoDelay(true);
     // Cleared once connected, because the listeners would retain the deadline for as long as the socket is open.
     let cancelDeadline: (() => void) | null = systemClock.deadline(CONNECT_TIMEOUT_MS, () =>
       this.destroy(toConnectionError(Object.assign(new Error("connect ETIMEDOUT"), { code: "ETIMEDOUT" }))),
     );
     socket.on("error", (error) => (this.#failure ??= toConnectionError(error)));
-    socket.once("connect", () => {
-      const { localAddress, remoteAddress } = socket;
+    plain.once("connect", () => {
+      const { localAddress, remoteAddress } = plain;
       this.remoteIp = remoteAddress;
       this.peer = localAddress === remoteAddress || remoteAddress?.startsWith("127.") ? "local" : "remote";
     });

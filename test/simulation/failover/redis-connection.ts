@@ -14,7 +14,7 @@ const REFUSED = new ConnectionError("socket", "connect ECONNREFUSED", { code: "E
 
 type Waiter = { readonly resolve: (reply: RedisReply) => void; readonly reject: (error: Error) => void };
 
-/** A `RedisConnection` to a simulated server. Commands already sent still arrive after the connection closes. */
+/** A `RedisConnection` to a simulated server. Commands already sent still arrive after `destroy`. */
 export class SimulatedRedisConnection implements RedisSocket {
   readonly #client: SimulatedProcess;
   readonly #listener: () => SimulatedRedis;
@@ -86,6 +86,11 @@ export class SimulatedRedisConnection implements RedisSocket {
     this.isEnded = true;
     if (!this.isConnected) this.#up.close();
     for (const { reject } of this.#waiters.splice(0)) reject(reason ?? CLOSED);
+  }
+
+  abort(reason: ConnectionError | null = null): void {
+    if (this.#waiters.length > 0) this.#up.close();
+    this.destroy(reason);
   }
 
   #accept(): void {
