@@ -287,6 +287,19 @@ test("an agent that wakes from a long stall gets time once, and only if replicat
   }
 });
 
+test("an agent that wakes to an outdated refusal and a later grant holds writes back, and refuses none", () => {
+  let state = startFencer("a:1", WAS_PRIMARY, 0);
+  for (const event of [
+    { kind: "tick", lateMs: 9_000 },
+    { kind: "refused", askedMs: 500 },
+    { kind: "granted", askedMs: 800, terms: TERMS },
+  ])
+    ({ state } = stepFencer(state, event, 10_000));
+
+  assert.equal(stepFencer(state, { kind: "tick", lateMs: 0 }, 10_001).effect, "pause");
+  assert.equal(stepFencer(state, { kind: "tick", lateMs: 0 }, 13_000).effect, "fence");
+});
+
 test("an agent that is late at the end of its permit stops writes at once, however late it is", () => {
   for (const lateMs of [0, 150, 250, 9_000]) {
     const { state } = stepFencer(

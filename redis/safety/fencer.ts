@@ -240,13 +240,14 @@ function onGranted(state: FencerState, { askedMs, terms }: EventOf<"granted">, n
 
 /** Another node is the primary, or is about to be. A replica is refused too, so a refusal from before a promotion is void. */
 function onRefused(state: FencerState, { askedMs }: EventOf<"refused">, nowMs: number): FencerStep {
-  const { phase, decision, doubt, promotedMs } = state;
+  const { phase, decision, doubt, permit, promotedMs } = state;
   const isNew = decision.kind !== "refused";
   if ((askedMs ?? nowMs) < promotedMs || (!isNew && askedMs !== null)) return { state };
   const refused: FencerState = {
     ...state,
     decision: isNew ? { kind: "refused", sinceMs: nowMs } : decision,
-    permit: { ...NO_PERMIT, validFromMs: state.permit.validFromMs },
+    // A hold permits no write, and is needed if a later leader's grant overrules this refusal.
+    permit: { ...NO_PERMIT, validFromMs: permit.validFromMs, holdUntilMs: permit.holdUntilMs },
     phase: phase.kind === "fencing" || phase.kind === "fenced" ? { ...phase, isResumable: false } : phase,
   };
   // A leader refuses a server unasked only if it takes it for a primary.

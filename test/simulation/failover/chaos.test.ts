@@ -79,6 +79,8 @@ const REGRESSIONS = {
   "a new leader has not examined the servers": "3465 --faults 1,3",
   "the new primary's agent hears from the leader late": "1185 --faults 2,3",
   "writes arrive late from a stalled primary": "4524",
+  "an agent wakes to an outdated refusal": "13034 --faults 1,4,5,6",
+  "a deposed leader's command outlasts a partition": "14532 --faults 1,3,4",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))
