@@ -157,8 +157,10 @@ class SimulatedLab implements Lab {
     const { process } =
       program === "redis" ? redis : program === "agent" && agent ? agent : this.#coordinator(host).member;
     if (signal === "SIGSTOP") process.freeze();
-    else if (signal === "SIGCONT") process.wake();
-    else if (program === "coordinator") process.kill();
+    else if (signal === "SIGCONT") {
+      process.wake();
+      if (program === "coordinator") this.#installation.tier.exchangeHeartbeats();
+    } else if (program === "coordinator") process.kill();
     else if (program === "agent") agent?.kill();
     else if (signal === "SIGTERM") redis.shutDown();
     else redis.crash();

@@ -17,6 +17,7 @@ import type { SimulatedProcess } from "./process.js";
 import type { SimulatedRedis } from "./redis.js";
 import { connectTcp } from "./tcp.js";
 import type { Pipe } from "./tcp.js";
+import { TICK_MS } from "./tier-model.js";
 import type { MemberModel } from "./tier-model.js";
 
 /** The stream between an agent and a coordinator. It lasts while both are alive and can reach each other. */
@@ -128,7 +129,7 @@ export class SimulatedCoordinator {
     );
   }
 
-  /** A call to the leader, which is lost if the link is down in either direction. */
+  /** A call to the leader. Like the Raft model's messages, it arrives as soon as the link works in both directions. */
   #relayLease(
     process: SimulatedProcess,
     leaderId: string,
@@ -137,9 +138,11 @@ export class SimulatedCoordinator {
   ): Promise<LeaseResponse | null> {
     const { network, member, coordinatorOf } = this.#options;
     const leader = coordinatorOf(leaderId);
+    const untilMs = network.clock.monotonicMs() + RELAY_TIMEOUT_MS;
     const send = (to: SimulatedProcess, deliver: () => void): void => {
       if (network.connects(member.id, leaderId))
         to.after(0.1 + network.random() * network.maxDelayMs, deliver);
+      else if (network.clock.monotonicMs() < untilMs) network.clock.after(TICK_MS, () => send(to, deliver));
     };
     return new Promise((resolve) => {
       process.after(RELAY_TIMEOUT_MS, () => resolve(null));

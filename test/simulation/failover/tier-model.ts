@@ -9,7 +9,7 @@ import type { FailoverNetwork } from "./network.js";
 import { SimulatedProcess } from "./process.js";
 
 const ELECTION_MS = 1_000;
-const TICK_MS = 50;
+export const TICK_MS = 50;
 const TIMEOUT_MS = 10_000;
 const NO_PAYLOAD = new Uint8Array();
 
@@ -59,6 +59,12 @@ export class TierModel {
   }
 
   #tick(): void {
+    this.exchangeHeartbeats();
+    this.#network.clock.after(TICK_MS, () => this.#tick());
+  }
+
+  /** Also call it when a coordinator wakes, because it then reads and answers the heartbeats that are waiting. */
+  exchangeHeartbeats(): void {
     const { clock, random } = this.#network;
     const nowMs = clock.monotonicMs();
     const { leader } = this;
@@ -74,7 +80,6 @@ export class TierModel {
       }
     }
     if (leader === null) this.#elect(nowMs);
-    clock.after(TICK_MS, () => this.#tick());
   }
 
   #elect(nowMs: number): void {
