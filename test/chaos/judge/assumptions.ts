@@ -104,6 +104,19 @@ export function isRejoining({ history, timeline, datasets }: Evidence, host: Hos
   );
 }
 
+/**
+ * `starts-fenced`: in this period the server restarted twice from an RDB file. A server that starts as a primary takes a
+ * new replication ID, and Redis remembers only one earlier ID.
+ */
+export function hasLostHistory({ history, timeline }: Evidence, host: Host, period: Period): boolean {
+  const { startsFenced, persistence } = history.setup;
+  const exits = timeline.of(host, "redis", period).filter(({ state }) => state === "down");
+  const isRestart = ({ untilMs }: Period): boolean =>
+    exits.every((other) => untilMs < other.fromMs || other.untilMs <= untilMs);
+  const starts = new Set(exits.filter(isRestart).map(({ untilMs }) => untilMs));
+  return !startsFenced && persistence === "rdb" && starts.size > 1;
+}
+
 /** `restart-keeps-data`: in this period the server restarted from an AOF. */
 export function hasLostOffset({ history, timeline }: Evidence, host: Host, period: Period): boolean {
   return history.setup.persistence.startsWith("aof") && timeline.exitOf(host, period) !== undefined;

@@ -95,10 +95,13 @@ function countAvailable(
   // The last read before the promotion shows what the server had at it, unless the server may have flushed since.
   const previous = all.findLast(({ endedMs }) => endedMs < promotedMs);
   const firstMs = history.setup.disklessLoad === "flush-before-load" ? promotedMs : (previous?.endedMs ?? 0);
+  // A server that responded throughout did not offer the writes that reached it only after the promotion.
+  const next = all.find(({ sentMs }) => sentMs >= promotedMs && sentMs <= (before?.untilMs ?? -Infinity));
+  const lastMs = Math.min(next?.endedMs ?? Infinity, deadlineMs + reactionMs);
   const reads = all.filter(
     ({ endedMs }) =>
       endedMs >= firstMs &&
-      endedMs <= deadlineMs + reactionMs &&
+      endedMs <= lastMs &&
       responsive.some(
         ({ fromMs, untilMs }) =>
           fromMs <= endedMs && Math.max(endedMs, promotedMs) <= untilMs && fromMs + reactionMs <= deadlineMs,

@@ -171,6 +171,20 @@ describe("confirmed writes", () => {
     assert.deepEqual(findingsOf(skipped().crash("h2", "redis", [11, 12]).empty("h2", 11.5)), []);
   });
 
+  test("a responsive replica that gets them only after the promotion did not offer them", () => {
+    const arriving = (at: number): Scene =>
+      healthy()
+        .primary("h1", [10, 11], "h2")
+        .crash("h1", "redis", [11, 60])
+        .crash("h2", "redis", [11, 12])
+        .empty("h2", 11.5)
+        .replica("h2", "h1", [at, at + 0.1])
+        .primary("h3", [15, 60]);
+
+    assert.deepEqual(findingsOf(arriving(17)), []);
+    assert.deepEqual(findingsOf(arriving(14)), ["confirmed-writes (restart-keeps-data)"]);
+  });
+
   test("writes that WAIT did not confirm may be lost", () => {
     const scene = healthy()
       .primary("h1", [10, 11])
@@ -368,6 +382,19 @@ describe("writable in time", () => {
       "writable-in-time (agent-runs)",
     ]);
     assert.deepEqual(findingsOf(restarted().empty("h3", 11)), ["writable-in-time"]);
+  });
+
+  test("after a restart of all servers from RDB files, only a primary that started unfenced twice is an excuse", () => {
+    const restarted = (startsFenced: boolean, firstUntil: number): Scene =>
+      healthy({ startsFenced, persistence: "rdb" })
+        .crash("h1", "redis", [10, firstUntil])
+        .powerOff("h1", [11, 12])
+        .powerOff("h2", [10, 12])
+        .powerOff("h3", [10, 12]);
+
+    assert.deepEqual(findingsOf(restarted(false, 10.5)), ["writable-in-time (starts-fenced)"]);
+    assert.deepEqual(findingsOf(restarted(false, 11.5)), ["writable-in-time"]);
+    assert.deepEqual(findingsOf(restarted(true, 10.5)), ["writable-in-time"]);
   });
 
   test("waiting is excused while the old primary can neither be reached nor fenced", () => {

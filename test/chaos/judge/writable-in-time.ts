@@ -2,7 +2,13 @@
 import type { Read, Write } from "../history.js";
 import { SETTINGS } from "../schedule.js";
 import type { Host } from "../schedule.js";
-import { isRejoining, isUnattended, isUnidentified, periodsWithoutAgent } from "./assumptions.js";
+import {
+  hasLostHistory,
+  isRejoining,
+  isUnattended,
+  isUnidentified,
+  periodsWithoutAgent,
+} from "./assumptions.js";
 import { seconds } from "./finding.js";
 import type { Assumption, Breach, Evidence } from "./finding.js";
 import { LIMITS } from "./limits.js";
@@ -52,6 +58,11 @@ function assumptionsOf(evidence: Evidence, outage: Outage): readonly (readonly [
     );
   return [
     ["replica-known", (server) => !rejoining.includes(server)],
+    [
+      "starts-fenced",
+      (server, untilMs) =>
+        !hasRestarted(server, untilMs) || !hasLostHistory(evidence, host, { fromMs: outage.fromMs, untilMs }),
+    ],
     ["restart-keeps-data", (server, atMs) => !hasRestarted(server, atMs) || hasPrimaryData(atMs)],
     ["majority-runs", (server, atMs) => timeline.hasSteadyMajority(server, atMs)],
     ["agent-runs", (server, atMs) => isFenceable(atMs) && isIdentified(server, atMs)],
