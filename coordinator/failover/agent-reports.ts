@@ -29,6 +29,11 @@ const CLOCK_DRIFT = 1.01;
 /** Reports of removed nodes are deleted once this many reports are stored. */
 const PRUNE_THRESHOLD = 100;
 
+/** Whether a report still describes the present. */
+export function isFreshAt(nowMs: number, report: Pick<AgentView, "reportedMs"> | null): boolean {
+  return report !== null && nowMs - report.reportedMs < TIMING.freshMs;
+}
+
 export class AgentReports {
   readonly #replica: Pick<Replica, "state">;
   readonly #clock: Clock;

@@ -10,8 +10,9 @@ import type { ClusterView } from "./view.js";
 export class LeaderHandover {
   readonly #log: Pick<ReplicatedLog, "transferLeadership">;
   readonly #logger: Logger;
-  /** The last attempt for each server while its cluster had no visible primary. Under "", the last of any kind. */
-  readonly #attemptedMs = new Map<string, number>();
+  /** The last attempt for each server while its cluster had no visible primary. */
+  readonly #urgentMs = new Map<string, number>();
+  #attemptedMs = -Infinity;
 
   constructor(log: Pick<ReplicatedLog, "transferLeadership">, logger: Logger) {
     this.#log = log;
@@ -22,18 +23,17 @@ export class LeaderHandover {
   async attempt(view: ClusterView): Promise<boolean> {
     const { name: cluster, servers, primary, nowMs } = view;
     if (view.mode !== "auto" || view.inProgress !== undefined) return false;
-    for (const [key, atMs] of this.#attemptedMs)
-      if (nowMs - atMs >= TIMING.calmMs) this.#attemptedMs.delete(key);
+    for (const [addr, atMs] of this.#urgentMs) if (nowMs - atMs >= TIMING.calmMs) this.#urgentMs.delete(addr);
     const isUrgent = primary === undefined || !isServing(view, primary);
+    if (!isUrgent && nowMs - this.#attemptedMs < TIMING.calmMs) return false;
     const unseen = servers
       .filter(({ failure, probedMs }) => failure?.kind === "silent" && nowMs - probedMs >= TIMING.secondMs)
       .filter((server) => hasFreshReport(view, server) && server.agent?.liveness?.activity === "responsive")
-      .find(
-        ({ addr, agent }) => agent?.relayedBy !== undefined && !this.#attemptedMs.has(isUrgent ? addr : ""),
-      );
+      .find(({ addr, agent }) => agent?.relayedBy !== undefined && !(isUrgent && this.#urgentMs.has(addr)));
     const to = unseen?.agent?.relayedBy;
     if (unseen === undefined || to === undefined) return false;
-    for (const key of isUrgent ? ["", unseen.addr] : [""]) this.#attemptedMs.set(key, nowMs);
+    this.#attemptedMs = nowMs;
+    if (isUrgent) this.#urgentMs.set(unseen.addr, nowMs);
     const fields = { cluster, addr: unseen.addr, to };
     this.#logger.warn("failover.handing_over", {
       ...fields,

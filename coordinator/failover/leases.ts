@@ -17,7 +17,7 @@ import type { Replica } from "../replica/replica.js";
 import { failoverInProgress } from "../state/failover/failovers.js";
 import { isObserved, primaryRecord } from "../state/failover/primary.js";
 import { allows } from "../state/features.js";
-import { AgentReports } from "./agent-reports.js";
+import { AgentReports, isFreshAt } from "./agent-reports.js";
 import type { AgentReport } from "./agent-reports.js";
 import { takeoverObjection } from "./lease-terms.js";
 import { mayPredateRestore } from "./records.js";
@@ -50,6 +50,7 @@ export class Leases {
   readonly #waiters = new Set<Wakeup>();
   readonly #unsubscribe: readonly (() => void)[];
   #leaderSinceMs: number;
+  #prunedMs = -Infinity;
 
   constructor(options: LeaseOptions) {
     const { log, fleet, clock } = options;
@@ -164,7 +165,7 @@ export class Leases {
   ): Promise<LeaseResponse | null> {
     const { log, replica, clock, onChange } = this.#options;
     const isFresh = (report: AgentReport | undefined): report is AgentReport =>
-      report !== undefined && clock.monotonicMs() - report.reportedMs < TIMING.freshMs;
+      report !== undefined && isFreshAt(clock.monotonicMs(), report);
     const isServed = (report: AgentReport | undefined): boolean =>
       isFresh(report) && report.needsRelay !== true;
     if (relayedBy !== undefined && nodes.some(({ node }) => isServed(this.#reports.received(node))))
@@ -213,11 +214,12 @@ export class Leases {
 
   #extend(node: NodeRef, leaseMs: number): void {
     const nowMs = this.#options.clock.monotonicMs();
-    const untilMs = this.#grantedUntilMs.get(nodeKey(node));
-    if (untilMs === undefined)
-      for (const [key, endMs] of this.#grantedUntilMs)
-        if (endMs < nowMs - TIMING.calmMs) this.#grantedUntilMs.delete(key);
-    this.#grantedUntilMs.set(nodeKey(node), Math.max(untilMs ?? 0, nowMs + leaseMs));
+    const untilMs = this.#grantedUntilMs.get(nodeKey(node)) ?? 0;
+    this.#grantedUntilMs.set(nodeKey(node), Math.max(untilMs, nowMs + leaseMs));
+    if (nowMs - this.#prunedMs < TIMING.calmMs) return;
+    this.#prunedMs = nowMs;
+    for (const [key, endMs] of this.#grantedUntilMs)
+      if (endMs < nowMs - TIMING.calmMs) this.#grantedUntilMs.delete(key);
   }
 
   /** Only the confirmed process of the committed primary learns the watched replicas, and not while they may change. */

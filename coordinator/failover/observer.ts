@@ -16,6 +16,7 @@ import type { NodeRecord } from "../state/model.js";
 import { failoverPolicyOf, lastChange, primaryRecord } from "../state/failover/primary.js";
 import { ipRoutesOf } from "../state/failover/routes.js";
 import { clusterConfig, clusterNodes } from "../state/state.js";
+import { isFreshAt } from "./agent-reports.js";
 import { isOutOfService } from "./drained-primaries.js";
 import { EvidenceTracker } from "./evidence.js";
 import { identityFailure, unguardedIdentityFailure, withoutDuplicates } from "./identity.js";
@@ -98,12 +99,9 @@ export class ClusterObserver {
       this.#tracker = record === undefined ? null : new EvidenceTracker(record.id, record.replication);
     const probed = clusterNodes(state, cluster).flatMap((node) => this.#serverView(node, aborted) ?? []);
     const servers = withoutDuplicates(probed, [record?.to, inProgress?.to]).map((server) =>
-      withSightings(
-        server,
-        probed,
-        server.addr === record?.to ? this.#tracker?.evidence : undefined,
-        clock.monotonicMs(),
-      ),
+      server.addr === record?.to
+        ? withSightings(server, probed, this.#tracker?.evidence, clock.monotonicMs())
+        : server,
     );
     const mode = clusterConfig(state, cluster)?.failover ?? "manual";
     const wallMs = clock.wallMs();
@@ -321,7 +319,7 @@ function withSightings(
   nowMs: number,
 ): ServerView {
   // Writes can arrive long after they were sent, so they do not overrule the primary's own agent.
-  const isWitnessed = nowMs - (server.agent?.reportedMs ?? -Infinity) < TIMING.freshMs;
+  const isWitnessed = isFreshAt(nowMs, server.agent);
   const seenMs = (dateOf: (agent: AgentView) => number): number =>
     Math.max(
       ...servers.flatMap(({ agent, status, advancedMs }) => [

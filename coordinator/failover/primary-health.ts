@@ -4,6 +4,7 @@ import { formatCause } from "../../common/display/cause-text.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { TIMING } from "../../common/model/failover-timing.js";
 import type { ServerStatus } from "../../redis/status.js";
+import { isFreshAt } from "./agent-reports.js";
 import type { ClusterView, LiveServer, ServerView } from "./view.js";
 
 export function isServing(view: ClusterView, primary: ServerView): primary is LiveServer {
@@ -110,7 +111,7 @@ export function agentExpectedUntilMs({ agent }: ServerView): number {
 }
 
 export function hasFreshReport({ nowMs }: ClusterView, { agent }: ServerView): boolean {
-  return agent !== null && nowMs - agent.reportedMs < TIMING.freshMs;
+  return isFreshAt(nowMs, agent);
 }
 
 /** The agent is dead, slow, or without a leader, in which case it would fence a new primary. */
