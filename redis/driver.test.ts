@@ -101,6 +101,26 @@ for (const [transport, end] of [
     assert.equal((await driver.status()).role, "fenced");
   });
 
+test("a client key that does not match its certificate fails the command, and leaves no connection", async (t) => {
+  const authority = await createTlsTier();
+  atEnd(t, () => authority.remove());
+  const [own, other] = [await authority.issue("member", "one"), await authority.issue("member", "two")];
+  const check = { type: "info", tls: { ca_file: own.ca, cert_file: own.cert, key_file: other.key } };
+  const yaml = `clusters: ${JSON.stringify({ cache: { type: "redis", health_checks: [check] } })}`;
+  const { checks } = parseConfigText(yaml, "test.yaml", {}).replicated.clusters.cache;
+  const server = await startRedis();
+  atEnd(t, () => server.stop());
+  const plain = new RedisDriver({ addr: server.addr, checks: [], clock: systemClock, timeoutMs: null });
+  atEnd(t, () => plain.close());
+
+  for (const addr of [`127.0.0.1:${await freePort()}`, server.addr]) {
+    const driver = new RedisDriver({ addr, checks, clock: systemClock, timeoutMs: null });
+    await assert.rejects(driver.status(), /key/);
+  }
+
+  await until(async () => (await plain.info()).get("connected_clients") === "1", "no connection is left");
+});
+
 for (const [why, config, canChangeRole] of [
   ["REPLICAOF is renamed", { "rename-command": "REPLICAOF hidden" }, true],
   ["the ACL allows only SLAVEOF", { user: "default on nopass +info +ping +slaveof" }, true],

@@ -350,7 +350,7 @@ export class RedisDriver {
     }
   }
 
-  /** A command with a timeout must not run later, when another leader may have changed the server's role. */
+  /** A command with a timeout should not outlast a partition, in which another leader may change the server's role. */
   #end(connection: RedisSocket, reason: ConnectionError | null): void {
     if (this.#options.timeoutMs === null) connection.destroy(reason);
     else connection.abort(reason);

@@ -167,8 +167,15 @@ export class RedisConnection {
       address.kind === "tcp" ? { host: address.host, port: address.port } : { path: address.path };
     const onBytes = (bytes: Buffer): void => this.#onBytes(bytes);
     const plain = connect(tls === undefined ? { onread: sharedReads(onBytes), ...target } : target);
+    const onError = (error: Error): void => void (this.#failure ??= toConnectionError(error));
+    // Stored first, because `connectTls` throws on an invalid key.
+    this.#socket = plain.on("error", onError);
     const socket =
-      tls === undefined ? plain : connectTls({ ...target, ...tls, socket: plain }).on("data", onBytes);
+      tls === undefined
+        ? plain
+        : connectTls({ ...target, ...tls, socket: plain })
+            .on("data", onBytes)
+            .on("error", onError);
     this.#socket = socket;
     this.#tcp = address.kind === "tcp" ? plain : null;
     plain.setNoDelay(true);
@@ -176,7 +183,6 @@ export class RedisConnection {
     let cancelDeadline: (() => void) | null = systemClock.deadline(CONNECT_TIMEOUT_MS, () =>
       this.destroy(toConnectionError(Object.assign(new Error("connect ETIMEDOUT"), { code: "ETIMEDOUT" }))),
     );
-    socket.on("error", (error) => (this.#failure ??= toConnectionError(error)));
     plain.once("connect", () => {
       const { localAddress, remoteAddress } = plain;
       this.remoteIp = remoteAddress;

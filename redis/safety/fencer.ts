@@ -246,7 +246,7 @@ function onRefused(state: FencerState, { askedMs }: EventOf<"refused">, nowMs: n
   const refused: FencerState = {
     ...state,
     decision: isNew ? { kind: "refused", sinceMs: nowMs } : decision,
-    // A hold permits no write, and is needed if a later leader's grant overrules this refusal.
+    // The hold takes effect only if a later leader's grant overrules this refusal, and then allows for a renewal.
     permit: { ...NO_PERMIT, validFromMs: permit.validFromMs, holdUntilMs: permit.holdUntilMs },
     phase: phase.kind === "fencing" || phase.kind === "fenced" ? { ...phase, isResumable: false } : phase,
   };
