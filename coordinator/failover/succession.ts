@@ -123,18 +123,22 @@ export function isAwaited(view: ClusterView, server: ServerView): boolean {
   if (status !== null)
     return status.isLoading && nowMs - (primary?.writableMs ?? -Infinity) < policy.downAfterMs;
   const entry = evidence?.replicas[addr];
-  const wasReplica =
-    entry === undefined
-      ? lastRunId !== "" && addr !== view.formerPrimary
-      : lastRunId !== "" || entry.exclusion === null;
-  // It had exited before the primary's last known write, which another server has.
-  const isOvertaken =
-    failure?.kind === "refused" &&
-    entry?.behindSinceMs != null &&
-    view.servers
-      .filter(isLive)
-      .some((each) => (positionIn(evidence, each.status) ?? -1) >= (evidence?.lastSeen?.offset ?? Infinity));
+  const wasSeen = lastRunId !== "" || entry?.exclusion === null;
+  const limit = positionLimitOf(view, server);
+  const isOvertaken = view.servers
+    .filter(isLive)
+    .some((each) => (positionIn(evidence, each.status) ?? -1) >= limit);
   return (
-    wasReplica && !isOvertaken && nowMs - Math.min(server.respondedMs, server.probedMs) < policy.downAfterMs
+    wasSeen && !isOvertaken && nowMs - Math.min(server.respondedMs, server.probedMs) < policy.downAfterMs
   );
+}
+
+/** The highest position that a missing server can have. */
+function positionLimitOf({ evidence, formerPrimary }: ClusterView, { addr, failure }: ServerView): number {
+  const entry = evidence?.replicas[addr];
+  // The former primary has not replicated since, so it has none of the current primary's own writes.
+  if (entry === undefined) return addr === formerPrimary ? (evidence?.history[1]?.endOffset ?? -1) : Infinity;
+  // It had exited before the primary's last known write.
+  const hadExited = failure?.kind === "refused" && entry.behindSinceMs !== null;
+  return hadExited ? (evidence?.lastSeen?.offset ?? Infinity) : Infinity;
 }

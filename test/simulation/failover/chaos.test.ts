@@ -80,6 +80,7 @@ const REGRESSIONS = {
   "the new primary's agent hears from the leader late": "1185 --faults 2,3",
   "writes arrive late from a stalled primary": "4524",
   "an agent wakes to an outdated refusal": "13034 --faults 1,4,5,6",
+  "a new primary restarts with less than its predecessor has": "14327 --faults 1,5,6",
   "a deposed leader's command outlasts a partition": "14532 --faults 1,3,4",
 };
 
