@@ -95,3 +95,14 @@ test("the history has each outage of a flapping link, and a starvation as one pe
     ["SIGSTOP", "SIGCONT", "SIGSTOP", "SIGCONT", "SIGSTOP", "SIGCONT"],
   );
 });
+
+test("two starvations of one program cause no longer pause than either", async () => {
+  const { calls } = await inject(
+    [0, { kind: "starve", programs: ["agent"], pauseMs: 500 }, "lasting"],
+    [100, { kind: "starve", programs: ["agent"], pauseMs: 300 }, "lasting"],
+  );
+
+  const times = calls.map((call) => Number.parseInt(call, 10));
+  const pauses = calls.flatMap((call, at) => (call.endsWith("SIGCONT") ? times[at] - times[at - 1] : []));
+  assert.ok(pauses.length > 10 && Math.max(...pauses) <= 500, pauses.join());
+});

@@ -9,11 +9,14 @@ const STARVED_RUN_MS = 40;
 
 type ProgramState = "running" | "stalled" | "down";
 type Active = { readonly fault: Fault; readonly effects: readonly Effect[] };
+type Hit = { readonly fault: Fault; readonly state: Effect["state"] };
 
 export class Injector {
   readonly disturbances: Disturbance[] = [];
   readonly #lab: Lab;
   readonly #active = new Set<Active>();
+  /** The starvations, also between their pauses. */
+  readonly #starving = new Set<Active>();
   readonly #states = new Map<`${Host} ${Program}`, ProgramState>();
   readonly #poweredOff = new Set<Host>();
   /** The hosts whose Redis loses its data files before its next start. */
@@ -43,10 +46,12 @@ export class Injector {
     if (fault.kind === "fullSync") return this.#record(active, () => lab.forceFullSync(host));
     if (fault.kind === "starve")
       return this.#record(active, async () => {
+        this.#starving.add(active);
         while (!isOver()) {
           await this.#hold(active, () => sleep(fault.pauseMs));
           await sleep(STARVED_RUN_MS);
         }
+        this.#starving.delete(active);
       });
     const { downMs, upMs } = (fault.kind === "cut" ? fault.flap : null) ?? { downMs: Infinity, upMs: 0 };
     do {
@@ -79,13 +84,19 @@ export class Injector {
   /** Brings the lab to the state that the active faults describe. The calls run in turn. */
   #apply(): Promise<void> {
     const active = [...this.#active];
+    const resting = [...this.#starving].filter((each) => !this.#active.has(each));
     this.#applying = this.#applying.then(async () => {
       const effects = active.flatMap((each) => each.effects);
       await this.#applyPower(effects);
       await this.#applyCuts(effects);
       const { setup } = this.#lab;
       for (const host of hostsOf(setup))
-        for (const program of programsOn(setup, host)) await this.#applyProgram(host, program, active);
+        for (const program of programsOn(setup, host)) {
+          // Two starvations must not add up to longer pauses than the schedule states.
+          const hasTurn = hitsOn(host, program, resting).length > 0;
+          const hits = hitsOn(host, program, active).filter(({ state }) => state !== "starved" || !hasTurn);
+          await this.#applyProgram(host, program, hits);
+        }
     });
     return this.#applying;
   }
@@ -116,13 +127,8 @@ export class Injector {
     await this.#lab.cut(links);
   }
 
-  async #applyProgram(host: Host, program: Program, active: readonly Active[]): Promise<void> {
+  async #applyProgram(host: Host, program: Program, hits: readonly Hit[]): Promise<void> {
     const lab = this.#lab;
-    const hits = active.flatMap(({ fault, effects }) =>
-      effects
-        .filter((effect) => "program" in effect && effect.host === host && effect.program === program)
-        .map(({ state }) => ({ fault, state })),
-    );
     const exits = hits.filter(({ state }) => state === "down").map(({ fault }) => fault);
     const wanted = exits.length > 0 ? "down" : hits.length > 0 ? "stalled" : "running";
     const before = this.#states.get(`${host} ${program}`) ?? "running";
@@ -140,4 +146,12 @@ export class Injector {
     if (wanted === "stalled" || before === "stalled")
       lab.signal(host, program, wanted === "stalled" ? "SIGSTOP" : "SIGCONT");
   }
+}
+
+function hitsOn(host: Host, program: Program, faults: readonly Active[]): readonly Hit[] {
+  return faults.flatMap(({ fault, effects }) =>
+    effects
+      .filter((effect) => "program" in effect && effect.host === host && effect.program === program)
+      .map(({ state }) => ({ fault, state })),
+  );
 }

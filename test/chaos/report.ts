@@ -56,7 +56,7 @@ export function report(results: readonly Result[]): string {
     row("Sum of the longest outages", (side) => seconds(sum(side, ({ harm }) => harm.outageMs))),
   ];
   const table = rows.map(
-    ([title = "", ...cells]) => title.padEnd(28) + cells.map((cell) => cell.padStart(13)).join(""),
+    ([title = "", ...cells]) => title.padEnd(32) + cells.map((cell) => cell.padStart(13)).join(""),
   );
   const leads = results.flatMap(describeSentinelLead);
   const heading = leads.length > 0 ? "Sentinel did better in:" : "Sentinel did better in no schedule.";

@@ -52,6 +52,10 @@ export class Scene {
     return this.#disturb("crash", period, { state: "down", host, program });
   }
 
+  stop(host: Host, program: Program, period: Seconds): this {
+    return this.#disturb("stop", period, { state: "down", host, program });
+  }
+
   stall(host: Host, program: Program, period: Seconds): this {
     return this.#disturb("stall", period, { state: "stalled", host, program });
   }

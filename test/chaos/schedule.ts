@@ -24,6 +24,9 @@ export const LAYOUTS = {
 /** The operator's settings in every schedule. Sentinel's `down-after-milliseconds` is the same. */
 export const SETTINGS = { downAfterMs: 5_000, maxLagMs: 5_000 } as const;
 
+/** How often a server with RDB persistence saves. */
+export const SAVE_EVERY_MS = 10_000;
+
 /** The longest pause of a starved program. */
 export const STARVED_PAUSE_MAX_MS = 2_000;
 

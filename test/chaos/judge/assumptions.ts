@@ -1,6 +1,6 @@
 /** Whether the schedule broke an assumption. */
 import type { Write } from "../history.js";
-import { SETTINGS, STARVED_PAUSE_MAX_MS } from "../schedule.js";
+import { SAVE_EVERY_MS, SETTINGS, STARVED_PAUSE_MAX_MS } from "../schedule.js";
 import type { Host } from "../schedule.js";
 import type { Evidence } from "./finding.js";
 import { LIMITS } from "./limits.js";
@@ -105,16 +105,18 @@ export function isRejoining({ history, timeline, datasets }: Evidence, host: Hos
 }
 
 /**
- * `starts-fenced`: in this period the server restarted twice from an RDB file. A server that starts as a primary takes a
- * new replication ID, and Redis remembers only one earlier ID.
+ * `starts-fenced`: in this period the server restarted from an RDB file, saved it, and exited again. A server that starts
+ * as a primary takes a new replication ID, and Redis remembers only one earlier ID.
  */
 export function hasLostHistory({ history, timeline }: Evidence, host: Host, period: Period): boolean {
   const { startsFenced, persistence } = history.setup;
   const exits = timeline.of(host, "redis", period).filter(({ state }) => state === "down");
-  const isRestart = ({ untilMs }: Period): boolean =>
-    exits.every((other) => untilMs < other.fromMs || other.untilMs <= untilMs);
-  const starts = new Set(exits.filter(isRestart).map(({ untilMs }) => untilMs));
-  return !startsFenced && persistence === "rdb" && starts.size > 1;
+  const hasSaved = exits.some(({ fromMs, cause }) => {
+    const uptimeMs =
+      fromMs - Math.max(...exits.flatMap((each) => (each.fromMs < fromMs ? each.untilMs : [])));
+    return uptimeMs > 0 && uptimeMs < Infinity && (cause === "stop" || uptimeMs >= SAVE_EVERY_MS);
+  });
+  return !startsFenced && persistence === "rdb" && hasSaved;
 }
 
 /** `restart-keeps-data`: in this period the server restarted from an AOF. */

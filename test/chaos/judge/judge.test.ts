@@ -384,17 +384,18 @@ describe("writable in time", () => {
     assert.deepEqual(findingsOf(restarted().empty("h3", 11)), ["writable-in-time"]);
   });
 
-  test("after a restart of all servers from RDB files, only a primary that started unfenced twice is an excuse", () => {
-    const restarted = (startsFenced: boolean, firstUntil: number): Scene =>
+  test("after a restart of all servers from RDB files, only a primary that saved after an unfenced start is an excuse", () => {
+    const restarted = (startsFenced: boolean, firstUntil: number, exit: "stop" | "crash"): Scene =>
       healthy({ startsFenced, persistence: "rdb" })
         .crash("h1", "redis", [10, firstUntil])
-        .powerOff("h1", [11, 12])
+        [exit]("h1", "redis", [11, 12])
         .powerOff("h2", [10, 12])
         .powerOff("h3", [10, 12]);
 
-    assert.deepEqual(findingsOf(restarted(false, 10.5)), ["writable-in-time (starts-fenced)"]);
-    assert.deepEqual(findingsOf(restarted(false, 11.5)), ["writable-in-time"]);
-    assert.deepEqual(findingsOf(restarted(true, 10.5)), ["writable-in-time"]);
+    assert.deepEqual(findingsOf(restarted(false, 10.5, "stop")), ["writable-in-time (starts-fenced)"]);
+    assert.deepEqual(findingsOf(restarted(false, 11.5, "stop")), ["writable-in-time"]);
+    assert.deepEqual(findingsOf(restarted(false, 10.5, "crash")), ["writable-in-time"]);
+    assert.deepEqual(findingsOf(restarted(true, 10.5, "stop")), ["writable-in-time"]);
   });
 
   test("waiting is excused while the old primary can neither be reached nor fenced", () => {

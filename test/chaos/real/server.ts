@@ -4,6 +4,7 @@ import { join } from "node:path";
 
 import { REDIS_PORT } from "../../support/redis-hosts.js";
 import type { RedisHost } from "../../support/redis-hosts.js";
+import { SAVE_EVERY_MS } from "../schedule.js";
 import type { Setup } from "../schedule.js";
 
 /** With the delay per key, a snapshot or a full sync takes about a second. */
@@ -35,7 +36,7 @@ export class RealServer {
       `dir ${host.folder}`,
       `unixsocket ${join(host.folder, "redis.sock")}`,
       `logfile ${join(host.folder, "redis.log")}`,
-      `save ${persistence === "rdb" ? "10 1" : '""'}`,
+      `save ${persistence === "rdb" ? `${SAVE_EVERY_MS / 1_000} 1` : '""'}`,
       `appendonly ${persistence.startsWith("aof") ? "yes" : "no"}`,
       `appendfsync ${persistence === "aof-always" ? "always" : "everysec"}`,
       `repl-diskless-load ${disklessLoad}`,

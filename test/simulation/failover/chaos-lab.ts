@@ -5,7 +5,7 @@ import { nodeProblems } from "../../../coordinator/api/status/node-problems.js";
 import { NO_PROBLEMS } from "../../chaos/history.js";
 import type { Lab, LabClient, Link, Run } from "../../chaos/lab.js";
 import { play } from "../../chaos/play.js";
-import { LAYOUTS, SETTINGS, programsOn, zoneOf } from "../../chaos/schedule.js";
+import { LAYOUTS, SAVE_EVERY_MS, SETTINGS, programsOn, zoneOf } from "../../chaos/schedule.js";
 import type { Host, Layout, Program, Schedule, Setup } from "../../chaos/schedule.js";
 import { seededRandom } from "../../support/seeded-random.js";
 import { VirtualClock } from "../../support/virtual-clock.js";
@@ -20,7 +20,6 @@ import type { SimulatedRedis } from "./redis.js";
 
 /** The durations that the real lab's dataset and settings lead to. */
 const TRANSFER_MS = 1_000;
-const SAVE_EVERY_MS = 10_000;
 const BACKUP_MS = 500;
 /** Time for the leader to make the replicas promotable. */
 const SETTLE_MS = 3_000;
