@@ -338,6 +338,18 @@ describe("writable in time", () => {
     assert.deepEqual(findingsOf(stale), ["no-refusal (starts-fenced)"]);
   });
 
+  test("replicas are measured against a primary that restarted unfenced with its data", () => {
+    const resumed = (at: number): Scene =>
+      healthy({ startsFenced: false })
+        .primary("h1", [10, 10.5])
+        .crash("h1", "redis", [10.5, at])
+        .primary("h1", [at, at + 0.5])
+        .crash("h1", "redis", [at + 0.5, 60]);
+
+    assert.deepEqual(findingsOf(resumed(16)), []);
+    assert.deepEqual(findingsOf(resumed(12)), ["writable-in-time"]);
+  });
+
   test("a fault of the agent that ended before the host was lost is no excuse", () => {
     assert.deepEqual(findingsOf(lost().stall("h1", "agent", [6, 6.3])), ["writable-in-time"]);
   });

@@ -69,7 +69,10 @@ function assumptionsOf(evidence: Evidence, outage: Outage): readonly (readonly [
   ];
 }
 
-/** A server that wrote before its fence, after a restart or after its replacement, was no primary to measure replicas against. */
+/**
+ * A server that wrote before its fence, after a restart or after its replacement, was no primary to measure replicas
+ * against. The primary itself was, if it returned with its data: the clients cannot tell that from a quick promotion.
+ */
 function lastRightfulWrite(evidence: Evidence, { last }: Outage): Write {
   const isRightful = ({ host, endedMs, isAcknowledged }: Write): boolean =>
     isAcknowledged &&
@@ -78,7 +81,11 @@ function lastRightfulWrite(evidence: Evidence, { last }: Outage): Write {
     evidence.reigns.findLast(
       ({ first }) => first.endedMs <= endedMs && !isUnattended(evidence, first.host, first.endedMs),
     )?.host === host;
-  return evidence.history.writes.findLast(isRightful) ?? last;
+  const rightful = evidence.history.writes.findLast(isRightful) ?? last;
+  const hasKeptData = evidence.datasets
+    .copiesOf(settledWrite(evidence, { last: rightful }).id)
+    .some(({ host, missedMs }) => host === last.host && missedMs > last.endedMs);
+  return rightful.host === last.host && hasKeptData ? last : rightful;
 }
 
 /** The first overdue part of an outage in which one server could be the primary, counting only moments that `counts`. */
@@ -121,7 +128,7 @@ function canTakeOver(evidence: Evidence, server: Host, settled: Write, atMs: num
 }
 
 /** The write of the last primary's dataset that a replica must hold to be within `max_lag`. */
-function settledWrite({ history, datasets }: Evidence, { last }: Outage): Write {
+function settledWrite({ history, datasets }: Evidence, { last }: Pick<Outage, "last">): Write {
   const beforeMs = last.endedMs - SETTINGS.maxLagMs + LIMITS.reactionMs;
   const isInDataset = ({ id, isAcknowledged }: Write): boolean =>
     isAcknowledged &&
