@@ -129,7 +129,7 @@ export class ClusterObserver {
   }
 
   /** The evidence that should be committed now. Null if the committed evidence is recent enough. */
-  evidenceToCommit(view: ClusterView): ReplicationEvidence | null {
+  evidenceToCommit(view: ClusterView, { keepsTerms = false } = {}): ReplicationEvidence | null {
     const { record, primary, mode, nowMs, mayBeRestored } = view;
     const { state } = this.#options.replica;
     const evidence = this.#tracker?.evidence;
@@ -138,7 +138,7 @@ export class ClusterObserver {
     const committed = record.replication?.terms;
     const setsTerms =
       plansFailover(mode) && allows(state, "leaseTerms") && primary !== undefined && isServing(view, primary);
-    const terms = setsTerms ? nextTerms(view, state.term) : committed;
+    const terms = setsTerms && !keepsTerms ? nextTerms(view, state.term) : committed;
     const isWorthwhile = this.#tracker?.isWorthCommitting(record.replication, nowMs) === true;
     if (!isWorthwhile && !isNewlyConfirmed && terms === committed) return null;
     return terms === undefined ? evidence : { ...evidence, terms };
