@@ -123,7 +123,7 @@ export function isAwaited(view: ClusterView, server: ServerView): boolean {
   if (status !== null)
     return status.isLoading && nowMs - (primary?.writableMs ?? -Infinity) < policy.downAfterMs;
   const entry = evidence?.replicas[addr];
-  const wasSeen = lastRunId !== "" || entry?.exclusion === null;
+  const wasSeen = lastRunId !== "" || entry?.exclusion === null || addr === view.formerPrimary;
   const limit = positionLimitOf(view, server);
   const isOvertaken = view.servers
     .filter(isLive)

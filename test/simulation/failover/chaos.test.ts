@@ -81,6 +81,7 @@ const REGRESSIONS = {
   "writes arrive late from a stalled primary": "4524",
   "an agent wakes to an outdated refusal": "13034 --faults 1,4,5,6",
   "a new primary restarts with less than its predecessor has": "14327 --faults 1,5,6",
+  "a new leader has never seen the predecessor of a restarted primary": "14327",
   "the first primary loses power while the leader attaches its replicas": "19201",
   "a deposed leader's command outlasts a partition": "14532 --faults 1,3,4",
 };
