@@ -30,6 +30,7 @@ async function server(
       password: undefined,
       open: async () => undefined,
       destroy: () => undefined,
+      abort: () => undefined,
       send: async (name, args) => {
         if (name === "INFO") return info();
         sent.push([addr, name, ...args].join(" "));

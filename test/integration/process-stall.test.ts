@@ -205,6 +205,7 @@ function redisDriver(clock: VirtualClock) {
     open: async () => undefined,
     send: () => new Promise<string>((resolve, reject) => pending.push({ resolve, reject })),
     destroy: (why?: unknown) => pending.splice(0).forEach(({ reject }) => reject(why)),
+    abort: (why?: unknown) => line.destroy(why),
   };
   const driver = new RedisDriver({ addr: "a:1", checks: [], clock, timeoutMs: 1_000, connect: () => line });
   const reply = async (offset: number): Promise<void> => {
