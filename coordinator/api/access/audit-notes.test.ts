@@ -42,6 +42,21 @@ test("repeats within a minute are merged into one more record, and the next minu
   );
 });
 
+test("a sign-in before a new installation has its feature level is recorded once it has", async () => {
+  const clock = new VirtualClock();
+  const replica = machineReplica(clock);
+  const notes = new AuditNotes({ replica, id: "c1", clock, logger: silentLogger });
+
+  notes.add({ by: "admin token at ::1", what: "sign in", why: "", isRefused: false });
+  await replica.propose({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: "1" }, "x");
+  await clock.advance(120_000);
+
+  assert.deepEqual(
+    replica.state.audit.map(({ what, count }) => [what, count]),
+    [["sign in", 1]],
+  );
+});
+
 async function setUp() {
   const clock = new VirtualClock();
   const replica = machineReplica(clock);

@@ -13,8 +13,10 @@ import { hostOf } from "./rate-limiter.js";
 /** An audit record to write: the caller (`by`), the action (`what`) and the reason (`why`). */
 export type AuditNote = Pick<AuditRecord, "by" | "what" | "why" | "isRefused">;
 
+type CountedNote = AuditNote & { readonly count: number };
+
 export type AuditNotesOptions = {
-  readonly replica: Pick<Replica, "state" | "propose">;
+  readonly replica: Pick<Replica, "state" | "propose" | "onApplied">;
   readonly id: string;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -39,10 +41,16 @@ export class AuditNotes {
   readonly #repeats = new Map<string, AuditNote & { count: number }>();
   /** Individually recorded denials in this window: per caller and address, per caller, and under `TOTAL_KEY`. */
   readonly #recordCounts = new Map<string, number>();
+  /** The newest notes that wait for the feature level, which a new installation reaches just after its first election. */
+  #waiting: readonly CountedNote[] = [];
+  readonly #unsubscribe: () => void;
   #cancelFlush: (() => void) | null = null;
 
   constructor(options: AuditNotesOptions) {
     this.#options = options;
+    this.#unsubscribe = options.replica.onApplied(() => {
+      if (this.#waiting.length > 0) this.#commit([]);
+    });
   }
 
   add(input: AuditNote): void {
@@ -64,6 +72,7 @@ export class AuditNotes {
   }
 
   close(): void {
+    this.#unsubscribe();
     this.#flush();
   }
 
@@ -91,9 +100,12 @@ export class AuditNotes {
   }
 
   /** Appends the notes to the replicated log. Without a leader, they appear only in the process log. */
-  #commit(notes: readonly (AuditNote & { readonly count: number })[]): void {
+  #commit(added: readonly CountedNote[]): void {
     const { replica, id, logger } = this.#options;
-    if (!allows(replica.state, "access")) return;
+    const notes = [...this.#waiting, ...added];
+    const isAllowed = allows(replica.state, "access");
+    this.#waiting = isAllowed ? [] : notes.slice(-RECORDS_MAX.total);
+    if (!isAllowed) return;
     replica.propose({ type: "noteAccess", notes }, `coordinator:${id}`).catch((thrown: unknown) => {
       logger.warn("access.not_noted", { notes: notes.length, message: messageOf(thrown) });
     });
