@@ -70,7 +70,7 @@ export class RedisDriver {
     return this.#statusOf(await this.info());
   }
 
-  /** Like `status`, but first increments the server's `failsafeQueries`. */
+  /** Like `status`, but first increments the server's `failsafeQueries`. The status may be as old as the call. */
   async countedStatus(): Promise<ServerStatus> {
     const fields = await this.#info(RECONNECTS_MAX, true);
     const wouldCount = this.#options.isDryRun === true && fields.has("total_error_replies");
@@ -111,7 +111,7 @@ export class RedisDriver {
         if (isCounted) this.countQuery();
         const reply = await connection.send("INFO", []);
         // A reply that was buffered while this process was stalled is too old to act on.
-        if (timeoutMs === null || clock.monotonicMs() - sentMs <= timeoutMs) return reply;
+        if (isCounted || timeoutMs === null || clock.monotonicMs() - sentMs <= timeoutMs) return reply;
       }
     };
     try {
