@@ -569,6 +569,25 @@ test("a failover waits down_after for a replica that may have confirmed the last
   assert.equal(planned([exited(), aServer("c:1", {}), aServer("b:1", { isLoading: true })]), "probeAgain");
 });
 
+test("a new leader waits for the former primary, which may have been attached and have confirmed writes", () => {
+  const history = [
+    { id: "id", endOffset: null },
+    { id: "old", endOffset: 1_000 },
+  ];
+  const inSync = someEvidence().replicas["c:1"];
+  const byLeaderOf = (term: number, entries = {}): string =>
+    planned([exited(), aServer("c:1", {}), aServer("b:1", null, { probedMs: NOW_MS, respondedMs: NOW_MS })], {
+      term,
+      formerPrimary: "b:1",
+      evidence: someEvidence({ term: 1, history, replicas: { "c:1": inSync, ...entries } }),
+    });
+  const longGone = { "b:1": { runId: "run", behindSinceMs: 1, exclusion: "disconnected" } };
+
+  assert.equal(byLeaderOf(2), "probeAgain");
+  assert.equal(byLeaderOf(1), "begin c:1");
+  assert.equal(byLeaderOf(2, longGone), "begin c:1");
+});
+
 test("the operator needs --force to promote a replica that has less than another", () => {
   const promote = (behind: Partial<ServerStatus>, isForced: boolean): string =>
     planned([exited(), aServer("b:1", behind), aServer("c:1", {})], {

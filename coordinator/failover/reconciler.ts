@@ -4,7 +4,6 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { Wakeup } from "../../common/async/wakeup.js";
 import { RepeatFilter } from "../../common/logging/failure-log-throttle.js";
 import { TIMING } from "../../common/model/failover-timing.js";
-import { NO_BACKLOG_ID } from "../../redis/safety/history.js";
 import { failoverInProgress } from "../state/failover/failovers.js";
 import type { FailoverRecord } from "../state/failover/model.js";
 import { isObserved, primaryRecord } from "../state/failover/primary.js";
@@ -184,10 +183,9 @@ export class Reconciler {
     if (action.kind === "wait") return this.#onIdle(view, action, pending);
     if (action.kind === "refuse")
       return this.#rejectRequest(failoverConflict(action.problem.message, action.problem.hint));
-    // Until the primary's replication ID is recorded, only the evidence links the replicas' data to it. It must not wait
-    // for an attach that times out. New terms would drop the replicas that are not attached yet.
-    if (action.kind === "attach" && view.record?.replication?.history[0]?.id === NO_BACKLOG_ID)
-      await this.#commitEvidence(view, { keepsTerms: true });
+    // The next leader needs the evidence about the replicas that are attached, even if this attach times out.
+    // New terms would drop the replicas that are not attached yet.
+    if (action.kind === "attach") await this.#commitEvidence(view, { keepsTerms: true });
     if (action.kind !== "authenticate" && !(await this.#isStillCurrent(view, action, confirmed))) return 0;
     try {
       await this.#executor.execute(action, view, pending?.caller ?? null);

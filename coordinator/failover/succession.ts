@@ -123,7 +123,8 @@ export function isAwaited(view: ClusterView, server: ServerView): boolean {
   if (status !== null)
     return status.isLoading && nowMs - (primary?.writableMs ?? -Infinity) < policy.downAfterMs;
   const entry = evidence?.replicas[addr];
-  const wasSeen = lastRunId !== "" || entry?.exclusion === null || addr === view.formerPrimary;
+  const wasSeen =
+    lastRunId !== "" || (entry === undefined ? addr === view.formerPrimary : entry.exclusion === null);
   const limit = positionLimitOf(view, server);
   const isOvertaken = view.servers
     .filter(isLive)
@@ -134,10 +135,15 @@ export function isAwaited(view: ClusterView, server: ServerView): boolean {
 }
 
 /** The highest position that a missing server can have. */
-function positionLimitOf({ evidence, formerPrimary }: ClusterView, { addr, failure }: ServerView): number {
+function positionLimitOf(view: ClusterView, { addr, failure }: ServerView): number {
+  const { evidence, formerPrimary, term } = view;
   const entry = evidence?.replicas[addr];
-  // The former primary has not replicated since, so it has none of the current primary's own writes.
-  if (entry === undefined) return addr === formerPrimary ? (evidence?.history[1]?.endOffset ?? -1) : Infinity;
+  // Until it is attached, the former primary has none of the current one's own writes. An earlier leader may have
+  // attached it without committing that.
+  if (entry === undefined)
+    return addr === formerPrimary && evidence?.term === term
+      ? (evidence.history[1]?.endOffset ?? -1)
+      : Infinity;
   // It had exited before the primary's last known write.
   const hadExited = failure?.kind === "refused" && entry.behindSinceMs !== null;
   return hadExited ? (evidence?.lastSeen?.offset ?? Infinity) : Infinity;

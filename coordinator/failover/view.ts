@@ -15,6 +15,8 @@ export type ClusterView = {
   readonly hasFailsafe: boolean;
   /** All coordinators know `FailoverRecord.isInterim`. */
   readonly allowsInterim: boolean;
+  /** This leader's Raft term. */
+  readonly term: number;
   readonly nowMs: number;
   readonly wallMs: number;
   readonly servers: readonly ServerView[];
