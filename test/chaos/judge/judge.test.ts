@@ -350,6 +350,17 @@ describe("writable in time", () => {
     assert.deepEqual(findingsOf(resumed(12)), ["writable-in-time"]);
   });
 
+  test("replicas are not measured against a restarted primary whose dataset no client has read", () => {
+    const scene = healthy({ startsFenced: false })
+      .primary("h1", [10, 10.5])
+      .crash("h1", "redis", [10.5, 16])
+      .load("h1", 16)
+      .primary("h1", [16, 16.1])
+      .crash("h1", "redis", [16.1, 60]);
+
+    assert.deepEqual(findingsOf(scene), ["writable-in-time"]);
+  });
+
   test("a fault of the agent that ended before the host was lost is no excuse", () => {
     assert.deepEqual(findingsOf(lost().stall("h1", "agent", [6, 6.3])), ["writable-in-time"]);
   });

@@ -82,9 +82,16 @@ function lastRightfulWrite(evidence: Evidence, { last }: Outage): Write {
       ({ first }) => first.endedMs <= endedMs && !isUnattended(evidence, first.host, first.endedMs),
     )?.host === host;
   const rightful = evidence.history.writes.findLast(isRightful) ?? last;
-  const hasKeptData = evidence.datasets
-    .copiesOf(settledWrite(evidence, { last: rightful }).id)
-    .some(({ host, missedMs }) => host === last.host && missedMs > last.endedMs);
+  const { datasets, timeline } = evidence;
+  const settled = settledWrite(evidence, { last: rightful });
+  const isSameProcess = ({ endedMs }: Read): boolean =>
+    timeline.exitOf(last.host, {
+      fromMs: Math.min(endedMs, last.endedMs),
+      untilMs: Math.max(endedMs, last.endedMs),
+    }) === undefined;
+  const hasKeptData = datasets
+    .readsOf(last.host)
+    .some((read) => datasets.shows(read, settled.id) && isSameProcess(read));
   return rightful.host === last.host && hasKeptData ? last : rightful;
 }
 
