@@ -42,12 +42,16 @@ test("repeats within a minute are merged into one more record, and the next minu
   );
 });
 
-test("a sign-in before a new installation has its feature level is recorded once it has", async () => {
+test("a sign-in before a new installation has its feature level is recorded once it has, despite a flood of denials", async () => {
   const clock = new VirtualClock();
   const replica = machineReplica(clock);
   const notes = new AuditNotes({ replica, id: "c1", clock, logger: silentLogger });
 
   notes.add({ by: "admin token at ::1", what: "sign in", why: "", isRefused: false });
+  for (let at = 0; at < 1_500; at++) {
+    notes.add({ by: "guest at ::1", what: `GET /${at}`, why: "", isRefused: true });
+    if (at % 10 === 0) await clock.advance(60_000);
+  }
   await replica.propose({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: "1" }, "x");
   await clock.advance(120_000);
 

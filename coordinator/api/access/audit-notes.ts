@@ -16,7 +16,7 @@ export type AuditNote = Pick<AuditRecord, "by" | "what" | "why" | "isRefused">;
 type CountedNote = AuditNote & { readonly count: number };
 
 export type AuditNotesOptions = {
-  readonly replica: Pick<Replica, "state" | "propose" | "onApplied">;
+  readonly replica: Pick<Replica, "state" | "propose" | "onApplied" | "onReplaced">;
   readonly id: string;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -41,16 +41,21 @@ export class AuditNotes {
   readonly #repeats = new Map<string, AuditNote & { count: number }>();
   /** Individually recorded denials in this window: per caller and address, per caller, and under `TOTAL_KEY`. */
   readonly #recordCounts = new Map<string, number>();
-  /** The newest notes that wait for the feature level, which a new installation reaches just after its first election. */
+  /**
+   * The newest notes that wait for the feature level, which a new installation reaches just after its first election.
+   * Their records get the time of the commit.
+   */
   #waiting: readonly CountedNote[] = [];
-  readonly #unsubscribe: () => void;
+  readonly #unsubscribe: readonly (() => void)[];
   #cancelFlush: (() => void) | null = null;
 
   constructor(options: AuditNotesOptions) {
     this.#options = options;
-    this.#unsubscribe = options.replica.onApplied(() => {
-      if (this.#waiting.length > 0) this.#commit([]);
-    });
+    const { replica } = options;
+    const onChange = (): void => {
+      if (this.#waiting.length > 0 && allows(replica.state, "access")) this.#commit([]);
+    };
+    this.#unsubscribe = [replica.onApplied(onChange), replica.onReplaced(onChange)];
   }
 
   add(input: AuditNote): void {
@@ -72,7 +77,7 @@ export class AuditNotes {
   }
 
   close(): void {
-    this.#unsubscribe();
+    for (const unsubscribe of this.#unsubscribe) unsubscribe();
     this.#flush();
   }
 
@@ -104,12 +109,19 @@ export class AuditNotes {
     const { replica, id, logger } = this.#options;
     const notes = [...this.#waiting, ...added];
     const isAllowed = allows(replica.state, "access");
-    this.#waiting = isAllowed ? [] : notes.slice(-RECORDS_MAX.total);
+    this.#waiting = isAllowed ? [] : newestOfEachKind(notes);
     if (!isAllowed) return;
     replica.propose({ type: "noteAccess", notes }, `coordinator:${id}`).catch((thrown: unknown) => {
       logger.warn("access.not_noted", { notes: notes.length, message: messageOf(thrown) });
     });
   }
+}
+
+/** A flood of denials must not displace a sign-in. */
+function newestOfEachKind(notes: readonly CountedNote[]): readonly CountedNote[] {
+  return [false, true].flatMap((kind) =>
+    notes.filter(({ isRefused }) => isRefused === kind).slice(-RECORDS_MAX.total),
+  );
 }
 
 function keyOf({ by, what, why, isRefused }: AuditNote): string {
