@@ -287,6 +287,37 @@ test("an agent that wakes from a long stall gets time once, and only if replicat
   }
 });
 
+for (const [situation, activeReplicas, isFenced] of [
+  ["its replica follows", 1, false],
+  ["its replica is gone", 0, true],
+  ["the server does not respond", null, true],
+] as const)
+  test(`a starved agent that renews nothing ${isFenced ? "fences" : "does not fence"} if ${situation}`, () => {
+    const status = (count: number) => aStatus({ role: "primary", activeReplicas: count });
+    let state = startFencer("a:1", WAS_PRIMARY, 0);
+    const effects = [];
+    const step = (event, nowMs: number): void => {
+      const next = stepFencer(state, event, nowMs);
+      state = next.state;
+      effects.push(next.effect);
+    };
+    step({ kind: "status", status: status(1), sentMs: 0 }, 0);
+    step({ kind: "granted", askedMs: 0, terms: TERMS }, 0);
+
+    // It reads each reply only when it runs the next time.
+    for (let nowMs = 1_500; nowMs <= 15_000; nowMs += 1_500) {
+      step({ kind: "tick", lateMs: 1_400 }, nowMs);
+      if (activeReplicas !== null)
+        step({ kind: "status", status: status(activeReplicas), sentMs: nowMs - 1_500 }, nowMs);
+      step({ kind: "tick", lateMs: 0 }, nowMs + 5);
+      assert.equal(effects.includes("fence"), isFenced && nowMs > TERMS.leaseMs, `at ${nowMs} ms`);
+    }
+    // Once it runs freely, following replicas are no reason to wait any longer.
+    step({ kind: "status", status: status(1), sentMs: 17_900 }, 17_900);
+    step({ kind: "tick", lateMs: 0 }, 18_000);
+    assert.ok(effects.includes("fence"));
+  });
+
 test("an agent that wakes to an outdated refusal and a later grant holds writes back, and refuses none", () => {
   let state = startFencer("a:1", WAS_PRIMARY, 0);
   for (const event of [

@@ -53,6 +53,7 @@ export function startFencer(
     knownRunId: runId,
     status: null,
     doubt: null,
+    wokeMs: -Infinity,
     promotedMs: -Infinity,
     resumedMs: -Infinity,
   };
@@ -131,14 +132,16 @@ function onTick(before: FencerState, { lateMs }: EventOf<"tick">, nowMs: number)
   }
   const stall =
     phase.kind === "primary" && decision.kind !== "refused" ? excusedStall(phase, lateMs, nowMs) : null;
-  const excused: FencerState = stall === null ? before : { ...before, phase: { kind: "primary", stall } };
+  const hasWoken = stall !== null || lateMs >= TIMING.wakeMs;
+  const woken = hasWoken ? { ...before, wokeMs: nowMs } : before;
+  const excused: FencerState = stall === null ? woken : { ...woken, phase: { kind: "primary", stall } };
   // Even without an excuse, a late agent first reads the replies that are waiting.
-  const holdMs = stall !== null ? TIMING.wakeMs : lateMs >= TIMING.wakeMs ? TIMING.spinMs : -Infinity;
+  const holdMs = stall !== null ? TIMING.wakeMs : hasWoken ? TIMING.spinMs : -Infinity;
   const state = allow(excused, "holdUntilMs", nowMs + holdMs);
   if (nowMs >= deadlineMs(state)) return fence(state, decision.kind === "refused" ? "replaced" : "expired");
   if (decision.kind !== "refused" && nowMs >= expiryMs(state.permit, state.others))
     return { state, effect: "pause" };
-  return stall === null ? { state } : { state, effect: "check" };
+  return hasWoken ? { state, effect: "check" } : { state };
 }
 
 /** The stall for which a late tick gets a hold. It is bounded per renewal, so that an agent that keeps stalling still fences. */
@@ -194,15 +197,15 @@ function onPromoted(state: FencerState, nowMs: number): FencerStep {
   return { state: awaitRenewal(promoted, nowMs, TIMING.heartbeatMs), effect: "report" };
 }
 
-/** If replication went on while the agent was stalled, the agent gets as long a hold as one that has just started. */
+/** While replication goes on, an agent that keeps stalling gets as long a hold as one that has just started. */
 function afterStall(
   state: FencerState,
   { stall }: PrimaryPhase,
   { status, sentMs }: EventOf<"status">,
 ): FencerState {
   const isFollowed = status.activeReplicas >= Math.max(1, requiredPeers(state.permit, state.others).length);
-  return stall?.isLong === true && sentMs >= stall.endedMs && isFollowed
-    ? allow(state, "holdUntilMs", stall.endedMs + TIMING.absentMs)
+  return stall !== null && isFollowed
+    ? allow(state, "holdUntilMs", Math.min(sentMs, state.wokeMs) + TIMING.absentMs)
     : state;
 }
 
