@@ -50,6 +50,10 @@ export function outageProblems(name: string, view: ClusterView | null): readonly
       { severity: "warning", isFallback: true, message: "The leader has not examined the servers yet", hint },
     ];
   const { primary, nowMs } = view;
+  if (primary?.status?.isShuttingDown === true) {
+    const message = `The primary ${primary.addr} is shutting down, and holds back writes while it waits for its replicas`;
+    return [{ isFallback: true, message, hint }];
+  }
   if (primary === undefined || primary.node.overlay !== null || isServing(view, primary)) return [];
   const isLasting = nowMs - (primary.writableMs ?? -Infinity) >= TIMING.absentMs;
   return isLasting

@@ -83,6 +83,7 @@ const REGRESSIONS = {
   "a new primary restarts with less than its predecessor has": "14327 --faults 1,5,6",
   "a new leader has never seen the predecessor of a restarted primary": "14327",
   "the first primary loses power while the leader attaches its replicas": "19201",
+  "the primary waits for a replica before it shuts down": "20130",
   "a deposed leader's command outlasts a partition": "14532 --faults 1,3,4",
 };
 
