@@ -26,7 +26,7 @@ async function attachAfter(durationMs: number): Promise<readonly string[]> {
   } as unknown as ExecutorOptions);
   const view = aView([aServer("a:1", { role: "primary" }), aServer("b:1", { role: "fenced" })]);
 
-  await executor.execute({ kind: "attach", addr: "b:1", isConfirmed: false }, view, null);
+  await executor.execute({ kind: "attach", addrs: ["b:1"], isConfirmed: false }, view, null);
 
   return sources;
 }

@@ -90,7 +90,7 @@ export class Executor {
         return void this.#options.backups.run(view, server);
       }
       case "attach":
-        return this.#runWithBackoff(view, action.addr, (server) =>
+        return this.#runOnEach(view, action.addrs, (server) =>
           this.#attach(view, server, action.isConfirmed ? caller : null),
         );
       case "authenticate":
@@ -126,12 +126,10 @@ export class Executor {
       journal.step("The coordinators stopped renewing the old primary's lease");
     leases.transfer(view.name, null, next);
     for (const addr of revoke) leases.revoke({ cluster: view.name, addr });
-    await Promise.all(
-      detach.map(async (addr) => {
-        await this.#runWithBackoff(view, addr, () => observer.driverOf(addr).detach());
-        journal.step(`${addr} was detached, so that the agent of the old primary fences it`);
-      }),
-    );
+    await this.#runOnEach(view, detach, async ({ addr }) => {
+      await observer.driverOf(addr).detach();
+      journal.step(`${addr} was detached, so that the agent of the old primary fences it`);
+    });
   }
 
   async #begin(
@@ -312,6 +310,17 @@ export class Executor {
       follows: primary,
     });
     checkNow([node]);
+  }
+
+  /** Ends only when all work has ended, even after a failure, so that no command is sent behind the next observation. */
+  async #runOnEach(
+    view: ClusterView,
+    addrs: readonly string[],
+    work: (server: LiveServer) => Promise<void>,
+  ): Promise<void> {
+    const running = addrs.map((addr) => this.#runWithBackoff(view, addr, work));
+    await Promise.allSettled(running);
+    await Promise.all(running);
   }
 
   async #runWithBackoff(

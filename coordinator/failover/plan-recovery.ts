@@ -81,7 +81,7 @@ function planReattach(view: ClusterView, primary: ServerView): FailoverAction | 
     .filter(({ status }) => status.role === "fenced" && status.replicationId === evidence?.history[0]?.id)
     .filter(({ detachedSinceMs }) => (detachedSinceMs ?? Infinity) < primary.respondedMs)
     .find((server) => nowMs >= Math.max(server.attempts.retryAtMs, nextRoleChangeMs(view, server)));
-  return detached === undefined ? null : { kind: "attach", addr: detached.addr, isConfirmed: false };
+  return detached === undefined ? null : { kind: "attach", addrs: [detached.addr], isConfirmed: false };
 }
 
 /** The fenced primary has all writes. It stays, unless an agent without a leader keeps fencing it and a replica has them too. */
@@ -126,25 +126,34 @@ function planFailover(
   best: LiveServer | undefined,
   cause: Cause,
 ): FailoverAction {
-  const { policy, nowMs, wallMs } = view;
+  const { nowMs, wallMs } = view;
   const eligible = eligibleReplicas(view);
   if (best === undefined || eligible.length === 0)
     return waitForOperator(view, `${cause.reason}, and no replica is eligible for automatic failover`);
-  // A replica that restarted may have stopped long before the primary, unless both lost power.
-  const mayBeOld =
-    isRestartedReplica(view, best) && (primary.failure?.kind !== "silent" || isKnownBehind(view, best));
-  const waitMs =
-    (defersToPrimary(view, best) ? policy.waitForPrimaryMs : undefined) ??
-    Math.min(policy.busyTimeoutMs, mayBeOld ? Infinity : TIMING.restartMs);
+  // No eligible replica has newer data than `best`, so each of them vouches for it.
+  const witnesses = [best, ...eligible];
+  const waitMs = Math.min(...witnesses.map((server) => patienceMs(view, primary, server)));
   const untilMs = isLive(primary)
     ? Infinity
     : Math.min(primary.respondedMs, primary.writableMs ?? Infinity) + waitMs;
-  if (nowMs >= untilMs || [best, ...eligible].some((server) => isUpToDate(view, server)))
+  if (nowMs >= untilMs || witnesses.some((server) => isUpToDate(view, server)))
     return planAutoPromotion(view, best, cause);
   const until = untilMs === Infinity ? "" : ` until ${formatUtcTime(wallMs + untilMs - nowMs, wallMs)}`;
   return waitForOperator(
     view,
     `${cause.reason}. ${best.addr} may lack writes, so failover waits for the primary${until}`,
+  );
+}
+
+/** How long to wait for a missing primary before its data is given up for that of a replica that may lack writes. */
+function patienceMs(view: ClusterView, primary: ServerView, replica: LiveServer): number {
+  const { waitForPrimaryMs, busyTimeoutMs } = view.policy;
+  // A replica that restarted may have stopped long before the primary, unless both lost power.
+  const mayBeOld =
+    isRestartedReplica(view, replica) && (primary.failure?.kind !== "silent" || isKnownBehind(view, replica));
+  return (
+    (defersToPrimary(view, replica) ? waitForPrimaryMs : undefined) ??
+    Math.min(busyTimeoutMs, mayBeOld ? Infinity : TIMING.restartMs)
   );
 }
 

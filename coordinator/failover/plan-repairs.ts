@@ -13,8 +13,11 @@ export function planRepairs(view: ClusterView, primary: LiveServer): FailoverAct
     .filter((server) => server !== primary)
     .map((server) => planServer(view, server, primary));
   const action = actions.find(({ kind }) => kind === "fence") ?? actions.find(({ kind }) => kind !== "wait");
-  if (action?.kind === "authenticate")
-    return { ...action, addrs: actions.flatMap((each) => (each.kind === "authenticate" ? each.addrs : [])) };
+  // A step costs a round trip to the quorum, and the failsafe protects a new primary only once all replicas follow it.
+  if (action !== undefined && "addrs" in action) {
+    const addrs = actions.flatMap((each) => (each.kind === action.kind && "addrs" in each ? each.addrs : []));
+    return { ...action, addrs };
+  }
   const waits = actions.filter((each) => each.kind === "wait");
   const reason = waits.find((each) => each.reason !== "settled")?.reason ?? "settled";
   return action ?? { kind: "wait", reason, problems: waits.flatMap(({ problems }) => problems) };
@@ -43,7 +46,7 @@ function planServer(view: ClusterView, server: LiveServer, primary: LiveServer):
   if (status.role === "primary") return { kind: "fence", addr };
   if (view.nowMs < nextRoleChangeMs(view, server)) return wait("backingOff");
   if (mayOverwrite(view, server) && awaitsComparisons(view, primary)) return wait("backingUp");
-  if (!needsBackup(view, server)) return { kind: "attach", addr, isConfirmed: false };
+  if (!needsBackup(view, server)) return { kind: "attach", addrs: [addr], isConfirmed: false };
   if (status.role !== "fenced") return { kind: "detach", addr };
   const limit = backupLimitReason(view);
   if (limit === null || planComparison(view, server) !== null) return { kind: "backUp", addr };

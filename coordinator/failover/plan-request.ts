@@ -143,7 +143,7 @@ function planResync(view: ClusterView, { addr, status }: LiveServer): FailoverAc
       "Specify the node whose data you want to discard",
     );
   const isAttached = status.source === primary.addr;
-  return isAttached ? wait("settled") : { kind: "attach", addr, isConfirmed: true };
+  return isAttached ? wait("settled") : { kind: "attach", addrs: [addr], isConfirmed: true };
 }
 
 /** The servers that work as primaries, except a committed primary that has restarted and may have lost data. */

@@ -33,8 +33,9 @@ function planned(servers: readonly ServerView[], changes: Partial<ClusterView> =
       return `${action.kind} ${action.choice.addr}`;
     case "expireLeases":
       return `expireLeases detach=${action.detach.join()} revoke=${action.revoke.join()}`;
+    case "attach":
     case "authenticate":
-      return `authenticate ${action.addrs.join()}`;
+      return `${action.kind} ${action.addrs.join()}`;
     case "abort":
     case "probeAgain":
       return action.kind;
@@ -223,6 +224,23 @@ test("an eligible replica that may lack writes is promoted only after the primar
     );
     assert.equal(planned([exited(waitMs), aServer("b:1", status)]), "begin b:1");
   }
+});
+
+test("a replica that has restarted does not prolong the wait for the primary if another one has the same data", () => {
+  const [running, restarted] = [{ offset: 800 }, fromRdb(800)];
+  for (const [b, c] of [
+    [running, restarted],
+    [restarted, running],
+  ]) {
+    const replicas = [aServer("b:1", b), aServer("c:1", c)];
+
+    assert.match(planned([exited(9_000), ...replicas]), /^wait: .*waits for the primary until/);
+    assert.match(planned([exited(10_000), ...replicas]), /^begin/);
+  }
+});
+
+test("all servers that can be attached are attached in one step", () => {
+  assert.equal(planned([healthy, fenced("b:1", {}), fenced("c:1", EMPTY)]), "attach b:1,c:1");
 });
 
 const RESTARTS: readonly (readonly [string, Partial<ServerStatus>, Partial<ServerStatus> | null, RegExp])[] =

@@ -183,9 +183,6 @@ export class Reconciler {
     if (action.kind === "wait") return this.#onIdle(view, action, pending);
     if (action.kind === "refuse")
       return this.#rejectRequest(failoverConflict(action.problem.message, action.problem.hint));
-    // The next leader needs the evidence about the replicas that are attached, even if this attach times out.
-    // New terms would drop the replicas that are not attached yet.
-    if (action.kind === "attach") await this.#commitEvidence(view, { keepsTerms: true });
     if (action.kind !== "authenticate" && !(await this.#isStillCurrent(view, action, confirmed))) return 0;
     try {
       await this.#executor.execute(action, view, pending?.caller ?? null);
@@ -252,17 +249,14 @@ export class Reconciler {
   ): Promise<boolean> {
     const { replica, log, clock } = this.#options;
     const isRecent = (atMs: number): boolean => clock.monotonicMs() - atMs <= TIMING.secondMs;
-    const target =
-      "addr" in action
-        ? action.addr
-        : "next" in action
-          ? action.next
-          : "choice" in action
-            ? action.choice.addr
-            : "";
-    const step = `${action.kind} ${target}`;
+    const step = `${action.kind} ${targetOf(action)}`;
     if (confirmed?.step !== step || !isRecent(confirmed.atMs)) {
-      await replica.readBarrier();
+      await Promise.all([
+        replica.readBarrier(),
+        // The next leader needs the evidence about the replicas that are attached, even if this attach times out.
+        // New terms would drop the replicas that are not attached yet.
+        action.kind === "attach" && this.#commitEvidence(view, { keepsTerms: true }),
+      ]);
       if (!isRecent(view.nowMs)) this.#confirmed = { step, atMs: clock.monotonicMs() };
     }
     const { state } = replica;
@@ -300,4 +294,10 @@ export class Reconciler {
     const mode = clusterConfig(state, cluster)?.failover;
     return mode === "off" || (!plansFailover(mode) && primaryRecord(state, cluster) === undefined);
   }
+}
+
+function targetOf(action: ExecutableAction): string {
+  if ("addrs" in action) return action.addrs.join();
+  if ("choice" in action) return action.choice.addr;
+  return "addr" in action ? action.addr : "next" in action ? action.next : "";
 }

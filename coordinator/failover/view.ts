@@ -202,7 +202,7 @@ export type FailoverAction =
       readonly clearance: Clearance;
     }
   | { readonly kind: "backUp"; readonly addr: string }
-  | { readonly kind: "attach"; readonly addr: string; readonly isConfirmed: boolean }
+  | { readonly kind: "attach"; readonly addrs: readonly string[]; readonly isConfirmed: boolean }
   | { readonly kind: "authenticate"; readonly addrs: readonly string[] };
 
 /** A server that responded. */
