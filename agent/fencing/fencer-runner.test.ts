@@ -287,35 +287,33 @@ test("an agent that wakes from a long stall gets time once, and only if replicat
   }
 });
 
-for (const [situation, activeReplicas, isFenced] of [
-  ["its replica follows", 1, false],
-  ["its replica is gone", 0, true],
-  ["the server does not respond", null, true],
+// An active replica may be one with replica-priority 0 on this side of a partition, so it is no reason to wait for long.
+for (const [situation, activeReplicasAt, fencedMs] of [
+  ["a replica stays active", () => 1, 9_000],
+  ["its replica is gone", () => 0, 6_000],
+  ["its replica leaves", (atMs: number) => (atMs < 4_000 ? 1 : 0), 6_000],
+  ["the server does not respond", () => null, 6_000],
 ] as const)
-  test(`a starved agent that renews nothing ${isFenced ? "fences" : "does not fence"} if ${situation}`, () => {
+  test(`a starved agent that renews nothing holds writes back, and then fences, if ${situation}`, () => {
     const status = (count: number) => aStatus({ role: "primary", activeReplicas: count });
     let state = startFencer("a:1", WAS_PRIMARY, 0);
-    const effects = [];
-    const step = (event, nowMs: number): void => {
+    const step = (event, nowMs: number) => {
       const next = stepFencer(state, event, nowMs);
       state = next.state;
-      effects.push(next.effect);
+      return next.effect;
     };
     step({ kind: "status", status: status(1), sentMs: 0 }, 0);
     step({ kind: "granted", askedMs: 0, terms: TERMS }, 0);
 
     // It reads each reply only when it runs the next time.
-    for (let nowMs = 1_500; nowMs <= 15_000; nowMs += 1_500) {
+    for (let nowMs = 1_500; nowMs <= fencedMs; nowMs += 1_500) {
       step({ kind: "tick", lateMs: 1_400 }, nowMs);
-      if (activeReplicas !== null)
-        step({ kind: "status", status: status(activeReplicas), sentMs: nowMs - 1_500 }, nowMs);
-      step({ kind: "tick", lateMs: 0 }, nowMs + 5);
-      assert.equal(effects.includes("fence"), isFenced && nowMs > TERMS.leaseMs, `at ${nowMs} ms`);
+      const count = activeReplicasAt(nowMs - 1_500);
+      if (count !== null) step({ kind: "status", status: status(count), sentMs: nowMs - 1_500 }, nowMs);
+
+      const expected = nowMs === fencedMs ? "fence" : nowMs > TERMS.leaseMs ? "pause" : undefined;
+      assert.equal(step({ kind: "tick", lateMs: 0 }, nowMs + 5), expected, `at ${nowMs} ms`);
     }
-    // Once it runs freely, following replicas are no reason to wait any longer.
-    step({ kind: "status", status: status(1), sentMs: 17_900 }, 17_900);
-    step({ kind: "tick", lateMs: 0 }, 18_000);
-    assert.ok(effects.includes("fence"));
   });
 
 test("an agent that wakes to an outdated refusal and a later grant holds writes back, and refuses none", () => {

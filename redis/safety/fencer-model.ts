@@ -39,10 +39,10 @@ export type FencerState = {
   /** `FencingMemory.runId`. */
   readonly knownRunId: string;
   readonly status: ServerStatus | null;
+  /** When the agent requested `status`. */
+  readonly statusMs: number;
   /** A leader may have promoted the server. It is fenced at `untilMs`, unless a check from `sinceMs` on shows otherwise. */
   readonly doubt: { readonly sinceMs: number; readonly untilMs: number } | null;
-  /** When the agent last woke from a stall beside a primary. */
-  readonly wokeMs: number;
   /** When the agent last found that someone else had promoted the server. */
   readonly promotedMs: number;
   /** When the agent last lifted its fence. Reset once the replicas have reconnected. */

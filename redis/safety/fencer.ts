@@ -52,8 +52,8 @@ export function startFencer(
     decision: { kind: "none" },
     knownRunId: runId,
     status: null,
+    statusMs: -Infinity,
     doubt: null,
-    wokeMs: -Infinity,
     promotedMs: -Infinity,
     resumedMs: -Infinity,
   };
@@ -101,7 +101,17 @@ export function deadlineMs(state: FencerState): number {
   if (!isWritable(state)) return state.doubt?.untilMs ?? Infinity;
   // After a switchover, one more check shows that the replaced server is a replica.
   if (decision.kind === "refused") return decision.sinceMs + TIMING.retryMs;
-  return Math.max(expiryMs(permit, others), permit.holdUntilMs);
+  return Math.max(expiryMs(permit, others), permit.holdUntilMs, stallHoldMs(state));
+}
+
+/**
+ * While replication goes on, an agent that has stalled gets as long a hold as one that has just started. Further stalls
+ * do not prolong it, because the active replicas need not be those that a leader may promote.
+ */
+function stallHoldMs({ phase, status, statusMs, permit, others }: FencerState): number {
+  const isReplicating = (status?.activeReplicas ?? 0) >= Math.max(1, requiredPeers(permit, others).length);
+  if (phase.kind !== "primary" || phase.stall === null || !isReplicating) return -Infinity;
+  return Math.min(statusMs, Math.max(phase.stall.endedMs, expiryMs(permit, others))) + TIMING.absentMs;
 }
 
 /** Whether a server that was last seen fenced, or as a replica, may accept writes without a further grant. */
@@ -133,8 +143,7 @@ function onTick(before: FencerState, { lateMs }: EventOf<"tick">, nowMs: number)
   const stall =
     phase.kind === "primary" && decision.kind !== "refused" ? excusedStall(phase, lateMs, nowMs) : null;
   const hasWoken = stall !== null || lateMs >= TIMING.wakeMs;
-  const woken = hasWoken ? { ...before, wokeMs: nowMs } : before;
-  const excused: FencerState = stall === null ? woken : { ...woken, phase: { kind: "primary", stall } };
+  const excused: FencerState = stall === null ? before : { ...before, phase: { kind: "primary", stall } };
   // Even without an excuse, a late agent first reads the replies that are waiting.
   const holdMs = stall !== null ? TIMING.wakeMs : hasWoken ? TIMING.spinMs : -Infinity;
   const state = allow(excused, "holdUntilMs", nowMs + holdMs);
@@ -164,6 +173,7 @@ function onStatus(before: FencerState, event: EventOf<"status">, nowMs: number):
   const state: FencerState = {
     ...before,
     status,
+    statusMs: event.sentMs,
     doubt: status.role === "primary" || event.sentMs >= (before.doubt?.sinceMs ?? 0) ? null : before.doubt,
     permit: hasPeriodEnded ? { ...NO_PERMIT, validFromMs: nowMs } : permit,
     decision: hasRestarted && decision.kind === "granted" ? { kind: "none" } : decision,
@@ -185,7 +195,7 @@ function onStatus(before: FencerState, event: EventOf<"status">, nowMs: number):
       state:
         phase.kind === "primary" && !hasPeriodEnded ? known : awaitRenewal(primary, nowMs, TIMING.freshMs),
     };
-  if (phase.kind === "primary") return { state: afterStall(known, phase, event) };
+  if (phase.kind === "primary") return { state: known };
   const terms = permit.terms && { ...permit.terms, promotionId: promotionIdOf(status) };
   return { state: { ...primary, permit: { ...permit, terms } } };
 }
@@ -195,18 +205,6 @@ function onPromoted(state: FencerState, nowMs: number): FencerStep {
   const decision = state.decision.kind === "refused" ? ({ kind: "none" } as const) : state.decision;
   const promoted = withoutTerms({ ...state, decision, promotedMs: nowMs });
   return { state: awaitRenewal(promoted, nowMs, TIMING.heartbeatMs), effect: "report" };
-}
-
-/** While replication goes on, an agent that keeps stalling gets as long a hold as one that has just started. */
-function afterStall(
-  state: FencerState,
-  { stall }: PrimaryPhase,
-  { status, sentMs }: EventOf<"status">,
-): FencerState {
-  const isFollowed = status.activeReplicas >= Math.max(1, requiredPeers(state.permit, state.others).length);
-  return stall !== null && isFollowed
-    ? allow(state, "holdUntilMs", Math.min(sentMs, state.wokeMs) + TIMING.absentMs)
-    : state;
 }
 
 function onNotPrimary(
