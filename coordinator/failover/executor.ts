@@ -232,6 +232,8 @@ export class Executor {
       await journal.end(record, { ...end, run: status.runId }, evidence);
     }
     leases.endTransfer(view.name);
+    if (view.primary !== undefined)
+      observer.noteAttempt(view.primary.addr, { isLeftBehind: !isLive(view.primary) });
     checkNow(view.servers.map(({ node }) => node));
     if (from !== null && serverAt(view, from)?.status != null) {
       const old = observer.driverOf(from);
@@ -329,6 +331,7 @@ export class Executor {
     work: (server: LiveServer) => Promise<void>,
   ): Promise<void> {
     const server = serverAt(view, addr) as LiveServer;
+    this.#options.observer.noteAttempt(addr, { isLeftBehind: false });
     try {
       await work(server);
       this.#options.observer.noteAttempt(addr, { failures: 0, problem: null });

@@ -111,7 +111,6 @@ export class ClusterObserver {
       policy: failoverPolicyOf(state, cluster),
       hasFailsafe: clusterConfig(state, cluster)?.failsafe !== false,
       allowsInterim: allows(state, "safetyCore"),
-      term: state.term,
       nowMs: clock.monotonicMs(),
       wallMs,
       servers,
@@ -165,11 +164,12 @@ export class ClusterObserver {
   }
 
   #updateEvidence(view: ClusterView): ClusterView {
-    const { primary, servers, policy, nowMs, wallMs, term } = view;
+    const { primary, servers, policy, nowMs, wallMs } = view;
     const tracker = this.#tracker;
     if (primary === undefined || tracker === null) return view;
     if (isServing(view, primary)) {
       const replicas = servers.filter((server) => server !== primary);
+      const { term } = this.#options.replica.state;
       const tracked = this.#servers.get(primary.addr) as TrackedServer;
       const isAgentAbsent = tracked.absentReportMs === primary.agent?.reportedMs;
       tracker.observe({ primary: primary.status, replicas, isAgentAbsent, policy, nowMs, wallMs, term });

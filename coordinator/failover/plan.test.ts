@@ -587,23 +587,23 @@ test("a failover waits down_after for a replica that may have confirmed the last
   assert.equal(planned([exited(), aServer("c:1", {}), aServer("b:1", { isLoading: true })]), "probeAgain");
 });
 
-test("a new leader waits for the former primary, which may have been attached and have confirmed writes", () => {
+test("a failover waits for the former primary, unless the leader knows that nobody has attached it", () => {
   const history = [
     { id: "id", endOffset: null },
     { id: "old", endOffset: 1_000 },
   ];
   const inSync = someEvidence().replicas["c:1"];
-  const byLeaderOf = (term: number, entries = {}): string =>
-    planned([exited(), aServer("c:1", {}), aServer("b:1", null, { probedMs: NOW_MS, respondedMs: NOW_MS })], {
-      term,
+  const former = aServer("b:1", null, { probedMs: NOW_MS, respondedMs: NOW_MS });
+  const plannedWith = (attempts: object, entries = {}): string =>
+    planned([exited(), aServer("c:1", {}), { ...former, attempts: { ...former.attempts, ...attempts } }], {
       formerPrimary: "b:1",
-      evidence: someEvidence({ term: 1, history, replicas: { "c:1": inSync, ...entries } }),
+      evidence: someEvidence({ history, replicas: { "c:1": inSync, ...entries } }),
     });
   const longGone = { "b:1": { runId: "run", behindSinceMs: 1, exclusion: "disconnected" } };
 
-  assert.equal(byLeaderOf(2), "probeAgain");
-  assert.equal(byLeaderOf(1), "begin c:1");
-  assert.equal(byLeaderOf(2, longGone), "begin c:1");
+  assert.equal(plannedWith({}), "probeAgain");
+  assert.equal(plannedWith({ isLeftBehind: true }), "begin c:1");
+  assert.equal(plannedWith({}, longGone), "begin c:1");
 });
 
 test("the operator needs --force to promote a replica that has less than another", () => {

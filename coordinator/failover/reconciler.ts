@@ -36,7 +36,7 @@ export type ReconcilerOptions = Omit<
   Pick<ObserverOptions, "cluster" | "connect"> &
   Pick<ObservationOptions, "listenToSentinels"> & { readonly handover: LeaderHandover };
 
-type Confirmation = { readonly step: string; readonly atMs: number };
+type Confirmation = { readonly steps: readonly string[]; readonly atMs: number };
 
 type PromiseResolvers<Result> = {
   readonly resolve: (result: Result) => void;
@@ -249,15 +249,19 @@ export class Reconciler {
   ): Promise<boolean> {
     const { replica, log, clock } = this.#options;
     const isRecent = (atMs: number): boolean => clock.monotonicMs() - atMs <= TIMING.secondMs;
-    const step = `${action.kind} ${targetOf(action)}`;
-    if (confirmed?.step !== step || !isRecent(confirmed.atMs)) {
+    const steps = targetsOf(action).map((target) => `${action.kind} ${target}`);
+    if (
+      confirmed === null ||
+      !isRecent(confirmed.atMs) ||
+      steps.some((step) => !confirmed.steps.includes(step))
+    ) {
       await Promise.all([
         replica.readBarrier(),
         // The next leader needs the evidence about the replicas that are attached, even if this attach times out.
         // New terms would drop the replicas that are not attached yet.
         action.kind === "attach" && this.#commitEvidence(view, { keepsTerms: true }),
       ]);
-      if (!isRecent(view.nowMs)) this.#confirmed = { step, atMs: clock.monotonicMs() };
+      if (!isRecent(view.nowMs)) this.#confirmed = { steps, atMs: clock.monotonicMs() };
     }
     const { state } = replica;
     return (
@@ -296,8 +300,8 @@ export class Reconciler {
   }
 }
 
-function targetOf(action: ExecutableAction): string {
-  if ("addrs" in action) return action.addrs.join();
-  if ("choice" in action) return action.choice.addr;
-  return "addr" in action ? action.addr : "next" in action ? action.next : "";
+function targetsOf(action: ExecutableAction): readonly string[] {
+  if ("addrs" in action) return action.addrs;
+  if ("choice" in action) return [action.choice.addr];
+  return ["addr" in action ? action.addr : "next" in action ? action.next : ""];
 }

@@ -135,15 +135,11 @@ export function isAwaited(view: ClusterView, server: ServerView): boolean {
 }
 
 /** The highest position that a missing server can have. */
-function positionLimitOf(view: ClusterView, { addr, failure }: ServerView): number {
-  const { evidence, formerPrimary, term } = view;
+function positionLimitOf({ evidence }: ClusterView, { addr, failure, attempts }: ServerView): number {
   const entry = evidence?.replicas[addr];
-  // Until it is attached, the former primary has none of the current one's own writes. An earlier leader may have
-  // attached it without committing that.
+  // A missing entry is no proof, because an attach is recorded only afterwards.
   if (entry === undefined)
-    return addr === formerPrimary && evidence?.term === term
-      ? (evidence.history[1]?.endOffset ?? -1)
-      : Infinity;
+    return attempts.isLeftBehind === true ? (evidence?.history[1]?.endOffset ?? -1) : Infinity;
   // It had exited before the primary's last known write.
   const hadExited = failure?.kind === "refused" && entry.behindSinceMs !== null;
   return hadExited ? (evidence?.lastSeen?.offset ?? Infinity) : Infinity;

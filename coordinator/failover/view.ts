@@ -15,8 +15,6 @@ export type ClusterView = {
   readonly hasFailsafe: boolean;
   /** All coordinators know `FailoverRecord.isInterim`. */
   readonly allowsInterim: boolean;
-  /** This leader's Raft term. */
-  readonly term: number;
   readonly nowMs: number;
   readonly wallMs: number;
   readonly servers: readonly ServerView[];
@@ -120,6 +118,8 @@ export type ServerAttempts = {
   /** The running backup may yet find that the primary holds the same data. */
   readonly isComparing?: boolean;
   readonly authenticatedMs: number;
+  /** This leader has replaced it as the primary while it did not respond, and has not tried to change it since. */
+  readonly isLeftBehind?: boolean;
   /** When this process was last announced to stop, or to go out of service. */
   readonly stopAnnouncedMs?: number | undefined;
   /** How often in a row the server was given the same role under the same primary. */

@@ -114,7 +114,6 @@ export function aView(servers: readonly ServerView[], changes: Partial<ClusterVi
     policy: CONFIG_DEFAULTS.failover,
     hasFailsafe: true,
     allowsInterim: true,
-    term: 1,
     nowMs: NOW_MS,
     wallMs: NOW_MS,
     servers,
