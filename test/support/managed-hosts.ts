@@ -25,6 +25,8 @@ export type ManagedHostsOptions = {
   /** The hosts with a Redis server and an agent. Default: all. */
   readonly servers?: readonly RedisHost[];
   readonly zoneOf?: (host: RedisHost) => string;
+  /** A command that execs each program. */
+  readonly wrapper?: readonly string[];
   /** Called at every start of a program. */
   readonly onLaunch?: (host: RedisHost, service: "agent" | "coordinator", running: RunningProgram) => void;
 };
@@ -50,6 +52,7 @@ export async function installClusterduck(
     balancers = {},
     servers = hosts,
     zoneOf,
+    wrapper = [],
     onLaunch,
   }: ManagedHostsOptions,
 ) {
@@ -57,7 +60,7 @@ export async function installClusterduck(
     const file = join(host.folder, `${service}.yaml`);
     writeFileSync(file, JSON.stringify(config));
     host.install(service, () => {
-      const running = runProgram(`duck-${service}`, ["-c", file], process.env, host.prefix);
+      const running = runProgram(`duck-${service}`, ["-c", file], process.env, [...wrapper, ...host.prefix]);
       onLaunch?.(host, service, running);
       return running;
     });

@@ -42,6 +42,8 @@ export const startClusterduck: Start = async (context, setup, hostAt) => {
       ...(setup.primary === null ? { bootstrap_expect: servers.length } : {}),
     },
     zoneOf: ({ name }) => zoneOf(setup, name as Host),
+    // Linux shares the CPU between sessions, so the threads of programs that start do not starve those on other hosts.
+    wrapper: ["setsid"],
     onLaunch: ({ name }, program, running) => launched.push({ host: name as Host, program, running }),
   });
   /** Resolves with the output, or with the error message if the command fails. */
