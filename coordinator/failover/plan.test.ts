@@ -429,9 +429,24 @@ test("a replica that is ahead but not promotable replaces a silent primary once 
   };
   const changes = { ...withTerms({ promotable: ["c:1"] }), withheldSinceMs: 0, inProgress };
 
-  const { clearance } = plan(aView([lostHost, detached("b:1", 1_001), detached("c:1", 1_000)], changes));
+  const { replicationId: id } = detached("b:1", 0).status;
+  const restarted = { replicationId: "own", previous: { id, endOffset: 1_001 } };
 
-  assert.deepEqual([clearance.target, clearance.followers], ["b:1", ["c:1"]]);
+  for (const more of [{}, restarted]) {
+    const ahead = detached("b:1", 1_001);
+    const servers = [lostHost, { ...ahead, status: { ...ahead.status, ...more } }, detached("c:1", 1_000)];
+
+    const { clearance } = plan(aView(servers, changes));
+
+    assert.deepEqual([clearance?.target, clearance?.followers], ["b:1", ["c:1"]]);
+  }
+});
+
+test("among replicas with the same data, one that is promotable is preferred", () => {
+  const servers = [exited(), aServer("b:1", {}), aServer("c:1", {})];
+
+  for (const addr of ["b:1", "c:1"])
+    assert.equal(planned(servers, withTerms({ promotable: [addr] })), `begin ${addr}`);
 });
 
 test("a fenced node is adopted, and a switchover begins, only after every other primary is fenced", () => {

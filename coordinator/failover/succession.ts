@@ -14,6 +14,7 @@ import {
   lastWriteWallMs,
   staleness,
 } from "./candidates.js";
+import { isPromotable } from "./lease-terms.js";
 import { isAgentLate } from "./primary-health.js";
 import { isLive } from "./view.js";
 import type { ClusterView, LiveServer, ServerView } from "./view.js";
@@ -102,6 +103,7 @@ function compareFitness(view: ClusterView, left: LiveServer, right: LiveServer):
       server === view.primary,
       server.status.priority > 0,
       !server.isOutOfService,
+      isPromotable(view, server.addr),
       !isDoubtful(view, server),
       isUpToDate(view, server),
       -server.status.priority,

@@ -2,6 +2,7 @@
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import { TIMING } from "../../common/model/failover-timing.js";
 import type { Witness, Writer, WriterFacts } from "../../redis/safety/gate.js";
+import { holdsAllOf } from "../../redis/safety/history.js";
 import { isPromotable } from "./lease-terms.js";
 import { hasFreshReport, hasProcessExited, hasRestarted } from "./primary-health.js";
 import { isForeignPrimary, isLive, serverAt } from "./view.js";
@@ -69,8 +70,7 @@ function writerStateOf(view: ClusterView, server: ServerView): Writer["state"] |
 
 function witnessOf(server: LiveServer, target: ServerView | undefined): Witness {
   const { addr, status, detachedSinceMs, queriedMs } = server;
-  const canFollowTarget =
-    status.replicationId === target?.status?.replicationId && status.offset <= target.status.offset;
+  const canFollowTarget = isLive(target) && holdsAllOf(target.status, status);
   return {
     addr,
     detachedSinceMs,

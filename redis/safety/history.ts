@@ -64,3 +64,12 @@ export function divergedBytes(primary: Lineage | undefined, server: ServerStatus
   const isCounted = server.hasBacklog || hasEpoch(primary?.history ?? [], server.replicationId);
   return position === null || !isCounted ? null : server.offset - position;
 }
+
+/** Whether offsets prove that `holder` has every write of `other`. They never justify replacing data by nothing. */
+export function holdsAllOf(holder: ServerStatus, other: ServerStatus): boolean {
+  const epochs = [{ id: holder.replicationId, endOffset: holder.offset }, holder.previous];
+  return (
+    (holder.keys > 0 || other.keys === 0) &&
+    epochs.some((epoch) => epoch?.id === other.replicationId && other.offset <= epoch.endOffset)
+  );
+}
