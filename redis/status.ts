@@ -30,6 +30,8 @@ export type ServerStatus = {
   readonly connectedReplicas: number;
   /** Connected replicas that have sent an acknowledgement within the last two seconds. */
   readonly activeReplicas: number;
+  /** For each connected replica, the longest time that can have passed since its last acknowledgement. */
+  readonly replicaSilencesMs: readonly number[];
   /** How often agents have queried the server for the failsafe. Null if it has no such counter, as before Redis 6.2. */
   readonly failsafeQueries: number | null;
   /** All error replies, which include those queries. Redis drops its counters by kind when there are too many kinds. */
@@ -70,6 +72,10 @@ export function parseStatus(fields: InfoFields): ServerStatus {
     (_, at) => fields.get(`slave${at}`) ?? "",
   );
   const queries = /^count=(\d+)/.exec(fields.get("errorstat_NOPROTO") ?? "")?.[1];
+  // Redis reports whole seconds.
+  const replicaSilencesMs = replicaLines.map(
+    (line) => (Number(/\blag=(\d+)/.exec(line)?.[1] ?? Infinity) + 1) * 1_000,
+  );
   return {
     runId: fields.get("run_id") ?? "",
     uptimeMs: (numberOf(fields, "uptime_in_seconds") ?? 0) * 1_000,
@@ -86,7 +92,8 @@ export function parseStatus(fields: InfoFields): ServerStatus {
         : { id: previousId, endOffset: (numberOf(fields, "second_repl_offset") ?? 1) - 1 },
     hasBacklog: fields.get("repl_backlog_active") === "1",
     connectedReplicas,
-    activeReplicas: replicaLines.filter((line) => /\blag=[01]\b/.test(line)).length,
+    activeReplicas: replicaSilencesMs.filter((silenceMs) => silenceMs <= 2_000).length,
+    replicaSilencesMs,
     failsafeQueries: queries === undefined ? null : Number(queries),
     errorReplies: numberOf(fields, "total_error_replies") ?? null,
     commandCount: numberOf(fields, "total_commands_processed") ?? 0,

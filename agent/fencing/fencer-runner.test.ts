@@ -266,11 +266,14 @@ test("a replica without error statistics confirms for a whole lease only if ever
 });
 
 test("an agent that wakes from a long stall gets time once, and only if replication went on", () => {
-  for (const [activeReplicas, graceMs] of [
-    [1, 3_000],
-    [0, 200],
+  for (const [replicaSilencesMs, graceMs] of [
+    [[1_000], 3_000],
+    // A network gap of 3 s is harmless.
+    [[4_000], 3_000],
+    [[9_000], 200],
+    [[], 200],
   ]) {
-    const status = aStatus({ role: "primary", activeReplicas });
+    const status = aStatus({ role: "primary", replicaSilencesMs });
     let state = startFencer("a:1", WAS_PRIMARY, 0);
     for (const [event, nowMs] of [
       [{ kind: "status", status, sentMs: 0 }, 0],
@@ -295,7 +298,8 @@ for (const [situation, activeReplicasAt, fencedMs] of [
   ["the server does not respond", () => null, 6_000],
 ] as const)
   test(`a starved agent that renews nothing holds writes back, and then fences, if ${situation}`, () => {
-    const status = (count: number) => aStatus({ role: "primary", activeReplicas: count });
+    const status = (count: number) =>
+      aStatus({ role: "primary", replicaSilencesMs: Array(count).fill(1_000) });
     let state = startFencer("a:1", WAS_PRIMARY, 0);
     const step = (event, nowMs: number) => {
       const next = stepFencer(state, event, nowMs);

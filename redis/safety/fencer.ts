@@ -109,8 +109,11 @@ export function deadlineMs(state: FencerState): number {
  * do not prolong it, because the active replicas need not be those that a leader may promote.
  */
 function stallHoldMs({ phase, status, statusMs, permit, others }: FencerState): number {
-  const isReplicating = (status?.activeReplicas ?? 0) >= Math.max(1, requiredPeers(permit, others).length);
-  if (phase.kind !== "primary" || phase.stall === null || !isReplicating) return -Infinity;
+  if (phase.kind !== "primary" || phase.stall === null || status === null) return -Infinity;
+  // A network gap that is shorter than the lease causes no failover, so it must cause no fence either.
+  const gapMs = Math.max(permit.terms?.leaseMs ?? 0, 2 * TIMING.secondMs);
+  const active = status.replicaSilencesMs.filter((silenceMs) => silenceMs <= gapMs);
+  if (active.length < Math.max(1, requiredPeers(permit, others).length)) return -Infinity;
   return Math.min(statusMs, Math.max(phase.stall.endedMs, expiryMs(permit, others))) + TIMING.absentMs;
 }
 

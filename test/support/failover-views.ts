@@ -23,6 +23,7 @@ export function aStatus(changes: Partial<ServerStatus> = {}): ServerStatus {
     hasBacklog: true,
     connectedReplicas: 0,
     activeReplicas: 0,
+    replicaSilencesMs: [],
     failsafeQueries: null,
     errorReplies: null,
     commandCount: 0,

@@ -86,6 +86,7 @@ const REGRESSIONS = {
   "the primary waits for a replica before it shuts down": "20130",
   "a restarted replica has the same data as one that was stalled": "11296",
   "a former primary has restarted when its successor loses power": "10737",
+  "an agent wakes just after a short network gap": "14429",
   "a deposed leader's command outlasts a partition": "14532 --faults 1,3,4",
 };
 

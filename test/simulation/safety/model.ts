@@ -180,7 +180,7 @@ export class SafetyModel {
       previous: promotions === 0 ? null : { id: `before ${promotions}`, endOffset: 0 },
       // The worst case: replicas look connected and active to a primary, whatever became of them.
       connectedReplicas: 2,
-      activeReplicas: 2,
+      replicaSilencesMs: [0, 0],
       failsafeQueries: this.#run.countsQueries ? queries : null,
     } as const;
   }
