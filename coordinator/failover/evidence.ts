@@ -80,7 +80,7 @@ export class EvidenceTracker {
     this.#evidence = { ...this.#evidence, lastSeen };
   }
 
-  /** Records that the leader pointed a server at the primary, whose sync may now overwrite its dataset. */
+  /** Records that the leader points a server at the primary, whose sync may now overwrite its dataset. */
   recordAttach(addr: string, { runId, replicationId }: ServerStatus): void {
     const known = this.#evidence?.replicas[addr];
     if (this.#evidence === undefined || known?.exclusion === null) return;

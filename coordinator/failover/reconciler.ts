@@ -238,6 +238,17 @@ export class Reconciler {
   }
 
   /**
+   * The next leader must know which servers may have synced, even if this one never learns how the attach ended. Only a
+   * fenced server is recorded in advance, because its dataset cannot grow meanwhile.
+   */
+  #commitAttach(view: ClusterView, addrs: readonly string[]): Promise<void> {
+    for (const { addr, status } of view.servers)
+      if (status?.role === "fenced" && addrs.includes(addr)) this.#observer.noteAttached(addr, status);
+    // New terms would drop the replicas that are not attached yet.
+    return this.#commitEvidence(view, { keepsTerms: true });
+  }
+
+  /**
    * An action needs a recent confirmation of the leadership and a recent view. If the confirmation takes so long that
    * the view is old, the next cycle takes a new view, and needs no confirmation if it arrives at the same action. So a
    * slow quorum never stops the loop.
@@ -257,9 +268,7 @@ export class Reconciler {
     ) {
       await Promise.all([
         replica.readBarrier(),
-        // The next leader needs the evidence about the replicas that are attached, even if this attach times out.
-        // New terms would drop the replicas that are not attached yet.
-        action.kind === "attach" && this.#commitEvidence(view, { keepsTerms: true }),
+        action.kind === "attach" && this.#commitAttach(view, action.addrs),
       ]);
       if (!isRecent(view.nowMs)) this.#confirmed = { steps, atMs: clock.monotonicMs() };
     }

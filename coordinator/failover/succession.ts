@@ -139,7 +139,7 @@ export function isAwaited(view: ClusterView, server: ServerView): boolean {
 /** The highest position that a missing server can have. */
 function positionLimitOf({ evidence }: ClusterView, { addr, failure, attempts }: ServerView): number {
   const entry = evidence?.replicas[addr];
-  // A missing entry is no proof, because an attach is recorded only afterwards.
+  // A missing entry is no proof, because an attach may be recorded only afterwards.
   if (entry === undefined)
     return attempts.isLeftBehind === true ? (evidence?.history[1]?.endOffset ?? -1) : Infinity;
   // It had exited before the primary's last known write.
