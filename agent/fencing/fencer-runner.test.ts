@@ -272,7 +272,7 @@ test("an agent that wakes from a long stall gets time once, and only if replicat
     [[4_000], 3_000],
     [[9_000], 200],
     [[], 200],
-  ]) {
+  ] as const) {
     const status = aStatus({ role: "primary", replicaSilencesMs });
     let state = startFencer("a:1", WAS_PRIMARY, 0);
     for (const [event, nowMs] of [
