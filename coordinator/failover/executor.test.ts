@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
 import { silentLogger } from "../../common/logging/logger.js";
-import { NOW_MS, aServer, aView } from "../../test/support/failover-views.js";
+import { NOW_MS, aServer, aView, anAgent } from "../../test/support/failover-views.js";
 import { Executor } from "./executor.js";
 import type { ExecutorOptions } from "./executor.js";
 
@@ -18,7 +18,9 @@ function anExecutor(monotonicMs: () => number, observer: object): Executor {
   return new Executor({
     clock: { monotonicMs },
     observer: { noteAttempt: ignore, noteAttached: ignore, ...observer },
-    journal: { step: ignore },
+    journal: { step: ignore, end: ignore },
+    leases: { transfer: ignore, announcePromotion: ignore, endTransfer: ignore },
+    replica: { state: { term: 1 } },
     losses: { report: ignore },
     logger: silentLogger,
     checkNow: ignore,
@@ -68,4 +70,27 @@ test("a failed attach ends only with the others, and its server counts as possib
 
   assert.deepEqual(attached, ["c:1"]);
   assert.equal(attempts["b:1"].isLeftBehind, false);
+});
+
+test("only a primary that exited before its failover counts as never attached to its successor", async () => {
+  const leftBehind = async (primary: object, from: string | null) => {
+    const attempts = {};
+    const successor = aServer("b:1", { role: "primary" });
+    const inProgress = { id: "2", cluster: "cache", from, to: "b:1", by: "alice", beganAtMs: 0, end: null };
+    const view = aView([aServer("a:1", null, primary), successor], { inProgress, mode: "manual" });
+    const driver = { status: async () => successor.status, persistConfig: ignore };
+    const noteAttempt = (addr: string, change: object) => addr === "a:1" && Object.assign(attempts, change);
+    const executor = anExecutor(() => NOW_MS, { driverOf: () => driver, noteAttempt });
+
+    // The first cycle only announces the promotion.
+    for (let cycle = 0; cycle < 2; cycle++)
+      await executor.execute({ kind: "promote", clearance: null, lostBytes: null }, view, null);
+
+    return attempts.isLeftBehind;
+  };
+  const exited = { agent: anAgent({ runId: "run", liveness: { activity: "gone" } }), lastRunId: "run" };
+
+  assert.equal(await leftBehind(exited, null), true);
+  assert.equal(await leftBehind({}, null), false, "an aborted switchover may have attached it");
+  assert.equal(await leftBehind(exited, "a:1"), false, "the switchover has attached it");
 });

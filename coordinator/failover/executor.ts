@@ -23,7 +23,7 @@ import type { Leases } from "./leases.js";
 import { overwriteId } from "./overwrites.js";
 import { dropLateClients } from "./late-clients.js";
 import type { ClusterObserver } from "./observer.js";
-import { hasRestarted } from "./primary-health.js";
+import { hasProcessExited, hasRestarted } from "./primary-health.js";
 import { withRoleChange } from "./role-changes.js";
 import { switchOver } from "./switchover.js";
 import { isLive, serverAt } from "./view.js";
@@ -233,7 +233,9 @@ export class Executor {
     }
     leases.endTransfer(view.name);
     if (view.primary !== undefined)
-      observer.noteAttempt(view.primary.addr, { isLeftBehind: !isLive(view.primary) });
+      observer.noteAttempt(view.primary.addr, {
+        isLeftBehind: from === null && hasProcessExited(view, view.primary),
+      });
     checkNow(view.servers.map(({ node }) => node));
     if (from !== null && serverAt(view, from)?.status != null) {
       const old = observer.driverOf(from);

@@ -18,6 +18,7 @@ import type { ReplicaEvidence } from "../state/failover/model.js";
 import { overwriteId } from "./overwrites.js";
 import { roleChangeProblems } from "./role-changes.js";
 import { plan } from "./plan.js";
+import { successorOf } from "./succession.js";
 import type { ClusterView, ServerView } from "./view.js";
 
 /** The action in one line. */
@@ -431,8 +432,9 @@ test("a replica that is ahead but not promotable replaces a silent primary once 
 
   const { replicationId: id } = detached("b:1", 0).status;
   const restarted = { replicationId: "own", previous: { id, endOffset: 1_001 } };
+  const drainedQueue = { keys: 0 };
 
-  for (const more of [{}, restarted]) {
+  for (const more of [{}, restarted, drainedQueue]) {
     const ahead = detached("b:1", 1_001);
     const servers = [lostHost, { ...ahead, status: { ...ahead.status, ...more } }, detached("c:1", 1_000)];
 
@@ -442,11 +444,23 @@ test("a replica that is ahead but not promotable replaces a silent primary once 
   }
 });
 
-test("among replicas with the same data, one that is promotable is preferred", () => {
-  const servers = [exited(), aServer("b:1", {}), aServer("c:1", {})];
+test("among replicas with the same data, being promotable counts only while the primary may still run", () => {
+  const replicas = [aServer("b:1", { priority: 1 }), aServer("c:1", {})];
+  const successor = (primary: ServerView) =>
+    successorOf(aView([primary, ...replicas], withTerms({ promotable: ["c:1"] })))?.addr;
 
-  for (const addr of ["b:1", "c:1"])
-    assert.equal(planned(servers, withTerms({ promotable: [addr] })), `begin ${addr}`);
+  assert.deepEqual([successor(lostHost), successor(exited())], ["c:1", "b:1"]);
+});
+
+test("a new leader waits for a missing replica whatever its record says, because it may have caught up since", () => {
+  const missing = aServer("b:1", null, { probedMs: NOW_MS, respondedMs: NOW_MS });
+
+  for (const exclusion of ["syncing", "restarted", "lagging", "disconnected", undefined]) {
+    const entry = exclusion && { "b:1": { runId: "run", behindSinceMs: 1, exclusion } };
+    const evidence = someEvidence({ replicas: { "c:1": someEvidence().replicas["c:1"], ...entry } });
+
+    assert.equal(planned([exited(), aServer("c:1", {}), missing], { evidence }), "probeAgain", exclusion);
+  }
 });
 
 test("a fenced node is adopted, and a switchover begins, only after every other primary is fenced", () => {
@@ -609,16 +623,13 @@ test("a failover waits for the former primary, unless the leader knows that nobo
   ];
   const inSync = someEvidence().replicas["c:1"];
   const former = aServer("b:1", null, { probedMs: NOW_MS, respondedMs: NOW_MS });
-  const plannedWith = (attempts: object, entries = {}): string =>
+  const plannedWith = (attempts: object): string =>
     planned([exited(), aServer("c:1", {}), { ...former, attempts: { ...former.attempts, ...attempts } }], {
-      formerPrimary: "b:1",
-      evidence: someEvidence({ history, replicas: { "c:1": inSync, ...entries } }),
+      evidence: someEvidence({ history, replicas: { "c:1": inSync } }),
     });
-  const longGone = { "b:1": { runId: "run", behindSinceMs: 1, exclusion: "disconnected" } };
 
   assert.equal(plannedWith({}), "probeAgain");
   assert.equal(plannedWith({ isLeftBehind: true }), "begin c:1");
-  assert.equal(plannedWith({}, longGone), "begin c:1");
 });
 
 test("the operator needs --force to promote a replica that has less than another", () => {

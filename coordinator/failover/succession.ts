@@ -15,7 +15,7 @@ import {
   staleness,
 } from "./candidates.js";
 import { isPromotable } from "./lease-terms.js";
-import { isAgentLate } from "./primary-health.js";
+import { hasProcessExited, isAgentLate } from "./primary-health.js";
 import { isLive } from "./view.js";
 import type { ClusterView, LiveServer, ServerView } from "./view.js";
 
@@ -96,6 +96,7 @@ export function isDoubtful(view: ClusterView, server: LiveServer): boolean {
 
 function compareFitness(view: ClusterView, left: LiveServer, right: LiveServer): number {
   const zone = view.primary?.agent?.zone ?? "";
+  const needsLease = view.primary !== undefined && !hasProcessExited(view, view.primary);
   const merits = (server: LiveServer): readonly number[] =>
     [
       server.attempts.retryAtMs <= view.nowMs,
@@ -103,7 +104,7 @@ function compareFitness(view: ClusterView, left: LiveServer, right: LiveServer):
       server === view.primary,
       server.status.priority > 0,
       !server.isOutOfService,
-      isPromotable(view, server.addr),
+      needsLease && isPromotable(view, server.addr),
       !isDoubtful(view, server),
       isUpToDate(view, server),
       -server.status.priority,
@@ -116,24 +117,19 @@ function compareFitness(view: ClusterView, left: LiveServer, right: LiveServer):
 
 /**
  * Whether the succession waits for a server that cannot show its data. It gets `down_after`, because it may be the only
- * one that has confirmed the last writes.
+ * one that has confirmed the last writes. A record that it was behind is no proof: it may have caught up since.
  */
 export function isAwaited(view: ClusterView, server: ServerView): boolean {
   const { evidence, primary, policy, nowMs } = view;
-  const { addr, status, failure, lastRunId } = server;
+  const { status, failure } = server;
   if (server === primary || server.isForeign || failure?.kind === "duplicate") return false;
   if (status !== null)
     return status.isLoading && nowMs - (primary?.writableMs ?? -Infinity) < policy.downAfterMs;
-  const entry = evidence?.replicas[addr];
-  const wasSeen =
-    lastRunId !== "" || (entry === undefined ? addr === view.formerPrimary : entry.exclusion === null);
   const limit = positionLimitOf(view, server);
   const isOvertaken = view.servers
     .filter(isLive)
     .some((each) => (positionIn(evidence, each.status) ?? -1) >= limit);
-  return (
-    wasSeen && !isOvertaken && nowMs - Math.min(server.respondedMs, server.probedMs) < policy.downAfterMs
-  );
+  return !isOvertaken && nowMs - Math.min(server.respondedMs, server.probedMs) < policy.downAfterMs;
 }
 
 /** The highest position that a missing server can have. */

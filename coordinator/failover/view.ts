@@ -118,7 +118,7 @@ export type ServerAttempts = {
   /** The running backup may yet find that the primary holds the same data. */
   readonly isComparing?: boolean;
   readonly authenticatedMs: number;
-  /** This leader has replaced it as the primary while it did not respond, and has not tried to change it since. */
+  /** This leader replaced the server after its exit as the primary, and has not tried to reconfigure it since. */
   readonly isLeftBehind?: boolean;
   /** When this process was last announced to stop, or to go out of service. */
   readonly stopAnnouncedMs?: number | undefined;

@@ -65,11 +65,12 @@ export function divergedBytes(primary: Lineage | undefined, server: ServerStatus
   return position === null || !isCounted ? null : server.offset - position;
 }
 
-/** Whether offsets prove that `holder` has every write of `other`. They never justify replacing data by nothing. */
+/** Whether offsets prove that `holder` has every write of `other`. An empty holder may have lost its data and kept its offset. */
 export function holdsAllOf(holder: ServerStatus, other: ServerStatus): boolean {
   const epochs = [{ id: holder.replicationId, endOffset: holder.offset }, holder.previous];
+  const wasEmptiedByWrites = holder.hasBacklog && holder.replicationId === other.replicationId;
   return (
-    (holder.keys > 0 || other.keys === 0) &&
+    (holder.keys > 0 || other.keys === 0 || wasEmptiedByWrites) &&
     epochs.some((epoch) => epoch?.id === other.replicationId && other.offset <= epoch.endOffset)
   );
 }
