@@ -185,28 +185,26 @@ export class FencerRunner {
   }
 
   /**
-   * Waits for a primary that was told to stop together with the agent, because only the agent can prove its exit.
+   * Waits for a server that was told to stop together with the agent, because only the agent can prove its exit. Until
+   * then a primary is not replaced, and a replica's address gets reads, even if another application has taken it.
    * Redis acts on SIGTERM within 100 ms, and may then save its data or wait for replicas.
    */
   async awaitExit(): Promise<void> {
     const { clock, redis } = this.#options;
     const startedMs = clock.monotonicMs();
-    while (this.#state.phase.kind === "primary" && !this.#isClosed) {
+    while (["primary", "replica"].includes(this.#state.phase.kind) && !this.#isClosed) {
       const waitedMs = clock.monotonicMs() - startedMs;
       const { activity, silentMs } = redis.liveness();
       const isStaying =
         redis.isResponding &&
         waitedMs - (silentMs ?? 0) >= TIMING.heartbeatMs &&
         !this.#state.status?.isShuttingDown;
+      // The health checks need a few more runs to prove the exit too.
+      const isGone = activity === "gone" && (silentMs ?? Infinity) >= TIMING.heartbeatMs;
       this.wake();
       // Also lets the last report reach the streams.
       await clock.sleep(RETRY_BACKOFF.maxMs);
-      if (
-        isStaying ||
-        activity === "gone" ||
-        activity === "stopped" ||
-        waitedMs >= TIMING.restartMs - TIMING.commandMs
-      )
+      if (isStaying || isGone || activity === "stopped" || waitedMs >= TIMING.restartMs - TIMING.commandMs)
         return;
     }
   }

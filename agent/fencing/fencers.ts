@@ -196,7 +196,7 @@ export class Fencers {
     if (lease.askedAtMs === 0) this.#options.requestLeases();
   }
 
-  /** Renews leases until `signal` aborts, and then while a primary is exiting. Keep the streams open until it resolves. */
+  /** Renews leases until `signal` aborts, and then while a server is exiting. Keep the streams open until it resolves. */
   async run(signal: AbortSignal): Promise<void> {
     await this.#renew(signal);
     const exited = new AbortController();

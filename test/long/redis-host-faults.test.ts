@@ -239,6 +239,22 @@ describe("Redis on three hosts", { concurrency: 4, skip }, () => {
     assert.equal(await keysOf(last), 100);
   });
 
+  test("a replica that stops together with its agent is down before its address can be reused", async (t) => {
+    const { second, third, duckctl } = await start(t, { coordinatorsOn: [0] });
+
+    for (const replica of [second, third]) {
+      await replica.stop("SIGTERM", "agent", "redis");
+      await replica.powerOff();
+
+      // A coordinator cannot see a refused connection now, and needs several timeouts for its verdict.
+      await until(async () => {
+        const { out } = await duckctl("nodes", "list");
+        assert.doesNotMatch(out, new RegExp(`${replica.addr} +down .*time`, "i"));
+        return new RegExp(`${replica.addr} +down .*(refused|exited)`, "i").test(out);
+      }, "its agent has reported the exit");
+    }
+  });
+
   test("after a change from auto to manual, only an operator replaces a primary that has exited", async (t) => {
     const lab = await start(t);
     const { primary, second, third } = lab;
