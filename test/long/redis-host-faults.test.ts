@@ -240,9 +240,10 @@ describe("Redis on three hosts", { concurrency: 4, skip }, () => {
   });
 
   test("a replica that stops together with its agent is down before its address can be reused", async (t) => {
-    const { second, third, duckctl } = await start(t, { coordinatorsOn: [0] });
+    const { second, third, duckctl, sees } = await start(t, { coordinatorsOn: [0] });
 
     for (const replica of [second, third]) {
+      await sees(["explain", "cache", replica.addr], new RegExp(`agent ${replica.name}: info passed`));
       await replica.stop("SIGTERM", "agent", "redis");
       await replica.powerOff();
 
