@@ -8,6 +8,7 @@ import type { FencingReport } from "../../common/model/lease.js";
 import { driverCause } from "../../redis/driver.js";
 import type { RedisDriver } from "../../redis/driver.js";
 import { isHangUp, isConnectionRefused } from "../../redis/resp/connection-error.js";
+import { holdsAllOf } from "../../redis/safety/history.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { FencingMemoryStore } from "./memory.js";
 
@@ -141,10 +142,4 @@ export class UpstreamWatch {
     if (await detach(upstream.addr, options))
       memory.update({ upstream: { ...upstream, detachedRunId: replica.runId } });
   }
-}
-
-function holdsAllOf(primary: ServerStatus, replica: ServerStatus): boolean {
-  return [{ id: primary.replicationId, endOffset: primary.offset }, primary.previous].some(
-    (epoch) => epoch?.id === replica.replicationId && epoch.endOffset >= replica.offset,
-  );
 }

@@ -2,7 +2,7 @@
 import { TIMING } from "../../common/model/failover-timing.js";
 import { BY_AUTO_FAILOVER } from "../../common/model/failover.js";
 import { formatUtcTime } from "../../common/text/time-format.js";
-import { positionIn } from "../../redis/safety/history.js";
+import { holdsAllOf, positionIn } from "../../redis/safety/history.js";
 import {
   defersToPrimary,
   eligibleReplicas,
@@ -90,9 +90,7 @@ function planResume(view: ClusterView, primary: LiveServer): FailoverAction {
   const isRefenced =
     isAgentLate(view, primary) && view.nowMs - (attempts.roleChanges?.atMs ?? -Infinity) < TIMING.restartMs;
   const twin = rankCandidates(view, eligibleReplicas(view))
-    .filter(
-      (each) => each.status.replicationId === status.replicationId && each.status.offset >= status.offset,
-    )
+    .filter((each) => holdsAllOf(each.status, status))
     .find((each) => each.addr === view.inProgress?.to || (isRefenced && !isAgentLate(view, each)));
   if (twin !== undefined)
     return planAutoPromotion(view, twin, {
