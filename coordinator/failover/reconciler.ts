@@ -183,7 +183,7 @@ export class Reconciler {
     if (action.kind === "wait") return this.#onIdle(view, action, pending);
     if (action.kind === "refuse")
       return this.#rejectRequest(failoverConflict(action.problem.message, action.problem.hint));
-    if (action.kind !== "authenticate" && !(await this.#isStillCurrent(view, action, confirmed))) return 0;
+    if (action.kind !== "authenticate" && !(await this.#confirm(view, action, confirmed))) return 0;
     try {
       await this.#executor.execute(action, view, pending?.caller ?? null);
     } catch (thrown) {
@@ -251,9 +251,10 @@ export class Reconciler {
   /**
    * An action needs a recent confirmation of the leadership and a recent view. If the confirmation takes so long that
    * the view is old, the next cycle takes a new view, and needs no confirmation if it arrives at the same action. So a
-   * slow quorum never stops the loop.
+   * slow quorum never stops the loop. An attach is committed in the same round trip.
+   * @returns Whether the action may be carried out now.
    */
-  async #isStillCurrent(
+  async #confirm(
     view: ClusterView,
     action: ExecutableAction,
     confirmed: Confirmation | null,

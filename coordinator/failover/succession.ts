@@ -39,12 +39,11 @@ export function successorOf(view: ClusterView): LiveServer | undefined {
 /** Best first: by data, and then by fitness. */
 export function rankCandidates(view: ClusterView, servers: readonly LiveServer[]): readonly LiveServer[] {
   const ranked: LiveServer[] = [];
+  const byFitness = fitnessOrder(view);
   let rest = servers.map((server) => ({ ...datasetOf(view, server), server }));
   while (rest.length > 0) {
     const newest = newestOf(rest);
-    ranked.push(
-      ...newest.map(({ server }) => server).toSorted((left, right) => compareFitness(view, left, right)),
-    );
+    ranked.push(...newest.map(({ server }) => server).toSorted(byFitness));
     rest = rest.filter((each) => !newest.includes(each));
   }
   return ranked;
@@ -94,9 +93,9 @@ export function isDoubtful(view: ClusterView, server: LiveServer): boolean {
   return server.agent?.isStopping === true || isAgentLate(view, server);
 }
 
-function compareFitness(view: ClusterView, left: LiveServer, right: LiveServer): number {
+function fitnessOrder(view: ClusterView): (left: LiveServer, right: LiveServer) => number {
   const zone = view.primary?.agent?.zone ?? "";
-  const needsLease = view.primary !== undefined && !hasProcessExited(view, view.primary);
+  const mayPrimaryRun = view.primary !== undefined && !hasProcessExited(view, view.primary);
   const merits = (server: LiveServer): readonly number[] =>
     [
       server.attempts.retryAtMs <= view.nowMs,
@@ -104,15 +103,17 @@ function compareFitness(view: ClusterView, left: LiveServer, right: LiveServer):
       server === view.primary,
       server.status.priority > 0,
       !server.isOutOfService,
-      needsLease && isPromotable(view, server.addr),
+      mayPrimaryRun && isPromotable(view, server.addr),
       !isDoubtful(view, server),
       isUpToDate(view, server),
       -server.status.priority,
       zone !== "" && server.agent?.zone === zone,
     ].map(Number);
-  const [ours, theirs] = [merits(left), merits(right)];
-  const difference = ours.map((value, at) => (theirs[at] ?? 0) - value).find((each) => each !== 0);
-  return difference ?? compareText(left.addr, right.addr);
+  return (left, right) => {
+    const [ours, theirs] = [merits(left), merits(right)];
+    const difference = ours.map((value, at) => (theirs[at] ?? 0) - value).find((each) => each !== 0);
+    return difference ?? compareText(left.addr, right.addr);
+  };
 }
 
 /**
