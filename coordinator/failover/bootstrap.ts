@@ -1,5 +1,6 @@
 /** Chooses the first primary of a cluster. Where several nodes hold data of their own, the operator has to choose. */
 import { counted } from "../../common/text/plural.js";
+import { holdsAllOf } from "../../redis/safety/history.js";
 import { isLive } from "./view.js";
 import type { LiveServer, FailoverProblem, ServerView } from "./view.js";
 
@@ -80,9 +81,12 @@ function isReplicaOf({ status }: LiveServer, primary: LiveServer): boolean {
   );
 }
 
-function isAheadOfFenced({ status }: LiveServer, { status: fenced }: LiveServer): boolean {
-  const isSameHistory = [status.replicationId, status.previous?.id].includes(fenced.replicationId);
-  return fenced.role === "fenced" && status.keys > 0 && isSameHistory && status.offset > fenced.offset;
+/** A replica that has synced from a server which is fenced now may have confirmed writes that this server has lost. */
+function isAheadOfFenced({ status }: LiveServer, { addr, status: fenced }: LiveServer): boolean {
+  if (fenced.role !== "fenced" || status.keys === 0) return false;
+  return [status.replicationId, status.previous?.id].includes(fenced.replicationId)
+    ? status.offset > fenced.offset
+    : status.source === addr && status.linkDownMs !== null && !holdsAllOf(fenced, status);
 }
 
 /** The replica may know its primary by another name, and takes a minute to notice that a host is gone. */
@@ -92,8 +96,8 @@ function hasLostPrimary({ status }: LiveServer, unavailable: readonly ServerView
   );
 }
 
-function holdsWritesOf({ status: { previous } }: LiveServer, { status }: LiveServer): boolean {
-  return status.keys === 0 || (previous?.id === status.replicationId && previous.endOffset >= status.offset);
+function holdsWritesOf(holder: LiveServer, { status }: LiveServer): boolean {
+  return status.keys === 0 || holdsAllOf(holder.status, status);
 }
 
 function withoutPrimary(ready: readonly LiveServer[], unavailable: readonly ServerView[]): FirstPrimary {

@@ -81,14 +81,14 @@ export class EvidenceTracker {
   }
 
   /** Records that the leader points a server at the primary, whose sync may now overwrite its dataset. */
-  recordAttach(addr: string, { runId, replicationId }: ServerStatus): void {
+  recordAttach(addr: string, status: ServerStatus): void {
+    const { runId, replicationId } = status;
     const known = this.#evidence?.replicas[addr];
     if (this.#evidence === undefined || known?.exclusion === null) return;
     // A link that was up recently proves a first sync, but not that a replica has caught up on what it lacked.
     const isBehind =
       known?.runId === runId && (known.exclusion === "lagging" || known.exclusion === "disconnected");
-    const progress = isBehind ? known : ({ runId, behindSinceMs: null, exclusion: "syncing" } as const);
-    const entry = { ...progress, releasedId: replicationId };
+    const entry = isBehind ? { ...known, releasedId: replicationId } : syncingEntry(status);
     this.#evidence = { ...this.#evidence, replicas: { ...this.#evidence.replicas, [addr]: entry } };
   }
 
@@ -157,11 +157,15 @@ function mayHoldOwnWrites(
  * The evidence with which a newly promoted primary starts.
  * @param candidate The same server just before its promotion.
  * @param recent The other servers whose data was recent enough then. They stay eligible if the primary has all of it.
+ * @param attached The empty servers that wait for their first sync from it.
  */
 export function evidenceAfterPromotion(
   { candidate, primary }: { readonly candidate: ServerStatus; readonly primary: ServerStatus },
   before: ReplicationEvidence | undefined,
-  recent: readonly Pick<LiveServer, "addr" | "status">[],
+  {
+    recent,
+    attached,
+  }: Readonly<Record<"recent" | "attached", readonly Pick<LiveServer, "addr" | "status">[]>>,
   { term, wallMs }: Pick<ReplicationObservation, "term" | "wallMs">,
 ): ReplicationEvidence {
   const isSameProcess = before?.runId === primary.runId;
@@ -173,17 +177,20 @@ export function evidenceAfterPromotion(
     hasEpoch(recorded, candidate.previous?.id);
   const earlier = wasPromoted ? epochsOf(candidate, recorded, isSameProcess) : recorded;
   const lineage = { history: epochsOf(primary, earlier, isSameProcess), keys: primary.keys };
-  // The replicas of an adopted primary may lag by any amount.
-  const inherited = (candidate.role === "primary" ? [] : recent)
+  const syncing = attached.map(({ addr, status }) => [addr, syncingEntry(status)] as const);
+  const inherited = recent
     .filter(({ status }) => divergedBytes(lineage, status) === 0 && (primary.keys > 0 || status.keys === 0))
     .map(({ addr, status: { runId, offset } }) => {
       const behindSinceMs = offset >= candidate.offset ? null : Math.round(wallMs);
       return [addr, { runId, behindSinceMs, exclusion: null }] as const;
     });
-  return {
-    runId: primary.runId,
-    term,
-    ...lineage,
-    replicas: isSameProcess ? before.replicas : Object.fromEntries(inherited),
-  };
+  // The replicas of an adopted primary may lag by any amount.
+  const replicas = Object.fromEntries<ReplicaEvidence>(
+    candidate.role === "primary" ? [] : [...syncing, ...inherited],
+  );
+  return { runId: primary.runId, term, ...lineage, replicas: isSameProcess ? before.replicas : replicas };
+}
+
+function syncingEntry({ runId, replicationId }: ServerStatus): ReplicaEvidence {
+  return { runId, behindSinceMs: null, exclusion: "syncing", releasedId: replicationId };
 }

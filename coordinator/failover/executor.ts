@@ -76,7 +76,7 @@ export class Executor {
       case "expireLeases":
         return this.#expireLeases(view, action);
       case "begin":
-        return this.#begin(view, null, action.choice, caller).then(() => undefined);
+        return this.#beginFailover(view, action, caller);
       case "promote":
         return this.#promote(view, view.inProgress as FailoverRecord, action);
       case "abort":
@@ -91,7 +91,7 @@ export class Executor {
       }
       case "attach":
         return this.#runOnEach(view, action.addrs, (server) =>
-          this.#attach(view, server, action.isConfirmed ? caller : null),
+          this.#attach(view, server, view.record?.to ?? "", action.isConfirmed ? caller : null),
         );
       case "authenticate":
         return this.#authenticate(view, action.addrs);
@@ -130,6 +130,18 @@ export class Executor {
       await observer.driverOf(addr).detach();
       journal.step(`${addr} was detached, so that the agent of the old primary fences it`);
     });
+  }
+
+  async #beginFailover(
+    view: ClusterView,
+    { choice, attach }: Extract<FailoverAction, { kind: "begin" }>,
+    caller: Requester | null,
+  ): Promise<void> {
+    const [begun] = await Promise.allSettled([
+      this.#begin(view, null, choice, caller),
+      this.#runOnEach(view, attach, (server) => this.#attach(view, server, choice.addr, null)),
+    ]);
+    if (begun.status === "rejected") throw begun.reason;
   }
 
   async #begin(
@@ -256,14 +268,20 @@ export class Executor {
     statuses: { readonly candidate: ServerStatus; readonly primary: ServerStatus },
   ): ReplicationEvidence {
     const { state } = this.#options.replica;
-    const recent = view.servers
+    const others = view.servers
       .filter(isLive)
-      .filter(({ addr, status }) => addr !== to && status.role !== "primary" && !status.isLoading)
-      .filter(({ addr, status }) => staleness(view, addr, status) === null);
-    const evidence = evidenceAfterPromotion(statuses, view.evidence, recent, {
-      term: state.term,
-      wallMs: view.wallMs,
-    });
+      .filter(({ addr, status }) => addr !== to && status.role !== "primary" && !status.isLoading);
+    const recent = others.filter(({ addr, status }) => staleness(view, addr, status) === null);
+    const attached = others.filter(({ status }) => status.source === to && status.keys === 0);
+    const evidence = evidenceAfterPromotion(
+      statuses,
+      view.evidence,
+      { recent, attached },
+      {
+        term: state.term,
+        wallMs: view.wallMs,
+      },
+    );
     if (view.mode !== "auto" || !allows(state, "leaseTerms")) return evidence;
     return { ...evidence, terms: firstTerms(view, to, statuses.candidate, `${id}.${state.term}`) };
   }
@@ -288,12 +306,16 @@ export class Executor {
   }
 
   /** Makes a server a replica of the primary. `confirmedBy` is the operator who agreed to discard its dataset. */
-  async #attach(view: ClusterView, server: LiveServer, confirmedBy: Requester | null): Promise<void> {
+  async #attach(
+    view: ClusterView,
+    server: LiveServer,
+    primary: string,
+    confirmedBy: Requester | null,
+  ): Promise<void> {
     const { observer, journal, logger, checkNow, clock } = this.#options;
     const { addr, status, node } = server;
-    const primary = view.record?.to ?? "";
     const driver = observer.driverOf(addr);
-    if (view.primary?.status != null) await driver.setMasterAuth(observer.driverOf(primary));
+    if (isLive(serverAt(view, primary))) await driver.setMasterAuth(observer.driverOf(primary));
     // This process may have stalled during that call. If so, the next cycle decides again with fresh observations.
     if (clock.monotonicMs() - view.nowMs > TIMING.commandMs) return;
     await driver.replicateFrom(primary);

@@ -52,7 +52,8 @@ export function planRecord(view: ClusterView, choice: PrimaryChoice): FailoverAc
 
 /** Commits the intent first. The servers are probed again before the promotion, because a commit can take long. */
 function planCommit(view: ClusterView, choice: PrimaryChoice, clearance: Clearance | null): FailoverAction {
-  if (view.inProgress === undefined) return { kind: "begin", choice };
+  if (view.inProgress === undefined)
+    return { kind: "begin", choice, attach: firstReplicas(view, choice.addr) };
   const status = serverAt(view, choice.addr)?.status ?? null;
   const lostBytes = status === null ? 0 : knownLossBytes(view, status);
   return {
@@ -61,6 +62,17 @@ function planCommit(view: ClusterView, choice: PrimaryChoice, clearance: Clearan
     clearance: status?.role === "primary" ? null : clearance,
     lostBytes,
   };
+}
+
+/**
+ * The empty servers of a new cluster have nothing to lose, so they follow the first primary before its promotion. The
+ * failsafe then protects it, however long the coordinators take to record it.
+ */
+function firstReplicas({ record, servers }: ClusterView, primary: string): readonly string[] {
+  return servers
+    .filter(isLive)
+    .filter(({ status }) => status.role === "fenced" && status.keys === 0 && !status.isLoading)
+    .flatMap(({ addr }) => (record === undefined && addr !== primary ? addr : []));
 }
 
 function planOpening(view: ClusterView, choice: PrimaryChoice, blocked: Blocked): FailoverAction {

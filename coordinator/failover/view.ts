@@ -186,7 +186,8 @@ export type FailoverAction =
       readonly detach: readonly string[];
       readonly untilMs: number;
     }
-  | { readonly kind: "begin"; readonly choice: PrimaryChoice }
+  /** The servers in `attach` are pointed at the chosen server now. A failure to do so does not delay the promotion. */
+  | { readonly kind: "begin"; readonly choice: PrimaryChoice; readonly attach: readonly string[] }
   /** Without a clearance the server is only recorded as the primary. */
   | {
       readonly kind: "promote";

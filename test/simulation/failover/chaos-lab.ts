@@ -25,8 +25,11 @@ const BACKUP_MS = 500;
 const SETTLE_MS = 3_000;
 const STEP_MS = 1_000;
 
-export async function simulate(schedule: Schedule): Promise<Run> {
-  const lab = new SimulatedLab(schedule);
+/** Lets a test add a fault at the very moment of a logged event. */
+export type EventHook = (event: { readonly who: string; readonly what: string }, lab: Lab) => void;
+
+export async function simulate(schedule: Schedule, onEvent?: EventHook): Promise<Run> {
+  const lab = new SimulatedLab(schedule, onEvent);
   await lab.joinAgents();
   const played = play(schedule, lab);
   let isOver = false;
@@ -50,7 +53,7 @@ class SimulatedLab implements Lab {
   readonly #log: string[] = [];
   #cuts: readonly Link[] = [];
 
-  constructor({ seed, setup }: Schedule) {
+  constructor({ seed, setup }: Schedule, onEvent?: EventHook) {
     this.setup = setup;
     this.#layout = LAYOUTS[setup.layout];
     const { servers, coordinators } = this.#layout;
@@ -62,10 +65,12 @@ class SimulatedLab implements Lab {
       zones: servers.map((host) => zoneOf(setup, host)),
       coordinatorHosts: coordinators.map(ipOf),
       events: {
-        note: (who, what, detail) =>
+        note: (who, what, detail) => {
           this.#log.push(
             `${(this.nowMs() / 1_000).toFixed(3)} ${who} ${what} ${JSON.stringify(detail ?? "")}`,
-          ),
+          );
+          onEvent?.({ who, what }, this);
+        },
         onChange: ignore,
         onStart: ignore,
         onWrite: ignore,
