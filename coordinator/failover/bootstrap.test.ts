@@ -122,3 +122,35 @@ test("a rejected login is named as the reason that no primary is chosen", () => 
   assert.match(choice.problem.message, /because a, b rejected the login \(WRONGPASS/);
   assert.match(choice.problem.hint ?? "", /^Correct `password`/);
 });
+
+test("the links that an abandoned first promotion leaves behind do not change the choice", () => {
+  const waiting = (addr: string, source: string) =>
+    aServer(addr, { source, keys: 0, replicationId: addr, isLinkUp: false, linkDownMs: null });
+  const newer = aServer("r", { source: "p", keys: 5, replicationId: "p", offset: 100, isLinkUp: false });
+
+  for (const others of [
+    [fenced("a")],
+    [unreachable("a")],
+    [fenced("a"), unreachable("d")],
+    [fenced("a", 5), unreachable("p"), newer],
+    [waiting("a", "b")],
+  ])
+    assert.deepEqual(
+      chooseFirstPrimary([...others, waiting("b", "a")]),
+      chooseFirstPrimary([...others, fenced("b")]),
+    );
+});
+
+test("an empty replica that waits for its first sync keeps the primary that the operator gave it", () => {
+  const waiting = aServer("b", {
+    source: "a",
+    keys: 0,
+    replicationId: "b",
+    isLinkUp: false,
+    linkDownMs: null,
+  });
+
+  assert.equal(chooseFirstPrimary([waiting, primary("c"), primary("a")]).addr, "a");
+  assert.equal(chooseFirstPrimary([waiting, primary("a")]).addr, "a");
+  assert.equal(chooseFirstPrimary([waiting]).kind, "undecided");
+});

@@ -1,7 +1,7 @@
 /** Chooses the first primary of a cluster. Where several nodes hold data of their own, the operator has to choose. */
 import { counted } from "../../common/text/plural.js";
 import { holdsAllOf } from "../../redis/safety/history.js";
-import { isLive } from "./view.js";
+import { isLive, serverAt } from "./view.js";
 import type { LiveServer, FailoverProblem, ServerView } from "./view.js";
 
 export type FirstPrimary =
@@ -11,8 +11,24 @@ export type FirstPrimary =
 const ALREADY_PRIMARY = "already the primary when discovered";
 const CHOOSE_HINT = "Choose the node whose data you need with duckctl nodes promote";
 
-/** @param servers In order of preference. */
-export function chooseFirstPrimary(servers: readonly ServerView[]): FirstPrimary {
+/**
+ * Whether a server is empty and waits for its role. A link that has never worked, to a node that is no primary, says
+ * nothing about the roles: an abandoned first promotion leaves such links behind.
+ */
+export function isBlank({ status }: ServerView, servers: readonly ServerView[]): boolean {
+  if (status === null || status.isLoading || status.keys > 0) return false;
+  const source = serverAt({ servers }, status.source);
+  const isSourceReady = source?.status?.role === "primary" && !source.status.isLoading;
+  return status.role === "fenced" || (status.linkDownMs === null && source !== undefined && !isSourceReady);
+}
+
+/** @param found In order of preference. */
+export function chooseFirstPrimary(found: readonly ServerView[]): FirstPrimary {
+  const servers = found.map((server): ServerView =>
+    isLive(server) && isBlank(server, found)
+      ? { ...server, status: { ...server.status, role: "fenced" } }
+      : server,
+  );
   const ready = servers.filter(isLive).filter(({ status }) => !status.isLoading);
   const unavailable = servers.filter((server) => !ready.some((each) => each === server));
   // A server that was started fenced, to wait for its role, may be the primary too.

@@ -2,6 +2,7 @@
 import { assertNever } from "../../common/errors.js";
 import { clear } from "../../redis/safety/gate.js";
 import type { Blocked, Clearance } from "../../redis/safety/gate.js";
+import { isBlank } from "./bootstrap.js";
 import { knownLossBytes } from "./candidates.js";
 import { hasRestarted } from "./primary-health.js";
 import { unfencedWriter, unwatchedTarget } from "./problems.js";
@@ -68,11 +69,13 @@ function planCommit(view: ClusterView, choice: PrimaryChoice, clearance: Clearan
  * The empty servers of a new cluster have nothing to lose, so they follow the first primary before its promotion. The
  * failsafe then protects it, however long the coordinators take to record it.
  */
-function firstReplicas({ record, servers }: ClusterView, primary: string): readonly string[] {
+function firstReplicas(view: ClusterView, target: string): readonly string[] {
+  const { mode, record, servers } = view;
+  const role = serverAt(view, target)?.status?.role ?? "primary";
+  if (mode !== "auto" || record !== undefined || role === "primary") return [];
   return servers
-    .filter(isLive)
-    .filter(({ status }) => status.role === "fenced" && status.keys === 0 && !status.isLoading)
-    .flatMap(({ addr }) => (record === undefined && addr !== primary ? addr : []));
+    .filter((server) => server.addr !== target && isBlank(server, servers))
+    .map(({ addr }) => addr);
 }
 
 function planOpening(view: ClusterView, choice: PrimaryChoice, blocked: Blocked): FailoverAction {

@@ -186,7 +186,7 @@ export type FailoverAction =
       readonly detach: readonly string[];
       readonly untilMs: number;
     }
-  /** The servers in `attach` are pointed at the chosen server now. A failure to do so does not delay the promotion. */
+  /** The servers in `attach` are pointed at the chosen server now. If that fails, the repairs after the promotion do it. */
   | { readonly kind: "begin"; readonly choice: PrimaryChoice; readonly attach: readonly string[] }
   /** Without a clearance the server is only recorded as the primary. */
   | {
