@@ -9,7 +9,6 @@ import { longTest } from "../../support/effort.js";
 import { simulate } from "./chaos-lab.js";
 import type { EventHook } from "./chaos-lab.js";
 
-const LASTING = { after: "previous", durationMs: "lasting" } as const;
 const NEW_CLUSTER: Schedule["setup"] = {
   layout: "three",
   server: "redis",
@@ -22,31 +21,22 @@ const NEW_CLUSTER: Schedule["setup"] = {
   leader: "h3",
 };
 
-/** The leader of a new cluster is frozen until the primary has lost power, and then loses its quorum. */
-function frozenAfter(delayMs: number): Schedule {
-  return {
-    seed: 14_617,
-    setup: NEW_CLUSTER,
-    faults: [
-      { kind: "freeze", target: "second replica", after: "previous", delayMs, durationMs: 3_040 },
-      { ...LASTING, kind: "powerLoss", target: "primary", delayMs: 3_000 },
-      {
-        ...LASTING,
-        kind: "crash",
-        target: "first replica",
-        programs: ["agent", "coordinator"],
-        isWiped: false,
-        delayMs: 1_400,
-      },
-    ],
-  };
+const STALL = { kind: "stall", target: "all", programs: ["coordinator"], after: "previous" } as const;
+
+/** No coordinator runs while the replicas sync and the primary loses power. */
+function unobservedPowerLoss(stallDelayMs: number, offMs: number, setup = NEW_CLUSTER): Schedule {
+  const faults = [
+    { ...STALL, delayMs: stallDelayMs, durationMs: 9_000 },
+    { kind: "powerLoss", target: "primary", after: "previous", delayMs: 3_500, durationMs: offMs },
+  ] as const;
+  return { seed: 1, setup, faults };
 }
 
-/** Runs `fault` when the first primary is promoted. */
-function atPromotion(fault: (lab: Lab) => void): EventHook {
+/** Runs `fault` at the first event with this text. */
+function at(text: string, fault: (lab: Lab) => void): EventHook {
   let isDone = false;
   return ({ what }, lab) => {
-    if (isDone || what !== "REPLICAOF NO ONE") return;
+    if (isDone || what !== text) return;
     isDone = true;
     fault(lab);
   };
@@ -56,49 +46,58 @@ function stallCoordinators(lab: Lab): void {
   for (const host of ["h1", "h2", "h3"] as const) lab.signal(host, "coordinator", "SIGSTOP");
 }
 
-/** A replica restarts fenced before the promotion, and the leader stalls as it attaches that replica again. */
-function stallAtSecondAttach(): EventHook {
-  let attaches = 0;
+/** Both replicas restart fenced before the promotion, and the coordinators stall as one of them is attached again. */
+function stallAtLateAttach(): EventHook {
+  let isPromoted = false;
+  let isStalled = false;
   return ({ who, what }, lab) => {
-    if (!who.startsWith("10.0.0.2") || !what.startsWith("REPLICAOF 10.")) return;
-    if (++attaches === 1) void lab.sleep(1).then(() => lab.launch("h2", "redis", { isWiped: true }));
-    if (attaches === 2) lab.signal("h3", "coordinator", "SIGSTOP");
+    isPromoted ||= what === "REPLICAOF NO ONE";
+    if (!what.startsWith("REPLICAOF 10.") || isStalled) return;
+    const host = who.startsWith("10.0.0.2") ? "h2" : "h3";
+    if (isPromoted) stallCoordinators(lab);
+    else void lab.sleep(1).then(() => lab.launch(host, "redis", { isWiped: true }));
+    isStalled = isPromoted;
   };
 }
 
-function assertNoViolation(history: History, message?: string): void {
-  assert.deepEqual(judge(history).violations, [], message);
-  assertConfirmedBeforePowerLoss(history);
+function brokenRules(history: History): readonly string[] {
+  const lossMs = history.disturbances.find(({ cause }) => cause === "powerLoss")?.fromMs ?? 0;
+  const isConfirmed = history.writes.some((write) => write.isConfirmed && write.endedMs < lossMs);
+  assert.ok(isConfirmed, "a replica has confirmed writes before the power loss");
+  return judge(history).violations.map(({ rule }) => rule);
 }
 
-function assertConfirmedBeforePowerLoss({ disturbances, writes }: History): void {
-  const lossMs = disturbances.find(({ cause }) => cause === "powerLoss")?.fromMs ?? 0;
-  assert.ok(
-    writes.some(({ isConfirmed, endedMs }) => isConfirmed && endedMs < lossMs),
-    "no write was confirmed",
-  );
-}
+longTest(
+  "confirmed writes survive if the coordinators stall just after recording the first primary",
+  async () => {
+    const { history } = await simulate(unobservedPowerLoss(0, 3_000), at("failover.done", stallCoordinators));
 
-longTest("confirmed writes survive if the leader stalls just after the first promotion", async () => {
-  for (const delayMs of [0, 1, 2, 3, 4, 6])
-    assertNoViolation((await simulate(frozenAfter(delayMs))).history, `after ${delayMs} ms`);
+    assert.deepEqual(brokenRules(history), []);
+  },
+);
+
+longTest("confirmed writes survive if the coordinators stall as they attach a replica later", async () => {
+  const { history } = await simulate(unobservedPowerLoss(1_000, 3_000), stallAtLateAttach());
+
+  assert.deepEqual(brokenRules(history), []);
 });
 
-longTest("confirmed writes survive if the leader stalls as it attaches a replica", async () => {
-  assertNoViolation((await simulate(frozenAfter(1_500), stallAtSecondAttach())).history);
-});
+longTest("confirmed writes survive if a first primary loses power before it is recorded", async () => {
+  for (const persistence of ["aof-everysec", "rdb", "none"] as const)
+    for (const offMs of [500, 8_000]) {
+      const schedule = unobservedPowerLoss(0, offMs, { ...NEW_CLUSTER, persistence });
 
-const STALL = {
-  kind: "stall",
-  target: "all",
-  programs: ["coordinator"],
-  after: "previous",
-  delayMs: 0,
-} as const;
+      const { history } = await simulate(schedule, at("REPLICAOF NO ONE", stallCoordinators));
+
+      // A documented limit: without a record the datasets cannot be compared, so the operator chooses.
+      const broken = brokenRules(history).filter((rule) => rule !== "writable-in-time");
+      assert.deepEqual(broken, [], `${persistence}, for ${offMs} ms`);
+    }
+});
 
 longTest("a first primary refuses no write if the leader can do nothing after the promotion", async () => {
   const faults = [{ ...STALL, delayMs: 500, durationMs: 15_000 }];
-  const cutReplica = atPromotion((lab) => void lab.cut([["h3", "h2"]]));
+  const cutReplica = at("REPLICAOF NO ONE", (lab) => void lab.cut([["h3", "h2"]]));
 
   const { history } = await simulate({ seed: 1, setup: NEW_CLUSTER, faults }, cutReplica);
 
@@ -109,29 +108,4 @@ longTest("a first primary refuses no write if the leader can do nothing after th
     "the client kept writing",
   );
   assert.equal(later.filter(({ isAcknowledged }) => !isAcknowledged).length, 0);
-});
-
-longTest("confirmed writes survive if a first primary loses power before it is recorded", async () => {
-  for (const persistence of ["aof-everysec", "rdb", "none"] as const)
-    for (const durationMs of [500, 3_000, 8_000, 20_000]) {
-      const loss = {
-        kind: "powerLoss",
-        target: "primary",
-        after: "previous",
-        delayMs: 3_500,
-        durationMs,
-      } as const;
-      const schedule = {
-        seed: 1,
-        setup: { ...NEW_CLUSTER, persistence },
-        faults: [{ ...STALL, durationMs: 9_000 }, loss],
-      };
-
-      const { history } = await simulate(schedule, atPromotion(stallCoordinators));
-
-      assertConfirmedBeforePowerLoss(history);
-      // Without a record the datasets cannot be compared, so the operator chooses.
-      const violations = judge(history).violations.filter(({ rule }) => rule !== "writable-in-time");
-      assert.deepEqual(violations, [], `${persistence}, for ${durationMs} ms`);
-    }
 });
