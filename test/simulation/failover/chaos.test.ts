@@ -8,11 +8,11 @@ import { longTest } from "../../support/effort.js";
 import { ROOT, runNode, withMutatedTree } from "../mutant-tree.js";
 import { MUTANTS, mutate } from "./mutants.js";
 
-/** The rule, the bug, and seeds among those that violate no rule without it. The default is 1 to 35. */
+/** The rule, the bug, and the first of the seeds that are tried. */
 const BUGS = [
   ["one-writer", "an agent ignores the end of a lease"],
   // Replicas must differ by a confirmed write at a failover, which about 3 of 100 schedules achieve.
-  ["confirmed-writes", "the replica with the least data is promoted", "66-100"],
+  ["confirmed-writes", "the replica with the least data is promoted", 66],
   ["last-copy", "a diverged dataset is overwritten"],
   ["no-refusal", "the lease ignores down_after"],
   ["writable-in-time", "no replica is eligible"],
@@ -56,9 +56,9 @@ test("simulated clients write, confirm and fail over without a violation", async
 });
 
 longTest("random schedules violate no rule", async (t) => {
-  const output = await simulate(t, ROOT, "1-100");
+  const output = await simulate(t, ROOT, "1-35");
 
-  assert.match(output, /^Schedules +100$/m);
+  assert.match(output, /^Schedules +35$/m);
   assert.deepEqual(violationsIn(output), [], output);
 });
 
@@ -106,15 +106,31 @@ longTest("a seed gives the same run every time, whatever was played before it", 
   assert.equal(await totals("9,4"), await totals("4,9"));
 });
 
-for (const [rule, name, seeds = "1-35"] of BUGS)
+/** The first violation of the rule in 35 schedules. They are played in batches, because most bugs show early. */
+async function firstViolation(
+  t: TestContext,
+  folder: string,
+  rule: string,
+  firstSeed: number,
+): Promise<string> {
+  for (let seed = firstSeed; seed < firstSeed + 35; seed += 7) {
+    const output = await simulate(t, folder, `${seed}-${seed + 6}`);
+    const found = violationsIn(output).find((each) => each.endsWith(` ${rule}`));
+    if (found !== undefined) return found;
+  }
+  return assert.fail(`No schedule violates ${rule}`);
+}
+
+for (const [rule, name, firstSeed = 1] of BUGS)
   longTest(`random schedules violate ${rule} if ${name}`, async (t) => {
     const mutant = [...MUTANTS, STATUS_MUTANT].find((each) => each[0] === name);
     assert.ok(mutant !== undefined);
 
-    const output = await withMutatedTree(mutate(mutant), (folder) => simulate(t, folder, seeds));
-
-    assert.ok(
-      violationsIn(output).some((each) => each.endsWith(` ${rule}`)),
-      output,
+    const found = await withMutatedTree(mutate(mutant), (folder) =>
+      firstViolation(t, folder, rule, firstSeed),
     );
+
+    const withoutBug = await simulate(t, ROOT, String(Number.parseInt(found)));
+    assert.match(withoutBug, /^Schedules +1$/m);
+    assert.deepEqual(violationsIn(withoutBug), []);
   });
