@@ -2,6 +2,7 @@
 import { assertNever } from "../../common/errors.js";
 import { clear } from "../../redis/safety/gate.js";
 import type { Blocked, Clearance } from "../../redis/safety/gate.js";
+import type { ServerStatus } from "../../redis/status.js";
 import { isBlank } from "./bootstrap.js";
 import { knownLossBytes } from "./candidates.js";
 import { hasRestarted } from "./primary-health.js";
@@ -20,9 +21,8 @@ export function planPromotion(view: ClusterView, choice: PrimaryChoice, isForced
   const exposed = view.servers.find(
     ({ addr, status, attempts }) =>
       status?.source === choice.addr &&
-      !status.isLinkUp &&
       !status.isLoading &&
-      status.keys > 0 &&
+      mayLoseBySync(status, target?.status?.replicationId) &&
       addr !== view.inProgress?.from &&
       attempts.retryAtMs <= view.nowMs,
   );
@@ -31,6 +31,11 @@ export function planPromotion(view: ClusterView, choice: PrimaryChoice, isForced
   const isPresumed = verdict.stopped[old] === "presumption" && choice.by !== null;
   const reason = isPresumed ? `${old} vanished together with its agent, and is presumed dead` : choice.reason;
   return planCommit(view, { ...choice, reason }, verdict);
+}
+
+/** An empty replica may still get data from its primary's previous process: a host delivers what an exited process sent. */
+function mayLoseBySync(replica: ServerStatus, sourceId: string | undefined): boolean {
+  return replica.isLinkUp ? replica.replicationId !== sourceId : replica.keys > 0 || replica.isSyncing;
 }
 
 /** A switchover replaces one writer by another, so only the other servers that respond as primaries must stop first. */

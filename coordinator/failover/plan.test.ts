@@ -302,6 +302,18 @@ test("a restarted primary is fenced until the decision is made, and its replicas
   assert.equal(planned([fenced("a:1", FROM_AOF), aServer("b:1", { offset: 800 })]), "detach b:1");
 });
 
+test("an empty replica that may still receive data from the primary's previous process is detached first", () => {
+  const evidence = someEvidence({ replicas: {} });
+  const withReplica = (status: object) =>
+    planned([fenced("a:1", EMPTY), aServer("b:1", { ...EMPTY, replicationId: "old", ...status })], {
+      evidence,
+    });
+
+  assert.equal(withReplica({}), "begin a:1");
+  assert.equal(withReplica({ isSyncing: true }), "detach b:1");
+  assert.equal(withReplica({ isLinkUp: true }), "detach b:1");
+});
+
 test("a new leader waits a limited time for the agent of a fenced primary before it resumes writes", () => {
   const withAgent = (changes: Parameters<typeof anAgent>[0]): string =>
     planned([

@@ -88,6 +88,7 @@ const REGRESSIONS = {
   "a former primary has restarted when its successor loses power": "10737",
   "an agent wakes just after a short network gap": "14429",
   "a deposed leader's command outlasts a partition": "14532 --faults 1,3,4",
+  "a full sync arrives after its primary has restarted empty": "14014",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))
