@@ -127,6 +127,8 @@ export class ProcessWatcher {
 
   /** Detects the exits for `onExit`. Call it several times per second. */
   poll(): void {
+    // A list from earlier in this tick may still show the socket of a process that has exited since.
+    this.#listeners = null;
     this.#poller.poll();
   }
 

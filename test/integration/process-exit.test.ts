@@ -142,27 +142,32 @@ longTest("an exit is ignored while a worker or a successor holds the socket", as
   await until(() => onExit.mock.callCount() === 1, "the last exit is reported");
 });
 
-longTest("an exit during a scan of the processes is not lost", async (t) => {
-  const port = await freePort();
-  const addr = `127.0.0.1:${port}`;
-  const server = await startServer(t, port);
-  const watcher = new ProcessWatcher({ scanGapMs: 0 });
-  t.after(() => watcher.close());
-  const onExit = t.mock.fn();
-  watcher.onExit(addr, onExit);
-  watcher.watch([addr]);
-  await until(() => isPolled(server.pid), "the server is polled");
+for (const when of ["during", "after"])
+  longTest(
+    `an exit during a scan of the processes is not lost if it is polled ${when} the scan`,
+    async (t) => {
+      const port = await freePort();
+      const addr = `127.0.0.1:${port}`;
+      const server = await startServer(t, port);
+      const watcher = new ProcessWatcher({ scanGapMs: 0 });
+      t.after(() => watcher.close());
+      const onExit = t.mock.fn();
+      watcher.onExit(addr, onExit);
+      watcher.watch([addr]);
+      await until(() => isPolled(server.pid), "the server is polled");
 
-  watcher.rescan(addr);
-  // The scan has listed the socket, but has not reached its process.
-  await sleep(0);
-  server.kill();
-  blockEventLoop(100);
-  await sleep(500);
+      watcher.rescan(addr);
+      // The scan has listed the socket, but has not reached its process.
+      await sleep(0);
+      server.kill();
+      blockEventLoop(100);
+      if (when === "during") watcher.poll();
+      await sleep(500);
 
-  t.after(repeatEvery(systemClock, 20, () => watcher.poll()));
-  await until(() => onExit.mock.callCount() === 1, "the exit is reported");
-});
+      t.after(repeatEvery(systemClock, 20, () => watcher.poll()));
+      await until(() => onExit.mock.callCount() === 1, "the exit is reported");
+    },
+  );
 
 test("a zombie and a reused PID count as exits, but a suspended process does not", async (t) => {
   const parent = start(t, ["sh", "-c", "sleep 60 & echo $!; exec sleep 60"]);
