@@ -154,3 +154,22 @@ test("an empty replica that waits for its first sync keeps the primary that the 
   assert.equal(chooseFirstPrimary([waiting, primary("a")]).addr, "a");
   assert.equal(chooseFirstPrimary([waiting]).kind, "undecided");
 });
+
+const unsynced = (addr: string, source: string) =>
+  aServer(addr, { source, keys: 0, replicationId: addr, isLinkUp: false, linkDownMs: null });
+
+test("no empty server is chosen while a replica has data from a primary that is not a node", () => {
+  for (const empty of [unsynced("b", "a"), fenced("b"), primary("b")])
+    for (const isLinkUp of [true, false]) {
+      const choice = chooseFirstPrimary([empty, aServer("a", { source: "x", keys: 9, isLinkUp })]);
+
+      assert.ok(choice.kind === "undecided", JSON.stringify(choice));
+      assert.match(choice.problem.message, /replicate from x$/);
+      assert.match(choice.problem.hint ?? "", /nodes promote/);
+    }
+});
+
+test("an empty server does not keep a dead primary from being recorded, so that its replica can replace it", () => {
+  for (const empty of [unsynced("b", "a"), fenced("b"), primary("b")])
+    assert.equal(chooseFirstPrimary([empty, unreachable("a"), orphan]).addr, "a");
+});

@@ -12,8 +12,8 @@ const ALREADY_PRIMARY = "already the primary when discovered";
 const CHOOSE_HINT = "Choose the node whose data you need with duckctl nodes promote";
 
 /**
- * Whether a server is empty and waits for its role. A link that has never worked, to a node that is no primary, says
- * nothing about the roles: an abandoned first promotion leaves such links behind.
+ * Whether a server is empty and has no role yet: it is fenced, or has never completed a sync from a node that is not a
+ * working primary. An abandoned first promotion leaves replicas of the second kind behind.
  */
 export function isBlank({ status }: ServerView, servers: readonly ServerView[]): boolean {
   if (status === null || status.isLoading || status.keys > 0) return false;
@@ -72,7 +72,9 @@ export function chooseFirstPrimary(found: readonly ServerView[]): FirstPrimary {
       reason: hasReplica(candidate) ? ALREADY_PRIMARY : "the only node with data",
     };
   const [first] = primaries;
-  if (first === undefined) return withoutPrimary(ready, unavailable);
+  // Only replicas can have data here, and an empty server never takes precedence over data.
+  if (first === undefined || ready.some(({ status }) => status.keys > 0))
+    return withoutPrimary(ready, unavailable);
   if (unavailable.length > 0) return waitingForNodes(unavailable);
   const reason = primaries.length === 1 ? ALREADY_PRIMARY : `the first of ${primaries.length} empty servers`;
   return { kind: "chosen", addr: first.addr, reason };
@@ -135,8 +137,9 @@ function withoutPrimary(ready: readonly LiveServer[], unavailable: readonly Serv
       "No node reports the role of primary or replica",
       "Set `failover: off` for Redis Cluster and other kinds of servers",
     );
+  const subject = ready.some(({ status }) => status.role === "primary") ? "node with data" : "node";
   return undecided(
-    `No node is a primary${roots.length === 0 ? "" : `: they replicate from ${roots.join(" and ")}`}`,
+    `No ${subject} is a primary${roots.length === 0 ? "" : `: they replicate from ${roots.join(" and ")}`}`,
     "Choose one with duckctl nodes promote, or add the primary with duckctl nodes add",
   );
 }
