@@ -22,7 +22,7 @@ export function planPromotion(view: ClusterView, choice: PrimaryChoice, isForced
     ({ addr, status, attempts }) =>
       status?.source === choice.addr &&
       !status.isLoading &&
-      mayLoseBySync(status, target?.status?.replicationId) &&
+      mayLoseBySync(status, target?.status ?? null) &&
       addr !== view.inProgress?.from &&
       attempts.retryAtMs <= view.nowMs,
   );
@@ -33,9 +33,13 @@ export function planPromotion(view: ClusterView, choice: PrimaryChoice, isForced
   return planCommit(view, { ...choice, reason }, verdict);
 }
 
-/** An empty replica may still get data from its primary's previous process: a host delivers what an exited process sent. */
-function mayLoseBySync(replica: ServerStatus, sourceId: string | undefined): boolean {
-  return replica.isLinkUp ? replica.replicationId !== sourceId : replica.keys > 0 || replica.isSyncing;
+/**
+ * Whether a replica has or may still receive data that its source lacks. The kernel keeps sending buffered data after a
+ * process exits. A source that restarts fenced from an RDB file keeps its replication ID, but has no backlog.
+ */
+function mayLoseBySync(replica: ServerStatus, source: ServerStatus | null): boolean {
+  if (!replica.isLinkUp) return replica.keys > 0 || replica.isSyncing;
+  return source?.hasBacklog !== true || replica.replicationId !== source.replicationId;
 }
 
 /** A switchover replaces one writer by another, so only the other servers that respond as primaries must stop first. */
@@ -71,8 +75,8 @@ function planCommit(view: ClusterView, choice: PrimaryChoice, clearance: Clearan
 }
 
 /**
- * The empty servers of a new cluster have nothing to lose, so they follow the first primary before its promotion. The
- * failsafe then protects it, however long the coordinators take to record it.
+ * The empty servers of a new cluster have nothing to lose, so they are attached before the first promotion. The
+ * failsafe then protects the primary, however long the coordinators take to record it.
  */
 function firstReplicas(view: ClusterView, target: string): readonly string[] {
   const { mode, record, servers } = view;

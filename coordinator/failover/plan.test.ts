@@ -302,6 +302,13 @@ test("a restarted primary is fenced until the decision is made, and its replicas
   assert.equal(planned([fenced("a:1", FROM_AOF), aServer("b:1", { offset: 800 })]), "detach b:1");
 });
 
+test("a replica that may still receive writes from before the primary's restart from an RDB file is detached first", () => {
+  assert.equal(
+    planned([fenced("a:1", fromRdb(1000)), aServer("b:1", { offset: 800, isLinkUp: true })]),
+    "detach b:1",
+  );
+});
+
 test("an empty replica that may still receive data from the primary's previous process is detached first", () => {
   const evidence = someEvidence({ replicas: {} });
   const withReplica = (status: object) =>
