@@ -66,9 +66,13 @@ export class GrpcConnection {
 
   close(): void {
     this.#isClosed = true;
-    this.#session?.destroy();
+    const session = this.#session;
+    // The caller may have resumed inside the callback of a frame. Node.js would then free that frame's stream, and go
+    // on using it.
+    if (this.#connecting === null) return void setImmediate(() => session?.destroy());
+    session?.destroy();
     // Before the handshake is complete, the session would wait for the other host.
-    this.#connecting?.destroy();
+    this.#connecting.destroy();
   }
 
   #connect(): Promise<ClientHttp2Session> {

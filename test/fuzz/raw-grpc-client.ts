@@ -42,7 +42,8 @@ export class RawGrpcClient {
   }
 
   close(): void {
-    this.#session?.destroy();
+    // GrpcConnection.close() says why this waits.
+    setImmediate(() => this.#session?.destroy());
   }
 
   #open(): ClientHttp2Session {

@@ -171,7 +171,8 @@ async function startForAgents(t: TestContext, settings = "") {
     const own = { ca: tls.ca, cert: readFileSync(cert), key: readFileSync(key), ALPNProtocols: protocols };
     const createConnection = () => connectTls({ ...parseAddress(member.grpc), ...own });
     const session = connectHttp2(`https://${member.grpc}`, { ...options, createConnection });
-    atEnd(t, () => session.destroy());
+    // GrpcConnection.close() says why this waits.
+    atEnd(t, () => void setImmediate(() => session.destroy()));
     return session.on("error", () => undefined);
   };
   return { ...installation, connectAs };

@@ -7,7 +7,7 @@ import type { ClientHttp2Stream } from "node:http2";
 import { connect } from "node:net";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 
 import { connectGrpc } from "../../agent/stream/stream.js";
@@ -100,7 +100,9 @@ test("a worker buffers only a limited amount for a paused coordinator", async (t
   const session = connectHttp2("https://c1", {
     createConnection: () => connectTls({ ...parseAddress(member.grpc), ...options }),
   });
-  atEnd(t, () => session.destroy());
+  // Node.js corrupts its heap if a session with several streams is destroyed inside the callback of a frame.
+  const disconnect = () => nextTurn().then(() => session.destroy());
+  atEnd(t, disconnect);
   await once(session, "remoteSettings");
   const message = Buffer.alloc(4 * 1024 * 1024);
   message.writeUInt32BE(message.length - 5, 1);
@@ -121,7 +123,7 @@ test("a worker buffers only a limited amount for a paused coordinator", async (t
   early.write(message);
 
   assert.match(await answerTo(early), /overloaded and cannot keep up/);
-  session.destroy();
+  await disconnect();
   coordinator.signal("SIGCONT");
   await until(
     () => call(member.grpc, source).catch((error: unknown) => /without a hello/.test(String(error))),
