@@ -128,6 +128,7 @@ longTest(
     await press("Enable");
     await dialog.getByRole("button", { name: "Enable", exact: true }).click();
     await summary.getByText(`${addr} is healthy`).waitFor();
+    assert.deepEqual(page.complaints, []);
 
     await press("Remove");
     await dialog.getByRole("button", { name: "Remove", exact: true }).click();
@@ -146,8 +147,9 @@ longTest(
     // Ending the session outside the page signs the page out too.
     await page.evaluate('fetch("/api/v1/session", { method: "DELETE" })');
     await page.getByText("Log of coordinator").waitFor({ state: "detached" });
-    // The page may send one more request before it learns of the removal or sign-out, and the browser logs that error.
-    const isExpectedError = (line: string): boolean => /of 404 .*\/explain$|of 40[13] /.test(line);
+    // Any card may refresh before the page learns of the removal or sign-out, and the browser logs that error.
+    const isExpectedError = (line: string): boolean =>
+      /of 40[13] /.test(line) || (line.includes("of 404 ") && decodeURIComponent(line).includes(addr));
     assert.deepEqual(
       page.complaints.filter((line) => !isExpectedError(line)),
       [],
