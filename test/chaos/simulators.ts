@@ -6,14 +6,26 @@ import { fileURLToPath } from "node:url";
 import type { Run } from "./lab.js";
 import type { Schedule } from "./schedule.js";
 
-const PROGRAM = fileURLToPath(new URL("simulator-program.ts", import.meta.url));
+const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
 export class Simulators {
   readonly #idle: ChildProcess[] = [];
+  readonly #root: string;
+
+  /** @param root The tree whose code is simulated. */
+  constructor(root: string = ROOT) {
+    this.#root = root;
+  }
 
   /** Rejects if the simulation fails, or if the product's code ends its process. */
   play(schedule: Schedule): Promise<Run> {
-    const child = this.#idle.pop() ?? fork(PROGRAM, { serialization: "advanced" });
+    const child =
+      this.#idle.pop() ??
+      fork("test/chaos/simulator-program.ts", {
+        cwd: this.#root,
+        execArgv: ["--import", "tsx"],
+        serialization: "advanced",
+      });
     return new Promise((resolve, reject) => {
       const onExit = (code: number | null, signal: string | null): void =>
         reject(new Error(`the simulation exited with ${signal ?? `exit code ${code}`}`));

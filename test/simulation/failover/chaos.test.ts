@@ -1,8 +1,11 @@
 /** `npm run chaos -- --simulate` on fixed seeds: on this tree, and on copies with a bug that the judge must find. */
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { after, test } from "node:test";
 import type { TestContext } from "node:test";
 
+import { hunt } from "../../chaos/hunt.js";
+import { parseOptions } from "../../chaos/options.js";
+import { Simulators } from "../../chaos/simulators.js";
 import { temporaryFolder } from "../../support/at-end.js";
 import { longTest } from "../../support/effort.js";
 import { ROOT, runNode, withMutatedTree } from "../mutant-tree.js";
@@ -27,14 +30,28 @@ const STATUS_MUTANT = [
   "if (true) return needed",
 ] as const;
 
+/** Starting a simulator costs more than playing a schedule, so the tests share one. */
+const thisTree = new Simulators();
+after(() => thisTree.close());
+
 async function simulate(
   t: TestContext,
-  folder: string,
+  tree: Simulators,
   seeds: string,
   ...more: readonly string[]
 ): Promise<string> {
-  const options = ["--simulate", "--no-shrink", "--seeds", seeds, "--logs", await temporaryFolder(t)];
-  return runNode(folder, ["test/chaos/chaos-program.ts", ...options, ...more]);
+  const options = parseOptions([
+    "--simulate",
+    "--no-shrink",
+    "--seeds",
+    seeds,
+    "--logs",
+    await temporaryFolder(t),
+    ...more,
+  ]);
+  let output = "";
+  await hunt({ ...options, play: (schedule) => tree.play(schedule), print: (text) => void (output += text) });
+  return output;
 }
 
 /** Each seed and the rule that it violates. */
@@ -48,7 +65,14 @@ function violationsIn(output: string): readonly string[] {
 }
 
 test("simulated clients write, confirm and fail over without a violation", async (t) => {
-  const output = await simulate(t, ROOT, "3-4");
+  const output = await runNode(ROOT, [
+    "test/chaos/chaos-program.ts",
+    "--simulate",
+    "--seeds",
+    "3-4",
+    "--logs",
+    await temporaryFolder(t),
+  ]);
 
   assert.deepEqual(violationsIn(output), []);
   for (const total of ["Failovers and switchovers", "Writes acknowledged", "Writes confirmed by WAIT 1"])
@@ -56,7 +80,7 @@ test("simulated clients write, confirm and fail over without a violation", async
 });
 
 longTest("random schedules violate no rule", async (t) => {
-  const output = await simulate(t, ROOT, "1-35");
+  const output = await simulate(t, thisTree, "1-35");
 
   assert.match(output, /^Schedules +35$/m);
   assert.deepEqual(violationsIn(output), [], output);
@@ -95,29 +119,36 @@ for (const [situation, options] of Object.entries(REGRESSIONS))
   longTest(`no rule is violated when ${situation}`, async (t) => {
     const [seed = "", ...more] = options.split(" ");
 
-    const output = await simulate(t, ROOT, seed, ...more);
+    const output = await simulate(t, thisTree, seed, ...more);
 
     assert.match(output, /^Schedules +1$/m);
     assert.deepEqual(violationsIn(output), [], output);
   });
 
 longTest("a seed gives the same run every time, whatever was played before it", async (t) => {
-  const totals = async (seeds: string) => (await simulate(t, ROOT, seeds)).replace(/^[^]*\nSchedules/, "");
+  const totals = async (seeds: string) =>
+    (await simulate(t, thisTree, seeds)).replace(/^[^]*\nSchedules/, "");
 
   assert.equal(await totals("9,4"), await totals("4,9"));
 });
 
-/** The first violation of the rule in 35 schedules. They are played in batches, because most bugs show early. */
+/** The first violation of the rule in 35 schedules. */
 async function firstViolation(
   t: TestContext,
   folder: string,
   rule: string,
   firstSeed: number,
 ): Promise<string> {
-  for (let seed = firstSeed; seed < firstSeed + 35; seed += 7) {
-    const output = await simulate(t, folder, `${seed}-${seed + 6}`);
-    const found = violationsIn(output).find((each) => each.endsWith(` ${rule}`));
-    if (found !== undefined) return found;
+  const tree = new Simulators(folder);
+  try {
+    for (let seed = firstSeed; seed < firstSeed + 35; seed++) {
+      const found = violationsIn(await simulate(t, tree, String(seed))).find((each) =>
+        each.endsWith(` ${rule}`),
+      );
+      if (found !== undefined) return found;
+    }
+  } finally {
+    tree.close();
   }
   return assert.fail(`No schedule violates ${rule}`);
 }
@@ -131,7 +162,7 @@ for (const [rule, name, firstSeed = 1] of BUGS)
       firstViolation(t, folder, rule, firstSeed),
     );
 
-    const withoutBug = await simulate(t, ROOT, String(Number.parseInt(found)));
+    const withoutBug = await simulate(t, thisTree, String(Number.parseInt(found)));
     assert.match(withoutBug, /^Schedules +1$/m);
     assert.deepEqual(violationsIn(withoutBug), []);
   });
