@@ -158,8 +158,8 @@ test("an empty replica that waits for its first sync keeps the primary that the 
 const unsynced = (addr: string, source: string) =>
   aServer(addr, { source, keys: 0, replicationId: addr, isLinkUp: false, linkDownMs: null });
 
-test("no empty server is chosen while a replica has data from a primary that is not a node", () => {
-  for (const empty of [unsynced("b", "a"), fenced("b"), primary("b")])
+test("no empty server is promoted while a replica has data from a primary that is not a node", () => {
+  for (const empty of [unsynced("b", "a"), fenced("b")])
     for (const isLinkUp of [true, false]) {
       const choice = chooseFirstPrimary([empty, aServer("a", { source: "x", keys: 9, isLinkUp })]);
 
@@ -170,6 +170,19 @@ test("no empty server is chosen while a replica has data from a primary that is 
 });
 
 test("an empty server does not keep a dead primary from being recorded, so that its replica can replace it", () => {
-  for (const empty of [unsynced("b", "a"), fenced("b"), primary("b")])
+  for (const empty of [unsynced("b", "a"), fenced("b")])
     assert.equal(chooseFirstPrimary([empty, unreachable("a"), orphan]).addr, "a");
+});
+
+test("a server that is loading behind a fence is awaited, because it may be ahead of its replica", () => {
+  const loading = aServer("a", { role: "fenced", isLoading: true, keys: 0, replicationId: "new" });
+
+  for (const others of [[orphan], [orphan, fenced("b")]])
+    assert.match(chooseFirstPrimary([loading, ...others]).problem?.message ?? "", /data may be on a /);
+});
+
+test("a replica of an unknown server is not taken for the replica of one of several empty primaries", () => {
+  const others = [primary("b"), replica("c", "x")];
+
+  assert.equal(chooseFirstPrimary([unreachable("a", true), ...others]).kind, "undecided");
 });

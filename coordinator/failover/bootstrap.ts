@@ -71,10 +71,10 @@ export function chooseFirstPrimary(found: readonly ServerView[]): FirstPrimary {
       addr: candidate.addr,
       reason: hasReplica(candidate) ? ALREADY_PRIMARY : "the only node with data",
     };
-  const [first] = primaries;
-  // Only replicas can have data here, and an empty server never takes precedence over data.
-  if (first === undefined || ready.some(({ status }) => status.keys > 0))
-    return withoutPrimary(ready, unavailable);
+  // Only replicas can have data here. An empty server is not promoted past them, but may be a primary already.
+  const hasData = ready.some(({ status }) => status.keys > 0);
+  const first = primaries.find(({ status }) => !hasData || status.role === "primary");
+  if (first === undefined) return withoutPrimary(ready, unavailable);
   if (unavailable.length > 0) return waitingForNodes(unavailable);
   const reason = primaries.length === 1 ? ALREADY_PRIMARY : `the first of ${primaries.length} empty servers`;
   return { kind: "chosen", addr: first.addr, reason };
@@ -125,7 +125,9 @@ function withoutPrimary(ready: readonly LiveServer[], unavailable: readonly Serv
   const [former, second] = unavailable.filter(
     ({ addr, node }) => node.role === "primary" || addr === roots[0],
   );
-  if (replicas.length > 0 && roots.length <= 1 && former !== undefined && second === undefined)
+  // A server that is loading its data behind a fence can be compared with its replicas afterwards.
+  const isLost = former !== undefined && (former.status?.role ?? "primary") === "primary";
+  if (replicas.length > 0 && roots.length <= 1 && isLost && second === undefined)
     return {
       kind: "chosen",
       addr: former.addr,
@@ -137,9 +139,8 @@ function withoutPrimary(ready: readonly LiveServer[], unavailable: readonly Serv
       "No node reports the role of primary or replica",
       "Set `failover: off` for Redis Cluster and other kinds of servers",
     );
-  const subject = ready.some(({ status }) => status.role === "primary") ? "node with data" : "node";
   return undecided(
-    `No ${subject} is a primary${roots.length === 0 ? "" : `: they replicate from ${roots.join(" and ")}`}`,
+    `No node is a primary${roots.length === 0 ? "" : `: they replicate from ${roots.join(" and ")}`}`,
     "Choose one with duckctl nodes promote, or add the primary with duckctl nodes add",
   );
 }
