@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ConnectionError } from "../../redis/resp/connection-error.js";
+import type { ServerStatus } from "../../redis/status.js";
 import { aStatus } from "../../test/support/failover-views.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
 import type { FencingMemory } from "./memory.js";
@@ -14,7 +15,7 @@ const HUNG_UP = new ConnectionError("closed", "the server closed the connection"
 const UNREACHABLE = new ConnectionError("socket", "no route", { code: "EHOSTUNREACH" });
 const STALLED = new ConnectionError("socket", "no response");
 
-function startWatch(memory: FencingMemory = { runId: "" }) {
+function startWatch(memory: FencingMemory = { runId: "" }, primaryData: Partial<ServerStatus> = {}) {
   const clock = new VirtualClock();
   let primary: Primary = "";
   const replica = { role: "replica", source: "a:1", isLinkUp: true, replicationId: "first" };
@@ -34,7 +35,7 @@ function startWatch(memory: FencingMemory = { runId: "" }) {
       },
       status: async () => {
         if (typeof primary !== "string") throw primary;
-        return aStatus({ role: "primary", runId: primary, replicationId: primary });
+        return aStatus({ role: "primary", runId: primary, replicationId: primary, ...primaryData });
       },
       close: () => undefined,
     }),
@@ -118,6 +119,16 @@ test("a detached replica may return only to the same process", async () => {
     assert.equal(await after(UNREACHABLE, 11_000), "fenced");
 
     assert.equal(await after(next, 1_000), role);
+  }
+});
+
+test("a detached replica does not return to a process that has lost some of the replica's data", async () => {
+  for (const lost of [{ offset: 1 }, { keys: 0, hasBacklog: false }]) {
+    const { after } = startWatch(undefined, lost);
+    await after("first");
+    await after(UNREACHABLE, 11_000);
+
+    assert.equal(await after("first", 1_000), "fenced");
   }
 });
 

@@ -333,6 +333,28 @@ test("a new leader waits a limited time for the agent of a fenced primary before
   assert.equal(withAgent({ state: "fenced" }), "begin a:1");
 });
 
+test("a primary whose agent keeps fencing it is replaced only by a replica that has every write", () => {
+  const { attempts } = aServer("a:1", {});
+  const refenced = aServer(
+    "a:1",
+    { role: "fenced" },
+    {
+      agent: anAgent({ state: "fenced", reportedMs: NOW_MS - 60_000 }),
+      attempts: { ...attempts, roleChanges: { primary: "a:1", count: 1, atMs: NOW_MS - 5_000 } },
+    },
+  );
+  const withReplica = (status: Partial<ServerStatus>): string =>
+    planned([
+      refenced,
+      aServer("b:1", { isLinkUp: true, ...status }, { agent: anAgent({ state: "following" }) }),
+    ]);
+
+  // The silent agent might still lift the fence, so the replacement starts with the end of its lease.
+  assert.match(withReplica({}), /^expireLeases detach=b:1/);
+  assert.equal(withReplica({ offset: 999 }), "begin a:1");
+  assert.equal(withReplica({ keys: 0, hasBacklog: false }), "begin a:1");
+});
+
 test("a busy primary gets busy_timeout, and a stopped, stuck or vanished one gets down_after", () => {
   const after = (activity: Activity, silentMs: number): string => {
     const agent = anAgent({ liveness: { activity, silentMs, isProcessVisible: true } });
