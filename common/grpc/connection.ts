@@ -13,8 +13,11 @@ export type GrpcConnectionOptions = {
   readonly connectMs?: number;
   /** Replaces `connectMs` once TCP is connected. If omitted, `connectMs` covers the handshake too. */
   readonly handshakeMs?: number | undefined;
-  /** The ping interval. The connection is closed if a ping is not answered within that time. Default: 10 s. */
+  /** The ping interval. A ping that is not answered within that time is overdue. Default: 10 s. */
   readonly keepaliveMs?: number;
+  /** How long the connection stays open after a ping has become overdue. Default: 0. */
+  readonly overdueGraceMs?: number;
+  readonly onOverdue?: () => void;
   /** Opens a TLS socket. Default: plaintext, over the port's control socket if this user may open it. */
   readonly open?: ((address: Address) => Socket) | undefined;
 };
@@ -76,7 +79,7 @@ export class GrpcConnection {
   }
 
   #connect(): Promise<ClientHttp2Session> {
-    const { open, connectMs = CONNECT_MS, handshakeMs, keepaliveMs = KEEPALIVE_MS } = this.#options;
+    const { open, connectMs = CONNECT_MS, handshakeMs } = this.#options;
     // An IPv6 zone id is only meaningful on this host.
     const host =
       this.#address.kind === "tcp" ? formatAddress(this.#address).replace(/%[^\]]*/, "") : "localhost";
@@ -113,7 +116,7 @@ export class GrpcConnection {
       session.once("remoteSettings", () => {
         cancel();
         if (this.#connecting === socket) this.#connecting = null;
-        keepAlive(session, socket, keepaliveMs);
+        keepAlive(session, socket, this.#options);
         resolve(session);
       });
     });
@@ -126,7 +129,8 @@ function socketError(code: "ETIMEDOUT" | "ECONNRESET", message: string): Error {
 }
 
 /** Detects a dead peer with HTTP/2 pings. */
-function keepAlive(session: ClientHttp2Session, socket: Socket, intervalMs: number): void {
+function keepAlive(session: ClientHttp2Session, socket: Socket, options: GrpcConnectionOptions): void {
+  const { keepaliveMs: intervalMs = KEEPALIVE_MS, overdueGraceMs = 0, onOverdue } = options;
   let isClosed = false;
   let cancel = systemClock.after(intervalMs, ping);
   session.once("close", () => {
@@ -145,9 +149,16 @@ function keepAlive(session: ClientHttp2Session, socket: Socket, intervalMs: numb
       cancel();
       if (!isClosed) cancel = systemClock.after(Math.max(0, nextMs - systemClock.monotonicMs()), ping);
     };
-    cancel = systemClock.deadline(intervalMs, () => {
-      session.destroy(socketError("ETIMEDOUT", `no keepalive response within ${intervalMs} ms`));
+    const giveUp = (): void => {
+      session.destroy(
+        socketError("ETIMEDOUT", `no keepalive response within ${intervalMs + overdueGraceMs} ms`),
+      );
       scheduleNext();
+    };
+    cancel = systemClock.deadline(intervalMs, () => {
+      if (overdueGraceMs === 0) giveUp();
+      else cancel = systemClock.deadline(overdueGraceMs, giveUp);
+      onOverdue?.();
     });
     session.ping(scheduleNext);
   }

@@ -1,7 +1,11 @@
 import { create } from "@bufbuild/protobuf";
 import { WireType } from "@bufbuild/protobuf/wire";
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect, createServer } from "node:net";
+import type { AddressInfo, Socket } from "node:net";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { systemClock } from "../../../common/async/clock.js";
 import { createGrpcClient } from "../../../common/grpc/client.js";
 import { createGrpcServer } from "../../../common/grpc/server.js";
@@ -136,6 +140,54 @@ test("both ends report a closed stream once, and a failed connection attempt is 
   assert.deepEqual(two.disconnected, ["c1", "c3"]);
   assert.deepEqual(three.disconnected, ["c2"]);
   assert.deepEqual(one.disconnected, []);
+});
+
+/** Two members whose connection passes through a relay, which can hold the data as a stalled process does. */
+async function startStallingPair(context: Context) {
+  const [one, two] = [await startMember(context, "c1"), await startMember(context, "c2")];
+  const sockets: Socket[] = [];
+  const relay = createServer((near) => {
+    const far = connect(Number(two.server.address.split(":")[1]), "127.0.0.1");
+    sockets.push(near, far);
+    near.on("data", (chunk) => far.write(chunk)).on("error", () => undefined);
+    far.on("data", (chunk) => near.write(chunk)).on("error", () => undefined);
+  }).listen(0, "127.0.0.1");
+  await once(relay, "listening");
+  context.after(() => {
+    relay.close();
+    for (const socket of sockets) socket.destroy();
+  });
+  one.transport.setPeers([{ id: "c2", address: `127.0.0.1:${(relay.address() as AddressInfo).port}` }]);
+  await until(() => one.transport.links()[0]?.isConnected === true, "they are connected");
+  const toAll = (action: "pause" | "resume") => sockets.forEach((socket) => socket[action]());
+  return { one, two, toAll, connections: () => sockets.length / 2 };
+}
+
+longTest(
+  "a peer that keeps stalling for less than the election timeout keeps its connection",
+  async (context) => {
+    const { one, two, toAll, connections } = await startStallingPair(context);
+
+    for (let round = 1; round <= 4; round++) {
+      toAll("pause");
+      one.transport.send([heartbeatReply("c1", "c2", round)]);
+      await sleep(900);
+      toAll("resume");
+      await until(() => two.messages.length === round, "the message has arrived");
+    }
+
+    assert.deepEqual([connections(), one.unreachable], [1, []]);
+  },
+);
+
+longTest("a silent peer is reported before its connection is given up and opened again", async (context) => {
+  const { one, toAll, connections } = await startStallingPair(context);
+
+  toAll("pause");
+
+  await until(() => one.disconnected.length > 0, "it is reported");
+  assert.deepEqual(one.unreachable, []);
+  await until(() => connections() === 2, "it has connected again");
 });
 
 longTest(

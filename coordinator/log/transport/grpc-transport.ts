@@ -29,7 +29,7 @@ import type { OutgoingFrame } from "./send-queue.js";
 export type GrpcTransportOptions = LocalIdentity & {
   /** Null disables TLS, which the server allows only on loopback. */
   readonly tls: TlsSource | null;
-  /** The log's `RaftTiming.electionMs`. A connection that is unresponsive for longer is closed. */
+  /** The log's `RaftTiming.electionMs`. A connection outlasts every stall that Raft tolerates. */
   readonly electionMs: number;
   readonly clock: Clock;
   readonly random: Random;
@@ -92,6 +92,8 @@ class Transport implements GrpcTransport {
       own,
       membershipProof: () => this.#roster.proofFor(memberId),
       keepaliveMs: Math.max(KEEPALIVE_MIN_MS, options.electionMs / 2),
+      // A peer that gets little CPU time needs many of its turns for a new handshake, and cannot vote until then.
+      overdueGraceMs: options.electionMs,
       onEnvelope: ({ from, messages, unknownKinds }) => {
         if (messages.length > 0) this.#handler?.onMessages(messages);
         if (unknownKinds.length > 0) this.#logUnknown(from, unknownKinds);

@@ -25,8 +25,10 @@ export type PeerConnectionOptions = {
   /** Proves membership to a peer that does not know this member yet. */
   readonly membershipProof: () => Uint8Array;
   readonly tls: TlsSource | null;
-  /** A connection that is unresponsive for twice this long is closed. */
+  /** The ping interval. A peer that leaves a ping unanswered for this long is reported as disconnected. */
   readonly keepaliveMs: number;
+  /** The connection then stays open for this long. */
+  readonly overdueGraceMs: number;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -124,15 +126,16 @@ export class PeerConnection {
   }
 
   /** @throws ClusterduckError INVALID_ARGUMENT for an invalid address, which may have come from a peer. */
-  #connect(): GrpcClient<typeof RaftService> {
-    const { tls, keepaliveMs } = this.#options;
+  #connect(onOverdue: () => void = () => undefined): GrpcClient<typeof RaftService> {
+    const { tls, keepaliveMs, overdueGraceMs } = this.#options;
     const messageBytesMax = MAX_FRAME_BYTES;
     const { id, address } = this.#peer;
     // `member` verifies the server's certificate, since the server sends messages and receives snapshots.
     const member = coordinatorIdOf(id);
     const isShort = this.#failures % LONG_ATTEMPT_EVERY !== 0;
     const timeouts = isShort && !this.#isConnected ? SHORT_ATTEMPT : {};
-    return createGrpcClient(RaftService, address, { tls, keepaliveMs, messageBytesMax, member, ...timeouts });
+    const pings = { keepaliveMs, overdueGraceMs, onOverdue };
+    return createGrpcClient(RaftService, address, { tls, messageBytesMax, member, ...pings, ...timeouts });
   }
 
   async #run(): Promise<void> {
@@ -171,12 +174,14 @@ export class PeerConnection {
   }
 
   async #stream({ ended, replaced, onOutdated }: StreamControls): Promise<ClusterduckError> {
-    const { own, onEnvelope } = this.#options;
+    const { own, onEnvelope, onDisconnected } = this.#options;
     return withAnySignal([this.#abort.signal, ended.signal], async (signal) => {
       let client: GrpcClient<typeof RaftService> | null = null;
       let isConfirmed = false;
       try {
-        client = this.#connect();
+        client = this.#connect(() => {
+          if (isConfirmed) onDisconnected(this.#peer.id);
+        });
         for await (const { envelope } of client.call.exchange(this.#frames(signal), { signal })) {
           const received = decodeEnvelope(envelope);
           // The peer's certificate was already verified in the TLS handshake.
