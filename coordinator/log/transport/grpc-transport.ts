@@ -29,7 +29,7 @@ import type { OutgoingFrame } from "./send-queue.js";
 export type GrpcTransportOptions = LocalIdentity & {
   /** Null disables TLS, which the server allows only on loopback. */
   readonly tls: TlsSource | null;
-  /** The log's `RaftTiming.electionMs`. A connection outlasts every stall that Raft tolerates. */
+  /** The log's `RaftTiming.electionMs`. A connection outlasts a stall of this length. */
   readonly electionMs: number;
   readonly clock: Clock;
   readonly random: Random;

@@ -19,7 +19,7 @@ export type Rule = (typeof RULES)[number];
  * - `starts-fenced`: a server that restarts without `--replicaof 127.0.0.1 0` acts before anything can stop it.
  * - `replica-known`: a primary cannot both ignore a missing replica and be replaced by it, so one that returns must be noticed.
  * - `restart-keeps-data`: nothing shows how much a restarted server lacks if it has no offset, or if the primary's data is gone.
- * - `majority-runs`: Raft elects no lasting leader among coordinators that keep pausing for longer than its timeout.
+ * - `majority-runs`: Raft elects no lasting leader among coordinators that keep pausing for over half of its timeout.
  */
 export const ASSUMPTIONS = [
   "agent-runs",

@@ -389,8 +389,8 @@ describe("writable in time", () => {
     assert.deepEqual(findingsOf(returned(17)), ["writable-in-time"]);
   });
 
-  test("coordinators that pause for longer than an election are excused, but not slow ones", () => {
-    assert.deepEqual(findingsOf(lost().starve("h2", "coordinator", [5, 60], 1_500)), [
+  test("coordinators that pause for most of an election timeout are excused, but not slow ones", () => {
+    assert.deepEqual(findingsOf(lost().starve("h2", "coordinator", [5, 60], 900)), [
       "writable-in-time (majority-runs)",
     ]);
     assert.deepEqual(findingsOf(lost().starve("h2", "coordinator", [5, 60], 500)), ["writable-in-time"]);

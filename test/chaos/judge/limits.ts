@@ -10,8 +10,8 @@ export const LIMITS = {
   aftermathMs: 3_000,
   /** TCP's backoff prolongs a partition by up to its own length. After this time a program should have reconnected. */
   reconnectMs: 2_000,
-  /** The default `election_timeout`. Raft keeps no leader with coordinators that pause for longer. */
-  electionMs: 1_000,
+  /** Half of the default `election_timeout`. Raft needs the other half to send, process and answer a heartbeat. */
+  steadyPauseMs: 500,
   /** The coordinators get this long to notice that a replica is back in sync, and to tell the primary's agent. */
   rejoinMs: 2_000,
   /** The time for a failover, which may include a Raft election and a second `down_after` for a silent replica. */

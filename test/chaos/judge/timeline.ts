@@ -62,11 +62,11 @@ export class Timeline {
     return this.runs(host, program, atMs) && reached.some(canLead);
   }
 
-  /** Whether a majority remains for the host without the coordinators that keep pausing for longer than an election takes. */
+  /** Whether a majority remains for the host without the coordinators that keep pausing for too long to keep a leader. */
   hasSteadyMajority(host: Host, atMs: number): boolean {
     const isSteady = (each: Host): boolean =>
       this.of(each, "coordinator", moment(atMs)).every(
-        (fault) => fault.state === "starved" && fault.pauseMs < LIMITS.electionMs,
+        (fault) => fault.state === "starved" && fault.pauseMs <= LIMITS.steadyPauseMs,
       );
     const steady = this.#coordinators.filter((each) => isSteady(each) && this.connects(each, host, atMs));
     return 2 * steady.length > this.#coordinators.length;
