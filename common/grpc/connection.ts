@@ -17,7 +17,8 @@ export type GrpcConnectionOptions = {
   readonly keepaliveMs?: number;
   /** How long the connection stays open after a ping has become overdue. Default: 0. */
   readonly overdueGraceMs?: number;
-  readonly onOverdue?: () => void;
+  /** Called with true when a ping becomes overdue, and with false when a ping is answered. */
+  readonly onOverdue?: (isOverdue: boolean) => void;
   /** Opens a TLS socket. Default: plaintext, over the port's control socket if this user may open it. */
   readonly open?: ((address: Address) => Socket) | undefined;
 };
@@ -158,8 +159,11 @@ function keepAlive(session: ClientHttp2Session, socket: Socket, options: GrpcCon
     cancel = systemClock.deadline(intervalMs, () => {
       if (overdueGraceMs === 0) giveUp();
       else cancel = systemClock.deadline(overdueGraceMs, giveUp);
-      onOverdue?.();
+      onOverdue?.(true);
     });
-    session.ping(scheduleNext);
+    session.ping((error) => {
+      scheduleNext();
+      if (error === null) onOverdue?.(false);
+    });
   }
 }

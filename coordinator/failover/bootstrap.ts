@@ -125,7 +125,7 @@ function withoutPrimary(ready: readonly LiveServer[], unavailable: readonly Serv
   const [former, second] = unavailable.filter(
     ({ addr, node }) => node.role === "primary" || addr === roots[0],
   );
-  // A server that is loading its data behind a fence can be compared with its replicas afterwards.
+  // A server that is loading its data behind a fence may be ahead of its replicas.
   const isLost = former !== undefined && (former.status?.role ?? "primary") === "primary";
   if (replicas.length > 0 && roots.length <= 1 && isLost && second === undefined)
     return {

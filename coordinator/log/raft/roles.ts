@@ -31,7 +31,7 @@ export class RoleMachine {
   #silentTicks = 0;
   #campaignAfterTicks = 0;
   #ticksToResend = 0;
-  /** True if the connection to the leader closed and no message from it has arrived since. */
+  /** True if the connection to the leader closed or went silent, and no message from it has arrived since. */
   #isLeaderDisconnected = false;
 
   constructor(self: LocalMember, forwarded: ForwardedRequests) {
@@ -95,7 +95,7 @@ export class RoleMachine {
   }
 
   /**
-   * A closed connection to the leader suggests that its process exited, so followers campaign early. They are staggered
+   * A closed or silent connection to the leader suggests that it has failed, so followers campaign early. They are staggered
    * by id to avoid a split vote. The pre-vote fails if a quorum is still in contact with the leader.
    */
   onDisconnected(peer: string): void {

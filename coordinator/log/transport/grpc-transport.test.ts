@@ -191,6 +191,23 @@ longTest("a silent peer is reported before its connection is given up and opened
 });
 
 longTest(
+  "while its own connection is silent, a member sends on the stream that the peer opened",
+  async (context) => {
+    const { one, two, toAll } = await startStallingPair(context);
+    two.follow([one]);
+    one.transport.send([heartbeatReply("c1", "c2", 0)]);
+    two.transport.send([heartbeatReply("c2", "c1", 0)]);
+    await until(() => one.messages.length === 1 && two.messages.length === 1, "both are heard");
+
+    toAll("pause");
+    await until(() => one.disconnected.length > 0, "the silence is noticed");
+    one.transport.send([heartbeatReply("c1", "c2", 1)]);
+
+    await until(() => two.messages.length === 2, "the message has arrived", 10_000);
+  },
+);
+
+longTest(
   "a removed member is rejected immediately with the reason, but still receives messages",
   async (context) => {
     const one = await startMember(context, "c1");

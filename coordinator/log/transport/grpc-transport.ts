@@ -54,7 +54,7 @@ const LINGER_MS = 10_000;
 
 /**
  * The Raft transport over gRPC. Each member opens a bidirectional stream to every known peer. It sends on its own
- * stream while that is connected, and otherwise on the stream that the peer opened.
+ * stream while that is responsive, and otherwise on the stream that the peer opened.
  */
 export function createGrpcTransport(options: GrpcTransportOptions): GrpcTransport {
   for (const frame of [ExchangeRequestSchema, ExchangeResponseSchema])
@@ -92,7 +92,7 @@ class Transport implements GrpcTransport {
       own,
       membershipProof: () => this.#roster.proofFor(memberId),
       keepaliveMs: Math.max(KEEPALIVE_MIN_MS, options.electionMs / 2),
-      // A peer that gets little CPU time needs many of its turns for a new handshake, and cannot vote until then.
+      // A peer that gets little CPU time needs several seconds for a new handshake, and cannot vote until then.
       overdueGraceMs: options.electionMs,
       onEnvelope: ({ from, messages, unknownKinds }) => {
         if (messages.length > 0) this.#handler?.onMessages(messages);
@@ -193,7 +193,7 @@ class Transport implements GrpcTransport {
   #send(message: RaftMessage): boolean {
     const connection = this.#connections.get(message.to);
     const inbound = this.#inbound.get(message.to);
-    if (inbound !== undefined && connection?.isConnected !== true) return inbound.queue.push(message);
+    if (inbound !== undefined && connection?.isResponsive !== true) return inbound.queue.push(message);
     return connection?.queue.push(message) ?? false;
   }
 

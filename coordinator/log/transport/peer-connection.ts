@@ -66,6 +66,7 @@ export class PeerConnection {
   /** Aborted when a newer stream starts to send, because the queue allows only one reader. */
   #sending = new AbortController();
   #isConnected = false;
+  #isOverdue = false;
   #isRefused = false;
   #failures = 0;
   #problem: string | null = null;
@@ -83,6 +84,11 @@ export class PeerConnection {
 
   get isConnected(): boolean {
     return this.#isConnected;
+  }
+
+  /** Whether the stream is connected, and no ping is overdue. */
+  get isResponsive(): boolean {
+    return this.#isConnected && !this.#isOverdue;
   }
 
   get problem(): string | null {
@@ -126,7 +132,7 @@ export class PeerConnection {
   }
 
   /** @throws ClusterduckError INVALID_ARGUMENT for an invalid address, which may have come from a peer. */
-  #connect(onOverdue: () => void = () => undefined): GrpcClient<typeof RaftService> {
+  #connect(onOverdue: (isOverdue: boolean) => void = () => undefined): GrpcClient<typeof RaftService> {
     const { tls, keepaliveMs, overdueGraceMs } = this.#options;
     const messageBytesMax = MAX_FRAME_BYTES;
     const { id, address } = this.#peer;
@@ -179,8 +185,10 @@ export class PeerConnection {
       let client: GrpcClient<typeof RaftService> | null = null;
       let isConfirmed = false;
       try {
-        client = this.#connect(() => {
-          if (isConfirmed) onDisconnected(this.#peer.id);
+        client = this.#connect((isOverdue) => {
+          if (!isConfirmed) return;
+          this.#isOverdue = isOverdue;
+          if (isOverdue) onDisconnected(this.#peer.id);
         });
         for await (const { envelope } of client.call.exchange(this.#frames(signal), { signal })) {
           const received = decodeEnvelope(envelope);
@@ -218,6 +226,7 @@ export class PeerConnection {
   }
 
   #onConnected(): void {
+    this.#isOverdue = false;
     if (this.#isConnected) return;
     this.#isConnected = true;
     this.#isRefused = false;

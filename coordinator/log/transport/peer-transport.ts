@@ -35,7 +35,7 @@ export interface TransportHandler {
   onSnapshot(message: MessageOf<"installSnapshot">, data: ByteChunks): Promise<void>;
   /** Recent messages to this peer may be lost. */
   onUnreachable(peer: string): void;
-  /** An established stream to or from this peer has gone silent or closed, and this member did not close it. */
+  /** An established stream to or from this peer has gone silent or closed, and this member did not close it. May repeat. */
   onDisconnected(peer: string): void;
 }
 
