@@ -38,11 +38,13 @@ export class AgentReports {
   readonly #replica: Pick<Replica, "state">;
   readonly #clock: Clock;
   readonly #reports = new Map<NodeKey, AgentReport>();
+  readonly #startedMs: number;
   #pruneThreshold = PRUNE_THRESHOLD;
 
   constructor(replica: Pick<Replica, "state">, clock: Clock) {
     this.#replica = replica;
     this.#clock = clock;
+    this.#startedMs = clock.monotonicMs();
   }
 
   received(node: NodeRef): AgentReport | undefined {
@@ -64,6 +66,7 @@ export class AgentReports {
       isResumable: false,
       liveness: null,
       reportedMs: Number.NEGATIVE_INFINITY,
+      awaitedSinceMs: this.#startedMs,
       respondedMs: null,
       writableMs: null,
     };

@@ -902,3 +902,13 @@ test("a wait names its reason", () => {
   assert.equal(reasonOf([exited()]), "blocked");
   assert.equal(reasonOf([exited()], { mode: "manual" }), "notManaged");
 });
+
+test("the time for an agent to find a restarted coordinator does not begin again when that coordinator becomes the leader", () => {
+  const afterRunningFor = (runningMs: number): string => {
+    const agent = anAgent({ reportedMs: -Infinity, awaitedSinceMs: NOW_MS - runningMs });
+    return planned([aServer("a:1", null, { agent, respondedMs: NOW_MS - 5_000 }), aServer("b:1", {})]);
+  };
+
+  assert.equal(afterRunningFor(6_000), "wait");
+  assert.match(afterRunningFor(12_000), /^expireLeases/);
+});

@@ -54,8 +54,10 @@ export function diagnose(view: ClusterView, primary: ServerView): Diagnosis {
     return stalledAfter(policy.busyTimeoutMs, respondedMs + TIMING.pollMs, "was busy");
   if (failure?.kind === "rejected" && isOwnReply) return { kind: "uncertain" };
   // Agents need time to reconnect to a coordinator that has just started.
-  if (agent?.reportedMs === Number.NEGATIVE_INFINITY)
-    return failedAfter(Math.max(policy.downAfterMs, TIMING.restartMs), respondedMs, "was unreachable");
+  if (agent?.reportedMs === Number.NEGATIVE_INFINITY) {
+    const untilMs = (agent.awaitedSinceMs ?? respondedMs) + TIMING.restartMs;
+    if (nowMs < untilMs) return { kind: "uncertain", untilMs };
+  }
   if (agent === null || !hasFreshReport(view, primary))
     return failedAfter(policy.downAfterMs, respondedMs, "was unreachable");
   switch (agent.liveness?.activity ?? "unknown") {

@@ -89,6 +89,8 @@ export type ProbeFailure = {
 export type AgentView = FencingReport & {
   readonly zone: string;
   readonly reportedMs: number;
+  /** When this coordinator started, if the agent has not reported since. */
+  readonly awaitedSinceMs?: number;
   /** When the stream of a working agent was closed. Null if it is open, or only timed out. */
   readonly endedMs: number | null;
   /** When the agent sent its last report, which is long before `reportedMs` if this coordinator was stalled. */
