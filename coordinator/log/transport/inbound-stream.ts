@@ -14,8 +14,8 @@ type InboundOptions = Pick<PeerConnectionOptions, "own" | "clock" | "onEnvelope"
 };
 
 /**
- * A stream that a peer opened to this member. It also carries outgoing messages while this member has no stream of its
- * own to that peer, for example because it was just added and knows no addresses yet.
+ * A stream that a peer opened to this member. It also carries outgoing messages while this member has no working stream
+ * to that peer: its ping is overdue, or it was just added and knows no addresses yet.
  */
 export class InboundStream {
   readonly peer: string;
