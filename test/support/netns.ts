@@ -227,7 +227,12 @@ async function removeNamespaces(matches: (name: string) => boolean): Promise<voi
   await Promise.all(
     namespaces()
       .filter(matches)
-      .map((name) => run(["ip", "netns", "del", name])),
+      .map((name) =>
+        run(["ip", "netns", "del", name]).catch((thrown: unknown) => {
+          // Tests that start together find the same leftovers.
+          if (namespaces().includes(name)) throw thrown;
+        }),
+      ),
   );
 }
 
