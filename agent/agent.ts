@@ -12,6 +12,7 @@ import { BackupQueue } from "../redis/backup/backup-queue.js";
 import type { SentinelTier } from "../sentinel/records.js";
 import { containerBridgeAddresses, withLocalAddresses } from "./address-history.js";
 import type { AddressHistory } from "./address-history.js";
+import { awaitFailure } from "./await-failure.js";
 import { reportProcesses } from "./servers/process-report.js";
 import { isSameAssignment, mergeAssignments } from "./stream/assignments.js";
 import { reloadActionFor } from "./config-change.js";
@@ -171,7 +172,7 @@ export class Agent {
   }
 
   async run(): Promise<void> {
-    const { logger, config, signal, onStarted } = this.#options;
+    const { clock, logger, config, signal, onStarted } = this.#options;
     const { id, bootId, version } = this.#identity;
     try {
       this.#updateAddresses();
@@ -204,7 +205,9 @@ export class Agent {
         this.#proxies.run(signal),
         this.#watchAddresses(signal),
         this.#watchFences(signal),
-        this.#fencers.run(signal).finally(() => streams.abort()),
+        this.#fencers
+          .run(signal, (node) => awaitFailure(this.#schedule, node, clock))
+          .finally(() => streams.abort()),
         this.#hostServers.run(signal),
         reportProcesses(
           () => this.#declaration.nodes,

@@ -22,7 +22,7 @@ function start(
 ) {
   const clock = new VirtualClock();
   const peer = (_addr: string): Partial<ServerStatus> | null => null;
-  const world = { status, fences: 0, pausedUntilMs: 0, isStopped, peer, replyMs: 0 };
+  const world = { status, fences: 0, pausedUntilMs: 0, isStopped, peer, replyMs: 0, statusMs: 0 };
   const fencer = new FencerRunner({
     addr: "a:1",
     clock,
@@ -58,7 +58,11 @@ function start(
       hasExited: false,
       isResponding: true,
       liveness: () => ({ activity: "responsive", silentMs: 0, isProcessVisible: true }),
-      status: () => (world.isStopped ? new Promise(() => undefined) : Promise.resolve(aStatus(world.status))),
+      status: async () => {
+        if (world.isStopped) await new Promise(() => undefined);
+        if (world.statusMs > 0) await clock.sleep(world.statusMs);
+        return aStatus(world.status);
+      },
       fence: async () => {
         world.fences++;
         world.status = { ...world.status, role: "fenced" };
@@ -432,4 +436,17 @@ test("a replaced primary is fenced, also while it is stopped, unless a switchove
 
     assert.equal(world.fences > 0, isFenced);
   }
+});
+
+test("a stopping agent does not take an old reply, which it reads after a stall, for a server that keeps running", async () => {
+  const { clock, fencer, world } = start({ role: "replica", source: "b:1", isLinkUp: true });
+  await clock.advance(10);
+  let hasLeft = false;
+  world.statusMs = 1_000;
+  void fencer.awaitExit().then(() => (hasLeft = true));
+
+  await clock.advance(1_500);
+  assert.equal(hasLeft, false);
+  await clock.advance(1_500);
+  assert.equal(hasLeft, true);
 });

@@ -73,6 +73,8 @@ export class FencerRunner {
   #state: FencerState;
   /** The server has rejected the agent's last command. */
   #isUnable = false;
+  /** When the last answered request for the status was sent. A stalled agent reads the reply much later. */
+  #answeredRequestMs = Number.NEGATIVE_INFINITY;
   #isLeaseLogged = false;
   #isClosed = false;
   /** The main facts of the report when `onChange` was last called. */
@@ -187,9 +189,9 @@ export class FencerRunner {
   /**
    * Waits for a server that was told to stop together with the agent, because only the agent can prove its exit. Until
    * then a primary is not replaced, and a replica's address gets reads, even if another application has taken it.
-   * Redis acts on SIGTERM within 100 ms, and may then save its data or wait for replicas.
+   * Redis acts on SIGTERM within 100 ms, and may then save its data or wait for replicas. Resolves to whether it exited.
    */
-  async awaitExit(): Promise<void> {
+  async awaitExit(): Promise<boolean> {
     const { clock, redis } = this.#options;
     const startedMs = clock.monotonicMs();
     while (["primary", "replica"].includes(this.#state.phase.kind) && !this.#isClosed) {
@@ -197,16 +199,16 @@ export class FencerRunner {
       const { activity, silentMs } = redis.liveness();
       const isStaying =
         redis.isResponding &&
-        waitedMs - (silentMs ?? 0) >= TIMING.heartbeatMs &&
+        this.#answeredRequestMs - startedMs >= TIMING.heartbeatMs &&
         !this.#state.status?.isShuttingDown;
-      // The health checks need a few more runs to prove the exit too.
+      // If the process is not visible, the coordinators have to see refused connections too.
       const isGone = activity === "gone" && (silentMs ?? Infinity) >= TIMING.heartbeatMs;
       this.wake();
-      // Also lets the last report reach the streams.
       await clock.sleep(RETRY_BACKOFF.maxMs);
       if (isStaying || isGone || activity === "stopped" || waitedMs >= TIMING.restartMs - TIMING.commandMs)
-        return;
+        return activity === "gone";
     }
+    return false;
   }
 
   async #check(): Promise<void> {
@@ -214,6 +216,7 @@ export class FencerRunner {
     const sentMs = clock.monotonicMs();
     const status = await redis.status();
     if (this.#isClosed) return;
+    this.#answeredRequestMs = sentMs;
     if (this.#state.phase.kind !== "fencing") this.#isUnable = false;
     const source = memory.read().upstream;
     const knownSource = source?.detachedRunId === undefined ? source?.addr : undefined;

@@ -196,12 +196,19 @@ export class Fencers {
     if (lease.askedAtMs === 0) this.#options.requestLeases();
   }
 
-  /** Renews leases until `signal` aborts, and then while a server is exiting. Keep the streams open until it resolves. */
-  async run(signal: AbortSignal): Promise<void> {
+  /**
+   * Renews leases until `signal` aborts, and then while a server is exiting. Keep the streams open until it resolves.
+   * `onExit` is awaited for each server that has exited.
+   */
+  async run(signal: AbortSignal, onExit?: (node: ScheduledNode) => Promise<void>): Promise<void> {
     await this.#renew(signal);
     const exited = new AbortController();
     void this.#renew(exited.signal);
-    await Promise.all([...this.#entries.values()].map(({ fencer }) => fencer.awaitExit()));
+    await Promise.all(
+      [...this.#entries.values()].map(async ({ node, fencer }) => {
+        if (await fencer.awaitExit()) await onExit?.(node);
+      }),
+    );
     exited.abort();
   }
 

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
+import { REFUSED, aReport } from "../../test/support/decision-fixtures.js";
+import { ObservationBuffer } from "./observation-buffer.js";
 import { StreamSession } from "./stream-session.js";
 import type { StreamSessionOptions } from "./stream-session.js";
 
@@ -15,4 +17,31 @@ test("a heartbeat cancels the timer of the waiting reports, and a later report s
   assert.equal(clock.pendingTimers, 1);
   session.scheduleFlush(false);
   assert.equal(clock.pendingTimers, 2);
+});
+
+test("a stopping agent sends the reports that wait for a busy connection before it closes its stream", async () => {
+  const stopping = new AbortController();
+  const buffer = new ObservationBuffer();
+  const options = {
+    clock: new VirtualClock(),
+    signal: stopping.signal,
+    buffer,
+    heartbeat: () => ({
+      selfDoubt: { level: 0, reason: "" },
+      proxies: new Map(),
+      poolReports: null,
+      fileTrouble: null,
+    }),
+    leaseRequest: () => null,
+  };
+  const session = new StreamSession(options as unknown as StreamSessionOptions);
+  session.onWelcome(100);
+  session.onAcknowledgement(0, () => []);
+  buffer.add([aReport({ cluster: "cache", addr: "a:1" }, REFUSED, 0)]);
+
+  stopping.abort();
+
+  const sent = [];
+  for await (const { message } of session.requests()) sent.push(message?.case);
+  assert.ok(sent.includes("observations"), sent.join());
 });

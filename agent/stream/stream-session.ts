@@ -77,8 +77,6 @@ export class StreamSession {
   readonly #encoder = new BatchEncoder();
   /** Aborts to cancel the stream. */
   readonly signal: AbortSignal;
-  /** Aborts when the stream is cancelled or the agent stops. */
-  readonly #sending = new AbortController();
   isWelcomed = false;
   /** The longer heartbeat interval that the last acknowledgement allowed, or 0. */
   slowHeartbeatMs = 0;
@@ -128,8 +126,7 @@ export class StreamSession {
     const { clock } = options;
     this.#options = options;
     this.signal = this.#controller.signal;
-    this.signal.addEventListener("abort", () => this.#sending.abort());
-    if (options.signal.aborted) this.#sending.abort();
+    if (options.signal.aborted) this.#outbox.end();
     options.signal.addEventListener("abort", this.#onStop, { once: true });
     this.#time = new RunningTime(clock, Infinity);
     this.#lastReceivedMs = this.#time.nowMs();
@@ -148,13 +145,13 @@ export class StreamSession {
   requests(): AsyncGenerator<AgentRequest> {
     const hello = (): AgentRequest => {
       // The connection may have waited behind thousands of others. Giving up now would waste its turn.
-      if (!this.isWelcomed && !this.#sending.signal.aborted) {
+      if (!this.isWelcomed && !this.signal.aborted && !this.#options.signal.aborted) {
         this.#cancelTimer();
         this.#cancelTimer = this.#awaitWelcome();
       }
       return { message: { case: "hello", value: this.#options.hello } };
     };
-    return this.#outbox.messages(this.#sending.signal, hello);
+    return this.#outbox.messages(this.signal, hello);
   }
 
   onMessage(): void {
@@ -225,9 +222,9 @@ export class StreamSession {
     this.#controller.abort();
   }
 
-  /** A half-close tells the coordinator that this is a graceful stop. It responds by closing the stream. */
+  /** A half-close after the last report tells the coordinator that this is a graceful stop. It then closes the stream. */
   readonly #onStop = (): void => {
-    this.#sending.abort();
+    this.#outbox.end();
     this.#cancelTimer();
     this.#cancelTimer = this.#options.clock.after(STOP_GRACE_MS, () => this.#controller.abort());
   };

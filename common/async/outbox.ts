@@ -10,6 +10,7 @@ export class Outbox<Message> {
   /** Resumes the consumer, if it waits for a message. */
   #resume: (() => void) | null = null;
   #isPaused: boolean;
+  #isEnding = false;
 
   constructor({ isPaused = false } = {}) {
     this.#isPaused = isPaused;
@@ -62,6 +63,12 @@ export class Outbox<Message> {
     return { set, unsent };
   }
 
+  /** Ends `messages` as soon as there is nothing to send. */
+  end(): void {
+    this.#isEnding = true;
+    this.#wake();
+  }
+
   /** Yields messages to one consumer until `signal` aborts. `handshake` is sent first, even while paused. */
   async *messages(signal: AbortSignal, handshake?: () => Message): AsyncGenerator<Message> {
     if (handshake !== undefined) yield handshake();
@@ -72,8 +79,9 @@ export class Outbox<Message> {
         // Created first, because building a message can make an earlier lane due.
         const woken = new Promise<void>((resolve) => (this.#resume = resolve));
         const message = this.#isPaused ? null : this.#next();
-        if (message === null) await woken;
-        else yield message;
+        if (message !== null) yield message;
+        else if (this.#isEnding) return;
+        else await woken;
       }
     } finally {
       signal.removeEventListener("abort", this.#wake);

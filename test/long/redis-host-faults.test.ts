@@ -239,12 +239,12 @@ describe("Redis on three hosts", { concurrency: 4, skip }, () => {
     assert.equal(await keysOf(last), 100);
   });
 
-  test("a replica that stops together with its agent is down before its address can be reused", async (t) => {
+  test("a replica that stops together with its agent is down before its address can be reused, also if the agent is starved", async (t) => {
     const { second, third, duckctl, sees } = await start(t, { coordinatorsOn: [0] });
 
     for (const replica of [second, third]) {
       await sees(["explain", "cache", replica.addr], new RegExp(`agent ${replica.name}: info passed`));
-      await replica.stop("SIGTERM", "agent", "redis");
+      await (replica === second ? replica.stop("SIGTERM", "agent", "redis") : stopStarved(replica));
       await replica.powerOff();
 
       // A coordinator cannot see a refused connection now, and needs several timeouts for its verdict.
@@ -308,6 +308,18 @@ async function watchWrites(host: RedisHost): Promise<(fault: string, waitMs: num
     assert.equal(error, "", `After ${fault}: ${error}`);
     await client.incr("1");
   };
+}
+
+/** Stops Redis and an agent that gets a millisecond or two of CPU at a time. */
+async function stopStarved(host: RedisHost): Promise<void> {
+  host.signal("SIGSTOP", "agent");
+  const stopped = host.stop("SIGTERM", "agent", "redis");
+  for (let slices = 0; slices < 3; slices++) {
+    await host.pause(400, "agent");
+    // A timer of this process could be late.
+    for (const endMs = performance.now() + 2; performance.now() < endMs;);
+  }
+  await stopped;
 }
 
 /** As when a pod is killed: the connections close, the agent reports nothing, and the address disappears. */
