@@ -73,8 +73,6 @@ export class FencerRunner {
   #state: FencerState;
   /** The server has rejected the agent's last command. */
   #isUnable = false;
-  /** When the last answered request for the status was sent. A stalled agent reads the reply much later. */
-  #answeredRequestMs = Number.NEGATIVE_INFINITY;
   #isLeaseLogged = false;
   #isClosed = false;
   /** The main facts of the report when `onChange` was last called. */
@@ -197,9 +195,10 @@ export class FencerRunner {
     while (["primary", "replica"].includes(this.#state.phase.kind) && !this.#isClosed) {
       const waitedMs = clock.monotonicMs() - startedMs;
       const { activity, silentMs } = redis.liveness();
+      // Judged by the time of the request, because a stalled agent reads the reply much later.
       const isStaying =
         redis.isResponding &&
-        this.#answeredRequestMs - startedMs >= TIMING.heartbeatMs &&
+        this.#state.statusMs - startedMs >= TIMING.heartbeatMs &&
         !this.#state.status?.isShuttingDown;
       // If the process is not visible, the coordinators have to see refused connections too.
       const isGone = activity === "gone" && (silentMs ?? Infinity) >= TIMING.heartbeatMs;
@@ -216,7 +215,6 @@ export class FencerRunner {
     const sentMs = clock.monotonicMs();
     const status = await redis.status();
     if (this.#isClosed) return;
-    this.#answeredRequestMs = sentMs;
     if (this.#state.phase.kind !== "fencing") this.#isUnable = false;
     const source = memory.read().upstream;
     const knownSource = source?.detachedRunId === undefined ? source?.addr : undefined;
