@@ -112,7 +112,7 @@ test("three coordinators run through three expiries and a CA replacement without
     hosts.flatMap((host) => host.log("coordinator", ...events)).filter(isDuringTraffic);
   // A late keepalive measures the machine's load. An outdated certificate closes the connection instead.
   const isStall = ({ problem = "" }) => problem.includes("keepalive");
-  const stalls = logged("raft.peer_unreachable").filter(isStall);
+  const stalls = logged("raft.peer_slow", "raft.peer_unreachable").filter(isStall);
   const isNearStall = ({ time = "" }) =>
     stalls.some((stall) => Math.abs(Date.parse(time) - Date.parse(stall["time"] ?? "")) < 5_000);
   t.diagnostic(`late keepalives: ${stalls.length}`);

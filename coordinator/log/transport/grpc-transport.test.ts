@@ -144,7 +144,9 @@ test("both ends report a closed stream once, and a failed connection attempt is 
 
 /** Two members whose connection passes through a relay, which can hold the data as a stalled process does. */
 async function startStallingPair(context: Context) {
-  const [one, two] = [await startMember(context, "c1"), await startMember(context, "c2")];
+  const warnings: unknown[] = [];
+  const one = await startMember(context, "c1", { onWarning: (fields) => warnings.push(fields) });
+  const two = await startMember(context, "c2");
   const sockets: Socket[] = [];
   const relay = createServer((near) => {
     const far = connect(Number(two.server.address.split(":")[1]), "127.0.0.1");
@@ -160,7 +162,7 @@ async function startStallingPair(context: Context) {
   one.transport.setPeers([{ id: "c2", address: `127.0.0.1:${(relay.address() as AddressInfo).port}` }]);
   await until(() => one.transport.links()[0]?.isConnected === true, "they are connected");
   const toAll = (action: "pause" | "resume") => sockets.forEach((socket) => socket[action]());
-  return { one, two, toAll, connections: () => sockets.length / 2 };
+  return { one, two, toAll, warnings, connections: () => sockets.length / 2 };
 }
 
 longTest(
@@ -181,11 +183,13 @@ longTest(
 );
 
 longTest("a silent peer is reported before its connection is given up and opened again", async (context) => {
-  const { one, toAll, connections } = await startStallingPair(context);
+  const { one, toAll, warnings, connections } = await startStallingPair(context);
 
   toAll("pause");
 
   await until(() => one.disconnected.length > 0, "it is reported");
+  // The report may start an election, whose cause the operator looks up in the log.
+  assert.match(JSON.stringify(warnings), /"peer":"c2".*no keepalive response/);
   assert.deepEqual(one.unreachable, []);
   await until(() => connections() === 2, "it has connected again");
 });

@@ -180,15 +180,13 @@ export class PeerConnection {
   }
 
   async #stream({ ended, replaced, onOutdated }: StreamControls): Promise<ClusterduckError> {
-    const { own, onEnvelope, onDisconnected } = this.#options;
+    const { own, onEnvelope } = this.#options;
     return withAnySignal([this.#abort.signal, ended.signal], async (signal) => {
       let client: GrpcClient<typeof RaftService> | null = null;
       let isConfirmed = false;
       try {
         client = this.#connect((isOverdue) => {
-          if (!isConfirmed) return;
-          this.#isOverdue = isOverdue;
-          if (isOverdue) onDisconnected(this.#peer.id);
+          if (isConfirmed) this.#onPing(isOverdue);
         });
         for await (const { envelope } of client.call.exchange(this.#frames(signal), { signal })) {
           const received = decodeEnvelope(envelope);
@@ -223,6 +221,17 @@ export class PeerConnection {
     yield* this.queue.frames(own, this.#peer.id, sending, membershipProof());
     // Returning would close the stream, possibly before the peer has accepted its replacement.
     await untilAborted(signal);
+  }
+
+  /** An overdue ping to the leader starts an election, so the log must name it as the cause. */
+  #onPing(isOverdue: boolean): void {
+    this.#isOverdue = isOverdue;
+    if (!isOverdue) return;
+    const { logger, keepaliveMs, onDisconnected } = this.#options;
+    const { id, address } = this.#peer;
+    const problem = `no keepalive response within ${keepaliveMs} ms`;
+    logger.warn("raft.peer_slow", { peer: id, address, problem });
+    onDisconnected(id);
   }
 
   #onConnected(): void {
