@@ -33,7 +33,8 @@ const RETRY_BACKOFF = { firstMs: TIMING.spinMs, maxMs: TIMING.instantMs, factor:
 const REASONS: Readonly<Record<FenceReason, string>> = {
   restarted: "the server restarted, and may hold less data than its replicas",
   replaced: "another node is the primary",
-  expired: "the lease expired, and a replica that could be promoted does not replicate from this server",
+  expired:
+    "the lease expired, and a replica that could be promoted has not confirmed that it replicates from this server",
 };
 
 const REPORTED: Readonly<Record<FencerPhase["kind"], FencingState>> = {
