@@ -31,11 +31,11 @@ test("only a leader's confirmation and a changed role let a primary stop", async
       clock: systemClock,
       signal: t.signal,
     });
-  const leader = (work: () => Promise<unknown>): Coordinator => ({
+  const leader = (work: () => Promise<unknown>, primary = ""): Coordinator => ({
     isSupported: true,
     request: (_node, respond) =>
       void work().then(
-        () => respond({ outcome: "done" }),
+        () => respond({ outcome: "done", primary }),
         () => undefined,
       ),
   });
@@ -60,4 +60,9 @@ test("only a leader's confirmation and a changed role let a primary stop", async
     ),
     /can be stopped/,
   );
+
+  // A slow agent fences the demoted server, which then no longer knows its successor.
+  await client.replicaof("NO", "ONE");
+  const fencing = leader(() => client.replicaof("127.0.0.1", 0), "10.0.0.2:6379");
+  assert.match(await stop("1m", fencing), /^10\.0\.0\.2:6379 is now the primary of cache/);
 });

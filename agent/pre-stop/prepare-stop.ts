@@ -72,9 +72,12 @@ async function switchOverFrom(
     const response = await requestFromLeader(assigned.node, attempt);
     if (response.outcome === "done") {
       const { state, status } = await observeRedis(assigned, clock);
-      if (state === "replica")
-        return `${status?.source} is now the primary of ${cluster}; ${addr} can be stopped`;
-      if (state !== "primary") return `${addr} is not the primary of ${cluster}, and can be stopped`;
+      // The server does not know its successor if it was fenced after its demotion.
+      const primary = response.primary || status?.source;
+      if (state !== "primary")
+        return primary
+          ? `${primary} is now the primary of ${cluster}; ${addr} can be stopped`
+          : `${addr} is not the primary of ${cluster}, and can be stopped`;
     }
     const isLast = count + 1 >= Math.max(ATTEMPTS, servers.length);
     if (!isLast) await clock.sleep(RETRY_MS, signal);

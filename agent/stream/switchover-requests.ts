@@ -25,13 +25,14 @@ export class SwitchoverRequests {
     if (waiting === undefined) this.#lane.set(key, node);
   }
 
-  onResult({ node, outcome, message, hint }: SwitchoverResult): void {
+  onResult({ node, outcome, message, hint, primary }: SwitchoverResult): void {
     const key = nodeKey(fromNodeRef(node));
     const waiting = this.#waiting.get(key) ?? [];
     this.#waiting.delete(key);
-    for (const onResponse of waiting)
-      onResponse(
-        outcome === "done" || outcome === "unavailable" ? { outcome } : { outcome: "refused", message, hint },
-      );
+    const response: SwitchoverResponse =
+      outcome === "done" || outcome === "unavailable"
+        ? { outcome, primary }
+        : { outcome: "refused", message, hint };
+    for (const onResponse of waiting) onResponse(response);
   }
 }

@@ -1,7 +1,7 @@
 /** A coordinator's response to an agent that requests a switchover from its local Redis server. */
 export type SwitchoverResponse =
-  /** The server is not the primary now. */
-  | { readonly outcome: "done" }
+  /** The server is not the primary now. `primary` is empty if the leader names no other. */
+  | { readonly outcome: "done"; readonly primary: string }
   /** The coordinator is not the leader. The agent tries again. */
   | { readonly outcome: "unavailable" }
   | { readonly outcome: "refused"; readonly message: string; readonly hint: string };

@@ -14,7 +14,7 @@ export type DrainedPrimariesOptions = {
   readonly clock: Clock;
   readonly logger: Logger;
   /** Switches over from this primary to another node. Rejects with the reason if that is not possible. */
-  readonly switchOverFrom: (node: NodeRef, by: string) => Promise<void>;
+  readonly switchOverFrom: (node: NodeRef, by: string) => Promise<unknown>;
 };
 
 /** Switches over the primaries of drained hosts. The state lists those that remain, so a new leader continues. */

@@ -114,10 +114,16 @@ export class FailoverManager {
     return { cluster, from: null, to: addr, ...(lostBytes > 0 ? { lostBytes } : {}) };
   }
 
-  /** Switches over to the best replica on another host if the node is still the primary. @throws as `promote`. */
-  async switchOverFrom({ cluster, addr }: NodeRef, by: string): Promise<void> {
+  /**
+   * Switches over to the best replica on another host if the node is still the primary.
+   * @returns The address of the primary, or "" if no other node is recorded as the primary.
+   * @throws as `promote`.
+   */
+  async switchOverFrom({ cluster, addr }: NodeRef, by: string): Promise<string> {
     const request = { kind: "switchOverFrom", addr, requestedMs: this.#options.clock.monotonicMs() } as const;
-    await this.#managedReconciler(cluster).submit(request, { by, requestId: "" });
+    const view = await this.#managedReconciler(cluster).submit(request, { by, requestId: "" });
+    const primary = view.record?.to ?? "";
+    return primary === addr ? "" : primary;
   }
 
   /** Discards a node's dataset without a backup, and makes it a replica of the primary. @throws as `promote`. */

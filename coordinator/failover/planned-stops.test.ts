@@ -17,12 +17,17 @@ test("only the leader switches over, only for the node's own agent, and once for
         return () => undefined;
       },
     },
-    failovers: { switchOverFrom: async (_node, by) => void calls.push(by) },
+    failovers: {
+      switchOverFrom: async (_node, by) => {
+        calls.push(by);
+        return "b:1";
+      },
+    },
     isLeader: () => isLeader,
   });
   const request = (agentId: string): void =>
-    listener.onSwitchoverRequest?.(agentId, { cluster: "cache", addr: "a:1" }, ({ outcome }) =>
-      outcomes.push(outcome),
+    listener.onSwitchoverRequest?.(agentId, { cluster: "cache", addr: "a:1" }, (response) =>
+      outcomes.push(response.outcome === "done" ? `done: ${response.primary}` : response.outcome),
     );
 
   request("a1");
@@ -30,6 +35,6 @@ test("only the leader switches over, only for the node's own agent, and once for
   for (const agentId of ["a2", "a1", "a1"]) request(agentId);
   await settle();
 
-  assert.deepEqual(outcomes, ["unavailable", "refused", "done"]);
+  assert.deepEqual(outcomes, ["unavailable", "refused", "done: b:1"]);
   assert.deepEqual(calls, ["planned stop on agent a1"]);
 });

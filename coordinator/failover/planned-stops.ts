@@ -39,7 +39,7 @@ export function servePlannedStops({ fleet, failovers, isLeader }: PlannedStopOpt
         waiting.delete(key);
       };
       failovers.switchOverFrom(node, `planned stop on agent ${agentId}`).then(
-        () => finish({ outcome: "done" }),
+        (primary) => finish({ outcome: "done", primary }),
         (thrown: unknown) => finish(toResponse(thrown)),
       );
     },

@@ -2537,6 +2537,13 @@ export declare type SwitchoverResult = Message<"clusterduck.v1.SwitchoverResult"
    * @generated from field: string hint = 4;
    */
   hint: string;
+
+  /**
+   * With "done": the address of the cluster's primary. Empty if it has none, and from older coordinators.
+   *
+   * @generated from field: string primary = 5;
+   */
+  primary: string;
 };
 
 /**
