@@ -196,7 +196,7 @@ export class FencerRunner {
     while (["primary", "replica"].includes(this.#state.phase.kind) && !this.#isClosed) {
       const waitedMs = clock.monotonicMs() - startedMs;
       const { activity, silentMs } = redis.liveness();
-      // Judged by the time of the request, because a stalled agent reads the reply much later.
+      // Uses the time of the request, because a stalled agent reads the reply much later.
       const isStaying =
         redis.isResponding &&
         this.#state.statusMs - startedMs >= TIMING.heartbeatMs &&

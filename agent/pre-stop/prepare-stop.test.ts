@@ -58,11 +58,20 @@ test("only a leader's confirmation and a changed role let a primary stop", async
       follower,
       leader(() => client.replicaof("127.0.0.1", 0)),
     ),
-    /can be stopped/,
+    /is not the primary of cache, and can be stopped/,
   );
 
-  // A slow agent fences the demoted server, which then no longer knows its successor.
+  // A slow agent fences the demoted server, which then does not know its successor.
   await client.replicaof("NO", "ONE");
   const fencing = leader(() => client.replicaof("127.0.0.1", 0), "10.0.0.2:6379");
   assert.match(await stop("1m", fencing), /^10\.0\.0\.2:6379 is now the primary of cache/);
+
+  // The leader may know this server under another address, or have an outdated record.
+  await client.replicaof("NO", "ONE");
+  const demoting = leader(() => client.replicaof("127.0.0.1", 1), "10.0.0.2:6379");
+  assert.match(await stop("1m", demoting), /^127\.0\.0\.1:1 is now the primary of cache/);
+  await client.replicaof("NO", "ONE");
+  const killing = leader(() => server.stop(), "10.0.0.2:6379");
+  client.disconnect();
+  assert.match(await stop("1m", killing), /is not the primary of cache, and can be stopped/);
 });

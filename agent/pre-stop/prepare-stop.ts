@@ -73,7 +73,7 @@ async function switchOverFrom(
     if (response.outcome === "done") {
       const { state, status } = await observeRedis(assigned, clock);
       // The server does not know its successor if it was fenced after its demotion.
-      const primary = response.primary || status?.source;
+      const primary = state === "fenced" ? response.primary : status?.source;
       if (state !== "primary")
         return primary
           ? `${primary} is now the primary of ${cluster}; ${addr} can be stopped`

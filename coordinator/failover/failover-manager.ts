@@ -20,6 +20,7 @@ import { relayLeases } from "./lease-relay.js";
 import type { LeaseRelayOptions } from "./lease-relay.js";
 import { Leases } from "./leases.js";
 import { planRequest } from "./plan-request.js";
+import { isServing } from "./primary-health.js";
 import { failoverConflict } from "./problems.js";
 import { Reconciler } from "./reconciler.js";
 import type { ReconcilerOptions } from "./reconciler.js";
@@ -116,14 +117,13 @@ export class FailoverManager {
 
   /**
    * Switches over to the best replica on another host if the node is still the primary.
-   * @returns The address of the primary, or "" if no other node is recorded as the primary.
+   * @returns The address of the working primary, or "" if there is none.
    * @throws as `promote`.
    */
   async switchOverFrom({ cluster, addr }: NodeRef, by: string): Promise<string> {
     const request = { kind: "switchOverFrom", addr, requestedMs: this.#options.clock.monotonicMs() } as const;
     const view = await this.#managedReconciler(cluster).submit(request, { by, requestId: "" });
-    const primary = view.record?.to ?? "";
-    return primary === addr ? "" : primary;
+    return view.primary !== undefined && isServing(view, view.primary) ? view.primary.addr : "";
   }
 
   /** Discards a node's dataset without a backup, and makes it a replica of the primary. @throws as `promote`. */

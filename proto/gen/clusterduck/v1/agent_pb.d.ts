@@ -2539,7 +2539,7 @@ export declare type SwitchoverResult = Message<"clusterduck.v1.SwitchoverResult"
   hint: string;
 
   /**
-   * With "done": the address of the cluster's primary. Empty if it has none, and from older coordinators.
+   * With "done": the address of the working primary. Empty if there is none, and from older coordinators.
    *
    * @generated from field: string primary = 5;
    */
