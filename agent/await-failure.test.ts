@@ -10,10 +10,10 @@ const node = { cluster: "cache", addr: "a:1" };
 async function hasEnded(report, afterMs = 100): Promise<boolean> {
   const clock = new VirtualClock();
   const checks = [{ id: report.check, fall: 3 }];
-  let isOver = false;
-  void awaitFailure({ latest: () => [report] }, { node, checks }, clock).then(() => (isOver = true));
+  let isResolved = false;
+  void awaitFailure({ latest: () => [report] }, { node, checks }, clock).then(() => (isResolved = true));
   await clock.advance(afterMs);
-  return isOver;
+  return isResolved;
 }
 
 test("a stopping agent stays until a check shows that this server has exited or is down", async () => {
@@ -27,5 +27,6 @@ test("a stopping agent stays until a check shows that this server has exited or 
 });
 
 test("a check that keeps passing does not keep the agent from stopping", async () => {
-  assert.equal(await hasEnded(aReport(node, PASSED, 0), 3_000), true);
+  assert.equal(await hasEnded(aReport(node, PASSED, 0), 1_900), false);
+  assert.equal(await hasEnded(aReport(node, PASSED, 0), 2_100), true);
 });

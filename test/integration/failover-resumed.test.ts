@@ -139,6 +139,26 @@ longTest(
   },
 );
 
+longTest(
+  "the next leader names the working primary for a planned stop, and no server that is down",
+  async (t) => {
+    const old = await startRedis();
+    const next = await startRedis({ config: { replicaof: `127.0.0.1 ${old.port}` } });
+    atEnd(t, () => Promise.all([old.stop(), next.stop()]));
+    await client(t, old.port).set("before", "1");
+    const two = client(t, next.port);
+    await until(async () => (await two.get("before")) === "1", "the replica follows");
+    const { replica } = replicaOf(`clusters: {cache: {type: redis, nodes: ["${old.addr}", "${next.addr}"]}}`);
+    const leader = takeOver(t, replica);
+    const stopOld = () => leader.switchOverFrom({ cluster: "cache", addr: old.addr }, "test");
+
+    assert.equal(await stopOld(), next.addr);
+
+    await next.stop();
+    assert.equal(await stopOld(), "");
+  },
+);
+
 /** Simulates another coordinator becoming the leader. */
 function takeOver(t: TestContext, replica: FailoverOptions["replica"]): FailoverManager {
   const failovers = new FailoverManager({

@@ -145,7 +145,9 @@ test("both ends report a closed stream once, and a failed connection attempt is 
 /** Two members whose connection passes through a relay, which can hold the data as a stalled process does. */
 async function startStallingPair(context: Context) {
   const warnings: unknown[] = [];
-  const one = await startMember(context, "c1", { onWarning: (fields) => warnings.push(fields) });
+  const one = await startMember(context, "c1", {
+    onWarning: (fields, event) => warnings.push([event, fields]),
+  });
   const two = await startMember(context, "c2");
   const sockets: Socket[] = [];
   const relay = createServer((near) => {
@@ -189,7 +191,7 @@ longTest("a silent peer is reported before its connection is given up and opened
 
   await until(() => one.disconnected.length > 0, "it is reported");
   // The report may start an election, whose cause the operator looks up in the log.
-  assert.match(JSON.stringify(warnings), /"peer":"c2".*no keepalive response/);
+  assert.match(JSON.stringify(warnings), /raft\.peer_slow.*"peer":"c2".*no keepalive response/);
   assert.deepEqual(one.unreachable, []);
   await until(() => connections() === 2, "it has connected again");
 });
@@ -432,7 +434,7 @@ async function startMember(
     readonly clusterId?: string;
     readonly incarnation?: string;
     readonly port?: number;
-    readonly onWarning?: (fields: unknown) => void;
+    readonly onWarning?: (fields: unknown, event: string) => void;
   } = {},
 ): Promise<TestMember> {
   const transport = createGrpcTransport({
@@ -445,7 +447,9 @@ async function startMember(
     random: systemRandom,
     logger: {
       ...(process.env["DEBUG"] === undefined ? silentLogger : createLogger({ program: id })),
-      ...(options.onWarning === undefined ? {} : { warn: (_event, fields) => options.onWarning?.(fields) }),
+      ...(options.onWarning === undefined
+        ? {}
+        : { warn: (event, fields) => options.onWarning?.(fields, event) }),
     },
   });
   const messages: RaftMessage[] = [];
