@@ -236,6 +236,26 @@ test("a refusal that predates a promotion does not fence the new primary, but a 
   assert.equal(world.fences, 1);
 });
 
+test("a refusal that the announcement of a promotion has overtaken does not undo that promotion", async () => {
+  for (const role of ["replica", "fenced"] as const) {
+    const { clock, fencer, world } = start({ role });
+    await clock.advance(10);
+    const askedMs = clock.monotonicMs();
+    await clock.advance(10);
+    world.statusMs = 150;
+
+    fencer.handle({ kind: "granted", askedMs: null, terms: { ...TERMS, id: "", leaseMs: LEASE_MS } });
+    fencer.handle({ kind: "refused", askedMs });
+    world.status = { role: "primary" };
+    await clock.advance(500);
+    assert.equal(world.fences, 0);
+
+    fencer.handle({ kind: "refused", askedMs: clock.monotonicMs() });
+    await clock.advance(100);
+    assert.equal(world.fences, 1);
+  }
+});
+
 test("a replica that stalls when it may have been promoted is fenced like a primary", async () => {
   for (const isStopped of [true, false])
     for (const isRefused of [true, false]) {

@@ -236,13 +236,16 @@ function onGranted(state: FencerState, { askedMs, terms }: EventOf<"granted">, n
   const isDoubtful = (phase.kind === "replica" || phase.kind === "fenced") && untilMs > nowMs + TIMING.lateMs;
   const doubt = isDoubtful ? { sinceMs: untilMs - TIMING.lateMs, untilMs } : state.doubt;
   const granted: FencerState = { ...state, decision: { kind: "granted" }, doubt };
-  if (askedMs === null) return { state: granted };
+  if (askedMs === null) return { state: { ...granted, promotedMs: nowMs } };
   const promotionId = phase.kind === "primary" && status !== null ? promotionIdOf(status) : null;
   const permit = renewLease(state.permit, { askedMs, terms, promotionId }, nowMs);
   return { state: renewed(granted, permit, askedMs) };
 }
 
-/** Another node is the primary, or is about to be. A replica is refused too, so a refusal from before a promotion is void. */
+/**
+ * Another node is the primary, or is about to be. A replica is refused too, and responses can be overtaken, so the
+ * refusal of a request from before a promotion or its announcement is void.
+ */
 function onRefused(state: FencerState, { askedMs }: EventOf<"refused">, nowMs: number): FencerStep {
   const { phase, decision, doubt, permit, promotedMs } = state;
   const isNew = decision.kind !== "refused";
