@@ -3,6 +3,7 @@ import { test } from "node:test";
 
 import { ConnectionError } from "../../redis/resp/connection-error.js";
 import { ReplyError } from "../../redis/resp/reply-reader.js";
+import type { ServerStatus } from "../../redis/status.js";
 import { aStatus } from "../../test/support/failover-views.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { LocalRedis } from "./local-redis.js";
@@ -34,10 +35,49 @@ test("replica-read-only is restored even if the reply to its override was lost",
   assert.deepEqual(settings, ["replica-read-only yes", "replica-read-only no"]);
 });
 
+test("an agent that has stalled does not change a server that was promoted meanwhile", async () => {
+  const isReplica = ({ role }: ServerStatus) => role !== "primary";
+  for (const change of [
+    (redis: LocalRedis) => redis.detachIf(isReplica),
+    (redis: LocalRedis) => redis.attachIf("b:1", isReplica),
+  ])
+    for (const isPromoted of [true, false]) {
+      const server = { role: "slave", stallMs: 0, changes: 0 };
+      const { redis, clock } = await connected(async (name, [, port], time) => {
+        if (name === "REPLICAOF" && port !== "none") server.changes++;
+        if (name !== "INFO") return "OK";
+        const reply = `role:${server.role}\r\nrun_id:run\r\nmaster_host:b\r\nmaster_port:1`;
+        if (server.stallMs > 0) await time.sleep(server.stallMs);
+        return reply;
+      });
+      server.stallMs = 1_500;
+
+      const isChanged = change(redis);
+      await clock.advance(1_200);
+      if (isPromoted) server.role = "master";
+      await clock.advance(5_000);
+
+      assert.deepEqual([await isChanged, server.changes], [!isPromoted, Number(!isPromoted)]);
+    }
+});
+
 /** A server whose first CONFIG SET fails with `error`. */
 async function writableReplica(error: Error) {
-  const clock = new VirtualClock();
   const settings: string[] = [];
+  const { redis } = await connected(async (name, [subcommand, ...args]) => {
+    if (name === "INFO") return "role:master\r\nrun_id:run";
+    if (name !== "CONFIG" || subcommand !== "SET") return "OK";
+    settings.push(args.join(" "));
+    if (settings.length === 1) throw error;
+    return "OK";
+  });
+  return { redis, settings };
+}
+
+async function connected(
+  respond: (name: string, args: readonly string[], clock: VirtualClock) => Promise<string>,
+) {
+  const clock = new VirtualClock();
   let memory: FencingMemory = { runId: "run" };
   const redis = new LocalRedis({
     addr: "a:1",
@@ -56,16 +96,10 @@ async function writableReplica(error: Error) {
       password: undefined,
       open: async () => undefined,
       destroy: () => undefined,
-      send: async (name, [subcommand, ...args]) => {
-        if (name === "INFO") return "role:master\r\nrun_id:run";
-        if (name !== "CONFIG" || subcommand !== "SET") return "OK";
-        settings.push(args.join(" "));
-        if (settings.length === 1) throw error;
-        return "OK";
-      },
+      send: (name, args) => respond(name, args, clock),
     }),
   });
   await redis.status();
   await clock.settle();
-  return { redis, settings };
+  return { redis, clock };
 }

@@ -135,7 +135,7 @@ export class LocalRedis {
 
   /** Detaches the server if its current status calls for that, and returns whether it did. */
   async detachIf(isNeeded: (status: ServerStatus) => boolean): Promise<boolean> {
-    if (!isNeeded(await this.status())) return false;
+    if (!isNeeded(await this.#currentStatus())) return false;
     await this.#driver.detach();
     return true;
   }
@@ -143,7 +143,7 @@ export class LocalRedis {
   /** Like `detachIf`. Does nothing if the server has restarted since the last check. */
   async attachIf(primary: string, isNeeded: (status: ServerStatus) => boolean): Promise<boolean> {
     const { runId } = this.#lastInspection;
-    const status = await this.status();
+    const status = await this.#currentStatus();
     if (status.runId !== runId || !isNeeded(status)) return false;
     await this.#driver.replicateFrom(primary);
     return true;
@@ -168,6 +168,13 @@ export class LocalRedis {
 
   close(): void {
     this.#driver.close();
+  }
+
+  /** A leader promotes the server after it has waited a second for the agent, so a reply that took as long may be outdated. */
+  async #currentStatus(): Promise<ServerStatus> {
+    const sentMs = this.#clock.monotonicMs();
+    const status = await this.status();
+    return this.#clock.monotonicMs() - sentMs < TIMING.secondMs ? status : this.status();
   }
 
   /** A timer sends the fence, so it may find a new connection that `#assertOurs` has not accepted yet. */
