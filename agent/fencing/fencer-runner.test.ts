@@ -237,23 +237,26 @@ test("a refusal that predates a promotion does not fence the new primary, but a 
 });
 
 test("a refusal that the announcement of a promotion has overtaken does not undo that promotion", async () => {
-  for (const role of ["replica", "fenced"] as const) {
-    const { clock, fencer, world } = start({ role });
-    await clock.advance(10);
-    const askedMs = clock.monotonicMs();
-    await clock.advance(10);
-    world.statusMs = 150;
+  for (const role of ["replica", "fenced"] as const)
+    for (const isRelayed of [false, true]) {
+      const { clock, fencer, world } = start({ role });
+      await clock.advance(10);
+      const askedMs = clock.monotonicMs();
+      await clock.advance(10);
+      world.statusMs = 150;
 
-    fencer.handle({ kind: "granted", askedMs: null, terms: { ...TERMS, id: "", leaseMs: LEASE_MS } });
-    fencer.handle({ kind: "refused", askedMs });
-    world.status = { role: "primary" };
-    await clock.advance(500);
-    assert.equal(world.fences, 0);
+      // A relayed agent gets only the response to a request, which may have taken a slower route to the leader.
+      const terms = { ...TERMS, id: "", leaseMs: LEASE_MS };
+      fencer.handle({ kind: "granted", askedMs: isRelayed ? askedMs - 1 : null, terms });
+      fencer.handle({ kind: "refused", askedMs });
+      world.status = { role: "primary" };
+      await clock.advance(500);
+      assert.equal(world.fences, 0);
 
-    fencer.handle({ kind: "refused", askedMs: clock.monotonicMs() });
-    await clock.advance(100);
-    assert.equal(world.fences, 1);
-  }
+      fencer.handle({ kind: "refused", askedMs: clock.monotonicMs() });
+      await clock.advance(100);
+      assert.equal(world.fences, 1);
+    }
 });
 
 test("a replica that stalls when it may have been promoted is fenced like a primary", async () => {

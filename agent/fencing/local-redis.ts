@@ -170,7 +170,7 @@ export class LocalRedis {
     this.#driver.close();
   }
 
-  /** A leader promotes the server after it has waited a second for the agent, so a reply that took as long may be outdated. */
+  /** A leader waits up to a second for the agent before a promotion, so a reply that took that long may predate one. */
   async #currentStatus(): Promise<ServerStatus> {
     const sentMs = this.#clock.monotonicMs();
     const status = await this.status();

@@ -43,7 +43,7 @@ export type FencerState = {
   readonly statusMs: number;
   /** A leader may have promoted the server. It is fenced at `untilMs`, unless a check from `sinceMs` on shows otherwise. */
   readonly doubt: { readonly sinceMs: number; readonly untilMs: number } | null;
-  /** When a leader last announced the server's promotion, or the agent found that someone else had promoted it. */
+  /** When the agent last learned of a promotion by someone else: from a leader's grant, or from the server's status. */
   readonly promotedMs: number;
   /** When the agent last lifted its fence. Reset once the replicas have reconnected. */
   readonly resumedMs: number;

@@ -235,16 +235,18 @@ function onGranted(state: FencerState, { askedMs, terms }: EventOf<"granted">, n
   const untilMs = (askedMs ?? nowMs) + terms.leaseMs;
   const isDoubtful = (phase.kind === "replica" || phase.kind === "fenced") && untilMs > nowMs + TIMING.lateMs;
   const doubt = isDoubtful ? { sinceMs: untilMs - TIMING.lateMs, untilMs } : state.doubt;
-  const granted: FencerState = { ...state, decision: { kind: "granted" }, doubt };
-  if (askedMs === null) return { state: { ...granted, promotedMs: nowMs } };
+  // A relayed agent gets no announcement, only the lease in advance.
+  const promotedMs = askedMs === null || !isWritable(state) ? nowMs : state.promotedMs;
+  const granted: FencerState = { ...state, decision: { kind: "granted" }, doubt, promotedMs };
+  if (askedMs === null) return { state: granted };
   const promotionId = phase.kind === "primary" && status !== null ? promotionIdOf(status) : null;
   const permit = renewLease(state.permit, { askedMs, terms, promotionId }, nowMs);
   return { state: renewed(granted, permit, askedMs) };
 }
 
 /**
- * Another node is the primary, or is about to be. A replica is refused too, and responses can be overtaken, so the
- * refusal of a request from before a promotion or its announcement is void.
+ * Another node is the primary, or is about to be. Replicas are refused too, and responses can arrive out of order, so a
+ * refusal is ignored if its request was sent before the agent learned of a promotion.
  */
 function onRefused(state: FencerState, { askedMs }: EventOf<"refused">, nowMs: number): FencerStep {
   const { phase, decision, doubt, permit, promotedMs } = state;
