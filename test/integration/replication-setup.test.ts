@@ -163,6 +163,7 @@ longTest("a replica of a server outside the cluster and a chained replica are bo
   await tier.eventually(
     ["nodes", "list"],
     ({ out }) =>
+      new RegExp(`${primary.addr} +healthy +in +primary`).test(out) &&
       out.includes(`replica (of ${outsider.addr}, which is not in this cluster)`) &&
       out.includes(`replica (of ${first.addr}, which is a replica itself)`),
   );
