@@ -166,6 +166,8 @@ export const SINCE = {
   safetyCore: 22,
   /** `agentFound` has `ifJoined`. */
   conditionalAgents: 22,
+  /** A failover policy has `wait_replicas` and `wait_aof`. Records say who can confirm writes, and what a failover proved. */
+  confirmedWrites: 22,
 } as const;
 
 export type Feature = keyof typeof SINCE;

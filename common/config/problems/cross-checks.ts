@@ -14,6 +14,7 @@ import { closestMatch } from "./suggest.js";
 import type { ReportProblem } from "./yaml-problems.js";
 import { tryOr } from "../../errors.js";
 import { mapValues } from "../../map-values.js";
+import { counted } from "../../text/plural.js";
 
 const ABOUT_KEY = { isAboutKey: true };
 
@@ -34,6 +35,7 @@ export function crossCheck(data: JsonObject, report: ReportProblem): void {
     if (plansFailover(cluster["failover"])) checkFailover(cluster, ["failover"], inCluster);
     if (cluster["failover_policy"] !== undefined && !capabilitiesOf(cluster)?.hasFailover)
       inCluster(["failover_policy"], "applies only to clusters of type redis: remove it");
+    else checkWaitReplicas(cluster, agentNodesOf(data, name), within(inCluster, "failover_policy"));
   }
   checkBalancers(data, report);
   checkTransports(data, report);
@@ -114,6 +116,32 @@ function checkFailover(cluster: JsonObject, path: KeyPath, report: ReportProblem
     report(path, `${mode} applies only to clusters of type redis: remove it`);
   else if (!hasInfoCheck)
     report(path, `${mode} needs an info check to identify the primary: add { type: info } to health_checks`);
+}
+
+function agentNodesOf(data: JsonObject, cluster: string): readonly JsonValue[] {
+  return listOf(objectOf(data["agent"])["nodes"]).filter((node) => objectOf(node)["cluster"] === cluster);
+}
+
+/** A cluster without `nodes` or `bootstrap_expect` has no size yet. `status` reports it if too few servers register. */
+function checkWaitReplicas(
+  cluster: JsonObject,
+  agentNodes: readonly JsonValue[],
+  report: ReportProblem,
+): void {
+  const policy = objectOf(cluster["failover_policy"]);
+  const { wait_replicas: wanted = 0, wait_aof: hasWaitAof, bootstrap_expect: expected } = policy;
+  if (hasWaitAof === true && wanted === 0)
+    report(["wait_aof"], "needs wait_replicas: set that to the number of replicas in your clients' WAITAOF");
+  const listed = listOf(cluster["nodes"]);
+  const addrs = new Set([...listed, ...agentNodes].map((node) => (isObject(node) ? node["addr"] : node)));
+  const servers = Math.max(listed.length === 0 ? 0 : addrs.size, typeof expected === "number" ? expected : 0);
+  if (typeof wanted !== "number" || servers === 0 || wanted < servers) return;
+  const lower = servers > 1 ? `use at most ${servers - 1}, or ` : "";
+  report(
+    ["wait_replicas"],
+    `needs a primary and ${counted(wanted, "replica")}, but the cluster has ${counted(servers, "server")}: ${lower}add nodes. If agents register more nodes, set bootstrap_expect to the total`,
+    { value: wanted },
+  );
 }
 
 function checkDuplicateNodes(nodes: readonly JsonValue[], path: KeyPath, report: ReportProblem): void {

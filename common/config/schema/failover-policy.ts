@@ -77,5 +77,15 @@ export const failoverPolicy = section({
   waitForPrimaryMs: defaulted("wait_for_primary", delay, "0s")
     .absentIf(0)
     .describe("After all servers have restarted, prefer the last primary's data, and wait this long for it"),
+  waitReplicas: defaulted("wait_replicas", z.int().min(0).max(100), 0)
+    .absentIf(0)
+    .describe(
+      "Clients confirm important writes with WAIT and this number. A failover then waits rather than lose one",
+    ),
+  waitAof: defaulted("wait_aof", z.boolean(), false)
+    .absentIf(false)
+    .describe(
+      "Clients confirm with WAITAOF 1 and the number in wait_replicas, so the primary's AOF has those writes",
+    ),
 });
 export type FailoverPolicy = ModelOf<typeof failoverPolicy>;

@@ -74,6 +74,11 @@ function gatedSettings(config: ReplicatedConfig): readonly GatedSetting[] {
       ),
       "connect_by, bootstrap_expect or wait_for_primary in failover_policy",
     ],
+    [
+      "confirmedWrites",
+      clusters.some(({ failoverPolicy }) => failoverPolicy?.waitReplicas !== undefined),
+      "failover_policy.wait_replicas",
+    ],
     ["observedFailover", clusters.some(({ failover }) => failover === "observe"), "failover: observe"],
     ["frontendRoutes", frontends.some(({ routes }) => routes !== undefined), "routes in a frontend"],
     [

@@ -9,6 +9,7 @@ import { reportBegin, reportEnd, reportLoss } from "./failover-events.js";
 import { endFencesBy } from "./fences.js";
 import { allows } from "../features.js";
 import type {
+  ConfirmedWrites,
   DatasetBackup,
   FailoverEnd,
   FailoverRecord,
@@ -95,11 +96,12 @@ type EndFailoverCommand = Omit<FailoverEnd, "atMs"> & {
   readonly type: "endFailover";
   readonly id: string;
   readonly replication?: ReplicationEvidence;
+  readonly confirmedWrites?: ConfirmedWrites;
 };
 
 export function endFailover(
   context: ApplyContext,
-  { type: _type, id, replication, ...end }: EndFailoverCommand,
+  { type: _type, id, replication, confirmedWrites, ...end }: EndFailoverCommand,
 ): CommandResult {
   const { state, atMs, index } = context;
   const existing = state.failovers.get(id);
@@ -112,6 +114,7 @@ export function endFailover(
     ...existing,
     end: { ...end, ...endIndex, atMs },
     ...(replication === undefined ? {} : { replication }),
+    ...(confirmedWrites === undefined ? {} : { confirmedWrites }),
   };
   state.failovers.set(id, record);
   const primary = state.nodes.get(nodeKey({ cluster, addr: to }));

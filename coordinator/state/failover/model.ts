@@ -25,6 +25,8 @@ export type FailoverRecord = {
   readonly steps?: readonly FailoverStep[];
   /** Bytes of the old primary's replication stream that never reached the new one. Absent if unknown. */
   readonly lostBytes?: number;
+  /** Whether `to` had the writes that clients confirmed with `WAIT`. Present in a completed change with `wait_replicas`. */
+  readonly confirmedWrites?: ConfirmedWrites;
   /** Datasets that were saved before their servers were resynchronised from `to`. Oldest first, bounded. */
   readonly backups?: readonly DatasetBackup[];
   /** The evidence for the next failover. Absent until the leader has observed this record's primary. */
@@ -33,6 +35,17 @@ export type FailoverRecord = {
   readonly fences?: readonly FenceRecord[];
   /** Another tool has managed the roles since, so `to` is no longer the committed primary. */
   readonly isExpired?: true;
+};
+
+export type ConfirmedWrites = {
+  readonly waitReplicas: number;
+  /**
+   * `complete`: the new primary has every confirmed write. `surviving`: it has those that any server still had, but
+   * restarts may have lost some. `none`: the promotion was forced, or happened without the coordinators.
+   */
+  readonly proof: "complete" | "surviving" | "none";
+  /** A sentence for operators. */
+  readonly detail: string;
 };
 
 /** An observation or action during a failover, as text for operators. */
