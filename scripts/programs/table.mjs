@@ -53,6 +53,7 @@ const TABLE = /** @satisfies {Record<string, Program>} */ ({
   },
   "py-consul": { pypi: { spec: "py-consul==1.8.0", folder: "py-consul" }, isLong: true },
   grpcio: { pypi: { spec: "grpcio==1.76.0", folder: "grpcio" }, isLong: true },
+  "redis-py": { pypi: { spec: "redis==8.2.1", folder: "redis-py" }, isLong: true },
   postgresql: {
     commands:
       "initdb postgres psql pg_basebackup pg_controldata pg_ctl pg_isready pg_rewind pg_waldump".split(" "),
