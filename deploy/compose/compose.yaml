@@ -24,6 +24,8 @@ x-coordinator: &coordinator
   command: [duck-coordinator, -c, /etc/clusterduck/coordinator.yaml]
   environment:
     DUCK_CONFIG_COPY_DIR: /var/lib/clusterduck/coordinator
+    WAIT_REPLICAS: ${WAIT_REPLICAS:-0}
+    WAIT_AOF: ${WAIT_AOF:-false}
   depends_on:
     setup: { condition: service_completed_successfully }
 
@@ -31,7 +33,7 @@ x-coordinator: &coordinator
 # network loses that network when the first one restarts.
 x-with-agent: &with-agent
   <<: *restricted
-  environment:
+  environment: &agent-environment
     DUCK_CONFIG_COPY_DIR: /data/agent
     PATH: /opt/clusterduck:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
   stop_signal: SIGTERM
@@ -40,6 +42,9 @@ x-redis: &redis
   <<: *with-agent
   image: ${REDIS_IMAGE:-redis:8.8}
   command: [sh, /scripts/redis.sh]
+  environment:
+    <<: *agent-environment
+    WAIT_REPLICAS: ${WAIT_REPLICAS:-0}
   # Covers the switchover and the last write to disk.
   stop_grace_period: 60s
   healthcheck: { test: [CMD, bash, /scripts/health.sh, redis], interval: 3s, timeout: 3s, start_period: 5m }

@@ -1,6 +1,6 @@
 /** The parts of deploy/compose that need no engine. `npm run drills -- compose` runs the whole project. */
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,6 +9,7 @@ import type { TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 import { parse } from "yaml";
 
+import { parseConfigText } from "../../common/config/load.js";
 import { tryOr } from "../../common/errors.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { putFile } from "../support/image-archive.js";
@@ -21,6 +22,7 @@ type Service = {
   read_only: boolean;
   cap_drop: string[];
   volumes: string[];
+  environment?: Record<string, string>;
   ports?: string[];
   working_dir?: string;
 };
@@ -46,6 +48,50 @@ test("no working_dir is a volume, which Docker would give to root", () => {
     for (const volume of volumes) assert.notEqual(volume.split(":")[1], working_dir, name);
 });
 
+test("WAIT_REPLICAS and WAIT_AOF reach every coordinator, which rejects what three servers cannot meet", () => {
+  const text = readFileSync(join(COMPOSE, "config/coordinator.yaml"), "utf8");
+
+  for (const name of ["coordinator-1", "coordinator-2", "coordinator-3"]) {
+    const policy = (variables: Variables) => {
+      const { clusters } = parseConfigText(text, "/etc/c.yaml", environmentOf(name, variables)).replicated;
+      const { waitReplicas, waitAof } = clusters["cache"]?.failoverPolicy ?? {};
+      return [waitReplicas, waitAof];
+    };
+    assert.deepEqual(policy({}), [undefined, undefined]);
+    assert.deepEqual(policy({ WAIT_REPLICAS: "1", WAIT_AOF: "true" }), [1, true]);
+    assert.throws(() => policy({ WAIT_REPLICAS: "3" }), /wait_replicas.*has 3 servers/);
+  }
+});
+
+test("WAIT_REPLICAS makes every server sync each write, unless redis.conf says otherwise", async (t) => {
+  const folder = await temporaryFolder(t);
+  putFile(folder, "scripts/supervise.sh", "supervise() { run_server; }");
+  putFile(folder, "secrets/auth/password", "secret");
+  putFile(folder, "tmp/docker-entrypoint.sh", '#!/bin/sh\ncat "$2"', 0o755);
+  const script = readFileSync(join(COMPOSE, "scripts/redis.sh"), "utf8").replaceAll(
+    /\/(?=(scripts|secrets|etc|tmp)\/)/g,
+    "./",
+  );
+  const fsync = (name: string, variables: Variables, line = "") => {
+    putFile(
+      folder,
+      "etc/clusterduck/redis.conf",
+      readFileSync(join(COMPOSE, "config/redis.conf"), "utf8") + line,
+    );
+    const env = { ...environmentOf(name, variables), PATH: `${folder}/tmp:${process.env["PATH"]}` };
+    const config = execFileSync("sh", ["-c", script], { cwd: folder, env, encoding: "utf8" });
+    // Redis uses the last line.
+    return config.match(/(?<=^appendfsync ).*/gm)?.at(-1);
+  };
+
+  for (const name of ["redis-1", "redis-2", "redis-3"]) {
+    assert.equal(fsync(name, {}), undefined);
+    assert.equal(fsync(name, { WAIT_REPLICAS: "1" }), "always");
+    assert.equal(fsync(name, { WAIT_REPLICAS: "1" }, "appendfsync everysec"), "everysec");
+    assert.match(environmentOf(name, {})["PATH"] ?? "", /^\/opt\/clusterduck:/);
+  }
+});
+
 test("a crashed agent restarts alone, and a stop runs the hook, then stops the server, then the agent", async (t) => {
   const { child, pidOf, result } = await supervise(t);
   await pidOf("server");
@@ -65,6 +111,17 @@ test("a crashed server ends the container with its exit code", async (t) => {
 
   assert.deepEqual(await result(), { code: 137, events: ["agent stopped"] });
 });
+
+type Variables = Readonly<Record<string, string>>;
+
+/** A container's environment, if Compose runs with these variables. */
+function environmentOf(service: string, variables: Variables): Variables {
+  const entries = Object.entries(services[service]?.environment ?? {}).map(([name, value]) => [
+    name,
+    value.replaceAll(/\$\{(\w+):-(.*?)\}/g, (_, key: string, fallback: string) => variables[key] ?? fallback),
+  ]);
+  return { HOSTNAME: service, ...Object.fromEntries(entries) };
+}
 
 /** Runs supervise.sh with a failing hook, and two programs that print when they start and stop. */
 async function supervise(t: TestContext) {

@@ -275,6 +275,41 @@ coordinator:
   assert.equal(cache.failover_policy.max_backup_size, 2 ** 33);
 });
 
+test("wait_replicas reaches the coordinators, and makes Redis sync every write unless redis.config says otherwise", () => {
+  const settings = (values) => {
+    const { one } = render(values);
+    const { cache } = parse(one("ConfigMap", "coordinator").data["clusterduck.yaml"]).clusters;
+    const { wait_replicas, wait_aof } = cache.failover_policy;
+    // Redis uses the last line.
+    const fsync = one("ConfigMap", "redis")
+      .data["redis.conf"].match(/(?<=^appendfsync ).*/gm)
+      ?.at(-1);
+    return [wait_replicas, wait_aof, fsync];
+  };
+
+  assert.deepEqual(settings({}), [undefined, undefined, undefined]);
+  assert.deepEqual(settings("failoverPolicy: { wait_replicas: 0, wait_aof: false }"), [0, false, undefined]);
+  assert.deepEqual(settings("failoverPolicy: { wait_replicas: 2 }"), [2, undefined, "always"]);
+  assert.deepEqual(
+    settings("coordinator: { config: { clusters: { cache: { failover_policy: { wait_replicas: 1 } } } } }"),
+    [1, undefined, "always"],
+  );
+  assert.deepEqual(
+    settings(
+      "{ failoverPolicy: { wait_replicas: 1, wait_aof: true }, redis: { config: appendfsync everysec } }",
+    ),
+    [1, true, "everysec"],
+  );
+});
+
+test("the notes warn if a single missing pod stops all confirmations", () => {
+  const notes = (wait_replicas) =>
+    helm(["install", "--dry-run=client", "cache"], { failoverPolicy: { wait_replicas } });
+
+  assert.match(notes(2), /no write is confirmed while any Redis pod is down.*\n.*at least 4/);
+  for (const count of [0, 1]) assert.doesNotMatch(notes(count), /Warning: wait_replicas/);
+});
+
 test("an invalid value is rejected by its name", () => {
   for (const [values, message] of [
     ["redis: { replicas: 3 }", /redis.*replicas/],
@@ -284,6 +319,17 @@ test("an invalid value is rejected by its name", () => {
     ["redis: { config: 'REPLICAOF other 6379' }", /redis.config sets "REPLICAOF"/],
     ["coordinator: { replicaCount: 2 }", /replicaCount.*1, 3, 5, 7/],
     ["failoverPolicy: { down_after: soon }", /down_after.*soon/],
+    ["failoverPolicy: { wait_replicas: 3 }", /wait_replicas is 3, but redis.replicaCount is 3.*at least 4/],
+    [
+      "{ failoverPolicy: { wait_replicas: 1 }, redis: { replicaCount: 1 } }",
+      /wait_replicas is 1.*at least 2/,
+    ],
+    ["failoverPolicy: { wait_replicas: -1 }", /wait_replicas.*minimum/],
+    ["failoverPolicy: { wait_aof: true }", /wait_aof needs failoverPolicy.wait_replicas/],
+    [
+      "{ failoverPolicy: { wait_replicas: 1, wait_aof: true }, redis: { config: appendonly no } }",
+      /needs the AOF/,
+    ],
     ["auth: { password: a, existingSecret: b }", /set only one/],
     ['auth: { password: "a\\nb" }', /auth.password must be one line/],
     ["serviceAccount: { create: false }", /set serviceAccount.name/],

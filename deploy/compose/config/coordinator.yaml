@@ -12,6 +12,9 @@ clusters:
       connect_by: ip
       bootstrap_expect: 3
       wait_for_primary: 5m
+      # Set these in .env, because the Redis containers read WAIT_REPLICAS too.
+      wait_replicas: ${WAIT_REPLICAS:-0}
+      wait_aof: ${WAIT_AOF:-false}
       # Keep it above the size of the dataset.
       max_backup_size: 1GiB
     health_checks:

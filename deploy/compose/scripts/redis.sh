@@ -7,6 +7,8 @@ run_server() {
   password=$(cat /secrets/auth/password)
   # Written at every start, so a role saved by CONFIG REWRITE never survives a restart.
   {
+    # After a restart of all containers, this proves that the primary's AOF has every confirmed write.
+    if [ "${WAIT_REPLICAS:-0}" -gt 0 ]; then echo 'appendfsync always'; fi
     cat /etc/clusterduck/redis.conf
     printf '\nrequirepass "%s"\nmasterauth "%s"\nreplicaof 127.0.0.1 0\n' "$password" "$password"
   } >/tmp/redis.conf

@@ -56,6 +56,12 @@ transports:
     bootstrap: {{- include "clusterduck.coordinators" (list . 9910) | indent 6 }}
 {{- end }}
 
+{{/* The failover_policy that the coordinators get, which coordinator.config can change too. */}}
+{{- define "clusterduck.failoverPolicy" -}}
+{{- $config := mergeOverwrite (include "clusterduck.coordinatorConfig" . | fromYaml) (.Values.coordinator.config | default dict | deepCopy) -}}
+{{ dig "clusters" (include "clusterduck.clusterName" .) "failover_policy" dict $config | toYaml }}
+{{- end }}
+
 {{- define "clusterduck.agentConfig" -}}
 agent:
   id: ${POD_NAME}
@@ -82,5 +88,9 @@ save ""
 repl-diskless-sync-delay 0
 # Lets the other replicas resume without a full sync after a failover.
 repl-backlog-size 16mb
+{{- if (include "clusterduck.failoverPolicy" . | fromYaml).wait_replicas | int }}
+# After a restart of all pods, this proves that the primary's AOF has every confirmed write.
+appendfsync always
+{{- end }}
 {{ .Values.redis.config }}
 {{- end }}

@@ -20,6 +20,17 @@
 {{- with regexFind "(?im)^[ \t]*(replicaof|slaveof|requirepass|masterauth|primaryauth|port|dir|daemonize[ \t]+yes|cluster-enabled[ \t]+yes|user[ \t]+default)(\\s|$)" (.Values.redis.config | default "") }}
 {{- fail (printf "redis.config sets %q, but the chart manages roles, passwords, the port and the process; remove that line" (trim .)) }}
 {{- end }}
+{{- $policy := include "clusterduck.failoverPolicy" . | fromYaml }}
+{{- $waitReplicas := int $policy.wait_replicas }}
+{{- if ge $waitReplicas (int .Values.redis.replicaCount) }}
+{{- fail (printf "failoverPolicy.wait_replicas is %d, but redis.replicaCount is %d and includes the primary, so no write could be confirmed; lower wait_replicas, or set redis.replicaCount to at least %d" $waitReplicas (int .Values.redis.replicaCount) (add1 $waitReplicas)) }}
+{{- end }}
+{{- if and $policy.wait_aof (not $waitReplicas) }}
+{{- fail "failoverPolicy.wait_aof needs failoverPolicy.wait_replicas" }}
+{{- end }}
+{{- if and $policy.wait_aof (regexMatch `(?im)^[ \t]*appendonly[ \t]+["']?no` (.Values.redis.config | default "")) }}
+{{- fail "failoverPolicy.wait_aof needs the AOF; remove \"appendonly no\" from redis.config" }}
+{{- end }}
 
 {{/* The rest compares with the running release, which "helm template" cannot see. */}}
 {{- with and $auth.password (lookup "v1" "Secret" .Release.Namespace (print $name "-auth")) }}
