@@ -33,6 +33,23 @@ test("a failover shows its reason and backups, and says when the loss is unknown
   );
 });
 
+test("confirmed writes are called proven only with a complete proof, and are left out without wait_replicas", () => {
+  const lines = ["complete", "surviving", "none", "from a newer version"].map((proof) => {
+    const confirmedWrites = { waitReplicas: 2, proof, detail: "Why." };
+    return /Confirmed writes: (.*)/.exec(
+      describeFailover(create(FailoverSchema, { ...DONE, confirmedWrites })),
+    )?.[1];
+  });
+
+  assert.deepEqual(lines, [
+    "proven complete (wait_replicas: 2). Why.",
+    "complete unless a restart lost some (wait_replicas: 2). Why.",
+    "not proven complete (wait_replicas: 2). Why.",
+    "not proven complete (wait_replicas: 2). Why.",
+  ]);
+  assert.doesNotMatch(describeFailover(create(FailoverSchema, DONE)), /Confirmed/);
+});
+
 test("a record from an older coordinator still names the new primary and the outcome", () => {
   const old = create(FailoverSchema, { ...DONE, summary: "" });
 

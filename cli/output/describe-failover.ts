@@ -1,14 +1,14 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 
 import { formatOutage } from "../../common/text/duration.js";
-import { formatBackup, formatLoss } from "../../common/display/failover-text.js";
+import { formatBackup, formatConfirmedWrites, formatLoss } from "../../common/display/failover-text.js";
 import { BY_OBSERVATION, isAutomatic } from "../../common/model/failover.js";
 import type { Failover } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { stateLabel } from "./paint.js";
 
 /** The summary of a change of the primary, its details, and each step with its time. */
 export function describeFailover(failover: Failover): string {
-  const { by, reason, note, began, steps, backups } = failover;
+  const { by, reason, note, began, steps, backups, confirmedWrites } = failover;
   // Fencing starts before the change is recorded.
   const startMs = Math.min(
     ...[began, steps[0]?.at].flatMap((at) => (at === undefined ? [] : timestampMs(at))),
@@ -21,6 +21,7 @@ export function describeFailover(failover: Failover): string {
     ["Requested by", isAutomatic(by) ? "" : by.replace(/^api:/, "")],
     [start, new Date(startMs).toISOString()],
     ["Data loss", describeLoss(failover)],
+    ["Confirmed writes", confirmedWrites === undefined ? "" : formatConfirmedWrites(confirmedWrites)],
     ...backups.map((each) => [
       "Backup",
       formatBackup({ ...each, keys: Number(each.keys), bytes: Number(each.bytes) }),

@@ -5,9 +5,9 @@ import { counted } from "../text/plural.js";
 import { formatBytes } from "../text/format-bytes.js";
 import { formatUtcTime } from "../text/time-format.js";
 
-/** The summary, followed by the reason, any known loss and the newest backup. */
+/** The summary, followed by the reason, any known loss, the proof for confirmed writes and the newest backup. */
 export function failoverText(report: FailoverReport, nowMs: number): string {
-  const { reason, note, lostBytes, backups } = report;
+  const { reason, note, lostBytes, confirmedWrites, backups } = report;
   const backup = backups.at(-1);
   const count = backups.length > 1 ? ` (newest of ${backups.length})` : "";
   return [
@@ -15,6 +15,7 @@ export function failoverText(report: FailoverReport, nowMs: number): string {
     reason === "" ? "" : `Reason: ${reason}`,
     note === "" || note === reason ? "" : `Note: ${note}`,
     lostBytes === null ? "" : `Data loss: ${formatLoss(lostBytes)}`,
+    confirmedWrites === undefined ? "" : `Confirmed writes: ${formatConfirmedWrites(confirmedWrites)}`,
     backup === undefined ? "" : `Backup${count}: ${formatBackup(backup)}`,
   ]
     .filter((sentence) => sentence !== "")
@@ -68,6 +69,19 @@ export function failoverTitle({ cluster, kind, outcome, from, to, isObserved }: 
 
 export function formatLoss(lostBytes: number): string {
   return lostBytes === 0 ? "none" : `${formatBytes(lostBytes)} of writes never reached the new primary`;
+}
+
+type Proof = { readonly waitReplicas: number; readonly proof: string; readonly detail: string };
+
+/** `proven complete (wait_replicas: 1). DETAIL`. A kind of proof that this version does not know counts as none. */
+export function formatConfirmedWrites({ waitReplicas, proof, detail }: Proof): string {
+  const verdict =
+    proof === "complete"
+      ? "proven complete"
+      : proof === "surviving"
+        ? "complete unless a restart lost some"
+        : "not proven complete";
+  return `${verdict} (wait_replicas: ${waitReplicas})${detail === "" ? "" : `. ${detail}`}`;
 }
 
 type Backup = FailoverReport["backups"][number];

@@ -27,6 +27,18 @@ export function isAutomatic(by: string): boolean {
  */
 export type FailoverKind = "failover" | "switchover" | "resumed" | "adopted" | "initial";
 
+/** Whether a new primary has the writes that `WAIT` confirmed. Only with `failover_policy.wait_replicas`. */
+export type ConfirmedWrites = {
+  readonly waitReplicas: number;
+  /**
+   * `complete`: the new primary has every confirmed write. `surviving`: it has those that any server still had, but
+   * restarts may have lost some. `none`: the promotion was forced, or happened without the coordinators.
+   */
+  readonly proof: "complete" | "surviving" | "none";
+  /** A sentence for operators. */
+  readonly detail: string;
+};
+
 /** A change of the primary as it is reported to people and to triggers. */
 export type FailoverReport = {
   readonly id: string;
@@ -48,6 +60,8 @@ export type FailoverReport = {
   readonly note: string;
   /** Bytes of the replication stream that the new primary never received, or null if that is unknown. */
   readonly lostBytes: number | null;
+  /** Only for a completed change in a cluster with `wait_replicas`. */
+  readonly confirmedWrites?: ConfirmedWrites;
   /** Datasets that were saved before their servers were resynchronised. Oldest first. */
   readonly backups: readonly {
     readonly addr: string;

@@ -96,6 +96,7 @@ function triggerVariables(): Entries {
       reason: "",
       note: "",
       lostBytes: null,
+      confirmedWrites: { waitReplicas: 1, proof: "complete", detail: "" },
       backups: [],
     },
   };

@@ -3,6 +3,7 @@ import { test } from "node:test";
 
 import { parseConfigText } from "../../../common/config/load.js";
 import { BY_ADOPTION, BY_INITIAL_PRIMARY } from "../../../common/model/failover.js";
+import type { ConfirmedWrites } from "../../../common/model/failover.js";
 import { MAX_PENDING_TRIGGER_RUNS } from "../bounds.js";
 import { encodeCommand } from "../codec.js";
 import type { Command } from "../commands.js";
@@ -52,6 +53,21 @@ test("only a completed failover notifies, through the notify actions of incident
       ["mixed", 1, id],
     ],
   );
+});
+
+test("the event and the notification say what was proven about confirmed writes, only with wait_replicas", () => {
+  const { change, runs } = cache();
+  const confirmedWrites = { waitReplicas: 1, proof: "none", detail: "An operator forced it." } as const;
+
+  const without = change({ to: "b:1" });
+  assert.doesNotMatch(JSON.stringify([without.event, runs()]), /confirmed/i);
+  const { event } = change({ to: "a:1", confirmedWrites });
+
+  assert.equal(
+    event?.message,
+    "cache: failed over from b:1 to a:1 at 03:12:41 UTC. Confirmed writes: not proven complete (wait_replicas: 1). An operator forced it.",
+  );
+  assert.deepEqual(runs().at(-1)?.event.failover?.confirmedWrites, confirmedWrites);
 });
 
 test("lost writes and backups are reported once each, and routine notes are not", () => {
@@ -135,6 +151,7 @@ type PrimaryChange = {
   readonly isDone?: boolean;
   readonly note?: string;
   readonly pauseMs?: number;
+  readonly confirmedWrites?: ConfirmedWrites;
 };
 
 /** A cluster of a:1 and b:1 whose initial primary is a:1. */
@@ -146,10 +163,22 @@ function cache(level = FEATURE_LEVEL) {
     assert.ok(applied.result.isAccepted, JSON.stringify(applied.result));
     return applied;
   };
-  const change = ({ from, to, by, reason = "", isDone = true, note = "", pauseMs }: PrimaryChange) => {
+  const change = ({
+    from,
+    to,
+    by,
+    reason = "",
+    isDone = true,
+    note = "",
+    pauseMs,
+    ...proof
+  }: PrimaryChange) => {
     apply({ type: "beginFailover", cluster: "cache", from: from ?? null, to, reason }, by);
     const id = String(machine.view.index);
-    const { events } = apply({ type: "endFailover", id, isDone, note, pauseMs: pauseMs ?? null }, by);
+    const { events } = apply(
+      { type: "endFailover", id, isDone, note, pauseMs: pauseMs ?? null, ...proof },
+      by,
+    );
     return { id, event: events.find(({ type }) => type === "failover") };
   };
   const yaml = `

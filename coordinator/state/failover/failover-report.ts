@@ -7,7 +7,7 @@ import type { StateView } from "../model.js";
 type History = Pick<StateView, "failovers">;
 
 export function failoverReport(state: History, record: FailoverRecord): FailoverReport {
-  const { id, cluster, to, end } = record;
+  const { id, cluster, to, end, confirmedWrites } = record;
   const oldPrimary = previousPrimary(state, record);
   return {
     id,
@@ -22,6 +22,7 @@ export function failoverReport(state: History, record: FailoverRecord): Failover
     reason: record.reason ?? "",
     note: end?.note ?? "",
     lostBytes: record.lostBytes ?? null,
+    ...(confirmedWrites === undefined ? {} : { confirmedWrites }),
     backups: record.backups ?? [],
   };
 }

@@ -1,4 +1,5 @@
 /** The stored records of failovers, fences and replication evidence. The rules in ../model.ts apply. */
+import type { ConfirmedWrites } from "../../../common/model/failover.js";
 import type { FenceCause } from "../../../common/model/fence.js";
 import type { CommittedTerms } from "../../../common/model/lease.js";
 
@@ -37,16 +38,7 @@ export type FailoverRecord = {
   readonly isExpired?: true;
 };
 
-export type ConfirmedWrites = {
-  readonly waitReplicas: number;
-  /**
-   * `complete`: the new primary has every confirmed write. `surviving`: it has those that any server still had, but
-   * restarts may have lost some. `none`: the promotion was forced, or happened without the coordinators.
-   */
-  readonly proof: "complete" | "surviving" | "none";
-  /** A sentence for operators. */
-  readonly detail: string;
-};
+export type { ConfirmedWrites };
 
 /** An observation or action during a failover, as text for operators. */
 export type FailoverStep = { readonly atMs: number; readonly text: string };

@@ -1,4 +1,4 @@
-import { formatBackup, formatLoss } from "../../../common/display/failover-text.js";
+import { formatBackup, formatConfirmedWrites, formatLoss } from "../../../common/display/failover-text.js";
 import { callerName } from "../../../common/display/incident-text.js";
 import {
   BY_ADOPTION,
@@ -78,6 +78,7 @@ function FailoverDetails({ failover }: { readonly failover: FailoverJson }) {
     ["Note", note === reason ? "" : note],
     ["Write outage", pauseMs === null ? "" : formatOutage(pauseMs)],
     ["Data loss", lostBytes !== null ? formatLoss(lostBytes) : kind === "failover" ? "not known" : ""],
+    ["Confirmed writes", failover.confirmedWrites ? formatConfirmedWrites(failover.confirmedWrites) : ""],
     ...backups.map((backup): Fact => ["Backup", formatBackup(backup)]),
     ...(waterfall?.laterSteps ?? []).map(({ at, text }): Fact => [clockTime(at ?? "", Date.now()), text]),
   ];

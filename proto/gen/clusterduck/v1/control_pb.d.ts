@@ -1925,7 +1925,7 @@ export declare type Failover = Message<"clusterduck.v1.Failover"> & {
   summary: string;
 
   /**
-   * The summary, followed by the reason, any known loss and the newest backup.
+   * The summary, followed by the reason, any known loss, the proof for confirmed writes and the newest backup.
    *
    * @generated from field: string text = 17;
    */
@@ -1939,6 +1939,13 @@ export declare type Failover = Message<"clusterduck.v1.Failover"> & {
    * @generated from field: bool is_prediction = 18;
    */
   isPrediction: boolean;
+
+  /**
+   * Set only for a completed change in a cluster with `failover_policy.wait_replicas`.
+   *
+   * @generated from field: clusterduck.v1.ConfirmedWrites confirmed_writes = 19;
+   */
+  confirmedWrites?: ConfirmedWrites | undefined;
 };
 
 /**
@@ -1946,6 +1953,41 @@ export declare type Failover = Message<"clusterduck.v1.Failover"> & {
  * Use `create(FailoverSchema)` to create a new message.
  */
 export declare const FailoverSchema: GenMessage<Failover>;
+
+/**
+ * Whether a new primary has the writes that clients confirmed with WAIT.
+ *
+ * @generated from message clusterduck.v1.ConfirmedWrites
+ */
+export declare type ConfirmedWrites = Message<"clusterduck.v1.ConfirmedWrites"> & {
+  /**
+   * The setting at the time of the change.
+   *
+   * @generated from field: uint32 wait_replicas = 1;
+   */
+  waitReplicas: number;
+
+  /**
+   * "complete" (it has all of them), "surviving" (no server has one that it lacks, but servers restarted and may have
+   * lost some) or "none" (the change was forced or adopted).
+   *
+   * @generated from field: string proof = 2;
+   */
+  proof: string;
+
+  /**
+   * The evidence, as a sentence for operators.
+   *
+   * @generated from field: string detail = 3;
+   */
+  detail: string;
+};
+
+/**
+ * Describes the message clusterduck.v1.ConfirmedWrites.
+ * Use `create(ConfirmedWritesSchema)` to create a new message.
+ */
+export declare const ConfirmedWritesSchema: GenMessage<ConfirmedWrites>;
 
 /**
  * An RDB file with the dataset of a server, saved before that server was resynchronised from the primary.
