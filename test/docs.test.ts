@@ -86,6 +86,16 @@ test("the routing page runs the file in examples/routing", () => {
   assert.ok(read("docs/how-to/routing.md").includes(`clusterduck.yaml\n${lines.join("\n")}\`\`\``));
 });
 
+test("the page about confirmed writes shows the files in examples/confirmed-writes", () => {
+  for (const file of ["write.mjs", "write.py"])
+    assert.ok(
+      read("docs/how-to/confirmed-writes.md").includes(
+        `\n${read(`examples/confirmed-writes/${file}`)}\`\`\``,
+      ),
+      file,
+    );
+});
+
 test("trigger commands quote their variables, because a shell expands a list in brackets as a glob", () => {
   const examples = readdirSync(join(ROOT, "examples"), { recursive: true, encoding: "utf8" })
     .filter((name) => name.endsWith(".yaml"))

@@ -105,6 +105,7 @@ async function startCluster(t: TestContext) {
   orders:
     type: redis
     failover: manual
+    failover_policy: {wait_replicas: 1}
     nodes: ["${first.addr}", "${second.addr}"]
     health_checks: [{type: info, require_role: primary, every: 300ms, timeout: 10s}]
 coordinator: {data_dir: coordinator, listen: "127.0.0.1:0", http: "127.0.0.1:0", sentinel: "127.0.0.1:${port}"}

@@ -48,6 +48,7 @@ const PROGRAM_USES = [
   ["nginx", /\bnginx -/],
   ["envoy", /\benvoy -/],
   ["etcd", /\betcd -/],
+  ["redis-py", /^python /],
   ["curl", /\bcurl /],
   ["dig", /\bdig /],
   ["openssl", /\bopenssl /],

@@ -135,6 +135,8 @@ function makeShims(folder: string, clone: string): string {
   const { start } = (JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as Package).scripts;
   add("npm", [`[ "$*" = start ] || { echo "the test runs no npm $*" >&2; exit 99; }`, `exec ${start}`]);
   add("npx", [`program=$1; shift`, `exec node ${clone}/bin/$program.js "$@"`]);
+  // A Python in which redis-py is installed.
+  add("python", [`exec redis-py "$@"`]);
   for (const name of PROGRAMS) add(name, [`exec node ${clone}/bin/${name}.js "$@"`]);
   return folder;
 }
