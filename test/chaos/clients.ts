@@ -1,12 +1,14 @@
 /** Two writers and a reader on each server's host, and what they saw. Network faults do not affect them. */
 import type { Read, Write } from "./history.js";
 import type { Lab, LabClient } from "./lab.js";
-import { LAYOUTS } from "./schedule.js";
+import { LAYOUTS, waitOf } from "./schedule.js";
 import type { Host } from "./schedule.js";
 
 /** The pauses between requests, which are also the resolution of the history. */
 const PAUSE_MS = { plain: 25, waiting: 100, reader: 100 };
 const WAIT_TIMEOUT_MS = 1_000;
+/** A replica syncs its AOF once per second, and reports that up to a second later. */
+const WAITAOF_TIMEOUT_MS = 3_000;
 
 export class Clients {
   readonly writes: Write[] = [];
@@ -63,6 +65,8 @@ export class Clients {
   async #write(host: Host, client: Write["client"]): Promise<void> {
     const lab = this.#lab;
     const connection = lab.connect(host);
+    const wait = waitOf(lab.setup);
+    const timeoutMs = wait.isAof ? WAITAOF_TIMEOUT_MS : WAIT_TIMEOUT_MS;
     let wasAcknowledged = false;
     while (this.#isWriting) {
       const [id, sentMs] = [++this.#writeCount, lab.nowMs()];
@@ -77,7 +81,7 @@ export class Clients {
       if (isAcknowledged && !wasAcknowledged && client === "plain") this.promotedMs = write.endedMs;
       wasAcknowledged = isAcknowledged;
       if (isAcknowledged && client === "waiting")
-        write.isConfirmed = await connection.waitForReplica(WAIT_TIMEOUT_MS).catch(() => false);
+        write.isConfirmed = await connection.confirm(wait, timeoutMs).catch(() => false);
       await lab.sleep(PAUSE_MS[client]);
     }
   }

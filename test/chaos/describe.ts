@@ -4,6 +4,7 @@ import { countWrites, seconds } from "./judge/finding.js";
 import type { Finding } from "./judge/finding.js";
 import type { Harm } from "./judge/judge.js";
 import type { Run } from "./lab.js";
+import { waitCommand } from "./schedule.js";
 import type { Fault, Schedule, Setup } from "./schedule.js";
 
 const LAYOUT_TEXTS = {
@@ -37,6 +38,7 @@ function describeSetup(setup: Setup): string {
     setup.startsFenced ? "starts fenced" : "starts unfenced",
     setup.addsKeys ? "writes add keys" : "writes change one key",
     setup.primary === null ? "new cluster" : `primary on ${setup.primary}, leader on ${setup.leader}`,
+    ...(setup.wait === undefined ? [] : [`clients confirm with ${waitCommand(setup)}`]),
   ].join(", ");
 }
 
@@ -87,7 +89,12 @@ export function describeRun({ history, log }: Run): readonly string[] {
     if (!accepting.delete(host)) accepting.add(host);
     return [line(endedMs, `CLIENT ${host} ${isAcknowledged ? "accepts" : "fails"} writes`)];
   });
-  const statuses = history.statuses.map(({ endedMs, text }) => line(endedMs, `STATUS ${text}`));
+  const statuses = history.statuses.flatMap(({ endedMs, text, problems }, at) => {
+    const isNew = (problem: string): boolean => history.statuses[at - 1]?.problems.includes(problem) !== true;
+    return [text, ...problems.filter(isNew).map((problem) => `  ${problem}`)].map((each) =>
+      line(endedMs, `STATUS ${each}`),
+    );
+  });
   const backups = history.backups.map(({ length }) => countWrites(length));
   return [
     ...[...faults, ...changes, ...statuses, ...log].sort(

@@ -30,7 +30,7 @@ export type Disturbance = Effect & {
   readonly untilMs: number;
 };
 
-/** Each server has two local clients that keep trying to write. Only the `waiting` one sends `WAIT 1` after a write. */
+/** Each server has two local clients that keep trying to write. Only the `waiting` one confirms its writes, as `Setup.wait` states. */
 export type Write = {
   readonly id: number;
   readonly host: Host;
@@ -64,4 +64,6 @@ export type Status = {
   readonly endedMs: number;
   /** `NO_PROBLEMS`, the first problem that `duckctl status` printed, or why the command failed. */
   readonly text: string;
+  /** Every problem with its hint, and with hosts instead of their addresses. */
+  readonly problems: readonly string[];
 };

@@ -11,7 +11,7 @@ import type { ChaosOptions } from "./options.js";
 import { PlayError } from "./play.js";
 import { report } from "./report.js";
 import type { Result } from "./report.js";
-import { faultNumbers } from "./schedule.js";
+import { faultNumbers, withSettingOff } from "./schedule.js";
 import type { Schedule } from "./schedule.js";
 import { shrink } from "./shrink.js";
 
@@ -25,7 +25,7 @@ type Played = Side & { readonly run: Run; readonly judgement: Judgement };
 
 /** Returns the exit code. @throws Error if the folder for the logs cannot be created. */
 export async function hunt(options: Hunt): Promise<0 | 1 | 2> {
-  const { seeds, jobs, logs, hasSentinel, print } = options;
+  const { seeds, jobs, logs, hasSentinel, hasSettingOff, waitReplicas, print } = options;
   mkdirSync(logs, { recursive: true });
   const queue = seeds.values();
   const results: Result[] = [];
@@ -33,9 +33,18 @@ export async function hunt(options: Hunt): Promise<0 | 1 | 2> {
     for (const seed of queue) results.push(...(await examine(options, seed)));
   };
   await Promise.all(Array.from({ length: jobs }, work));
-  print(`\n${report(results.toSorted((left, right) => left.seed - right.seed))}`);
+  print(
+    `\n${report(
+      results.toSorted((left, right) => left.seed - right.seed),
+      waitReplicas,
+    )}`,
+  );
   const incomplete =
-    seeds.length - results.filter(({ sentinel }) => !hasSentinel || sentinel !== undefined).length;
+    seeds.length -
+    results.filter(
+      ({ sentinel, settingOff }) =>
+        (!hasSentinel || sentinel !== undefined) && (!hasSettingOff || settingOff !== undefined),
+    ).length;
   if (incomplete > 0) print(`Not played completely: ${incomplete} of ${seeds.length} schedules.\n`);
   if (results.some(({ clusterduck }) => clusterduck.violations.length > 0)) return 1;
   return incomplete > 0 ? 2 : 0;
@@ -43,18 +52,20 @@ export async function hunt(options: Hunt): Promise<0 | 1 | 2> {
 
 /** Returns no result if clusterduck's side could not be played. */
 async function examine(options: Hunt, seed: number): Promise<readonly Result[]> {
-  const { scheduleOf, hasSentinel, isSimulated, keepsAllLogs, seeds, print } = options;
+  const { scheduleOf, hasSentinel, hasSettingOff, isSimulated, keepsAllLogs, seeds, print } = options;
   const schedule = scheduleOf(seed);
   if (!isSimulated) print(`seed ${seed}: playing\n`);
   const [own, sentinel] = await Promise.all([
     playOn(options, schedule, "clusterduck"),
-    hasSentinel ? playOn(options, schedule, "sentinel") : null,
+    hasSentinel ? playOn(options, withSettingOff(schedule), "sentinel") : null,
   ]);
   if (own === null) return [];
+  // Two installations of clusterduck at a time would need twice the cores.
+  const off = hasSettingOff ? await playOn(options, withSettingOff(schedule), "clusterduck") : null;
   const { violations, excused, harm } = own.judgement;
   const lines = excused.map(describeFinding);
   if (violations.length > 0 || keepsAllLogs) {
-    const files = [own, ...(sentinel === null ? [] : [sentinel])].map((each) => saveRun(options, each));
+    const files = [own, off, sentinel].flatMap((each) => (each === null ? [] : saveRun(options, each)));
     lines.push(`log: ${files.join(", ")}`);
   }
   if (violations.length > 0) {
@@ -68,7 +79,12 @@ async function examine(options: Hunt, seed: number): Promise<readonly Result[]> 
     print(`seed ${seed}: ${verdict}: ${describeHarm(harm)}\n${lines.map((line) => `  ${line}\n`).join("")}`);
   }
   return [
-    { seed, clusterduck: own.judgement, ...(sentinel === null ? {} : { sentinel: sentinel.judgement }) },
+    {
+      seed,
+      clusterduck: own.judgement,
+      ...(off === null ? {} : { settingOff: off.judgement }),
+      ...(sentinel === null ? {} : { sentinel: sentinel.judgement }),
+    },
   ];
 }
 
@@ -85,12 +101,13 @@ async function explain(options: Hunt, played: Played, rule: Rule): Promise<reado
   const { schedule } = smallest;
   const numbers = faultNumbers(schedule);
   const faults = numbers.length < schedule.faults.length ? ` --faults ${numbers.join()}` : "";
+  const wait = options.waitReplicas === null ? "" : ` --wait-replicas ${options.waitReplicas}`;
   return [
     `${rule}, with ${numbers.length} of ${schedule.faults.length} faults:`,
     ...[
       ...describeSchedule(schedule),
       ...(smallest === played ? [] : [`log: ${saveRun(options, smallest)}`]),
-      `replay: npm run chaos --${options.isSimulated ? " --simulate" : ""} --seeds ${schedule.seed}${faults}`,
+      `replay: npm run chaos --${options.isSimulated ? " --simulate" : ""}${wait} --seeds ${schedule.seed}${faults}`,
     ].map((line) => `  ${line}`),
   ];
 }
@@ -124,11 +141,13 @@ function saveRun(options: Hunt, played: Played): string {
 /** Returns the file's path. */
 function saveLog({ logs, isSimulated }: Hunt, { schedule, manager }: Side, lines: readonly string[]): string {
   const numbers = faultNumbers(schedule);
+  const { wait } = schedule.setup;
   const name = [
     isSimulated ? "simulated" : "real",
+    ...(wait === undefined ? [] : [`wait${wait.replicas}`]),
     schedule.seed,
     ...(numbers.length < schedule.faults.length ? ["faults", ...numbers] : []),
-    ...(manager === "sentinel" ? [manager] : []),
+    ...(manager === "sentinel" ? [manager] : wait?.isDeclared === false ? ["off"] : []),
   ];
   const path = join(logs, `${name.join("-")}.log`);
   writeFileSync(path, [...describeSchedule(schedule), ...lines, ""].join("\n"));

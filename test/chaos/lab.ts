@@ -1,11 +1,13 @@
 /** The installation that a schedule is played on: real servers in `real/`, or test/simulation/failover/chaos-lab.ts. */
-import type { History, Role } from "./history.js";
-import type { Host, Program, Setup } from "./schedule.js";
+import type { History, Role, Status } from "./history.js";
+import type { Host, Program, Setup, Wait } from "./schedule.js";
 
 export type Link = readonly [from: Host, to: Host];
 
 /** The outcome of one schedule. The log is for people: the judge does not get it. */
 export type Run = { readonly history: History; readonly log: readonly string[] };
+
+export type StatusOutput = Pick<Status, "text" | "problems">;
 
 /** A lab has launched all its programs when it is created. */
 export interface Lab {
@@ -36,8 +38,8 @@ export interface Lab {
   switchOver(to: Host): Promise<void>;
   forceFullSync(primary: Host): Promise<void>;
 
-  /** The result of `duckctl status` at the coordinator on this host, as in `Status.text`. */
-  status(host: Host): Promise<string>;
+  /** The result of `duckctl status` at the coordinator on this host. */
+  status(host: Host): Promise<StatusOutput>;
   backups(): Promise<readonly (readonly number[])[]>;
   /** The programs' log lines, in order. Each starts with its second, and names hosts instead of their addresses. */
   log(): readonly string[];
@@ -50,8 +52,8 @@ export interface Lab {
 export interface LabClient {
   /** Appends to the list of writes. */
   append(id: number): Promise<void>;
-  /** `WAIT 1` on the connection of the last write. Resolves with false after `timeoutMs`. */
-  waitForReplica(timeoutMs: number): Promise<boolean>;
+  /** `WAIT` or `WAITAOF` on the connection of the last write. Resolves with false after `timeoutMs`. */
+  confirm(wait: Wait, timeoutMs: number): Promise<boolean>;
   role(): Promise<Role>;
   /** The list of writes from this index on. */
   list(from: number): Promise<readonly number[]>;

@@ -4,22 +4,25 @@ import { parseArgs } from "node:util";
 
 import { randomSchedule } from "./random-schedule.js";
 import { withOnly } from "./schedule.js";
-import type { Schedule } from "./schedule.js";
+import type { Schedule, Wait } from "./schedule.js";
+import { waitSchedule } from "./wait-schedule.js";
 
 export const USAGE = `Usage: npm run chaos -- [OPTIONS]
 
 Plays random schedules of overlapping faults against Redis failover, and judges what the clients saw.
 
-  --count N        play N new random seeds (default: 5)
-  --seeds LIST     play these seeds, such as 7 or 1-100,250
-  --faults LIST    play only these faults of one seed, such as 1,3
-  --simulate       use the simulation instead of real servers
-  --jobs N         play N schedules side by side (default: 1)
-  --no-sentinel    do not play the real schedules on Sentinel too
-  --no-shrink      do not reduce a failing schedule to the faults that it needs
-  --list           print the schedules without playing them
-  --logs DIR       save the logs of failing schedules here (default: .clusterduck/chaos)
-  --all-logs       save the logs of passing schedules too
+  --count N          play N new random seeds (default: 5)
+  --seeds LIST       play these seeds, such as 7 or 1-100,250
+  --faults LIST      play only these faults of one seed, such as 1,3
+  --simulate         use the simulation instead of real servers
+  --jobs N           play N schedules side by side (default: 1)
+  --no-sentinel      do not play the real schedules on Sentinel too
+  --wait-replicas N  test wait_replicas: 1 on three servers, or 2 on five
+  --no-setting-off   with --wait-replicas, do not play the schedules without that setting too
+  --no-shrink        do not reduce a failing schedule to the faults that it needs
+  --list             print the schedules without playing them
+  --logs DIR         save the logs of failing schedules here (default: .clusterduck/chaos)
+  --all-logs         save the logs of passing schedules too
 
 Exit codes: 0 no violation, 1 a violation, 2 a wrong option or a schedule that could not be played.
 `;
@@ -33,6 +36,9 @@ export type ChaosOptions = {
   readonly isSimulated: boolean;
   readonly jobs: number;
   readonly hasSentinel: boolean;
+  /** Null without `--wait-replicas`. */
+  readonly waitReplicas: Wait["replicas"] | null;
+  readonly hasSettingOff: boolean;
   readonly shrinks: boolean;
   readonly logs: string;
   readonly keepsAllLogs: boolean;
@@ -50,7 +56,9 @@ export function parseOptions(args: readonly string[]): ChaosOptions {
       faults: text,
       jobs: text,
       logs: text,
+      "wait-replicas": text,
       simulate: flag,
+      "no-setting-off": flag,
       "no-sentinel": flag,
       "no-shrink": flag,
       "all-logs": flag,
@@ -62,14 +70,25 @@ export function parseOptions(args: readonly string[]): ChaosOptions {
     throw new Error("--seeds and --count both choose the seeds: use only one of them");
   const seeds =
     values.seeds === undefined ? newSeeds(values.count ?? "5") : numberList("seeds", values.seeds, SEED_MAX);
+  const waitText = values["wait-replicas"];
+  const waitReplicas =
+    waitText === undefined ? null : (wholeNumber("wait-replicas", waitText, 2) as Wait["replicas"]);
+  if (waitReplicas === null && values["no-setting-off"])
+    throw new Error("--no-setting-off needs --wait-replicas");
+  const whole = (seed: number): Schedule =>
+    waitReplicas === null ? randomSchedule(seed) : waitSchedule(seed, waitReplicas);
   const faults =
-    values.faults === undefined ? null : chosenFaults(values.faults, values.seeds === undefined ? [] : seeds);
+    values.faults === undefined
+      ? null
+      : chosenFaults(values.faults, values.seeds === undefined ? [] : seeds, whole);
   return {
     seeds,
-    scheduleOf: (seed) => (faults === null ? randomSchedule(seed) : withOnly(randomSchedule(seed), faults)),
+    scheduleOf: (seed) => (faults === null ? whole(seed) : withOnly(whole(seed), faults)),
     isSimulated: values.simulate,
     jobs: wholeNumber("jobs", values.jobs ?? "1", 16),
     hasSentinel: !values.simulate && !values["no-sentinel"],
+    waitReplicas,
+    hasSettingOff: waitReplicas !== null && !values["no-setting-off"],
     shrinks: !values["no-shrink"],
     logs: values.logs ?? ".clusterduck/chaos",
     keepsAllLogs: values["all-logs"],
@@ -82,10 +101,14 @@ function newSeeds(countText: string): readonly number[] {
   return Array.from({ length: wholeNumber("count", countText, SCHEDULES_MAX) }, (_, at) => first + at);
 }
 
-function chosenFaults(text: string, [seed, ...others]: readonly number[]): readonly number[] {
+function chosenFaults(
+  text: string,
+  [seed, ...others]: readonly number[],
+  scheduleOf: ChaosOptions["scheduleOf"],
+): readonly number[] {
   if (seed === undefined || others.length > 0)
     throw new Error("--faults needs --seeds with exactly one seed");
-  return numberList("faults", text, randomSchedule(seed).faults.length);
+  return numberList("faults", text, scheduleOf(seed).faults.length);
 }
 
 function numberList(option: string, text: string, max: number): readonly number[] {

@@ -156,8 +156,8 @@ class Player {
     if (lab.manager === "sentinel") return;
     const { coordinators } = LAYOUTS[lab.setup.layout];
     const sentMs = lab.nowMs();
-    const text = await lab.status(coordinators[this.#statuses.length % coordinators.length] ?? "h1");
-    this.#statuses.push({ sentMs, endedMs: lab.nowMs(), text });
+    const output = await lab.status(coordinators[this.#statuses.length % coordinators.length] ?? "h1");
+    this.#statuses.push({ sentMs, endedMs: lab.nowMs(), ...output });
   }
 
   /** Resolves with false after `limitMs`. */

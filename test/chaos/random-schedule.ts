@@ -1,5 +1,5 @@
 /** Derives a schedule from a seed. It knows no scenario: only which faults exist, and that overlapping ones matter most. */
-import { seededRandom } from "../support/seeded-random.js";
+import { Dice } from "./dice.js";
 import { effectsOf } from "./effects.js";
 import { LAYOUTS, SETTINGS, STARVED_PAUSE_MAX_MS } from "./schedule.js";
 import type { Action, Fault, Host, Program, Schedule, Setup, Target } from "./schedule.js";
@@ -29,6 +29,10 @@ const PROGRAMS: readonly (readonly Program[])[] = [
 export function randomSchedule(seed: number): Schedule {
   const dice = new Dice(seed);
   const setup = randomSetup(dice);
+  return { seed, setup, faults: randomFaults(dice, setup) };
+}
+
+export function randomFaults(dice: Dice, setup: Setup): readonly Fault[] {
   // With few kinds per schedule, each kind meets itself and the others more often (Groce et al., "Swarm Testing").
   const kinds = Array.from({ length: dice.between(2, 5) }, () => dice.pick(KINDS));
   const count = dice.between(2, FAULTS_MAX);
@@ -46,11 +50,13 @@ export function randomSchedule(seed: number): Schedule {
     const roles = { primary: setup.primary ?? "h1", leader: setup.leader };
     if (effectsOf(fault, { setup, manager: "clusterduck" }, roles).length > 0) faults.push(fault);
   }
-  return { seed, setup, faults };
+  return faults;
 }
 
-function randomSetup(dice: Dice): Setup {
-  const layout = dice.pick(["three", "three", "witness", "zones"] as const);
+export function randomSetup(
+  dice: Dice,
+  layout: Setup["layout"] = dice.pick(["three", "three", "witness", "zones"] as const),
+): Setup {
   const server = dice.pick(["redis", "valkey"] as const);
   const loads = ["disabled", "on-empty-db", "swapdb"] as const;
   const flushes = ["flush-before-load", "flush-before-load"] as const;
@@ -68,7 +74,7 @@ function randomSetup(dice: Dice): Setup {
   };
 }
 
-type UntimedFault = Action & Pick<Fault, "target" | "durationMs">;
+export type UntimedFault = Action & Pick<Fault, "target" | "durationMs">;
 
 function randomFault(dice: Dice, kind: Action["kind"]): UntimedFault {
   if (kind === "fullSync") return { kind, target: "primary", durationMs: 0 };
@@ -136,30 +142,4 @@ function randomStart(dice: Dice, previous: Fault | undefined): Pick<Fault, "afte
     after: "previous",
     delayMs: dice.pick([0, dice.spread(50, 1_000), dice.spread(500, 8_000), nearEndMs]),
   };
-}
-
-class Dice {
-  readonly #random: () => number;
-
-  constructor(seed: number) {
-    this.#random = seededRandom(seed);
-  }
-
-  chance(probability: number): boolean {
-    return this.#random() < probability;
-  }
-
-  pick<Item>(items: readonly Item[]): Item {
-    return items[this.between(0, items.length - 1)] as Item;
-  }
-
-  /** A whole number, with both limits included. */
-  between(min: number, max: number): number {
-    return min + Math.floor(this.#random() * (max - min + 1));
-  }
-
-  /** A whole number, with every order of magnitude equally likely. */
-  spread(min: number, max: number): number {
-    return Math.round(min * (max / min) ** this.#random());
-  }
 }

@@ -1,4 +1,4 @@
-/** The totals of many schedules, for clusterduck and for Sentinel. */
+/** The totals of many schedules, for clusterduck and for what it is compared with. */
 import { describeHarm } from "./describe.js";
 import { ASSUMPTIONS, RULES, seconds } from "./judge/finding.js";
 import type { Harm, Judgement } from "./judge/judge.js";
@@ -6,6 +6,8 @@ import type { Harm, Judgement } from "./judge/judge.js";
 export type Result = {
   readonly seed: number;
   readonly clusterduck: Judgement;
+  /** clusterduck without `wait_replicas`. */
+  readonly settingOff?: Judgement;
   readonly sentinel?: Judgement;
 };
 
@@ -26,9 +28,14 @@ const HARM_NAMES: Readonly<Record<keyof Harm, string>> = {
   outageMs: "longest outage",
 };
 
-export function report(results: readonly Result[]): string {
+export function report(results: readonly Result[], waitReplicas: number | null): string {
   const sentinel = results.flatMap((result) => result.sentinel ?? []);
-  const sides = [results.map(({ clusterduck }) => clusterduck), ...(sentinel.length > 0 ? [sentinel] : [])];
+  const columns = Object.entries({
+    clusterduck: results.map(({ clusterduck }) => clusterduck),
+    "setting off": results.flatMap((result) => result.settingOff ?? []),
+    Sentinel: sentinel,
+  }).filter(([, side], at) => at === 0 || side.length > 0);
+  const sides = columns.map(([, side]) => side);
   const row = (title: string, cell: (side: readonly Judgement[]) => string | number): string[] => [
     title,
     ...sides.map((side) => String(cell(side))),
@@ -37,11 +44,29 @@ export function report(results: readonly Result[]): string {
     row(title, (side) => side.filter(matches).length);
   const sum = (side: readonly Judgement[], value: (each: Judgement) => number): number =>
     side.reduce((total, each) => total + value(each), 0);
+  const lostRows = (title: string, value: (each: Judgement) => number): string[][] => [
+    row(title, (side) => sum(side, value)),
+    count(`${/^ */.exec(title)?.[0]}  in schedules`, (each) => value(each) > 0),
+  ];
+  const unwritableMs = (side: readonly Judgement[]): number => sum(side, (each) => each.unwritableMs);
+  const waitRows = [
+    ...lostRows(
+      "  lost, and a server survived",
+      (each) => each.harm.confirmedLost - each.lostWithoutSurvivor,
+    ),
+    ...lostRows("  lost, and no server survived", (each) => each.lostWithoutSurvivor),
+    row("Time without a primary", (side) => seconds(unwritableMs(side))),
+    row("  mean per schedule", (side) => seconds(unwritableMs(side) / Math.max(1, side.length))),
+    row("  longest outage", (side) =>
+      seconds(side.reduce((longest, { harm }) => Math.max(longest, harm.outageMs), 0)),
+    ),
+    count("Ended waiting for an operator", ({ endsWaiting }) => endsWaiting),
+  ];
   const rows = [
-    ["", "clusterduck", ...(sentinel.length > 0 ? ["Sentinel"] : [])],
+    ["", ...columns.map(([name]) => name)],
     count("Schedules", () => true),
     count("  with a violation", ({ violations }) => violations.length > 0),
-    ...RULES.map((rule) =>
+    ...RULES.filter((rule) => rule !== "wait-replicas" || waitReplicas !== null).map((rule) =>
       count(`    ${rule}`, ({ violations }) => violations.some((each) => each.rule === rule)),
     ),
     ...ASSUMPTIONS.map((name) =>
@@ -50,8 +75,10 @@ export function report(results: readonly Result[]): string {
     row("Failovers and switchovers", (side) => sum(side, ({ failovers }) => failovers)),
     row("Writes acknowledged", (side) => sum(side, ({ acknowledged }) => acknowledged)),
     row("  destroyed", (side) => sum(side, ({ harm }) => harm.destroyed)),
-    row("Writes confirmed by WAIT 1", (side) => sum(side, ({ confirmed }) => confirmed)),
-    row("  lost", (side) => sum(side, ({ harm }) => harm.confirmedLost)),
+    row(`Writes confirmed by WAIT ${waitReplicas ?? 1}`, (side) => sum(side, ({ confirmed }) => confirmed)),
+    ...(waitReplicas === null
+      ? [row("  lost", (side) => sum(side, ({ harm }) => harm.confirmedLost))]
+      : waitRows),
     row("Time with two writers", (side) => seconds(sum(side, ({ harm }) => harm.twoWritersMs))),
     row("Sum of the longest outages", (side) => seconds(sum(side, ({ harm }) => harm.outageMs))),
   ];

@@ -1,6 +1,6 @@
 /** Builds histories by hand, for the judge's tests. Times are in seconds. */
 import type { Disturbance, Effect, History, Read, Status, Write } from "./history.js";
-import { LAYOUTS } from "./schedule.js";
+import { LAYOUTS, waitOf } from "./schedule.js";
 import type { Action, Host, Program, Setup } from "./schedule.js";
 
 export const PLAIN_SETUP: Setup = {
@@ -95,8 +95,8 @@ export class Scene {
     return this;
   }
 
-  status(at: number, text: string): this {
-    this.#statuses.push({ sentMs: at * 1_000, endedMs: at * 1_000 + 100, text });
+  status(at: number, text: string, ...more: readonly string[]): this {
+    this.#statuses.push({ sentMs: at * 1_000, endedMs: at * 1_000 + 100, text, problems: [text, ...more] });
     return this;
   }
 
@@ -125,7 +125,9 @@ export class Scene {
           const id = writes.length + 1;
           const isAcknowledged = this.#primaries.some((each) => each.host === host && isNow(each));
           const isConfirmed =
-            isAcknowledged && client === "waiting" && links.some(({ source }) => source === host);
+            isAcknowledged &&
+            client === "waiting" &&
+            links.filter(({ source }) => source === host).length >= waitOf(this.#setup).replicas;
           writes.push({ id, host, client, sentMs: nowMs, endedMs: nowMs + 1, isAcknowledged, isConfirmed });
           if (isAcknowledged) datasets[host].push(id);
         }

@@ -47,6 +47,17 @@ export type Setup = {
   readonly primary: Host | null;
   /** The host of the Raft leader at the start. */
   readonly leader: Host;
+  /** Only with `--wait-replicas`. Without it, the clients confirm with `WAIT 1`. */
+  readonly wait?: Wait;
+};
+
+/** How the clients confirm their important writes. */
+export type Wait = {
+  readonly replicas: 1 | 2;
+  /** `WAITAOF 1 N` instead of `WAIT N`. */
+  readonly isAof: boolean;
+  /** The failover policy states this in `wait_replicas` and `wait_aof`. */
+  readonly isDeclared: boolean;
 };
 
 /** Hosts by their role at the moment of the fault. Replicas and zones are counted in host order, starting after the primary. */
@@ -54,6 +65,10 @@ export type Target =
   | "primary"
   | "first replica"
   | "second replica"
+  | "third replica"
+  | "fourth replica"
+  | "first half of the replicas"
+  | "second half of the replicas"
   | "replicas"
   | "leader"
   | "primary's zone"
@@ -96,6 +111,23 @@ export type Fault = Action & {
 };
 
 export type Schedule = { readonly seed: number; readonly setup: Setup; readonly faults: readonly Fault[] };
+
+export function waitOf({ wait }: Setup): Wait {
+  return wait ?? { replicas: 1, isAof: false, isDeclared: false };
+}
+
+/** The command that confirms a write, without its timeout. */
+export function waitCommand(setup: Setup): string {
+  const { replicas, isAof } = waitOf(setup);
+  return `${isAof ? "WAITAOF 1" : "WAIT"} ${replicas}`;
+}
+
+/** The same clients and faults, without `wait_replicas` in the failover policy. */
+export function withSettingOff(schedule: Schedule): Schedule {
+  const { setup } = schedule;
+  if (setup.wait === undefined) return schedule;
+  return { ...schedule, setup: { ...setup, wait: { ...setup.wait, isDeclared: false } } };
+}
 
 export function hostsOf({ layout }: Setup): readonly Host[] {
   return LAYOUTS[layout].zones.flat();

@@ -20,7 +20,7 @@ export type ManagedHostsOptions = {
   /** The indexes of the hosts that run a coordinator. Default: the first three. */
   readonly coordinatorsOn?: readonly number[];
   /** The cluster's `failover_policy`, and the section `balancers`. */
-  readonly policy?: Readonly<Record<string, string | number>>;
+  readonly policy?: Readonly<Record<string, string | number | boolean>>;
   readonly balancers?: object;
   /** The hosts with a Redis server and an agent. Default: all. */
   readonly servers?: readonly RedisHost[];

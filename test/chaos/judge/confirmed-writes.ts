@@ -1,6 +1,6 @@
 /** Rule 2: no write that `WAIT 1` confirmed is lost if a server that holds it responds to the coordinators within `down_after`. */
 import type { Write } from "../history.js";
-import { SETTINGS } from "../schedule.js";
+import { SETTINGS, waitCommand } from "../schedule.js";
 import type { Host } from "../schedule.js";
 import { hasLostOffset, isUnattended, isUnidentified } from "./assumptions.js";
 import { countWrites } from "./finding.js";
@@ -39,7 +39,7 @@ export function judgeConfirmedWrites(evidence: Evidence): readonly Breach[] {
             Number(left.excuse !== null) - Number(right.excuse !== null) || right.count - left.count,
         );
       if (best === undefined) return [];
-      const text = `${host} became the primary without ${countWrites(best.count)} that WAIT 1 had confirmed and ${best.holder} held`;
+      const text = `${host} became the primary without ${countWrites(best.count)} that ${waitCommand(evidence.history.setup)} had confirmed and ${best.holder} held`;
       return [{ atMs: first.endedMs, text, excuse: best.excuse }];
     });
 }

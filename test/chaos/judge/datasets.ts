@@ -18,6 +18,8 @@ export class Datasets {
   readonly #copies = new Map<number, OpenCopy[]>();
   readonly #reads = new Map<Host, readonly Read[]>();
   readonly #backedUp: ReadonlySet<number>;
+  /** The write before each one in the list. Null for the first. */
+  readonly #previous = new Map<number, number | null>();
 
   constructor(history: History) {
     this.#backedUp = new Set(history.backups.flat());
@@ -40,6 +42,15 @@ export class Datasets {
     );
   }
 
+  /** The dataset to which a write was appended. Null if no read has seen the write. */
+  before(id: number): ReadonlySet<number> | null {
+    if (!this.#previous.has(id)) return null;
+    const earlier = new Set<number>();
+    for (let each = this.#previous.get(id); typeof each === "number"; each = this.#previous.get(each))
+      earlier.add(each);
+    return earlier;
+  }
+
   endsWith(host: Host, id: number): boolean {
     return this.copiesOf(id).some((copy) => copy.host === host && copy.lastSeenMs === Infinity);
   }
@@ -60,6 +71,7 @@ export class Datasets {
       return copy;
     };
     const isNew = (id: number): boolean => this.copiesOf(id).every((copy) => copy.host !== host);
+    const list: number[] = [];
     let [previousMs, next] = [-Infinity, 0];
     for (const { sentMs, endedMs, change } of reads) {
       const lose = (copy: OpenCopy | undefined): void => {
@@ -68,6 +80,11 @@ export class Datasets {
       };
       for (const id of change?.lost ?? []) lose(held.get(id));
       for (const id of change?.gained ?? []) held.set(id, gain(id, endedMs));
+      list.length -= change?.lost.length ?? 0;
+      for (const id of change?.gained ?? []) {
+        this.#previous.set(id, list.at(-1) ?? null);
+        list.push(id);
+      }
       // A server held every write that it acknowledged, even if no read saw it there.
       for (let write = writes[next]; write !== undefined && write.endedMs < sentMs; write = writes[++next])
         if (isNew(write.id)) lose(gain(write.id, write.endedMs));

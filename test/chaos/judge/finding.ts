@@ -11,6 +11,7 @@ export const RULES = [
   "no-refusal",
   "writable-in-time",
   "honest-status",
+  "wait-replicas",
 ] as const;
 export type Rule = (typeof RULES)[number];
 

@@ -1,11 +1,18 @@
-/** Rule 6: `status` never says "No problems" while writes keep failing. */
+/** Rule 6: `status` never says "No problems" while writes keep failing, and names a server that a failover waits for. */
 import { NO_PROBLEMS } from "../history.js";
 import { seconds } from "./finding.js";
 import type { Breach, Evidence } from "./finding.js";
 import { LIMITS } from "./limits.js";
 import { outagesOf } from "./reigns.js";
+import { lengthOf, ticks } from "./timeline.js";
+import { awaitedServers } from "./waiting.js";
+import { lastRightfulWrite } from "./writable-in-time.js";
 
-export function judgeHonestStatus({ history }: Evidence): readonly Breach[] {
+export function judgeHonestStatus(evidence: Evidence): readonly Breach[] {
+  return [...judgeNoProblems(evidence), ...judgeAwaitedServers(evidence)];
+}
+
+function judgeNoProblems({ history }: Evidence): readonly Breach[] {
   return outagesOf(history).flatMap(({ fromMs, untilMs }) => {
     const status = history.statuses.find(
       ({ text, sentMs, endedMs }) =>
@@ -17,4 +24,31 @@ export function judgeHonestStatus({ history }: Evidence): readonly Breach[] {
     const text = `status said "No problems" after ${seconds(status.sentMs - fromMs)} without writes`;
     return [{ atMs: status.sentMs, text, excuse: null }];
   });
+}
+
+/** With `wait_replicas`. A report that a server is down is not enough: it does not say that the failover depends on it. */
+function judgeAwaitedServers(evidence: Evidence): readonly Breach[] {
+  const { history, timeline } = evidence;
+  return outagesOf(history)
+    .filter((outage) => lengthOf(outage) > LIMITS.writableWithinMs)
+    .flatMap((outage) => {
+      const awaited = awaitedServers(evidence, lastRightfulWrite(evidence, outage));
+      const status = history.statuses.find(({ sentMs, endedMs, problems }) => {
+        const period = { fromMs: sentMs - LIMITS.writableWithinMs, untilMs: endedMs + LIMITS.reactionMs };
+        if (period.fromMs < outage.fromMs || period.untilMs > outage.untilMs) return false;
+        // A coordinator that is down or partitioned cannot return the leader's status.
+        if (problems.length === 0 || !timeline.hasAllCoordinators(sentMs)) return false;
+        const isWaiting = (atMs: number): boolean =>
+          awaited(atMs).length > 0 &&
+          timeline.servers.some(
+            (host) => timeline.reachesMajority(host, "redis", atMs) && timeline.hasSteadyMajority(host, atMs),
+          );
+        const isNamed = (host: string): boolean =>
+          problems.some((problem) => /\bwait|--force/i.test(problem) && problem.includes(`${host}:`));
+        return !awaited(sentMs).some(isNamed) && ticks(period).every(isWaiting);
+      });
+      if (status === undefined) return [];
+      const text = `status did not say that the failover waits for one of ${awaited(status.sentMs).join(", ")}`;
+      return [{ atMs: status.sentMs, text, excuse: null }];
+    });
 }

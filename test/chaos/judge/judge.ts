@@ -6,10 +6,12 @@ import { RULES } from "./finding.js";
 import type { Breach, Evidence, Finding, Rule } from "./finding.js";
 import { judgeHonestStatus } from "./honest-status.js";
 import { destroyedWrites, judgeLastCopy } from "./last-copy.js";
+import { LIMITS } from "./limits.js";
 import { judgeNoRefusal } from "./no-refusal.js";
 import { judgeOneWriter } from "./one-writer.js";
 import { outagesOf, overlapsOf, reignsOf } from "./reigns.js";
 import { Timeline, lengthOf } from "./timeline.js";
+import { judgeWaitReplicas, lostAtEnd, withoutSurvivor } from "./wait-replicas.js";
 import { judgeWritableInTime } from "./writable-in-time.js";
 
 const JUDGES: Readonly<Record<Rule, (evidence: Evidence) => readonly Breach[]>> = {
@@ -19,11 +21,12 @@ const JUDGES: Readonly<Record<Rule, (evidence: Evidence) => readonly Breach[]>> 
   "no-refusal": judgeNoRefusal,
   "writable-in-time": judgeWritableInTime,
   "honest-status": judgeHonestStatus,
+  "wait-replicas": judgeWaitReplicas,
 };
 
 /** What the clients suffered, whether or not a rule forbids it. Less is better. */
 export type Harm = {
-  /** Writes that `WAIT 1` confirmed and that the last primary lacks. */
+  /** Confirmed writes that the last primary lacks. */
   readonly confirmedLost: number;
   /** Acknowledged writes that are on no server and in no backup. */
   readonly destroyed: number;
@@ -39,6 +42,12 @@ export type Judgement = {
   readonly harm: Harm;
   readonly acknowledged: number;
   readonly confirmed: number;
+  /** The part of `harm.confirmedLost` that every server that held it lost by a fault of its own. */
+  readonly lostWithoutSurvivor: number;
+  /** The sum of all outages. */
+  readonly unwritableMs: number;
+  /** Writes did not resume after the faults had ended. */
+  readonly endsWaiting: boolean;
   /** How often another server became the primary. */
   readonly failovers: number;
 };
@@ -48,17 +57,22 @@ export function judge(history: History): Judgement {
   const reigns = reignsOf(history, timeline);
   const evidence = { history, timeline, reigns, datasets: new Datasets(history) };
   const findings = RULES.flatMap((rule) => JUDGES[rule](evidence).map((breach) => ({ ...breach, rule })));
+  const lost = history.setup.wait === undefined ? lostConfirmedWrites(evidence) : lostAtEnd(evidence);
+  const outages = outagesOf(history).map(lengthOf);
   return {
     violations: findings.filter(({ excuse }) => excuse === null),
     excused: findings.filter(({ excuse }) => excuse !== null),
     harm: {
-      confirmedLost: lostConfirmedWrites(evidence).length,
+      confirmedLost: lost.length,
       destroyed: destroyedWrites(evidence).length,
       twoWritersMs: overlapsOf(reigns).reduce((sum, { period }) => sum + lengthOf(period), 0),
-      outageMs: outagesOf(history).reduce((longest, outage) => Math.max(longest, lengthOf(outage)), 0),
+      outageMs: outages.reduce((longest, each) => Math.max(longest, each), 0),
     },
     acknowledged: history.writes.filter(({ isAcknowledged }) => isAcknowledged).length,
     confirmed: history.writes.filter(({ isConfirmed }) => isConfirmed).length,
+    lostWithoutSurvivor: withoutSurvivor(evidence, lost).length,
+    unwritableMs: outages.filter((each) => each > LIMITS.gapMs).reduce((sum, each) => sum + each, 0),
+    endsWaiting: (outages.at(-1) ?? 0) > LIMITS.writableWithinMs,
     failovers: reigns.filter(({ host }, at) => host !== (reigns[at - 1]?.host ?? host)).length,
   };
 }

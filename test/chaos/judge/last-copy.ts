@@ -40,7 +40,7 @@ export function destroyedWrites({ history, datasets }: Evidence): readonly Write
 }
 
 /** Whether the sync began, and sent its data, while the overwritten server or its source could not be fenced yet. */
-function beganUnattended(evidence: Evidence, { host, lastSeenMs, missedMs }: Copy): boolean {
+export function beganUnattended(evidence: Evidence, { host, lastSeenMs, missedMs }: Copy): boolean {
   const read = evidence.history.reads.findLast(
     (each) => each.host === host && each.endedMs <= missedMs && each.source !== null,
   );

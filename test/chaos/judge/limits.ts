@@ -16,6 +16,8 @@ export const LIMITS = {
   rejoinMs: 2_000,
   /** The time for a failover, which may include a Raft election and a second `down_after` for a silent replica. */
   writableWithinMs: 2 * SETTINGS.downAfterMs + 5_000,
+  /** A shorter time between two acknowledged writes is no outage: the clients pause between their writes. */
+  gapMs: 200,
   /** Writes that have failed for this long keep failing. */
   reportedWithinMs: SETTINGS.downAfterMs + 2_000,
 } as const;

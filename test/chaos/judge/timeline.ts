@@ -72,6 +72,15 @@ export class Timeline {
     return 2 * steady.length > this.#coordinators.length;
   }
 
+  /** Whether all coordinators run and reach each other. */
+  hasAllCoordinators(atMs: number): boolean {
+    return this.#coordinators.every(
+      (one) =>
+        this.runs(one, "coordinator", atMs) &&
+        this.#coordinators.every((other) => one === other || this.connects(one, other, atMs)),
+    );
+  }
+
   /** Whether a server responds to a majority of the coordinators, or would if they ran. */
   responds(host: Host, atMs: number): boolean {
     const isConnected = this.#coordinators.every((each) => this.connects(each, host, atMs));

@@ -16,6 +16,7 @@ import { outagesOf } from "./reigns.js";
 import type { Outage } from "./reigns.js";
 import { lengthOf, periodsOf } from "./timeline.js";
 import type { Period } from "./timeline.js";
+import { awaitedServers, isReachable, lastRead } from "./waiting.js";
 
 type Condition = (server: Host, atMs: number) => boolean;
 
@@ -25,10 +26,15 @@ export function judgeWritableInTime(evidence: Evidence): readonly Breach[] {
     .flatMap((found) => {
       const outage = { ...found, last: lastRightfulWrite(evidence, found) };
       const assumptions = assumptionsOf(evidence, outage);
+      const awaited = awaitedServers(evidence, outage.last);
       // The assumptions are waived one after another. The one whose waiver reveals a breach excuses it.
       for (let waived = 0; waived <= assumptions.length; waived++) {
-        const breach = findBreach(evidence, outage, assumptions[waived - 1]?.[0] ?? null, (server, atMs) =>
-          assumptions.slice(waived).every(([, holds]) => holds(server, atMs)),
+        const breach = findBreach(
+          evidence,
+          outage,
+          assumptions[waived - 1]?.[0] ?? null,
+          (server, atMs) =>
+            assumptions.slice(waived).every(([, holds]) => holds(server, atMs)) && awaited(atMs).length === 0,
         );
         if (breach !== undefined) return breach;
       }
@@ -73,7 +79,7 @@ function assumptionsOf(evidence: Evidence, outage: Outage): readonly (readonly [
  * A server that wrote before its fence, after a restart or after its replacement, was no primary to measure replicas
  * against. The primary itself was, if it returned with its data: the clients cannot tell that from a quick promotion.
  */
-function lastRightfulWrite(evidence: Evidence, { last }: Outage): Write {
+export function lastRightfulWrite(evidence: Evidence, { last }: Outage): Write {
   const isRightful = ({ host, endedMs, isAcknowledged }: Write): boolean =>
     isAcknowledged &&
     endedMs <= last.endedMs &&
@@ -122,16 +128,11 @@ function isOverdue(period: Period): boolean {
 /** A server that has restarted cannot show that it was in sync, until all servers can be compared. */
 function canTakeOver(evidence: Evidence, server: Host, settled: Write, atMs: number): boolean {
   const { timeline, datasets } = evidence;
-  const lastRead = (host: Host): Read | undefined =>
-    datasets.readsOf(host).findLast(({ endedMs }) => endedMs <= atMs);
-  // A server that has no recent read is loading, and may have flushed what it had.
-  const isReachable = (host: Host): boolean =>
-    atMs - (lastRead(host)?.endedMs ?? -Infinity) <= LIMITS.reactionMs &&
-    timeline.reachesMajority(host, "redis", atMs);
-  const read = lastRead(server);
-  if (read === undefined || !isReachable(server) || !datasets.shows(read, settled.id)) return false;
+  const read = lastRead(evidence, server, atMs);
+  if (read === undefined || !isReachable(evidence, server, atMs) || !datasets.shows(read, settled.id))
+    return false;
   const hasRestarted = timeline.exitOf(server, { fromMs: settled.endedMs, untilMs: atMs }) !== undefined;
-  return !hasRestarted || timeline.servers.every(isReachable);
+  return !hasRestarted || timeline.servers.every((host) => isReachable(evidence, host, atMs));
 }
 
 /** The write of the last primary's dataset that a replica must hold to be within `max_lag`. */

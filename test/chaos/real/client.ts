@@ -3,7 +3,7 @@ import { Redis } from "ioredis";
 
 import type { Role } from "../history.js";
 import type { LabClient } from "../lab.js";
-import type { Host } from "../schedule.js";
+import type { Host, Wait } from "../schedule.js";
 
 /** The key of the list of writes. */
 export const WRITES_KEY = "writes";
@@ -14,11 +14,14 @@ export type RealClientOptions = {
   readonly path: string;
   readonly addsKeys: boolean;
   readonly hostAt: (ip: string) => Host | null;
+  /** Called before `WAITAOF` is sent for this write. */
+  readonly onWaitAof?: (id: number) => void;
 };
 
 export class RealClient implements LabClient {
   readonly #options: RealClientOptions;
   readonly #redis: Redis;
+  #lastWrite = 0;
 
   constructor(options: RealClientOptions) {
     this.#options = options;
@@ -35,12 +38,16 @@ export class RealClient implements LabClient {
   }
 
   async append(id: number): Promise<void> {
+    this.#lastWrite = id;
     if (this.#options.addsKeys) this.#redis.set(`key:${id}`, id).catch(() => undefined);
     await this.#redis.rpush(WRITES_KEY, id);
   }
 
-  async waitForReplica(timeoutMs: number): Promise<boolean> {
-    return (await this.#redis.wait(1, timeoutMs)) >= 1;
+  async confirm({ replicas, isAof }: Wait, timeoutMs: number): Promise<boolean> {
+    if (!isAof) return (await this.#redis.wait(replicas, timeoutMs)) >= replicas;
+    this.#options.onWaitAof?.(this.#lastWrite);
+    const [local, remote] = (await this.#redis.call("WAITAOF", 1, replicas, timeoutMs)) as [number, number];
+    return local >= 1 && remote >= replicas;
   }
 
   async role(): Promise<Role> {

@@ -7,7 +7,8 @@ import { installClusterduck } from "../../support/managed-hosts.js";
 import type { RunningProgram } from "../../support/program.js";
 import type { CleanupContext, RedisHost, Service } from "../../support/redis-hosts.js";
 import { installSentinels } from "../../support/sentinel-hosts.js";
-import { LAYOUTS, SETTINGS, hostsOf, zoneOf } from "../schedule.js";
+import type { StatusOutput } from "../lab.js";
+import { LAYOUTS, SETTINGS, hostsOf, waitOf, zoneOf } from "../schedule.js";
 import type { Host, Layout, Program, Setup } from "../schedule.js";
 
 export interface Manager {
@@ -17,7 +18,7 @@ export interface Manager {
   untilStarted(host: Host, program: Program): Promise<void>;
   leader(): Host;
   switchOver(to: Host): Promise<void>;
-  status(host: Host): Promise<string>;
+  status(host: Host): Promise<StatusOutput>;
   /** What the programs have logged, apart from their files named `*.log`. */
   log(): readonly LogLine[];
 }
@@ -30,6 +31,7 @@ const DUCKCTL = fileURLToPath(new URL("../../../bin/duckctl.js", import.meta.url
 export const startClusterduck: Start = async (context, setup, hostAt) => {
   const { servers, coordinators }: Layout = LAYOUTS[setup.layout];
   const hosts = hostsOf(setup);
+  const wait = waitOf(setup);
   const launched: { readonly host: Host; readonly program: Program; readonly running: RunningProgram }[] = [];
   const managed = await installClusterduck(context, hosts.map(hostAt), {
     coordinatorsOn: coordinators.map((host) => hosts.indexOf(host)),
@@ -40,6 +42,7 @@ export const startClusterduck: Start = async (context, setup, hostAt) => {
       // The judge sees only the backups that exist at the end.
       backups: 50,
       ...(setup.primary === null ? { bootstrap_expect: servers.length } : {}),
+      ...(wait.isDeclared ? { wait_replicas: wait.replicas, wait_aof: wait.isAof } : {}),
     },
     zoneOf: ({ name }) => zoneOf(setup, name as Host),
     // Linux shares the CPU between sessions, so the threads of programs that start do not starve those on other hosts.
@@ -83,7 +86,9 @@ export const startClusterduck: Start = async (context, setup, hostAt) => {
         "--timeout",
         "2s",
       );
-      return /^(No problems|(error|warning): .*)$/m.exec(output)?.[0] ?? `unexpected output: ${output}`;
+      const text = /^(No problems|(error|warning): .*)$/m.exec(output)?.[0] ?? `unexpected output: ${output}`;
+      const problems = output.match(/^(error|warning): .*(\n +.*)*/gm) ?? [];
+      return { text, problems: problems.map((problem) => problem.replaceAll(/\s+/g, " ")) };
     },
     log: () =>
       launched.flatMap(({ host, program, running }) =>
@@ -117,7 +122,7 @@ export const startSentinel: Start = async (context, setup, hostAt) => {
       const sentinel = sentinels.find(({ status }) => status === "ready");
       sentinel?.call("SENTINEL", "FAILOVER", "cache").catch(() => undefined);
     },
-    status: async () => "",
+    status: async () => ({ text: "", problems: [] }),
     log: () => [],
   };
 };

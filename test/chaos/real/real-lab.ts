@@ -11,7 +11,7 @@ import type { Network } from "../../support/netns.js";
 import { RedisHost } from "../../support/redis-hosts.js";
 import type { CleanupContext, Service } from "../../support/redis-hosts.js";
 import { until } from "../../support/until.js";
-import type { Lab, LabClient, Link, Run } from "../lab.js";
+import type { Lab, LabClient, Link, Run, StatusOutput } from "../lab.js";
 import { play } from "../play.js";
 import { LAYOUTS, hostsOf } from "../schedule.js";
 import type { Host, Layout, Program, Schedule, Setup } from "../schedule.js";
@@ -71,6 +71,8 @@ class RealLab implements Lab {
   readonly manager: Lab["manager"];
   readonly #parts: Parts;
   readonly #originMs = performance.now();
+  /** The writes that `WAITAOF` was sent for. */
+  readonly #awaited = new Set<number>();
 
   constructor(setup: Setup, manager: Lab["manager"], parts: Parts) {
     this.setup = setup;
@@ -105,6 +107,7 @@ class RealLab implements Lab {
       path: join(this.#host(host).folder, "redis.sock"),
       addsKeys: this.setup.addsKeys,
       hostAt: (ip) => [...hosts].find(([, each]) => each.ip === ip)?.[0] ?? null,
+      onWaitAof: (id) => this.#awaited.add(id),
     });
     atEnd(context, () => client.close());
     return client;
@@ -134,7 +137,7 @@ class RealLab implements Lab {
 
   async powerOff(host: Host): Promise<void> {
     await this.#host(host).powerOff();
-    this.#parts.servers.get(host)?.loseUnsyncedData();
+    this.#parts.servers.get(host)?.loseUnsyncedData(this.#awaited);
   }
 
   powerOn(host: Host): Promise<void> {
@@ -153,8 +156,9 @@ class RealLab implements Lab {
     await Promise.race([this.#parts.servers.get(primary)?.overflowReplicas(), delay(COMMAND_TIMEOUT_MS)]);
   }
 
-  status(host: Host): Promise<string> {
-    return this.#parts.system.status(host);
+  async status(host: Host): Promise<StatusOutput> {
+    const { text, problems } = await this.#parts.system.status(host);
+    return { text, problems: problems.map((problem) => this.#named(problem)) };
   }
 
   backups(): Promise<readonly (readonly number[])[]> {
@@ -164,12 +168,15 @@ class RealLab implements Lab {
   log(): readonly string[] {
     const { hosts, system } = this.#parts;
     const originWallMs = Date.now() - this.nowMs();
-    const names = new Map([...hosts].map(([name, { ip }]) => [ip, name]));
-    const named = (text: string): string =>
-      text.replaceAll(/\d+\.\d+\.\d+\.\d+/g, (ip) => names.get(ip) ?? ip);
     return [...system.log(), ...[...hosts.values()].flatMap(serverLog)]
       .sort((left, right) => left.wallMs - right.wallMs)
-      .map(({ wallMs, text }) => `${((wallMs - originWallMs) / 1_000).toFixed(3)} ${named(text)}`);
+      .map(({ wallMs, text }) => `${((wallMs - originWallMs) / 1_000).toFixed(3)} ${this.#named(text)}`);
+  }
+
+  /** Replaces the hosts' addresses by their names. */
+  #named(text: string): string {
+    const names = new Map([...this.#parts.hosts].map(([name, { ip }]) => [ip, name]));
+    return text.replaceAll(/\d+\.\d+\.\d+\.\d+/g, (ip) => names.get(ip) ?? ip);
   }
 
   #host(host: Host): RedisHost {

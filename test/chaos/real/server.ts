@@ -1,11 +1,20 @@
 /** The Redis or Valkey server of one host: its configuration, its process and its files. */
-import { existsSync, readdirSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  readFileSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 
 import { REDIS_PORT } from "../../support/redis-hosts.js";
 import type { RedisHost } from "../../support/redis-hosts.js";
 import { SAVE_EVERY_MS } from "../schedule.js";
 import type { Setup } from "../schedule.js";
+import { WRITES_KEY } from "./client.js";
 
 /** With the delay per key, a snapshot or a full sync takes about a second. */
 const BALLAST = { keys: 2_000, saveDelayUs: 400 };
@@ -82,11 +91,14 @@ export class RealServer {
     this.#synced = this.#aofSizes();
   }
 
-  /** Call when the process is gone. Redis syncs a snapshot or an AOF base file before it renames it. */
-  loseUnsyncedData(): void {
+  /**
+   * Call when the process is gone. Redis syncs a snapshot or an AOF base file before it renames it.
+   * @param awaited The writes that `WAITAOF` was sent for. The lab cannot see Redis's own fsync, so it keeps them all.
+   */
+  loseUnsyncedData(awaited: ReadonlySet<number> = new Set()): void {
     if (this.#setup.persistence !== "aof-everysec") return;
     for (const [file, size] of this.#aofSizes())
-      truncateSync(file, Math.min(size, this.#synced.get(file) ?? 0));
+      truncateSync(file, Math.min(size, Math.max(this.#synced.get(file) ?? 0, endOfLast(file, awaited))));
   }
 
   #aofSizes(): Map<string, number> {
@@ -101,4 +113,14 @@ export class RealServer {
       ]),
     );
   }
+}
+
+/** The size of an AOF file up to the last of these writes. */
+function endOfLast(file: string, writes: ReadonlySet<number>): number {
+  if (writes.size === 0) return 0;
+  const appends = readFileSync(file, "latin1").matchAll(
+    new RegExp(`${WRITES_KEY}\r\n\\$\\d+\r\n(\\d+)\r\n`, "g"),
+  );
+  const last = [...appends].findLast(([, id]) => writes.has(Number(id)));
+  return last === undefined ? 0 : last.index + last[0].length;
 }

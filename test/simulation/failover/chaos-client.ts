@@ -1,7 +1,7 @@
 /** A client of a simulated server, on the same host. */
 import type { Role } from "../../chaos/history.js";
 import type { LabClient } from "../../chaos/lab.js";
-import type { Host } from "../../chaos/schedule.js";
+import type { Host, Wait } from "../../chaos/schedule.js";
 import type { ClientSession } from "./redis-commands.js";
 import type { SimulatedRedis } from "./redis.js";
 
@@ -26,8 +26,8 @@ export class SimulatedClient implements LabClient {
     );
   }
 
-  waitForReplica(timeoutMs: number): Promise<boolean> {
-    return this.#request((reply) => this.#redis.replication.waitForReplica(timeoutMs, reply));
+  confirm(wait: Wait, timeoutMs: number): Promise<boolean> {
+    return this.#request((reply) => this.#redis.replication.waitForReplicas(wait, timeoutMs, reply));
   }
 
   role(): Promise<Role> {

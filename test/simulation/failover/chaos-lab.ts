@@ -3,9 +3,9 @@ import { nextTurn } from "../../../common/async/next-turn.js";
 import type { ControlContext } from "../../../coordinator/api/context.js";
 import { nodeProblems } from "../../../coordinator/api/status/node-problems.js";
 import { NO_PROBLEMS } from "../../chaos/history.js";
-import type { Lab, LabClient, Link, Run } from "../../chaos/lab.js";
+import type { Lab, LabClient, Link, Run, StatusOutput } from "../../chaos/lab.js";
 import { play } from "../../chaos/play.js";
-import { LAYOUTS, SAVE_EVERY_MS, SETTINGS, programsOn, zoneOf } from "../../chaos/schedule.js";
+import { LAYOUTS, SAVE_EVERY_MS, SETTINGS, programsOn, waitOf, zoneOf } from "../../chaos/schedule.js";
 import type { Host, Layout, Program, Schedule, Setup } from "../../chaos/schedule.js";
 import { seededRandom } from "../../support/seeded-random.js";
 import { VirtualClock } from "../../support/virtual-clock.js";
@@ -81,7 +81,13 @@ class SimulatedLab implements Lab {
       backUp: (redis, client) => this.#backUp(redis, client),
     });
     const firstStart = setup.primary === null ? { bootstrapExpect: servers.length } : {};
-    this.#installation.execute(this.#installation.configCommand({ ...SETTINGS, ...firstStart }, "auto"));
+    const { replicas, isAof, isDeclared } = waitOf(setup);
+    const policy = {
+      ...SETTINGS,
+      ...firstStart,
+      ...(isDeclared ? { waitReplicas: replicas, waitAof: isAof } : {}),
+    };
+    this.#installation.execute(this.#installation.configCommand(policy, "auto"));
     // The member with the shortest timeout wins the first election.
     for (const { member } of this.#installation.coordinators)
       if (member.id !== ipOf(setup.leader)) member.electionTimeoutMs *= 3;
@@ -103,6 +109,8 @@ class SimulatedLab implements Lab {
     const { persistence, primary, startsFenced, syncDelayMs, disklessLoad, addsKeys } = this.setup;
     const redis = this.#redis(host);
     const source = primary === null ? DETACHED : host === primary ? null : addrOf(primary);
+    // This is what Valkey reports.
+    if (waitOf(this.setup).isAof) redis.version = "7.2.4";
     redis.syncDelayMs = syncDelayMs;
     redis.disklessLoad = disklessLoad;
     redis.addsKeys = addsKeys;
@@ -208,15 +216,13 @@ class SimulatedLab implements Lab {
   }
 
   /** The problems of nodes and failovers come from the real code. Those of coordinators and agents are derived here. */
-  async status(host: Host): Promise<string> {
+  async status(host: Host): Promise<StatusOutput> {
     // Every coordinator returns the leader's status.
     const { member, failovers } = this.#installation.leader ?? this.#coordinator(host);
     const { leader, members } = this.#installation.tier;
     const isMissing = ({ id, process }: typeof member): boolean =>
       !process.isRunning || leader === null || !this.#network.connects(leader.id, id);
-    if (members.some(isMissing)) return "A coordinator is missing";
-    if ([...member.state.agents.values()].some(({ state }) => state === "lost"))
-      return "An agent is disconnected";
+    const hasLostAgent = [...member.state.agents.values()].some(({ state }) => state === "lost");
     const context = {
       replica: member.replica,
       clock: member.process,
@@ -225,7 +231,16 @@ class SimulatedLab implements Lab {
       balancers: { balancers: () => [] },
       knowledge: { factsOf: () => ({}), evidenceOf: () => [], warningsOf: () => [], ballotOf: () => null },
     };
-    return nodeProblems(context as unknown as ControlContext)[0]?.message ?? NO_PROBLEMS;
+    const problems = nodeProblems(context as unknown as ControlContext);
+    const messages = [
+      ...(members.some(isMissing) ? ["A coordinator is missing"] : []),
+      ...(hasLostAgent ? ["An agent is disconnected"] : []),
+      ...problems.map(({ message }) => message),
+    ];
+    return {
+      text: messages[0] ?? NO_PROBLEMS,
+      problems: problems.map(({ message, hint }) => named(`${message}. ${hint}`)),
+    };
   }
 
   async backups(): Promise<readonly (readonly number[])[]> {
@@ -233,7 +248,7 @@ class SimulatedLab implements Lab {
   }
 
   log(): readonly string[] {
-    return this.#log.map((line) => line.replaceAll("10.0.0.", "h"));
+    return this.#log.map(named);
   }
 
   async #backUp(redis: SimulatedRedis, client: SimulatedProcess): Promise<{ readonly bytes: number }> {
@@ -255,6 +270,11 @@ class SimulatedLab implements Lab {
   #coordinator(host: Host): SimulatedCoordinator {
     return this.#installation.coordinators[this.#layout.coordinators.indexOf(host)] as SimulatedCoordinator;
   }
+}
+
+/** Replaces the hosts' addresses by their names. */
+function named(text: string): string {
+  return text.replaceAll("10.0.0.", "h");
 }
 
 function ipOf(host: Host): string {

@@ -130,6 +130,7 @@ function configGet({ config, disk }: CommandTarget, names: readonly string[]): R
     masteruser: "",
     appendonly: disk.hasAof ? "yes" : "no",
     appendfsync: disk.persistence === "aof-always" ? "always" : "everysec",
+    "no-appendfsync-on-rewrite": "no",
     save: disk.persistence === "rdb" ? "3600 1 300 100 60 10000" : "",
   };
   return names.flatMap((name) => {

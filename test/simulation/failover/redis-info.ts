@@ -1,15 +1,14 @@
 /** The replies to INFO and ROLE. Source: `genRedisInfoString` and `roleCommand` in Redis 7.0. */
 import type { RedisReply } from "../../../redis/resp/reply-reader.js";
-import type { RedisDisk } from "./redis-disk.js";
 import { WRITE_BYTES } from "./redis-replication.js";
 import type { ReplicationHost } from "./redis-replication.js";
 
 export interface InfoSource extends ReplicationHost {
+  readonly version: string;
   readonly run: number;
   readonly keys: number;
   readonly runId: string;
   readonly startedMs: number;
-  readonly disk: RedisDisk;
   readonly stats: { commands: number; protocolErrors: number };
   readonly hasErrorStats: boolean;
   readonly isShuttingDown: boolean;
@@ -19,7 +18,7 @@ const EMPTY_SERVER_BYTES = 900_000;
 
 const SECTIONS: Readonly<Record<string, (redis: InfoSource) => readonly string[]>> = {
   Server: (redis) => [
-    "redis_version:7.0.15",
+    `redis_version:${redis.version}`,
     "redis_mode:standalone",
     `process_id:${1_000 + redis.run}`,
     `run_id:${redis.runId}`,

@@ -1,6 +1,6 @@
 import type { FailoverNetwork } from "./network.js";
 import type { SimulatedProcess } from "./process.js";
-import type { RedisWrite, StreamPosition, RdbSnapshot } from "./redis-disk.js";
+import type { RedisDisk, RedisWrite, StreamPosition, RdbSnapshot } from "./redis-disk.js";
 import { connectTcp } from "./tcp.js";
 import type { Pipe } from "./tcp.js";
 
@@ -34,6 +34,7 @@ export interface ReplicationHost {
   readonly replication: SimulatedReplication;
   readonly nowMs: number;
   readonly entries: RedisWrite[];
+  readonly disk: RedisDisk;
   readonly isLoading: boolean;
   readonly isLinkRejected: boolean;
   readonly syncDelayMs: number;
@@ -62,7 +63,16 @@ type Connection = {
   /** The stream since the snapshot of a full sync in progress. */
   buffered: (() => void)[];
   ackOffset: number;
+  /** The offset that the replica has reported as synced to its AOF. */
+  fsyncedOffset: number;
   ackMs: number;
+};
+
+/** `WAIT replicas`, or `WAITAOF 1 replicas`. */
+type WaitRequest = { readonly replicas: number; readonly isAof: boolean };
+type WaitingClient = WaitRequest & {
+  readonly offset: number;
+  readonly reply: (isConfirmed: boolean) => void;
 };
 
 /** The replication state of one Redis process, as a primary and as a replica. Source: replication.c of Redis 7.0. */
@@ -89,8 +99,10 @@ export class SimulatedReplication {
   /** What arrives from the primary while the snapshot of a full sync is loading. */
   readonly #unread: (() => void)[] = [];
   readonly #accepted = new Set<Connection>();
-  /** The clients that are blocked in WAIT 1. */
-  readonly #waiting = new Set<{ readonly offset: number; readonly reply: (isConfirmed: boolean) => void }>();
+  /** The clients that are blocked in WAIT or WAITAOF. */
+  readonly #waiting = new Set<WaitingClient>();
+  /** The offset at the last fsync of the AOF. -1 if there has been none since the start or the last full sync. */
+  #fsyncedOffset = -1;
   /** The replica has flushed its dataset, and reads the snapshot from its connection. */
   #isLoadingFromSocket = false;
   #cronRuns = 0;
@@ -150,16 +162,41 @@ export class SimulatedReplication {
     if (this.primary === null && this.backlog !== null) this.#feed(this.offset + GETACK_BYTES, "getack");
   }
 
-  /** WAIT 1, by a client whose last write is the latest one. */
-  waitForReplica(timeoutMs: number, onReply: (isConfirmed: boolean) => void): void {
+  /** By a client whose last write is the latest one. */
+  waitForReplicas(
+    { replicas, isAof }: WaitRequest,
+    timeoutMs: number,
+    onReply: (isConfirmed: boolean) => void,
+  ): void {
     if (this.primary !== null) return onReply(false);
     const reply = (isConfirmed: boolean): void => {
       if (this.#waiting.delete(client)) onReply(isConfirmed);
     };
-    const client = { offset: this.offset, reply };
+    const client = { replicas, isAof, offset: this.offset, reply };
     this.#waiting.add(client);
     this.#process.after(timeoutMs, () => reply(false));
     this.requestAcks();
+  }
+
+  /** The server has synced its files. */
+  onFsync(): void {
+    if (this.server.disk.hasAof) this.#fsyncedOffset = this.offset;
+    this.#unblockClients();
+  }
+
+  /** Source: `processClientsWaitingReplicas` in Redis 7.2. */
+  #unblockClients(): void {
+    for (const { replicas, isAof, offset, reply } of this.#waiting) {
+      const confirming = this.replicas.filter(
+        (each) => each.state === "online" && (isAof ? each.fsyncedOffset : each.ackOffset) >= offset,
+      );
+      const isLocal = !isAof || this.#durableOffset >= offset;
+      if (isLocal && confirming.length >= replicas) reply(true);
+    }
+  }
+
+  get #durableOffset(): number {
+    return this.server.disk.persistence === "aof-always" ? this.offset : this.#fsyncedOffset;
   }
 
   /** A burst of writes that neither the replicas' buffers nor the backlog can hold. It leaves the dataset unchanged. */
@@ -214,6 +251,7 @@ export class SimulatedReplication {
       state: "handshake",
       buffered: [],
       ackOffset: 0,
+      fsyncedOffset: -1,
       ackMs: nowMs,
     };
     this.#upstream = connection;
@@ -280,6 +318,7 @@ export class SimulatedReplication {
   #discardPosition(): void {
     this.hasPosition = false;
     this.backlog = null;
+    this.#fsyncedOffset = -1;
     this.disconnectReplicas();
   }
 
@@ -313,7 +352,7 @@ export class SimulatedReplication {
   }
 
   #acknowledge(): void {
-    const { offset } = this;
+    const [offset, fsyncedOffset] = [this.offset, this.#durableOffset];
     const connection = this.#upstream;
     const primary = connection?.primary ?? null;
     if (connection === null || primary === null) return;
@@ -321,8 +360,8 @@ export class SimulatedReplication {
       primary.#process.run(() => {
         connection.ackOffset = offset;
         connection.ackMs = this.server.nowMs;
-        if (primary.#accepted.has(connection))
-          for (const client of primary.#waiting) if (offset >= client.offset) client.reply(true);
+        connection.fsyncedOffset = fsyncedOffset;
+        primary.#unblockClients();
       }),
     );
   }

@@ -79,7 +79,9 @@ test("WAIT 1 confirms a write only when a replica has it", async () => {
   const replies: boolean[] = [];
   const writeAndWait = async (write: number): Promise<void> => {
     primary.write(write);
-    primary.replication.waitForReplica(1_000, (isConfirmed) => replies.push(isConfirmed));
+    primary.replication.waitForReplicas({ replicas: 1, isAof: false }, 1_000, (isConfirmed) =>
+      replies.push(isConfirmed),
+    );
     await world.run(100);
   };
 

@@ -43,6 +43,8 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
   /** Values from CONFIG SET. */
   readonly config = new Map<string, string>();
 
+  /** `redis_version` in INFO. */
+  version = "7.0.15";
   /** `repl-diskless-sync-delay`. */
   syncDelayMs = 0;
   /** Sending a snapshot takes between this and twice this. */
@@ -367,6 +369,7 @@ export class SimulatedRedis implements CommandTarget, ReplicationHost {
       this.#scheduleCron();
       if (!this.isLoading) {
         this.disk.fsync(this.entries.length);
+        this.replication.onFsync();
         if (this.nowMs - this.#savedMs >= this.saveEveryMs) this.saveRdb();
       }
       this.replication.cron();
