@@ -32,6 +32,8 @@ export type ServerStatus = {
   readonly activeReplicas: number;
   /** For each connected replica, the longest time that can have passed since its last acknowledgement. */
   readonly replicaSilencesMs: readonly number[];
+  /** The replicas that have completed their sync, at the addresses that they announce. Active as in `activeReplicas`. */
+  readonly onlineReplicas: readonly { readonly addr: string; readonly isActive: boolean }[];
   /** How often agents have queried the server for the failsafe. Null if it has no such counter, as before Redis 6.2. */
   readonly failsafeQueries: number | null;
   /** All error replies, which include those queries. Redis drops its counters by kind when there are too many kinds. */
@@ -45,6 +47,10 @@ export type ServerStatus = {
   readonly removedKeys: number;
   readonly isLoading: boolean;
   readonly hasAof: boolean;
+  /** The size of the AOF, which only a rewrite reduces. */
+  readonly aofBytes: number;
+  /** A rewrite of the AOF is due, runs, or has failed. After a full sync, the AOF lacks the new data until one succeeds. */
+  readonly isAofPending: boolean;
   /** The last RDB save or AOF write failed. Depending on its configuration, the server then rejects writes. */
   readonly hasFailedToPersist: boolean;
   /** `replica-priority`: the lowest number is promoted first, and 0 is never promoted automatically. */
@@ -94,6 +100,12 @@ export function parseStatus(fields: InfoFields): ServerStatus {
     connectedReplicas,
     activeReplicas: replicaSilencesMs.filter((silenceMs) => silenceMs <= 2_000).length,
     replicaSilencesMs,
+    onlineReplicas: replicaLines.flatMap((line, at) => {
+      const [, host, port] = /^ip=(.*),port=(\d+),state=online\b/.exec(line) ?? [];
+      return host === undefined
+        ? []
+        : { addr: joinAddress(host, port), isActive: (replicaSilencesMs[at] ?? 0) <= 2_000 };
+    }),
     failsafeQueries: queries === undefined ? null : Number(queries),
     errorReplies: numberOf(fields, "total_error_replies") ?? null,
     commandCount: numberOf(fields, "total_commands_processed") ?? 0,
@@ -102,6 +114,10 @@ export function parseStatus(fields: InfoFields): ServerStatus {
     removedKeys: (numberOf(fields, "expired_keys") ?? 0) + (numberOf(fields, "evicted_keys") ?? 0),
     isLoading: fields.get("loading") === "1",
     hasAof: fields.get("aof_enabled") === "1",
+    aofBytes: numberOf(fields, "aof_current_size") ?? 0,
+    isAofPending:
+      [fields.get("aof_rewrite_in_progress"), fields.get("aof_rewrite_scheduled")].includes("1") ||
+      fields.get("aof_last_bgrewrite_status") === "err",
     hasFailedToPersist: [fields.get("rdb_last_bgsave_status"), fields.get("aof_last_write_status")].includes(
       "err",
     ),

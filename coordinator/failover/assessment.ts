@@ -1,6 +1,8 @@
 /** What automatic failover would do if the primary failed now, for the readiness checklist. Pure. */
 import { plansFailover } from "../../common/config/cluster-types.js";
 import { eligibleReplicas, ineligibility } from "./candidates.js";
+import { toleranceOf } from "./confirmed-writes.js";
+import type { Tolerance } from "./confirmed-writes.js";
 import { isPromotable } from "./lease-terms.js";
 import { rankCandidates } from "./succession.js";
 import { isLive, serverAt } from "./view.js";
@@ -12,6 +14,8 @@ export type Assessment = {
   readonly wouldPromote: string | null;
   /** The leader has chosen replicas for the primary's agent to watch, but the agent has confirmed none of them. */
   readonly hasUnconfirmedTerms?: boolean;
+  /** Present with `wait_replicas` while the committed primary works. */
+  readonly tolerance?: Tolerance | undefined;
   readonly nodes: readonly {
     readonly addr: string;
     readonly isEligible: boolean;
@@ -38,6 +42,7 @@ export function assess(observed: ClusterView, primaryAddr: string | undefined): 
   const watched = hasEvidence ? Object.keys(view.record?.replication?.terms?.watched ?? {}) : [];
   return {
     hasUnconfirmedTerms: watched.length > 0 && !watched.some((addr) => isPromotable(view, addr)),
+    tolerance: toleranceOf(observed),
     primary: primary?.addr ?? null,
     wouldPromote:
       rankCandidates(view, eligibleReplicas(view)).find((server) => ineligibilityOf(server) === null)?.addr ??

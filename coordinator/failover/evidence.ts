@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { FailoverPolicy } from "../../common/config/schema/failover-policy.js";
 import { TIMING } from "../../common/model/failover-timing.js";
+import type { Roster } from "../../common/model/roster.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { ReplicaEvidence, ReplicationEvidence } from "../state/failover/model.js";
 import { divergedBytes, epochsOf, hasEpoch, hasUnrecordedPromotion } from "../../redis/safety/history.js";
@@ -67,6 +68,11 @@ export class EvidenceTracker {
     this.#samples.push({ atMs: nowMs, offset: primary.offset });
     while ((this.#samples[1]?.atMs ?? nowMs) <= nowMs - policy.maxLagMs) this.#samples.shift();
     this.#seenWallMs = wallMs;
+  }
+
+  /** `observe` drops the roster, so this follows it. */
+  setRoster(roster: Roster | undefined): void {
+    if (this.#evidence !== undefined && roster !== undefined) this.#evidence = { ...this.#evidence, roster };
   }
 
   /** Stores the last observation of the primary as `lastSeen`. */

@@ -10,10 +10,11 @@ import type { ServerStatus } from "../../redis/status.js";
 import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { allows } from "../state/features.js";
-import type { FailoverRecord, ReplicationEvidence } from "../state/failover/model.js";
+import type { ConfirmedWrites, FailoverRecord, ReplicationEvidence } from "../state/failover/model.js";
 import type { Requester } from "../state/requests.js";
 import { staleness } from "./candidates.js";
 import type { ClusterBackups } from "./cluster-backups.js";
+import { describeProof } from "./confirmed-writes.js";
 import { provesWrites } from "./data-loss.js";
 import type { LossReporter } from "./data-loss.js";
 import { evidenceAfterPromotion } from "./evidence.js";
@@ -25,6 +26,7 @@ import { dropLateClients } from "./late-clients.js";
 import type { ClusterObserver } from "./observer.js";
 import { hasProcessExited, hasRestarted } from "./primary-health.js";
 import { withRoleChange } from "./role-changes.js";
+import { inheritedRoster } from "./roster-tracker.js";
 import { switchOver } from "./switchover.js";
 import { isLive, serverAt } from "./view.js";
 import type { FailoverAction, PrimaryChoice, ClusterView, LiveServer, FailoverProblem } from "./view.js";
@@ -164,7 +166,7 @@ export class Executor {
   async #promote(
     view: ClusterView,
     record: FailoverRecord,
-    { clearance, lostBytes }: Extract<FailoverAction, { kind: "promote" }>,
+    { clearance, lostBytes, confirmedWrites }: Extract<FailoverAction, { kind: "promote" }>,
   ): Promise<void> {
     const { leases, observer, journal, clock } = this.#options;
     const { cluster, from, to } = record;
@@ -192,7 +194,8 @@ export class Executor {
     if (target !== undefined)
       observer.noteAttempt(to, { roleChanges: withRoleChange(target, to, view.nowMs) });
     if (provesWrites(lostBytes)) journal.recordLoss(lostBytes);
-    await this.#complete(view, record, from === null ? outageMs(view, record, clock.monotonicMs()) : null);
+    const pauseMs = from === null ? outageMs(view, record, clock.monotonicMs()) : null;
+    await this.#complete(view, record, pauseMs, confirmedWrites);
   }
 
   async #switchOver(
@@ -223,11 +226,16 @@ export class Executor {
     });
     observer.noteAttempt(to, { switchoverAtMs: 0 });
     journal.recordLoss(0);
-    await this.#complete(view, record, pauseMs);
+    await this.#complete(view, record, pauseMs, describeProof(view, to, "switchover"));
   }
 
   /** Commits the new primary before the old one closes its clients, because they look for the primary immediately. */
-  async #complete(view: ClusterView, record: FailoverRecord, pauseMs: number | null): Promise<void> {
+  async #complete(
+    view: ClusterView,
+    record: FailoverRecord,
+    pauseMs: number | null,
+    confirmedWrites: ConfirmedWrites | undefined,
+  ): Promise<void> {
     const { observer, journal, leases, checkNow } = this.#options;
     const { from, to, by, reason = "" } = record;
     const driver = observer.driverOf(to);
@@ -237,7 +245,7 @@ export class Executor {
       throw new ClusterduckError("UNREACHABLE", `${to} restarted during its promotion`);
     journal.step(`${to} is the primary`);
     const note = by === BY_INITIAL_PRIMARY || by === BY_ADOPTION ? reason : "";
-    const end = { isDone: true, note, pauseMs };
+    const end = { isDone: true, note, pauseMs, ...(confirmedWrites && { confirmedWrites }) };
     if (before === null || status === null) await journal.end(record, end);
     else {
       const evidence = this.#firstEvidence(view, record, { candidate: before, primary: status });
@@ -273,15 +281,16 @@ export class Executor {
       .filter(({ addr, status }) => addr !== to && status.role !== "primary" && !status.isLoading);
     const recent = others.filter(({ addr, status }) => staleness(view, addr, status) === null);
     const attached = others.filter(({ status }) => status.source === to && status.keys === 0);
-    const evidence = evidenceAfterPromotion(
-      statuses,
-      view.evidence,
-      { recent, attached },
-      {
-        term: state.term,
-        wallMs: view.wallMs,
-      },
-    );
+    const roster = inheritedRoster(view, { ...(serverAt(view, to) as LiveServer), status: statuses.primary });
+    const evidence = {
+      ...evidenceAfterPromotion(
+        statuses,
+        view.evidence,
+        { recent, attached },
+        { term: state.term, wallMs: view.wallMs },
+      ),
+      ...(roster && { roster }),
+    };
     if (view.mode !== "auto" || !allows(state, "leaseTerms")) return evidence;
     return { ...evidence, terms: firstTerms(view, to, statuses.candidate, `${id}.${state.term}`) };
   }

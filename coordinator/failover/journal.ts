@@ -71,13 +71,16 @@ export class Journal {
   /** Commits the outcome: completed or aborted. @throws as `begin`. */
   async end(
     record: FailoverRecord,
-    end: Omit<FailoverEnd, "atMs">,
+    { confirmedWrites, ...end }: Omit<FailoverEnd, "atMs"> & Pick<FailoverRecord, "confirmedWrites">,
     replication?: ReplicationEvidence,
   ): Promise<void> {
     const { replica, logger } = this.#options;
     const { id, cluster, from, to } = record;
     const evidence = replication !== undefined && this.#allowsEvidence() ? { replication } : {};
-    const { result } = await replica.propose({ type: "endFailover", id, ...end, ...evidence }, "leader");
+    const { result } = await replica.propose(
+      { type: "endFailover", id, ...end, ...evidence, ...(confirmedWrites && { confirmedWrites }) },
+      "leader",
+    );
     assertAccepted(result);
     this.#recordId = id;
     const fields = { cluster, from: from ?? record.replaced ?? null, to, ...end };

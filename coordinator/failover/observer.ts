@@ -7,6 +7,7 @@ import { nodeKey } from "../../common/model/node.js";
 import { TIMING } from "../../common/model/failover-timing.js";
 import { RedisDriver } from "../../redis/driver.js";
 import type { ConnectRedis } from "../../redis/driver.js";
+import type { Lineage } from "../../redis/safety/history.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { Replica } from "../replica/replica.js";
 import { failoverInProgress, isForeignNode } from "../state/failover/failovers.js";
@@ -25,6 +26,7 @@ import type { Leases } from "./leases.js";
 import { isServing } from "./primary-health.js";
 import { Probe } from "./probe.js";
 import { cooldownUntilMs, formerPrimary, mayPredateRestore, recordsOf } from "./records.js";
+import { RosterTracker } from "./roster-tracker.js";
 import type {
   AgentView,
   ServerAttempts,
@@ -70,6 +72,7 @@ export class ClusterObserver {
   readonly #servers = new Map<string, TrackedServer>();
   #checks: readonly CheckConfig[] = [];
   #tracker: EvidenceTracker | null = null;
+  #roster = new RosterTracker();
 
   constructor(options: ObserverOptions) {
     this.#options = options;
@@ -86,6 +89,8 @@ export class ClusterObserver {
     const probeAll = (): Promise<boolean[]> =>
       Promise.all([...this.#servers].map(([addr, server]) => server.probe.refresh(isSuspect(addr, server))));
     if ((await probeAll()).includes(true)) await probeAll();
+    if (failoverPolicyOf(this.#options.replica.state, cluster).waitReplicas !== undefined)
+      for (const { probe } of this.#servers.values()) probe.readFsyncPolicy();
   }
 
   view(request: OperatorRequest | null): ClusterView {
@@ -95,8 +100,10 @@ export class ClusterObserver {
     const records = recordsOf(state, cluster);
     const aborted = records.filter(({ id, end }) => Number(id) > Number(record?.id ?? 0) && end !== null);
     const inProgress = failoverInProgress(state, cluster);
-    if (record?.id !== this.#tracker?.recordId)
+    if (record?.id !== this.#tracker?.recordId) {
       this.#tracker = record === undefined ? null : new EvidenceTracker(record.id, record.replication);
+      this.#roster = new RosterTracker();
+    }
     const probed = clusterNodes(state, cluster).flatMap((node) => this.#serverView(node, aborted) ?? []);
     const servers = withoutDuplicates(probed, [record?.to, inProgress?.to]).map((server) =>
       server.addr === record?.to
@@ -124,6 +131,7 @@ export class ClusterObserver {
       cooldownUntilMs: cooldownUntilMs(records),
       withheldSinceMs: leases.withheldSinceMs(cluster),
       request,
+      strangers: [],
     };
     return this.#updateEvidence(view);
   }
@@ -174,7 +182,11 @@ export class ClusterObserver {
       const isAgentAbsent = tracked.absentReportMs === primary.agent?.reportedMs;
       tracker.observe({ primary: primary.status, replicas, isAgentAbsent, policy, nowMs, wallMs, term });
       tracked.writableMs = primary.probedMs;
-    } else tracker.recordPrimaryLoss(policy);
+      const { roster, strangers } = this.#roster.observe(view, primary, tracker.evidence as Lineage);
+      tracker.setRoster(roster);
+      return { ...view, evidence: tracker.evidence, strangers };
+    }
+    tracker.recordPrimaryLoss(policy);
     return { ...view, evidence: tracker.evidence };
   }
 

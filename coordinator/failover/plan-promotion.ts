@@ -5,6 +5,7 @@ import type { Blocked, Clearance } from "../../redis/safety/gate.js";
 import type { ServerStatus } from "../../redis/status.js";
 import { isBlank } from "./bootstrap.js";
 import { knownLossBytes } from "./candidates.js";
+import { describeProof, unprovenTarget } from "./confirmed-writes.js";
 import { hasRestarted } from "./primary-health.js";
 import { unfencedWriter, unwatchedTarget } from "./problems.js";
 import { isLive, serverAt, wait } from "./view.js";
@@ -48,7 +49,7 @@ export function planSwitchover(view: ClusterView, from: string, choice: PrimaryC
   const writers = facts.writers
     .filter(({ state }) => state !== "silent")
     .map((writer) => (writer.addr === from ? { ...writer, state: "handingOver" as const } : writer));
-  const verdict = clear({ ...facts, writers }, choice.addr);
+  const verdict = clear({ ...facts, writers, confirmations: undefined }, choice.addr);
   return verdict.kind === "cleared"
     ? { kind: "switchover", from, choice, clearance: verdict }
     : planOpening(view, choice, verdict);
@@ -71,6 +72,7 @@ function planCommit(view: ClusterView, choice: PrimaryChoice, clearance: Clearan
     addr: choice.addr,
     clearance: status?.role === "primary" ? null : clearance,
     lostBytes,
+    confirmedWrites: describeProof(view, choice.addr, clearance?.confirmed),
   };
 }
 
@@ -91,6 +93,14 @@ function planOpening(view: ClusterView, choice: PrimaryChoice, blocked: Blocked)
   switch (blocked.kind) {
     case "writable":
       return { kind: "fence", addr: blocked.addr };
+    case "unproven":
+      return wait("blocked", unprovenTarget(view, choice.addr, blocked));
+    case "confirming": {
+      const { problem, retryAtMs = 0 } = serverAt(view, blocked.addr)?.attempts ?? {};
+      return view.nowMs < retryAtMs
+        ? wait("backingOff", problem, retryAtMs)
+        : { kind: "detach", addr: blocked.addr };
+    }
     case "unfenceable":
       return wait(
         "blocked",

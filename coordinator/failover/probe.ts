@@ -14,6 +14,7 @@ export type ProbeResult = Pick<
   | "ip"
   | "failure"
   | "isRejectingWrites"
+  | "syncsEveryWrite"
   | "probedMs"
   | "detachedSinceMs"
   | "queriedMs"
@@ -33,6 +34,7 @@ export class Probe {
   #result: ProbeResult;
   #lastStatus: ServerStatus | null = null;
   #pending: Promise<void> | null = null;
+  #fsync: { readonly runId: string; readonly askedMs: number; readonly isAlways?: boolean } | null = null;
 
   /**
    * @param onLateResult Called when a server that was silent responds.
@@ -63,7 +65,8 @@ export class Probe {
   }
 
   get result(): ProbeResult {
-    return this.#result;
+    const isCurrent = this.#fsync?.runId === this.#result.status?.runId;
+    return { ...this.#result, syncsEveryWrite: isCurrent ? this.#fsync?.isAlways : undefined };
   }
 
   /**
@@ -86,6 +89,24 @@ export class Probe {
     if (!hasResponded) this.#fail({ kind: "silent", message: "no response" });
     // Results also go stale while this process is stalled.
     return !hasResponded || this.#clock.monotonicMs() - startedMs > waitMs;
+  }
+
+  /** Updates `syncsEveryWrite` in the background, if the process is new or has not been asked for a while. */
+  readFsyncPolicy(): void {
+    const { status } = this.#result;
+    const askedMs = this.#clock.monotonicMs();
+    const known = this.#fsync?.runId === status?.runId ? this.#fsync : null;
+    if (status?.hasAof !== true || askedMs - (known?.askedMs ?? -Infinity) < TIMING.restartMs) return;
+    const request = { ...known, runId: status.runId, askedMs };
+    const settle = (change: { readonly isAlways: boolean } | { readonly askedMs: number }): void => {
+      if (this.#fsync === request) this.#fsync = { ...request, ...change };
+    };
+    this.#fsync = request;
+    Promise.all(["appendfsync", "no-appendfsync-on-rewrite"].map((name) => this.driver.getConfig(name))).then(
+      ([policy, skipsOnRewrite]) => settle({ isAlways: policy === "always" && skipsOnRewrite === "no" }),
+      // A fence closes the connection, whereas an ACL rejects the command for good.
+      (thrown: unknown) => settle(replyErrorOf(thrown) === "" ? { askedMs: -Infinity } : { isAlways: false }),
+    );
   }
 
   async #probe(): Promise<void> {

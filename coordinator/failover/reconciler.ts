@@ -11,6 +11,7 @@ import type { Requester } from "../state/requests.js";
 import { clusterConfig } from "../state/state.js";
 import { ClusterBackups } from "./cluster-backups.js";
 import type { ClusterBackupsOptions } from "./cluster-backups.js";
+import { strangerProblems } from "./confirmed-writes.js";
 import { LossReporter } from "./data-loss.js";
 import { Executor } from "./executor.js";
 import type { ExecutableAction, ExecutorOptions } from "./executor.js";
@@ -90,7 +91,7 @@ export class Reconciler {
       clusterConfig(replica.state, cluster)?.failover === "auto" &&
       primaryRecord(replica.state, cluster) !== undefined;
     const outage = isWatched && this.#problems.length === 0 ? outageProblems(cluster, this.#lastView) : [];
-    return [...this.#problems, ...outage, ...this.#backups.progress];
+    return [...this.#problems, ...outage, ...strangerProblems(this.#lastView), ...this.#backups.progress];
   }
 
   wake(): void {

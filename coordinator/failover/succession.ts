@@ -14,6 +14,7 @@ import {
   lastWriteWallMs,
   staleness,
 } from "./candidates.js";
+import { doubtAbout } from "./confirmed-writes.js";
 import { isPromotable } from "./lease-terms.js";
 import { hasProcessExited, isAgentLate } from "./primary-health.js";
 import { isLive } from "./view.js";
@@ -27,7 +28,8 @@ export function successorOf(view: ClusterView): LiveServer | undefined {
       ({ status, isForeign }) =>
         !status.isLoading && status.role !== "other" && (!isForeign || status.role === "replica"),
     );
-  const ranked = rankCandidates(view, contenders);
+  const proven = contenders.filter(({ addr }) => doubtAbout(view, addr) === null);
+  const ranked = rankCandidates(view, proven.length > 0 ? proven : contenders);
   const isWanted = (server: LiveServer): boolean =>
     !isUnwanted(server) && ineligibility(view, server) === null;
   // Older coordinators cannot record that a primary must hand over, so an unwanted one would stay.

@@ -3,7 +3,7 @@ import type { FailoverPolicy } from "../../common/config/schema/failover-policy.
 import type { FencingReport } from "../../common/model/lease.js";
 import type { Clearance } from "../../redis/safety/gate.js";
 import type { ServerStatus } from "../../redis/status.js";
-import type { FailoverRecord, ReplicationEvidence } from "../state/failover/model.js";
+import type { ConfirmedWrites, FailoverRecord, ReplicationEvidence } from "../state/failover/model.js";
 import type { NodeRecord } from "../state/model.js";
 import type { PrimaryRecord } from "../state/failover/primary.js";
 
@@ -36,6 +36,8 @@ export type ClusterView = {
   /** Since when this leader has granted no lease in the cluster. Null if it grants leases. */
   readonly withheldSinceMs: number | null;
   readonly request: OperatorRequest | null;
+  /** With `wait_replicas`: the replicas of a working primary that are not nodes. */
+  readonly strangers: readonly string[];
 };
 
 export type ServerView = {
@@ -48,6 +50,8 @@ export type ServerView = {
   readonly ip?: string | undefined;
   /** The server is a primary that rejects writes because it cannot persist them. */
   readonly isRejectingWrites: boolean;
+  /** With `wait_replicas`: it syncs its AOF before it acknowledges a write. Absent until the process has been asked. */
+  readonly syncsEveryWrite?: boolean | undefined;
   /** When the server last responded to the leader or to any agent; at the earliest, when the leader began to watch it. */
   readonly respondedMs: number;
   /** The same, counting only responses to the leader. */
@@ -196,6 +200,7 @@ export type FailoverAction =
       readonly addr: string;
       readonly clearance: Clearance | null;
       readonly lostBytes: number;
+      readonly confirmedWrites?: ConfirmedWrites | undefined;
     }
   | { readonly kind: "abort"; readonly note: string }
   | {

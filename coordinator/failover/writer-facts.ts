@@ -3,6 +3,7 @@ import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import { TIMING } from "../../common/model/failover-timing.js";
 import type { Witness, Writer, WriterFacts } from "../../redis/safety/gate.js";
 import { holdsAllOf } from "../../redis/safety/history.js";
+import { confirmationFacts } from "./confirmed-writes.js";
 import { isPromotable } from "./lease-terms.js";
 import { hasFreshReport, hasProcessExited, hasRestarted } from "./primary-health.js";
 import { isForeignPrimary, isLive, serverAt } from "./view.js";
@@ -19,6 +20,7 @@ export function writerFacts(view: ClusterView, target: string): WriterFacts {
       .filter(isLive)
       .filter(({ addr, status }) => addr === target || (status.role !== "primary" && !status.isLoading))
       .map((server) => witnessOf(server, serverAt(view, target))),
+    confirmations: confirmationFacts(view),
   };
 }
 

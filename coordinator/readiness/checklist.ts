@@ -9,6 +9,7 @@ import type { Inspection } from "./inspect.js";
 import type { ReadinessItem, CheckFinding } from "./item.js";
 import { advice, blocker, passed, warning } from "./item.js";
 import { serverChecks } from "./server-checks.js";
+import { toleranceChecks } from "./tolerance-checks.js";
 import { topologyChecks } from "./topology-checks.js";
 
 export type ChecklistSources = {
@@ -45,6 +46,7 @@ export async function buildChecklist(
   const policy = failoverPolicyOf(state, cluster.name);
   const items = [
     ...topologyChecks(cluster, policy, { ...assessment, primary, wouldPromote, nodes }, inspection),
+    ...toleranceChecks(cluster.name, assessment.tolerance),
     ...checkSentinels(cluster, inspection),
     ...serverChecks(cluster, policy, inspection),
   ];

@@ -33,7 +33,7 @@ const INSPECT_MS = { healthy: 30_000, withProblem: 10_000 };
 const RETRY_DENIED_MS = 600_000;
 /** A problem that also occurs in normal operation, such as during a first sync, must last this long to be reported. */
 const GRACE_MS = 3_000;
-const CHECKS_WITH_GRACE: ReadonlySet<CheckName> = new Set(["replicas", "fencing"]);
+const CHECKS_WITH_GRACE: ReadonlySet<CheckName> = new Set(["replicas", "confirmed-writes", "fencing"]);
 
 /** Keeps the checklist of one cluster up to date. Times are on the monotonic clock. */
 export class ClusterMonitor {

@@ -12,6 +12,7 @@ export type CheckName =
   | "version"
   | "commands"
   | "replicas"
+  | "confirmed-writes"
   | "fencing"
   | "read-only"
   | "min-replicas"

@@ -1,11 +1,14 @@
 /**
- * The gate that every promotion passes: it opens only when no other server accepts writes. Whom to promote, and when,
- * is decided elsewhere, and a mistake there cannot create a second writer. Times are on the leader's monotonic clock.
+ * The gate that every promotion passes: it opens only when no other server accepts writes, and with `wait_replicas` only
+ * for a server that has the confirmed writes (confirmed.ts). Whom to promote, and when, is decided elsewhere, and a
+ * mistake there can neither create a second writer nor lose such a write. Times are on the leader's monotonic clock.
  *
  * A primary's agent stops it once its lease has expired and one watched replica has not confirmed it for as long
  * (permit.ts). The leader controls both: it withholds the lease, and it detaches the replica.
  */
 import { TIMING } from "../../common/model/failover-timing.js";
+import { proveConfirmed } from "./confirmed.js";
+import type { ConfirmationFacts, Proof, Unproven } from "./confirmed.js";
 
 export type WriterFacts = {
   readonly nowMs: number;
@@ -15,6 +18,8 @@ export type WriterFacts = {
   readonly writers: readonly Writer[];
   /** The servers that respond, and that are no primaries. */
   readonly replicas: readonly Witness[];
+  /** Absent without `wait_replicas`, and for a switchover, whose target catches up first. */
+  readonly confirmations?: ConfirmationFacts | undefined;
 };
 
 export type Writer = {
@@ -63,9 +68,14 @@ export type Clearance = {
   readonly stopped: Readonly<Record<string, Stopped>>;
   /** These must replicate from the target before its promotion, because no agent watches the target itself. */
   readonly followers: readonly string[];
+  /** Unproven only if the promotion is forced. */
+  readonly confirmed: Proof | Unproven | undefined;
 };
 
 export type Blocked =
+  | Unproven
+  /** The proof relies on this replica, which could still confirm a write of the old primary. */
+  | { readonly kind: "confirming"; readonly addr: string }
   /** The server must be fenced, which `unfenceable` has rejected. */
   | { readonly kind: "writable" | "unfenceable"; readonly addr: string }
   /** Nothing fences the server, until it is presumed dead at `untilMs`. */
@@ -80,7 +90,7 @@ export type Blocked =
       readonly untilMs: number;
     };
 
-/** @param isForced The operator guarantees that servers which clusterduck cannot stop accept no writes. */
+/** @param isForced The operator guarantees that servers which clusterduck cannot stop accept no writes, and accepts the loss of confirmed ones. */
 export function clear(facts: WriterFacts, target: string, isForced = false): Clearance | Blocked {
   const writers = facts.writers.filter(({ addr }) => addr !== target);
   const verdicts = writers.map((writer) => {
@@ -91,8 +101,12 @@ export function clear(facts: WriterFacts, target: string, isForced = false): Cle
   });
   const blocks = verdicts.flatMap(([, verdict]) => (typeof verdict === "string" ? [] : [verdict]));
   const expiring = blocks.filter((block) => block.kind === "expiring");
+  const confirmed = facts.confirmations && proveConfirmed(facts.confirmations, target);
   const obstacle =
-    blocks.find(({ kind }) => kind === "writable") ?? blocks.find(({ kind }) => kind !== "expiring");
+    blocks.find(({ kind }) => kind === "writable") ??
+    (confirmed?.kind === "unproven" && !isForced
+      ? confirmed
+      : blocks.find(({ kind }) => kind !== "expiring"));
   if (obstacle !== undefined) return obstacle;
   if (expiring.length > 0)
     return {
@@ -101,12 +115,20 @@ export function clear(facts: WriterFacts, target: string, isForced = false): Cle
       detach: expiring.flatMap((block) => block.detach),
       untilMs: Math.max(...expiring.map((block) => block.untilMs)),
     };
+  const confirming = facts.confirmations?.nodes.find(
+    ({ addr, status }) =>
+      confirmed?.kind === "proven" &&
+      confirmed.witnesses.includes(addr) &&
+      status?.role === "replica" &&
+      status.source !== target,
+  );
+  if (confirming !== undefined) return { kind: "confirming", addr: confirming.addr };
   const followers = verdicts
     .filter(([, verdict]) => verdict === "leaseExpiry" || verdict === "presumption")
     .flatMap(([writer]) => witnessesOf(facts, writer, target).map(({ addr }) => addr))
     .filter((addr) => addr !== target);
   const stopped = Object.fromEntries(verdicts.map(([{ addr }, verdict]) => [addr, verdict]));
-  return { kind: "cleared", target, stopped, followers } as unknown as Clearance;
+  return { kind: "cleared", target, stopped, followers, confirmed } as unknown as Clearance;
 }
 
 function judgeWriter(facts: WriterFacts, writer: Writer, target: string): Stopped | Blocked {

@@ -24,6 +24,7 @@ export function aStatus(changes: Partial<ServerStatus> = {}): ServerStatus {
     connectedReplicas: 0,
     activeReplicas: 0,
     replicaSilencesMs: [],
+    onlineReplicas: [],
     failsafeQueries: null,
     errorReplies: null,
     commandCount: 0,
@@ -32,6 +33,8 @@ export function aStatus(changes: Partial<ServerStatus> = {}): ServerStatus {
     removedKeys: 0,
     isLoading: false,
     hasAof: false,
+    aofBytes: 0,
+    isAofPending: false,
     hasFailedToPersist: false,
     priority: 100,
     isWritableReplica: false,
@@ -127,6 +130,7 @@ export function aView(servers: readonly ServerView[], changes: Partial<ClusterVi
     cooldownUntilMs: 0,
     withheldSinceMs: null,
     request: null,
+    strangers: [],
     ...changes,
   };
 }

@@ -2,6 +2,7 @@
 import type { ConfirmedWrites } from "../../../common/model/failover.js";
 import type { FenceCause } from "../../../common/model/fence.js";
 import type { CommittedTerms } from "../../../common/model/lease.js";
+import type { Roster } from "../../../common/model/roster.js";
 
 /** A change of a cluster's primary, such as a failover or a switchover. */
 export type FailoverRecord = {
@@ -124,6 +125,8 @@ export type ReplicationEvidence = {
   readonly keys: number;
   /** Replicas of this primary process, by address. They hold no writes of their own. */
   readonly replicas: Readonly<Record<string, ReplicaEvidence>>;
+  /** Present with `wait_replicas`. */
+  readonly roster?: Roster;
   /** The last observation of a primary that does not respond. Absent while it responds, or if no leader saw it fail. */
   readonly lastSeen?: {
     readonly atMs: number;

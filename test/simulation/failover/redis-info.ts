@@ -15,6 +15,7 @@ export interface InfoSource extends ReplicationHost {
 }
 
 const EMPTY_SERVER_BYTES = 900_000;
+const EMPTY_AOF_BYTES = 88;
 
 const SECTIONS: Readonly<Record<string, (redis: InfoSource) => readonly string[]>> = {
   Server: (redis) => [
@@ -26,11 +27,12 @@ const SECTIONS: Readonly<Record<string, (redis: InfoSource) => readonly string[]
     ...(redis.isShuttingDown ? ["shutdown_in_milliseconds:10000"] : []),
   ],
   Memory: (redis) => [`used_memory:${EMPTY_SERVER_BYTES + keyCount(redis) * WRITE_BYTES}`],
-  Persistence: ({ isLoading, disk }) => [
+  Persistence: ({ isLoading, disk, entries }) => [
     `loading:${Number(isLoading)}`,
     "rdb_last_bgsave_status:ok",
     `aof_enabled:${Number(disk.hasAof)}`,
     "aof_last_write_status:ok",
+    ...(disk.hasAof ? [`aof_current_size:${EMPTY_AOF_BYTES + entries.length * WRITE_BYTES}`] : []),
   ],
   Stats: ({ stats, hasErrorStats }) => [
     `total_commands_processed:${stats.commands}`,
