@@ -16,6 +16,6 @@ export type Roster = {
 export type RosterMember = {
   /** Empty until the leader has examined a process at this address. */
   readonly runId: string;
-  /** Its replication ID, if it has never synced from the cluster. While it keeps that ID, it has confirmed nothing. */
+  /** Its replication ID, if that is not the primary's. While it keeps that ID, it has confirmed nothing beyond `floor`. */
   readonly idleId?: string;
 };

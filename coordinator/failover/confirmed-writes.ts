@@ -86,11 +86,17 @@ export function describeProof(
 export function unprovenTarget(view: ClusterView, target: string, doubt: Unproven): FailoverProblem {
   const { name, primary, policy } = view;
   const { missing } = doubt;
-  const waiting = missing.length === 0 ? "an operator" : listed(missing, "or");
+  const waiting =
+    missing.length === 0
+      ? `an operator, because ${describeDoubt(view, target, doubt)}, and restarts have erased the offsets that would tell`
+      : `${listed(
+          missing.map((addr) => describeHolder(view, addr)),
+          "or",
+        )}, which may hold confirmed writes that ${target} lacks`;
   const mayWrite = primary?.status === null && !hasProcessExited(view, primary);
   const force = `${mayWrite ? `stop Redis on ${primary.addr} or power off its host, and only then run` : "run"}: duckctl nodes promote ${name} ${target} --force`;
   return {
-    message: `Failover waits for ${waiting}, because ${describeDoubt(view, target, doubt)} (wait_replicas: ${policy.waitReplicas}). Forcing ${target} may lose ${describeRisk(view, target)}`,
+    message: `Failover waits for ${waiting} (wait_replicas: ${policy.waitReplicas}). Forcing ${target} may lose ${describeRisk(view, target)}`,
     hint:
       missing.length === 0
         ? `Choose a server. The other datasets are backed up first. To accept that loss, ${force}`
@@ -99,14 +105,16 @@ export function unprovenTarget(view: ClusterView, target: string, doubt: Unprove
 }
 
 function describeDoubt(view: ClusterView, target: string, { missing, uncovered }: Unproven): string {
-  const reasons = [...missing, ...uncovered].map((addr) => {
-    const server = serverAt(view, addr);
-    if (server === undefined) return `${addr} (not a node)`;
-    if (!isLive(server)) return `${addr} (no response)`;
-    const { isLoading, keys } = server.status;
-    return `${addr} (${isLoading ? "loading its data" : counted(keys, "key")})`;
-  });
-  return `${listed(reasons, "and")} may hold confirmed writes that ${target} lacks`;
+  const holders = [...missing, ...uncovered].map((addr) => describeHolder(view, addr));
+  return `${listed(holders, "and")} may hold confirmed writes that ${target} lacks`;
+}
+
+function describeHolder(view: ClusterView, addr: string): string {
+  const status = serverAt(view, addr)?.status;
+  if (status === undefined) return `${addr} (not a node)`;
+  return status === null
+    ? addr
+    : `${addr} (${status.isLoading ? "loading its data" : counted(status.keys, "key")})`;
 }
 
 function describeRisk(view: ClusterView, target: string): string {

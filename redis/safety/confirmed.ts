@@ -95,14 +95,14 @@ function confirmedUpTo(
   status: ServerStatus,
 ): number | null {
   const isIdle = status.replicationId === roster?.members[addr]?.idleId;
-  return positionIn(lineage && { ...lineage, keys: 0 }, status) ?? (isIdle ? -1 : null);
+  return positionIn(lineage && { ...lineage, keys: 0 }, status) ?? (isIdle ? (roster?.floor ?? null) : null);
 }
 
 /** Whether `own` has every write that the other server has received from a primary of the cluster. */
 function covers(facts: ConfirmationFacts, own: ServerStatus, addr: string, other: ServerStatus): boolean {
   const { lineage } = facts;
   const position = confirmedUpTo(facts, addr, other);
-  if (holdsAllOf(own, other) || position === -1) return true;
+  if (holdsAllOf(own, other)) return true;
   if (position === null) return false;
   // Writes beyond the end of a recorded period were never confirmed. Those of an unrecorded one may have been.
   const hasUnrecordedWrites =
