@@ -91,9 +91,8 @@ export function describeRun({ history, log }: Run): readonly string[] {
   });
   const statuses = history.statuses.flatMap(({ endedMs, text, problems }, at) => {
     const isNew = (problem: string): boolean => history.statuses[at - 1]?.problems.includes(problem) !== true;
-    return [text, ...problems.filter(isNew).map((problem) => `  ${problem}`)].map((each) =>
-      line(endedMs, `STATUS ${each}`),
-    );
+    const added = problems.filter(isNew).map((problem) => line(endedMs, `PROBLEM ${problem}`));
+    return [line(endedMs, `STATUS ${text}`), ...added];
   });
   const backups = history.backups.map(({ length }) => countWrites(length));
   return [

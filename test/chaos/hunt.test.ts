@@ -77,6 +77,33 @@ test("the report lists the schedules in which Sentinel did better, and only thos
   );
 });
 
+test("--wait-replicas plays each schedule with the setting, without it and on Sentinel, and only the first can fail", async (t) => {
+  const played: string[] = [];
+  const play: Hunt["play"] = async ({ setup: { wait } }, manager) => {
+    played.push(`${manager} ${wait?.isDeclared}`);
+    const scene = new Scene(wait && { wait })
+      .primary("h1", [0, 10], "h2", "h3")
+      .primary("h1", [10, 11], "h2");
+    scene.crash("h1", "redis", [11, 60]).primary(wait?.isDeclared ? "h2" : "h3", [13, 60]);
+    return { history: scene.history(), log: [] };
+  };
+
+  const { code, out } = await run(t, "--wait-replicas 1 --seeds 1", play);
+  await run(t, "--wait-replicas 1 --seeds 1 --no-setting-off --no-sentinel", play);
+
+  assert.equal(code, 0);
+  assert.deepEqual(played, ["clusterduck true", "sentinel false", "clusterduck false", "clusterduck true"]);
+  assert.match(out, /^ +clusterduck +setting off +Sentinel$/m);
+  assert.match(out, /^ {2}lost despite a survivor +0 +10 +10\n {4}in schedules +0 +1 +1$/m);
+  assert.match(out, /^Time without a primary +2\.1 s +2\.1 s +2\.1 s$/m);
+});
+
+test("the replay command keeps --wait-replicas", async (t) => {
+  const { out } = await run(t, "--wait-replicas 2 --seeds 1 --no-shrink", async () => refusing());
+
+  assert.match(out, /replay: npm run chaos -- --wait-replicas 2 --seeds 1$/m);
+});
+
 test("a violation by Sentinel alone does not fail the run", async (t) => {
   const { code } = await run(t, "--seeds 1", async (_schedule, manager) =>
     manager === "sentinel" ? refusing() : quiet(),
@@ -124,6 +151,8 @@ test("a wrong option is refused with its value and what would work", () => {
     ["--seeds 1 --count 2", /use only one of them/],
     ["--count 1.5", /--count has "1.5": expected a whole number from 1 to/],
     ["--jobs 0", /--jobs has "0"/],
+    ["--wait-replicas 3", /--wait-replicas has "3": expected a whole number from 1 to 2/],
+    ["--no-setting-off", /--no-setting-off needs --wait-replicas/],
     ["--faults 1", /--faults needs --seeds with exactly one seed/],
     [`--seeds ${SEED} --faults 7`, /--faults has "7": expected numbers or rising ranges from 1 to 6/],
   ] as const)

@@ -46,15 +46,13 @@ export function report(results: readonly Result[], waitReplicas: number | null):
     side.reduce((total, each) => total + value(each), 0);
   const lostRows = (title: string, value: (each: Judgement) => number): string[][] => [
     row(title, (side) => sum(side, value)),
-    count(`${/^ */.exec(title)?.[0]}  in schedules`, (each) => value(each) > 0),
+    count("    in schedules", (each) => value(each) > 0),
   ];
   const unwritableMs = (side: readonly Judgement[]): number => sum(side, (each) => each.unwritableMs);
   const waitRows = [
-    ...lostRows(
-      "  lost, and a server survived",
-      (each) => each.harm.confirmedLost - each.lostWithoutSurvivor,
-    ),
-    ...lostRows("  lost, and no server survived", (each) => each.lostWithoutSurvivor),
+    ...lostRows("  lost despite a survivor", ({ losses }) => losses.despiteSurvivor),
+    ...lostRows("  lost after an unfenced start", ({ losses }) => losses.afterUnfencedStart),
+    ...lostRows("  lost without a survivor", ({ losses }) => losses.withoutSurvivor),
     row("Time without a primary", (side) => seconds(unwritableMs(side))),
     row("  mean per schedule", (side) => seconds(unwritableMs(side) / Math.max(1, side.length))),
     row("  longest outage", (side) =>

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { describe, test } from "node:test";
 import type { TestContext } from "node:test";
 
+import { WRITES_KEY } from "../chaos/real/client.js";
 import { RealServer } from "../chaos/real/server.js";
 import { PLAIN_SETUP } from "../chaos/scene.js";
 import type { Setup } from "../chaos/schedule.js";
@@ -51,6 +52,19 @@ describe("chaos", { skip }, () => {
       await until(async () => (await server.host.info("loading")) === "0", "Redis has restarted");
       assert.deepEqual(await server.host.call("LRANGE", "list", "0", "-1"), kept);
     }
+  });
+
+  test("a power loss keeps the AOF up to the last write that WAITAOF was sent for", async (t) => {
+    const [server] = await startPair(t, { persistence: "aof-everysec" });
+    server.sync();
+    for (const id of ["1", "2", "23"]) await server.host.call("RPUSH", WRITES_KEY, id);
+
+    await server.host.powerOff();
+    server.loseUnsyncedData(new Set([2]));
+    server.launch({});
+
+    await until(async () => (await server.host.info("loading")) === "0", "Redis has restarted");
+    assert.deepEqual(await server.host.call("LRANGE", WRITES_KEY, "0", "-1"), ["1", "2"]);
   });
 
   // The simulated server does the same.

@@ -44,7 +44,7 @@ function judgeAwaitedServers(evidence: Evidence): readonly Breach[] {
             (host) => timeline.reachesMajority(host, "redis", atMs) && timeline.hasSteadyMajority(host, atMs),
           );
         const isNamed = (host: string): boolean =>
-          problems.some((problem) => /\bwait|--force/i.test(problem) && problem.includes(`${host}:`));
+          problems.some((problem) => /\bwait|--force/i.test(problem) && problem.includes(`${host}:6379`));
         return !awaited(sentMs).some(isNamed) && ticks(period).every(isWaiting);
       });
       if (status === undefined) return [];

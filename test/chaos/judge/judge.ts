@@ -11,7 +11,8 @@ import { judgeNoRefusal } from "./no-refusal.js";
 import { judgeOneWriter } from "./one-writer.js";
 import { outagesOf, overlapsOf, reignsOf } from "./reigns.js";
 import { Timeline, lengthOf } from "./timeline.js";
-import { judgeWaitReplicas, lostAtEnd, withoutSurvivor } from "./wait-replicas.js";
+import { countLosses, judgeWaitReplicas, lostAtEnd } from "./wait-replicas.js";
+import type { LossCounts } from "./wait-replicas.js";
 import { judgeWritableInTime } from "./writable-in-time.js";
 
 const JUDGES: Readonly<Record<Rule, (evidence: Evidence) => readonly Breach[]>> = {
@@ -42,8 +43,8 @@ export type Judgement = {
   readonly harm: Harm;
   readonly acknowledged: number;
   readonly confirmed: number;
-  /** The part of `harm.confirmedLost` that every server that held it lost by a fault of its own. */
-  readonly lostWithoutSurvivor: number;
+  /** The parts of `harm.confirmedLost`. */
+  readonly losses: LossCounts;
   /** The sum of all outages. */
   readonly unwritableMs: number;
   /** Writes did not resume after the faults had ended. */
@@ -70,7 +71,7 @@ export function judge(history: History): Judgement {
     },
     acknowledged: history.writes.filter(({ isAcknowledged }) => isAcknowledged).length,
     confirmed: history.writes.filter(({ isConfirmed }) => isConfirmed).length,
-    lostWithoutSurvivor: withoutSurvivor(evidence, lost).length,
+    losses: countLosses(evidence, lost),
     unwritableMs: outages.filter((each) => each > LIMITS.gapMs).reduce((sum, each) => sum + each, 0),
     endsWaiting: (outages.at(-1) ?? 0) > LIMITS.writableWithinMs,
     failovers: reigns.filter(({ host }, at) => host !== (reigns[at - 1]?.host ?? host)).length,

@@ -23,6 +23,15 @@ type Heir = {
 /** A write that an heir lacks, and a copy of it that no fault of its server destroyed. */
 type Loss = { readonly write: Write; readonly copy: Copy; readonly excuse: Breach["excuse"] };
 
+/** Lost writes by their cause. Only the first kind violates the rule. */
+export type LossCounts = {
+  readonly despiteSurvivor: number;
+  /** Excused by `starts-fenced`. */
+  readonly afterUnfencedStart: number;
+  /** Every server that held the write had lost it by a fault of its own. */
+  readonly withoutSurvivor: number;
+};
+
 export function judgeWaitReplicas(evidence: Evidence): readonly Breach[] {
   const { setup, writes } = evidence.history;
   if (setup.wait === undefined) return [];
@@ -30,7 +39,6 @@ export function judgeWaitReplicas(evidence: Evidence): readonly Breach[] {
   const excused = new Set<Write>();
   return heirsOf(evidence).flatMap((heir) => {
     const losses = [...pending]
-      .filter(({ id, endedMs }) => endedMs < heir.untilMs && !heir.has(id))
       .flatMap((write) => lossOf(evidence, write, heir))
       .filter(({ write, excuse }) => excuse === null || !excused.has(write));
     // An excuse covers one heir. The next one must have the write again.
@@ -54,15 +62,16 @@ export function lostAtEnd(evidence: Evidence): readonly Write[] {
   return evidence.history.writes.filter(({ id, isConfirmed }) => isConfirmed && !has(id));
 }
 
-/** The lost writes that every server that held them had lost by a fault of its own before a primary lacked them. */
-export function withoutSurvivor(evidence: Evidence, lost: readonly Write[]): readonly Write[] {
+export function countLosses(evidence: Evidence, lost: readonly Write[]): LossCounts {
   const heirs = heirsOf(evidence);
-  return lost.filter((write) =>
-    heirs.every(
-      (heir) =>
-        write.endedMs >= heir.untilMs || heir.has(write.id) || lossOf(evidence, write, heir).length === 0,
-    ),
-  );
+  const counts = { despiteSurvivor: 0, afterUnfencedStart: 0, withoutSurvivor: 0 };
+  for (const write of lost) {
+    const losses = heirs.flatMap((heir) => lossOf(evidence, write, heir));
+    if (losses.some(({ excuse }) => excuse === null)) counts.despiteSurvivor++;
+    else if (losses.length > 0) counts.afterUnfencedStart++;
+    else counts.withoutSurvivor++;
+  }
+  return counts;
 }
 
 /** Each primary at its first write, and then the dataset in use at the end. */
@@ -91,9 +100,10 @@ function finalHeir({ history, datasets, timeline, reigns }: Evidence): Heir {
   };
 }
 
-/** Empty if no server survived with the write. */
+/** Empty if the heir need not have the write, has it, or no server survived with it. */
 function lossOf(evidence: Evidence, write: Write, heir: Heir): readonly Loss[] {
   const { datasets } = evidence;
+  if (write.endedMs >= heir.untilMs || heir.has(write.id)) return [];
   const isExcused = heir.isStray || wasConfirmedByStray(evidence, write);
   const losses = datasets
     .copiesOf(write.id)

@@ -88,7 +88,7 @@ export const startClusterduck: Start = async (context, setup, hostAt) => {
       );
       const text = /^(No problems|(error|warning): .*)$/m.exec(output)?.[0] ?? `unexpected output: ${output}`;
       const problems = output.match(/^(error|warning): .*(\n +.*)*/gm) ?? [];
-      return { text, problems: problems.map((problem) => problem.replaceAll(/\s+/g, " ")) };
+      return { text, problems: problems.map((problem) => problem.replaceAll(/( \(for \w+\))?\s+/g, " ")) };
     },
     log: () =>
       launched.flatMap(({ host, program, running }) =>

@@ -85,7 +85,8 @@ class SimulatedLab implements Lab {
     const policy = {
       ...SETTINGS,
       ...firstStart,
-      ...(isDeclared ? { waitReplicas: replicas, waitAof: isAof } : {}),
+      ...(isDeclared ? { waitReplicas: replicas } : {}),
+      ...(isDeclared && isAof ? { waitAof: isAof } : {}),
     };
     this.#installation.execute(this.#installation.configCommand(policy, "auto"));
     // The member with the shortest timeout wins the first election.

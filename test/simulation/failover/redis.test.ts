@@ -94,6 +94,43 @@ test("WAIT 1 confirms a write only when a replica has it", async () => {
   assert.deepEqual(replies, [true, false]);
 });
 
+test("WAIT 2 needs two replicas", async () => {
+  const { world, primary } = await startPair("none");
+  const replies: boolean[] = [];
+  const writeAndWait = async (write: number): Promise<void> => {
+    primary.write(write);
+    primary.replication.waitForReplicas({ replicas: 2, isAof: false }, 1_000, (reply) => replies.push(reply));
+    await world.run(1_100);
+  };
+
+  await writeAndWait(-3);
+  const third = world.servers[2] as SimulatedRedis;
+  third.entries = [];
+  third.replication.replicateFrom(primary.addr);
+  await writeAndWait(-4);
+
+  assert.deepEqual(replies, [false, true]);
+});
+
+test("a write that WAITAOF confirmed survives a power loss of the primary and the replica", async () => {
+  for (const isAof of [true, false]) {
+    const { world, primary, replica } = await startPair("aof-everysec");
+    primary.write(-3);
+
+    primary.replication.waitForReplicas({ replicas: 1, isAof }, 3_000, (isConfirmed) => {
+      assert.ok(isConfirmed);
+      for (const redis of [primary, replica]) {
+        world.network.power(redis.host, false);
+        redis.crash();
+      }
+    });
+    await world.run(3_500);
+
+    for (const { entries, process } of [primary, replica])
+      assert.deepEqual([process.isDead, entries.some(({ write }) => write === -3)], [true, isAof]);
+  }
+});
+
 test("a restart from an AOF keeps the data and loses the replication position", async () => {
   const { world, primary, replica } = await startPair("aof-always");
   const { id } = primary.replication;
