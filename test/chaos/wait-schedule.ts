@@ -68,21 +68,30 @@ function jointLoss(dice: Dice, { replicas, isAof }: Wait, start: Start): readonl
   const cut = { kind: "cut", peers: "primary", direction: "both", flap: null } as const;
   const action = dice.pick<Action>([cut, cut, cut, cut, cut, { kind: "stall", programs: ["redis"] }]);
   // When the link returns, the kernel of a crashed primary still delivers what Redis had sent.
-  const durationMs = untilLossMs + (dice.chance(0.6) ? dice.between(6_000, 20_000) : dice.spread(100, 6_000));
+  const durationMs =
+    untilLossMs + (dice.chance(0.75) ? dice.between(8_000, 25_000) : dice.spread(100, 6_000));
   return [{ ...action, target: HALVES[half], durationMs, ...start }, ...losses];
 }
 
 /** Each loss has its own duration, so the servers return in any order. Most outlast `down_after`. */
 function randomLoss(dice: Dice, target: Target): UntimedFault {
-  const action = dice.pick<Action>([
+  const ofServer = dice.pick<Action>([
     { kind: "crash", programs: ["redis"], isWiped: false },
     { kind: "crash", programs: ["redis"], isWiped: false },
     { kind: "crash", programs: dice.pick([["redis"], ["redis", "agent"]] as const), isWiped: false },
     { kind: "crash", programs: ["redis"], isWiped: true },
-    { kind: "powerLoss" },
-    { kind: "cut", peers: "all", direction: "both", flap: null },
-    dice.pick<Action>([{ kind: "powerLoss" }, { kind: "freeze" }, { kind: "stall", programs: ["redis"] }]),
+    { kind: "stall", programs: ["redis"] },
   ]);
+  const partition = { kind: "cut", peers: "all", direction: "both", flap: null } as const;
+  const ofHost = dice.pick<Action>([
+    { kind: "powerLoss" },
+    { kind: "powerLoss" },
+    partition,
+    partition,
+    { kind: "freeze" },
+  ]);
+  // The loss of a second host often takes the coordinators' majority, and then nothing could be promoted anyway.
+  const action = dice.chance(target === "primary" ? 0.5 : 0.25) ? ofHost : ofServer;
   const { downAfterMs } = SETTINGS;
   const longMs = dice.between(downAfterMs + 1_000, 5 * downAfterMs);
   const durationMs = dice.pick([
