@@ -108,7 +108,10 @@ function evaluateWithoutReports(input: CheckInput): CheckVerdict {
 
 function explainInconclusive(evidence: Evidence): string {
   const { observation } = evidence.history.report;
-  return observation.outcome === "inconclusive" && observation.reason === "auth"
+  // Protected mode (`DENIED`) rejects any credentials.
+  return observation.outcome === "inconclusive" &&
+    observation.reason === "auth" &&
+    !observation.detail.startsWith("DENIED")
     ? `the server rejected the credentials of the check (${observation.detail}); correct \`password\` or the user's permissions`
     : `the check is inconclusive for every observer: ${formatCause(describeProblem(evidence))}`;
 }

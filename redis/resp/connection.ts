@@ -29,6 +29,9 @@ export type RedisSocket = Pick<
 
 /** Identifies our connections in CLIENT LIST. */
 export const CLIENT_NAME = "clusterduck-check";
+/** Replaces the server's own text, which has more than 1,000 characters. */
+export const PROTECTED_MODE =
+  "DENIED by protected mode: the default user has no password, so the server accepts only loopback connections. Set requirepass";
 /** The connect timeout, in case the caller does not give up earlier. */
 const CONNECT_TIMEOUT_MS = 30_000;
 
@@ -217,7 +220,9 @@ export class RedisConnection {
     }
   }
 
-  #onReply(reply: RedisReply): void {
+  #onReply(received: RedisReply): void {
+    const isProtected = received instanceof ReplyError && /^DENIED .*protected mode/.test(received.message);
+    const reply = isProtected ? new ReplyError(PROTECTED_MODE) : received;
     const waiter = this.#waiters.shift();
     if (waiter === undefined) {
       // A server that has reached maxclients sends an unsolicited error.
@@ -242,6 +247,9 @@ export class RedisConnection {
   async #handshake(endpoint: RedisEndpoint): Promise<void> {
     const { passwords, database, isBrief } = endpoint;
     this.#isBrief = isBrief;
+    // A server that rejects a connection sends the reason and closes it. A second write would fail before that is read.
+    this.#socket?.cork();
+    queueMicrotask(() => this.#socket?.uncork());
     const steps: Promise<unknown>[] = [];
     if (passwords.length > 0) {
       const authentication = this.#authenticate(endpoint);
@@ -284,7 +292,7 @@ export class RedisConnection {
   #tolerateOpenServer(thrown: unknown): void {
     const isUnneeded =
       thrown instanceof ReplyError &&
-      /without any password configured|no password is set/.test(thrown.message);
+      /^ERR .*(without any password configured|no password is set)/.test(thrown.message);
     if (!isUnneeded) throw thrown;
     this.warning = "the health check has a password, but the server requires none";
   }
