@@ -3,6 +3,7 @@ import type { Clock } from "../common/async/clock.js";
 import type { CheckConfig } from "../common/config/checks/index.js";
 import { ClusterduckError, causedBy, messageOf } from "../common/errors.js";
 import { parseAddress } from "../common/model/address.js";
+import { ConfigRewrites } from "./config-rewrites.js";
 import { endpointLoader, isSameRedisUser } from "./endpoint.js";
 import { parseInfo } from "./info-text.js";
 import type { InfoFields } from "./info-text.js";
@@ -60,9 +61,11 @@ export class RedisDriver {
   #isClosed = false;
   /** The logins in flight, by their credentials. */
   readonly #logins = new Map<string, Promise<string | undefined>>();
+  readonly #rewrites: ConfigRewrites;
 
   constructor(options: DriverOptions) {
     this.addr = options.addr;
+    this.#rewrites = new ConfigRewrites(options.clock);
     this.#options = options;
   }
 
@@ -116,7 +119,9 @@ export class RedisDriver {
     };
     try {
       const reply = await this.#request("INFO", sendInfo, "deadline");
-      return parseInfo(String(reply));
+      const fields = parseInfo(String(reply));
+      this.#rewrites.onInfo(fields);
+      return fields;
     } catch (thrown) {
       if (reconnects === 0 || this.#isClosed || !isHangUp(driverCause(thrown))) throw thrown;
       return this.#info(reconnects - 1, isCounted);
@@ -203,7 +208,20 @@ export class RedisDriver {
 
   /** Writes the role to the configuration file. Best effort: a server may have no file. */
   async persistConfig(): Promise<void> {
-    await this.#send("CONFIG", "REWRITE").catch(ignore);
+    await this.#send("CONFIG", "REWRITE").then(
+      () => this.#rewrites.onSuccess(),
+      (thrown: unknown) => this.#rewrites.onError(replyErrorOf(thrown)),
+    );
+  }
+
+  /** Why the server could not write its configuration file. Undefined unless the last attempt failed. */
+  get rewriteError(): string | undefined {
+    return this.#rewrites.error;
+  }
+
+  /** Whether `persistConfig` should be repeated now, because the configuration file may be outdated. */
+  isRewriteDue(): Promise<boolean> {
+    return this.#rewrites.isDue(async () => parseInfo(String(await this.#send("INFO", "commandstats"))));
   }
 
   /** This connection as the server sees it. */

@@ -28,3 +28,13 @@ export function countKeys(fields: InfoFields): number {
     if (/^db\d+$/.test(name)) sum += Number(/(?:^|,)keys=(\d+)/.exec(value)?.[1] ?? 0);
   return sum;
 }
+
+/** How often a command, such as `config|rewrite`, has run, failed and been rejected. Needs the `commandstats` section. */
+export function commandCounts(
+  fields: InfoFields,
+  command: string,
+): { readonly calls: number; readonly failed: number; readonly rejected: number } {
+  const line = fields.get(`cmdstat_${command}`) ?? "";
+  const count = (name: string): number => Number(new RegExp(`(?:^|,)${name}=(\\d+)`).exec(line)?.[1] ?? 0);
+  return { calls: count("calls"), failed: count("failed_calls"), rejected: count("rejected_calls") };
+}

@@ -23,6 +23,7 @@ export type Assessment = {
     readonly ineligibleBecause: string;
     readonly fencing: "agent" | "noAgent" | "agentUnable";
     readonly isProcessVisible: boolean;
+    readonly rewriteError?: string | undefined;
   }[];
 };
 
@@ -53,6 +54,7 @@ export function assess(observed: ClusterView, primaryAddr: string | undefined): 
       ineligibleBecause: ineligibilityOf(server) ?? "",
       fencing: server.agent === null ? "noAgent" : isFenceable(server) ? "agent" : "agentUnable",
       isProcessVisible: server.agent?.liveness?.isProcessVisible ?? false,
+      rewriteError: server.rewriteError,
     })),
   };
 }

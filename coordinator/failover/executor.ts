@@ -114,7 +114,8 @@ export class Executor {
       const sources = live.filter(
         (each) => addr === primary || each.addr === serverAt(view, addr)?.status?.source,
       );
-      if (await driver.setMasterAuth(observer.driverOf(primary), sources)) await driver.persistConfig();
+      const hasChanged = await driver.setMasterAuth(observer.driverOf(primary), sources);
+      if (hasChanged || (await driver.isRewriteDue())) await driver.persistConfig();
     };
     await Promise.all([...replicas, primary].map(check));
   }

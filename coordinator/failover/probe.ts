@@ -12,6 +12,7 @@ export type ProbeResult = Pick<
   ServerView,
   | "status"
   | "ip"
+  | "rewriteError"
   | "failure"
   | "isRejectingWrites"
   | "syncsEveryWrite"
@@ -147,6 +148,7 @@ export class Probe {
     this.#result = {
       status,
       ip: this.driver.remoteIp,
+      rewriteError: this.driver.rewriteError,
       failure: null,
       isRejectingWrites,
       probedMs,

@@ -48,6 +48,8 @@ export type ServerView = {
   readonly failure: ProbeFailure | null;
   /** The IP address at which the server last responded to the leader. */
   readonly ip?: string | undefined;
+  /** Why the last CONFIG REWRITE failed. */
+  readonly rewriteError?: string | undefined;
   /** The server is a primary that rejects writes because it cannot persist them. */
   readonly isRejectingWrites: boolean;
   /** With `wait_replicas`: it syncs its AOF before it acknowledges a write. Absent until the process has been asked. */
