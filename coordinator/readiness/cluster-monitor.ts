@@ -12,6 +12,7 @@ import type { CoordinatorProber } from "./coordinator-checks.js";
 import { inspectCluster } from "./inspect.js";
 import type { Inspection } from "./inspect.js";
 import type { CheckName, ReadinessItem } from "./item.js";
+import { SyncLoops } from "./sync-loops.js";
 
 export type MonitorOptions = ChecklistSources & {
   readonly coordinators: CoordinatorProber;
@@ -48,6 +49,7 @@ export class ClusterMonitor {
   /** The IDs and states of the coordinators at the last evaluation. A change causes an inspection. */
   #members = "";
   #coordinatorItems: readonly ReadinessItem[] = [];
+  readonly #syncLoops = new SyncLoops();
   #retryDeniedAtMs = 0;
   /** When each check with a grace period began to find its problem. */
   readonly #foundAtMs = new Map<CheckName, number>();
@@ -139,12 +141,14 @@ export class ClusterMonitor {
       await clock.sleep(EVALUATE_MS.withProblem, signal);
       checklist = await buildChecklist(cluster, inspection, this.#options);
     }
-    checklist = { ...checklist, items: [...checklist.items, ...this.#coordinatorItems] };
+    const looping = this.#syncLoops.check(inspection);
+    checklist = { ...checklist, items: [...checklist.items, ...looping, ...this.#coordinatorItems] };
     // While another tool handles failover, only its absence is a problem.
     const isRelevant = (check: CheckName): boolean => cluster.failover !== "observe" || check === "sentinel";
     this.#updateProblems(checklist.items.filter(({ check, isInStatus }) => isInStatus && isRelevant(check)));
     const hasCoordinatorProblem = this.#coordinatorItems.some(({ result }) => result !== "ok");
-    if (this.#hasServerProblem() || hasCoordinatorProblem || inspection.uninspected.length > 0)
+    const isUnsettled = inspection.uninspected.length > 0 || this.#syncLoops.hasSuspects;
+    if (this.#hasServerProblem() || hasCoordinatorProblem || isUnsettled)
       this.#inspectAtMs = Math.min(this.#inspectAtMs, startMs + INSPECT_MS.withProblem);
     this.#schedule(this.#foundAtMs.size > 0 ? EVALUATE_MS.withProblem : EVALUATE_MS.healthy);
     return checklist;

@@ -15,6 +15,7 @@ import { RedisConnection } from "../../redis/resp/connection.js";
 import type { RedisEndpoint, RedisSocket } from "../../redis/resp/connection.js";
 import { ReplyError } from "../../redis/resp/reply-reader.js";
 import { HELLO_CHANNEL, listenToSentinels } from "../../redis/sentinel-hellos.js";
+import { isOlderThan } from "./server-version.js";
 
 /** The limit for all commands on one connection together. */
 const TIMEOUT_MS = 2_000;
@@ -25,6 +26,16 @@ const SETTINGS = [
   "replica-announce-ip",
   "replica-announce-port",
   "save",
+  "appendonly",
+  "appendfsync",
+  "no-appendfsync-on-rewrite",
+  "databases",
+  "replica-ignore-maxmemory",
+  "proto-max-bulk-len",
+  "client-query-buffer-limit",
+  "tls-replication",
+  "repl-diskless-load",
+  "rdb-version-check",
   "masteruser",
   "masterauth",
 ] as const;
@@ -33,7 +44,12 @@ export type InspectedServer = {
   readonly addr: string;
   /** The Redis user of the cluster's health checks. */
   readonly user: string;
+  /** All sections. */
   readonly info: InfoFields;
+  /** The version of each loaded module. */
+  readonly modules: Readonly<Record<string, number>>;
+  /** How the node's address is reached. */
+  readonly transport: "tcp" | "tls" | "unix";
   readonly rights: Permissions;
   /** The values from CONFIG GET. Empty if that command is denied. */
   readonly settings: Readonly<Partial<Record<(typeof SETTINGS)[number], string>>>;
@@ -108,16 +124,18 @@ async function inspectServer(
     const endpoint = await endpointLoader(options.checks, addr, options.routes?.[addr])();
     const user = endpoint.username ?? "default";
     const found = await withConnection(endpoint, options, async (connection) => {
-      const info = parseInfo(String(await connection.send("INFO", [])));
+      const text = String(await connection.send("INFO", ["all"]));
+      const info = parseInfo(text);
       const expected = options.runIds?.get(addr);
       if (expected !== undefined && expected !== info.get("run_id"))
         throw new Error("the server at this address is not the one that the node's agent reports");
       const known = options.earlier?.servers.find((server) => server.addr === addr);
       const earlier = known?.info.get("run_id") === info.get("run_id") ? known?.rights : undefined;
       const mayRead = earlier === undefined || Object.keys(known?.settings ?? {}).length > 0;
-      const settings = mayRead ? await readSettings(connection) : {};
+      const settings = mayRead ? await readSettings(connection, info) : {};
       return {
         info,
+        modules: modulesOf(text),
         settings,
         helloSubscribers: await countHelloSubscribers(connection, info, known?.helloSubscribers !== null),
         rights: await (options.isReadOnly === true
@@ -131,21 +149,33 @@ async function inspectServer(
       endpoint,
       options,
     );
-    return { ...found, addr, user, endpoint, announcesOtherHost };
+    const transport = endpoint.address.kind === "unix" ? "unix" : endpoint.tls === undefined ? "tcp" : "tls";
+    return { ...found, addr, user, endpoint, transport, announcesOtherHost };
   } catch (thrown) {
     return { addr, error: messageOf(thrown), isDenied: isLoginRejection(thrown) };
   }
 }
 
-async function readSettings(connection: RedisConnection): Promise<InspectedServer["settings"]> {
-  // Redis before 7.0 takes one name per command.
-  const replies = SETTINGS.map(async (name) => {
-    const reply = await connection.send("CONFIG", ["GET", name]).catch((thrown: unknown) => {
+/** All modules share one field name, so `parseInfo` keeps only the last. */
+function modulesOf(infoText: string): InspectedServer["modules"] {
+  const lines = [...infoText.matchAll(/^module:name=([^,]+),ver=(\d+)/gm)];
+  return Object.fromEntries(lines.map(([, name = "", version]) => [name, Number(version)] as const));
+}
+
+async function readSettings(
+  connection: RedisConnection,
+  info: InfoFields,
+): Promise<InspectedServer["settings"]> {
+  const read = async (names: readonly string[]): Promise<(readonly [string, string])[]> => {
+    const reply = await connection.send("CONFIG", ["GET", ...names]).catch((thrown: unknown) => {
       if (!(thrown instanceof ReplyError)) throw thrown;
     });
-    return Array.isArray(reply) && reply.length === 2 ? [[name, String(reply[1])] as const] : [];
-  });
-  return Object.fromEntries((await Promise.all(replies)).flat());
+    const words = Array.isArray(reply) ? reply.map(String) : [];
+    return words.flatMap((name, at) => (at % 2 === 0 ? [[name, words[at + 1] ?? ""] as const] : []));
+  };
+  // Redis before 7.0 takes one name per command.
+  const batches = isOlderThan(info, 7, 0) ? SETTINGS.map((name) => [name]) : [SETTINGS];
+  return Object.fromEntries((await Promise.all(batches.map(read))).flat());
 }
 
 /** A name that does not resolve in time counts as another host. */

@@ -249,6 +249,8 @@ function healthyServer(addr: string): Inspection["servers"][number] {
     addr,
     user: "default",
     info: new Map(),
+    modules: {},
+    transport: "tcp",
     rights: {} as Inspection["servers"][number]["rights"],
     settings: {},
     announcesOtherHost: false,

@@ -5,9 +5,17 @@ import { parseAddress } from "../../common/model/address.js";
 import { numberOf } from "../../redis/info-text.js";
 import { aclRule, isDenied } from "../../redis/acl-probe.js";
 import type { ProbedCommand } from "../../redis/acl-probe.js";
+import { PROTECTED_MODE } from "../../redis/resp/connection.js";
 import type { Inspection, InspectedServer } from "./inspect.js";
 import { AFFECTED, advice, checkEach, blocker, passed, warning } from "./item.js";
 import type { CheckFinding, ReadinessItem } from "./item.js";
+import { checkPersistence } from "./persistence-checks.js";
+import { isOlderThan } from "./server-version.js";
+import { checkSettings } from "./settings-checks.js";
+import { checkVersions } from "./version-checks.js";
+import { checkWaitSettings } from "./wait-checks.js";
+
+const AUTH_OK = "Every node can authenticate as a replica";
 
 export function serverChecks(
   cluster: ClusterConfig,
@@ -21,23 +29,26 @@ export function serverChecks(
       checkDuplicate(server, servers),
     ),
     ...checkEach("mode", servers, "Redis Cluster mode is off", checkMode),
-    ...checkEach("version", servers, "Every node runs Redis 6.2 or later, or Valkey", checkVersion),
+    ...checkVersions(servers),
+    ...checkSettings(servers),
     ...checkEach("commands", servers, "No command that a failover uses was denied", checkCommands),
     ...checkEach("read-only", servers, "Replicas and fenced nodes reject writes", checkReadOnly),
     ...checkEach("replication-auth", servers.length > 1 ? servers : [], AUTH_OK, checkReplicationAuth),
     ...checkEach("announced-address", servers, "No node announces another address", checkAnnouncedAddress),
-    ...checkEach("start-fenced", servers.length > 1 ? servers : [], "", () => START_FENCED),
-    ...checkPersistence(cluster, servers),
+    ...checkEach("start-fenced", servers.length > 1 ? servers : [], "", () => startFenced(policy)),
+    ...checkPersistence(cluster, policy, servers),
+    ...checkWaitSettings(policy, servers),
     ...checkBackups(cluster, policy, servers),
   ];
 }
 
 /** Redis reports neither its command line nor the role that it started with, so this is always shown. */
-const START_FENCED = advice(
-  "Make sure that every node starts fenced; Redis does not report this. Otherwise a primary that restarts with old data can overwrite its replicas",
-  "With `failover: auto`, start redis-server with --replicaof 127.0.0.1 0. The systemd drop-in in /usr/lib/clusterduck/redis-server.service.d/ does that",
-);
-const AUTH_OK = "Every node can authenticate as a replica";
+function startFenced({ waitReplicas = 0 }: FailoverPolicy): CheckFinding {
+  return advice(
+    `Make sure that every node starts fenced; Redis does not report this. Otherwise a primary that restarts with old data can overwrite its replicas${waitReplicas > 0 ? ", and lose confirmed writes despite wait_replicas" : ""}`,
+    "With `failover: auto`, start redis-server with --replicaof 127.0.0.1 0. The systemd drop-in in /usr/lib/clusterduck/redis-server.service.d/ does that",
+  );
+}
 
 function checkConnections({ name }: ClusterConfig, { servers, uninspected }: Inspection): ReadinessItem[] {
   if (uninspected.length === 0)
@@ -48,7 +59,12 @@ function checkConnections({ name }: ClusterConfig, { servers, uninspected }: Ins
           `Failover needs INFO, which is denied on ${AFFECTED}: ${error}`,
           "Check the username and password of the cluster's health check, and allow the command: ACL SETUSER USER +info",
         )
-      : advice(`Cannot inspect ${AFFECTED}: ${error}`, `duckctl explain ${name} ${addr}`),
+      : error === PROTECTED_MODE
+        ? advice(
+            `Protected mode is active on ${AFFECTED}: Redis refuses clients, replicas and coordinators from other hosts`,
+            "Set requirepass on that server to the password of the health check. On a trusted network, `protected-mode no` also works",
+          )
+        : advice(`Cannot inspect ${AFFECTED}: ${error}`, `duckctl explain ${name} ${addr}`),
   );
 }
 
@@ -69,18 +85,10 @@ function checkMode({ info }: InspectedServer): CheckFinding | [] {
   );
 }
 
-function checkVersion(server: InspectedServer): CheckFinding | [] {
-  if (!isOlderThan(server, 6, 2)) return [];
-  return advice(
-    `Redis ${server.info.get("redis_version")} on ${AFFECTED} cannot pause writes, so clients get READONLY errors during a switchover`,
-    "Upgrade to Redis 6.2 or later",
-  );
-}
-
 function checkCommands(server: InspectedServer): CheckFinding[] {
   const { rights, info } = server;
   const roleChange: ProbedCommand[] = isDenied(rights.SLAVEOF) ? ["REPLICAOF"] : [];
-  const pausing: ProbedCommand[] = isOlderThan(server, 6, 2) ? [] : ["CLIENT PAUSE", "CLIENT UNPAUSE"];
+  const pausing: ProbedCommand[] = isOlderThan(info, 6, 2) ? [] : ["CLIENT PAUSE", "CLIENT UNPAUSE"];
   const findings = [
     ...(rights.REPLICAOF === "unverified" ? [unverifiedRights(server)] : []),
     ...denied(
@@ -176,38 +184,6 @@ function checkAnnouncedAddress({ addr, settings, announcesOtherHost }: Inspected
   );
 }
 
-function checkPersistence({ checks }: ClusterConfig, servers: readonly InspectedServer[]): ReadinessItem[] {
-  const isAnyPersistent = servers.some((server) => isPersistent(server) === true);
-  // The `info` health check reports failed writes itself.
-  const reportFailing = checks.some(({ type }) => type === "info") ? advice : warning;
-  return checkEach("persistence", servers, "Every node saves its data to disk", (server) => {
-    const failing = ["rdb_last_bgsave_status", "aof_last_write_status", "aof_last_bgrewrite_status"].find(
-      (field) => server.info.get(field) === "err",
-    );
-    if (failing !== undefined)
-      return reportFailing(
-        `Saving to disk fails on ${AFFECTED} (${failing}:err): a restart loses recent writes`,
-        "Check the Redis log, the free disk space and the permissions of the data directory",
-      );
-    const hint = "Set `appendonly yes` on every node, unless the data is disposable";
-    const state = isPersistent(server);
-    if (state === null) return advice(`AOF is off on ${AFFECTED}, and the RDB setting cannot be read`, hint);
-    if (state) return [];
-    return advice(
-      isAnyPersistent
-        ? `Persistence is off on ${AFFECTED} but enabled on other nodes: how much data survives a restart depends on which node is the primary`
-        : `Persistence is off on ${AFFECTED}: all data is lost if every node restarts`,
-      hint,
-    );
-  });
-}
-
-/** Whether the server saves its data with AOF or RDB. Null if the RDB setting cannot be read. */
-function isPersistent({ info, settings }: InspectedServer): boolean | null {
-  if (info.get("aof_enabled") === "1") return true;
-  return settings.save === undefined ? null : settings.save !== "";
-}
-
 function checkBackups(
   { name }: ClusterConfig,
   { backups, maxBackupBytes }: FailoverPolicy,
@@ -217,7 +193,7 @@ function checkBackups(
   if (backups === 0) return [passed("backups", `Backups are turned off, so ${confirm}`)];
   const consequence = `no backup is possible, so ${confirm}`;
   return checkEach("backups", servers, "A diverged dataset can be backed up before a resync", (server) => {
-    const functions = isOlderThan(server, 7, 0) ? [] : (["FUNCTION DUMP"] as const);
+    const functions = isOlderThan(server.info, 7, 0) ? [] : (["FUNCTION DUMP"] as const);
     const findings = denied(server, ["SCAN", "DUMP", "PTTL", "SELECT", ...functions], consequence);
     if (server.rights.DUMP === "unverified") findings.push(unverifiedRights(server));
     if (server.settings["replica-serve-stale-data"] === "no")
@@ -236,10 +212,4 @@ function checkBackups(
       );
     return findings;
   });
-}
-
-/** False if the server does not report a version. Valkey reports Redis 7.2. */
-function isOlderThan({ info }: InspectedServer, major: number, minor: number): boolean {
-  const [ownMajor = NaN, ownMinor = NaN] = info.get("redis_version")?.split(".").map(Number) ?? [];
-  return ownMajor < major || (ownMajor === major && ownMinor < minor);
 }

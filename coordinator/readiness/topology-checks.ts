@@ -2,6 +2,7 @@
 import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import type { FailoverPolicy } from "../../common/config/schema/failover-policy.js";
 import { formatDuration } from "../../common/text/duration.js";
+import { commandCounts } from "../../redis/info-text.js";
 import type { Assessment } from "../failover/assessment.js";
 import type { AgentRecord } from "../state/model.js";
 import type { Inspection } from "./inspect.js";
@@ -34,6 +35,7 @@ export function topologyChecks(
       (node) => checkFencing(node, cluster, topology),
     ),
     ...checkMinReplicas(topology, inspection),
+    ...checkConfigRewrite(topology, inspection),
     ...checkEach("busy-detection", withAgent, "Agents can distinguish a busy Redis from a hung one", (node) =>
       checkBusyDetection(node, policy),
     ),
@@ -112,6 +114,23 @@ function checkMinReplicas({ nodes }: Topology, { servers }: Inspection): Readine
     advice(
       `min-replicas-to-write is not set on ${AFFECTED}. That setting stops writes to a partitioned primary even if its agent hangs. The cost: ${cost}`,
       "On every node: CONFIG SET min-replicas-to-write 1, CONFIG SET min-replicas-max-lag 2, CONFIG REWRITE",
+    ),
+  );
+}
+
+function checkConfigRewrite({ nodes }: Topology, { servers }: Inspection): ReadinessItem[] {
+  const failing = servers.flatMap(({ addr, info }) => {
+    const { calls, failed } = commandCounts(info, "config|rewrite");
+    // The counters cover attempts that this leader did not make, but do not say whether the last one failed.
+    const hasNeverWorked = failed > 0 && failed === calls;
+    const error = nodes.find((node) => node.addr === addr)?.rewriteError;
+    const file = info.get("config_file") ?? "";
+    return file !== "" && (error !== undefined || hasNeverWorked) ? [{ addr, file, error }] : [];
+  });
+  return checkEach("config-rewrite", failing, "", ({ file, error }) =>
+    advice(
+      `CONFIG REWRITE failed on ${AFFECTED}${error === undefined ? "" : ` (${error})`}: a restarted server returns to the role and the masterauth in ${file}`,
+      `Let the user of Redis write to ${file} and its directory, then run CONFIG REWRITE`,
     ),
   );
 }

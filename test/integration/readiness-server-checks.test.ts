@@ -1,22 +1,11 @@
 /** The readiness checks against real Redis servers with restricted users and unusual settings. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { TestContext } from "node:test";
 
-import { systemClock } from "../../common/async/clock.js";
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
-import type { CheckConfig } from "../../common/config/checks/index.js";
-import type { FailoverPolicy } from "../../common/config/schema/failover-policy.js";
-import { inspectCluster } from "../../coordinator/readiness/inspect.js";
-import type { Inspection } from "../../coordinator/readiness/inspect.js";
-import type { CheckName, ReadinessItem } from "../../coordinator/readiness/item.js";
 import { serverChecks } from "../../coordinator/readiness/server-checks.js";
-import { endpointLoader } from "../../redis/endpoint.js";
-import { RedisConnection } from "../../redis/resp/connection.js";
-import { atEnd } from "../support/at-end.js";
 import { clusterOf } from "../support/cluster-config.js";
-import { startRedis } from "../support/redis-server.js";
-import type { RedisServer, RedisServerOptions } from "../support/redis-server.js";
+import { check, only, send, start } from "../support/readiness.js";
 
 const DUCK = { username: "duck", password: "secret" };
 const user = (rules: string) => ({ user: `duck on >secret ${rules}` });
@@ -31,7 +20,15 @@ test("default settings yield advice only, and the probes leave no trace on the s
     [],
   );
   assert.match(only(items, "persistence").message, /^Persistence is off on \S+, \S+: all data is lost/);
-  for (const name of ["connection", "mode", "version", "read-only", "replication-auth", "backups"] as const)
+  for (const name of [
+    "connection",
+    "mode",
+    "version",
+    "settings",
+    "read-only",
+    "replication-auth",
+    "backups",
+  ] as const)
     assert.equal(only(items, name).result, "ok", name);
   const stats = await send(servers[0], "INFO", "commandstats", "errorstats");
   assert.doesNotMatch(stats, /errorstat_|replicaof|slaveof|pause|kill|rewrite|config\|set/);
@@ -187,40 +184,3 @@ test("Redis Cluster mode fails; an old version and failed saves are warnings", a
   assert.match(only(items, "version").message, /^Redis 6\.0\.20 on \S+ cannot pause writes/);
   assert.match(only(items, "persistence").message, /rdb_last_bgsave_status:err/);
 });
-
-async function start(t: TestContext, config: RedisServerOptions["config"] = {}): Promise<RedisServer> {
-  const server = await startRedis({ config });
-  atEnd(t, () => server.stop());
-  return server;
-}
-
-async function check(
-  servers: readonly RedisServer[],
-  options: Readonly<Record<string, string>> = {},
-  { earlier, policy }: { readonly earlier?: Inspection; readonly policy?: Partial<FailoverPolicy> } = {},
-) {
-  const checks: CheckConfig[] = [
-    { id: "info", type: "info", options, everyMs: 1_000, timeoutMs: 1_000, fall: 3, rise: 2 },
-  ];
-  const cluster = clusterOf({ name: "cache", type: "redis", checks });
-  const addrs = servers.map(({ addr }) => addr);
-  const { signal } = new AbortController();
-  const inspection = await inspectCluster(addrs, { checks, clock: systemClock, signal, earlier });
-  return { inspection, items: serverChecks(cluster, { ...CONFIG_DEFAULTS.failover, ...policy }, inspection) };
-}
-
-function only(items: readonly ReadinessItem[], name: CheckName): ReadinessItem {
-  const [item, ...more] = items.filter((each) => each.check === name);
-  assert.ok(item !== undefined && more.length === 0, JSON.stringify(items));
-  return item;
-}
-
-async function send(server: RedisServer | undefined, name: string, ...args: string[]): Promise<string> {
-  const connection = new RedisConnection(endpointLoader([], server?.addr ?? ""), () => undefined);
-  try {
-    await connection.open();
-    return String(await connection.send(name, args));
-  } finally {
-    connection.destroy();
-  }
-}

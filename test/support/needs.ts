@@ -1,4 +1,6 @@
 /** Skips a test that this machine cannot run. Call these functions in a test or a hook, never at module level. */
+import { networkInterfaces } from "node:os";
+
 import { findCommand, findProgram, programEnvironment } from "../../scripts/programs/find.mjs";
 import type { ProgramName } from "../../scripts/programs/table.mjs";
 
@@ -22,6 +24,15 @@ export function needCommand(name: string): string {
 /** For a test that needs an unknown name or an unreachable address. Elsewhere its packets would leave the machine. */
 export function needNamespace(): void {
   if (process.env["DUCK_TESTS_NAMESPACE"] === undefined) skipTest("needs the network namespace of npm test");
+}
+
+/** Returns the address besides loopback that the network namespace of `npm test` has, or skips the test. */
+export function needNonLoopbackAddress(): string {
+  const wanted = "198.19.0.1";
+  const isPresent = Object.values(networkInterfaces()).some((list) =>
+    list?.some(({ address }) => address === wanted),
+  );
+  return isPresent ? wanted : skipTest("needs the network namespace of npm test, with its packet filter");
 }
 
 /** The runner counts a test that throws this error as skipped. */

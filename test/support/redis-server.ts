@@ -17,6 +17,8 @@ export type RedisServerOptions = {
   readonly port?: number;
   /** Directives as in redis.conf: `{ maxmemory: "1mb", save: "" }`; a list repeats the directive. */
   readonly config?: Readonly<Record<string, string | readonly string[]>>;
+  /** A file for CONFIG REWRITE. It is read before `config`. */
+  readonly configFile?: string;
   /** Data directory to use and keep; default: a temporary one that `stop` removes. */
   readonly dir?: string;
   /**
@@ -71,7 +73,7 @@ function launch(
   port: number,
   socketPath: string,
   dir: string,
-  { program = "redis-server", config }: RedisServerOptions,
+  { program = "redis-server", config, configFile }: RedisServerOptions,
 ): { child: ChildProcess; output: () => string } {
   const defaults = {
     port: String(port),
@@ -87,7 +89,9 @@ function launch(
   const lines = Object.entries({ ...defaults, ...config }).flatMap(([name, value]) =>
     (typeof value === "string" ? [value] : value).map((one) => `${name} ${one === "" ? '""' : one}`),
   );
-  const child = spawn(program, ["-"], { stdio: ["pipe", "pipe", "pipe"] });
+  const child = spawn(program, configFile === undefined ? ["-"] : [configFile, "-"], {
+    stdio: ["pipe", "pipe", "pipe"],
+  });
   let text = "";
   const appendOutput = (chunk: Buffer): void => {
     text = (text + chunk.toString()).slice(-4_000);

@@ -1,0 +1,96 @@
+/** `status` and the checklist name why a Redis server does not work, until the cause ends. */
+import assert from "node:assert/strict";
+import { mkdir, readFile, rename, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { describe, test } from "node:test";
+import type { TestContext } from "node:test";
+
+import { atEnd, temporaryFolder } from "../support/at-end.js";
+import { succeed } from "../support/duckctl.js";
+import { needNonLoopbackAddress } from "../support/needs.js";
+import { send, start } from "../support/readiness.js";
+import { startTestTier } from "../support/test-tier.js";
+import { until } from "../support/until.js";
+
+const STATUS = ["status", "-o", "json"];
+const CHECKLIST = ["failovers", "check", "cache"];
+
+// The tests mostly wait for the next inspection.
+describe("named causes", { concurrency: true }, () => {
+  test("a replica that cannot load the primary's RDB format, until it is upgraded", async (t) => {
+    const primary = await start(t, {}, { program: "valkey-server" });
+    const config = { replicaof: `127.0.0.1 ${primary.port}` };
+    const replica = await start(t, config);
+    const { shows, lacks } = await startCluster(t, "auto", [primary.addr, replica.addr]);
+
+    await shows(STATUS, /Redis 7\.0\.\d+ on \S+ cannot sync from the primary \S+ \(Valkey 9/);
+
+    await replica.stop();
+    await start(t, config, { program: "valkey-server", port: replica.port });
+    await lacks(STATUS, /cannot sync|first sync/);
+  });
+
+  test("a replica whose full syncs keep failing, until one succeeds", async (t) => {
+    const primary = await start(t, { user: "copy on >secret +ping +replconf" });
+    const replica = await start(t, {
+      replicaof: `127.0.0.1 ${primary.port}`,
+      masteruser: "copy",
+      masterauth: "secret",
+    });
+    const { shows, lacks } = await startCluster(t, "auto", [primary.addr, replica.addr]);
+
+    await shows(STATUS, new RegExp(`keep failing, so ${replica.addr} cannot replicate`));
+
+    await send(primary, "ACL", "SETUSER", "copy", "+psync");
+    await lacks(STATUS, /keep failing/);
+  });
+
+  test("a failed CONFIG REWRITE, until a retry has saved the role", async (t) => {
+    const folder = join(await temporaryFolder(t), "etc");
+    const configFile = join(folder, "redis.conf");
+    await mkdir(folder);
+    await writeFile(configFile, "");
+    const primary = await start(t);
+    const replica = await start(t, { replicaof: `127.0.0.1 ${primary.port}` }, { configFile });
+    await send(replica, "CONFIG", "REWRITE");
+    const { tier, shows, lacks } = await startCluster(t, "manual", [primary.addr, replica.addr]);
+    await shows(CHECKLIST, /Would promote: 127/);
+    await shows(["nodes", "list"], /healthy[^]*healthy/);
+    await lacks(CHECKLIST, /config-rewrite/);
+
+    // File permissions would not stop root.
+    await rename(folder, `${folder}-moved`);
+    await succeed(tier, "nodes", "promote", "cache", replica.addr);
+    await shows(CHECKLIST, new RegExp(`CONFIG REWRITE failed on ${replica.addr} \\(No such file`));
+
+    await rename(`${folder}-moved`, folder);
+    await lacks(CHECKLIST, /config-rewrite/);
+    assert.doesNotMatch(await readFile(configFile, "utf8"), /^replicaof/m);
+  });
+
+  test("protected mode, until the server has the password", async (t) => {
+    const host = needNonLoopbackAddress();
+    const server = await start(t, { bind: `127.0.0.1 ${host}` });
+    const { shows, lacks } = await startCluster(t, "manual", [`${host}:${server.port}`], "password: secret");
+
+    await shows(STATUS, /protected mode: .* Set requirepass/);
+
+    await send(server, "CONFIG", "SET", "requirepass", "secret");
+    await lacks(STATUS, /protected mode/);
+  });
+});
+
+async function startCluster(t: TestContext, failover: string, addrs: readonly string[], check = "") {
+  const tier = await startTestTier({
+    yaml: `clusters: {cache: {type: redis, failover: ${failover}, nodes: ${JSON.stringify(addrs)}, health_checks: [{type: info, every: 300ms, timeout: 5s, ${check}}]}}`,
+  });
+  atEnd(t, () => tier.stop());
+  const untilMatch = (isWanted: boolean) => async (args: readonly string[], pattern: RegExp) => {
+    let out = "";
+    await until(
+      async () => (out = (await tier.duckctl(...args)).out) !== "" && pattern.test(out) === isWanted,
+      () => `duckctl ${args.join(" ")} ${isWanted ? "shows" : "lacks"} ${pattern}:\n${out}`,
+    );
+  };
+  return { tier, shows: untilMatch(true), lacks: untilMatch(false) };
+}
