@@ -122,6 +122,35 @@ clusters:
   },
 );
 
+longTest("with wait_replicas, the API and the web UI show the proof for confirmed writes", async (t) => {
+  const old = await startRedis();
+  const next = await startRedis({ config: { replicaof: `127.0.0.1 ${old.port}` } });
+  atEnd(t, () => Promise.all([old.stop(), next.stop()]));
+  const tier = await startTestTier({
+    yaml: `
+clusters:
+  cache:
+    type: redis
+    failover_policy: {wait_replicas: 1}
+    nodes: ["${old.addr}", "${next.addr}"]
+    health_checks: [{type: info, require_role: primary, every: 100ms, timeout: 500ms}]
+`,
+  });
+  atEnd(t, () => tier.stop());
+  await succeed(tier, "wait", "nodes", "cache", "--timeout", "1m");
+
+  await succeed(tier, "nodes", "promote", "cache", next.addr);
+
+  const url = `http://${tier.coordinator.httpAddress}`;
+  const [{ confirmedWrites }] = await (await fetch(`${url}/api/v1/failovers`)).json();
+  const { detail, ...proof } = confirmedWrites;
+  assert.deepEqual(proof, { waitReplicas: 1, proof: "complete" });
+  const page = await openPage(await startBrowser(t), `${url}/cache`);
+  const history = page.getByRole("region", { name: "Failover history" });
+  await history.getByText(`proven complete (wait_replicas: 1). ${detail}`, { exact: true }).waitFor();
+  assert.deepEqual(page.complaints, []);
+});
+
 function client(t: TestContext, port: number): Redis {
   const redis = new Redis(port, "127.0.0.1", { maxRetriesPerRequest: null });
   redis.on("error", () => undefined);

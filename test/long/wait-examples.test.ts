@@ -47,8 +47,21 @@ test("the examples never confirm a write that the replica lacks", async (t) => {
     assert.deepEqual(await run(null, "INCR", "order"), ["unknown", "unknown"]);
   });
 
+  await t.test("WAITAOF counts the primary's disk and the replica's", async () => {
+    await primary.set("durable", "1");
+
+    assert.deepEqual(await primary.call("WAITAOF", 1, 1, 0), [1, 1]);
+  });
+
   // The replica stays connected, but applies no more writes.
   await replica.call("CLIENT", "PAUSE", "600000", "WRITE");
+
+  await t.test("inside MULTI, WAIT succeeds for a write that the replica lacks", async () => {
+    const replies = await primary.multi().set("inside", "1").wait(1, 0).exec();
+
+    assert.deepEqual(replies?.at(-1), [null, 1]);
+    assert.equal(await replica.get("inside"), null);
+  });
 
   await t.test("a timeout is unknown, and so is a retry that changes nothing", async () => {
     assert.deepEqual(await run(null, "SET", "lock", "mine", "NX"), ["unknown", "unknown"]);
@@ -88,11 +101,12 @@ test("the examples never confirm a write that the replica lacks", async (t) => {
 
 /** Uses Valkey, because in Redis 7.0 any command makes WAIT cover all earlier writes, which hides these faults. */
 async function startCluster(t: TestContext) {
-  const first = await startRedis({ program: "valkey-server" });
+  const config = { appendonly: "yes" };
+  const first = await startRedis({ program: "valkey-server", config });
   atEnd(t, () => first.stop());
   const second = await startRedis({
     program: "valkey-server",
-    config: { replicaof: `127.0.0.1 ${first.port}` },
+    config: { ...config, replicaof: `127.0.0.1 ${first.port}` },
   });
   atEnd(t, () => second.stop());
   const [primary, replica] = [closedAtEnd(t, new Redis(first.port)), closedAtEnd(t, new Redis(second.port))];
