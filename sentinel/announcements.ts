@@ -1,6 +1,6 @@
 import type { RespValue } from "./resp-value.js";
 import type { SentinelClient } from "./commands.js";
-import { clientEndpoint, instanceName } from "./known-clusters.js";
+import { clientEndpoint, instanceName, isDownForClients } from "./known-clusters.js";
 import type { Instance, SentinelEvent, MasterGroup } from "./known-clusters.js";
 import type { SentinelTier } from "./records.js";
 
@@ -18,12 +18,12 @@ export function announcementsOf(
         channel: "+switch-master",
         text: `${to.name} ${addressOf(from.primary, from)} ${addressOf(to.primary, to)}`,
       },
-      ...to.replicas.map((replica) => ({ channel: "+slave", text: describe(replica, to) })),
+      ...to.replicas.flatMap((replica) => introduce(replica, to)),
     ];
   }
   const { kind, instance, cluster } = event;
+  if (kind === "joined") return introduce(instance, cluster);
   const text = describe(instance, cluster);
-  if (kind === "joined") return [{ channel: "+slave", text }];
   const sdown = { channel: kind === "down" ? "+sdown" : "-sdown", text };
   if (instance !== cluster.primary) return [sdown];
   return [
@@ -32,6 +32,15 @@ export function announcementsOf(
       ? { channel: "+odown", text: `${text} #quorum ${quorum}/${quorum}` }
       : { channel: "-odown", text },
   ];
+}
+
+/** A subscriber takes a new replica to be up unless `+sdown` follows. */
+function introduce(replica: Instance, cluster: MasterGroup): readonly Announcement[] {
+  const text = describe(replica, cluster);
+  return (isDownForClients(replica) ? ["+slave", "+sdown"] : ["+slave"]).map((channel) => ({
+    channel,
+    text,
+  }));
 }
 
 /** The Pub/Sub messages for one client: one for the channel, and one for each matching pattern. */

@@ -39,6 +39,7 @@ test("each change is published as Sentinel's events, after the replies have been
     "h:2",
     "+switch-master cache h 1 h 2",
     "+slave slave h:1 h 1 @ cache h 2",
+    "+sdown slave h:1 h 1 @ cache h 2",
     "+slave slave h:3 h 3 @ cache h 2",
     "h:2",
     "-sdown slave h:1 h 1 @ cache h 2",

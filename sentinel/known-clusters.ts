@@ -8,6 +8,7 @@ export type HostAndPort = { readonly host: string; readonly port: number };
 
 /** One Redis server. Its `host` and `port` are the node's configured address, and identify it. */
 export type Instance = HostAndPort & {
+  /** It has failed, or it is a replica that lacks the data. */
   readonly isDown: boolean;
   /** It is down because requests time out, not because it refuses connections. */
   readonly isSilent?: true;

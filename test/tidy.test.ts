@@ -64,6 +64,10 @@ const PURE = [
   "coordinator/decide/",
   "coordinator/render/",
   "redis/safety/",
+  "redis/read-rule.ts",
+  "redis/status.ts",
+  "redis/role.ts",
+  "redis/info-text.ts",
 ];
 /** The loop that drives the pure decision code. It owns the clock and the streams. */
 const IMPURE = ["coordinator/decide/loop/"];

@@ -46,6 +46,11 @@ export function hasRoleCheck(cluster: Pick<ClusterConfig, "checks"> | undefined)
   return cluster?.checks.some(isRoleCheck) === true;
 }
 
+/** Whether a check reads INFO, which shows if a Redis replica has the data. */
+export function hasInfoCheck(cluster: Pick<ClusterConfig, "checks"> | undefined): boolean {
+  return cluster?.checks.some(({ type }) => type === "info") === true;
+}
+
 /** Whether frontends and service discovery can select the cluster's nodes by role. */
 export function hasRoles(cluster: Pick<ClusterConfig, "type" | "checks">): boolean {
   return CLUSTER_TYPES[cluster.type].hasRoles || hasRoleCheck(cluster);

@@ -1,4 +1,4 @@
-import type { NodeRef, NodeRole, NodeState, NodeSymptom } from "./node.js";
+import type { NodeRef, NodeRole, NodeState, NodeSymptom, ReadObjection } from "./node.js";
 import type { CheckOutcome, CheckReason } from "./observation.js";
 
 /** An observer's latest result of one check, as the voter saw it. Stored in the log for `duckctl explain`. */
@@ -48,6 +48,7 @@ export type Transition = {
   /** The Redis process that the node's agent reports. If absent, the node is identified by its address. */
   readonly runId?: string;
   readonly symptom?: NodeSymptom;
+  readonly readObjection?: ReadObjection;
   /** The zone of the node's local agent, if known. */
   readonly zone?: string;
   readonly ballots: readonly Ballot[];

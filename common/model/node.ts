@@ -18,7 +18,7 @@ export type Overlay = {
 /** The replication role that a node reports. */
 export type NodeRole = "primary" | "replica";
 
-/** The kind of failure of a node in a `failover: auto` cluster, if it affects routing. */
+/** The kind of failure of a Redis node, if it affects routing. All but `unlinked` need `failover: auto`. */
 export type NodeSymptom =
   /** A degraded primary whose only problem is that it does not respond. It keeps its traffic. */
   | "silent"
@@ -26,6 +26,17 @@ export type NodeSymptom =
   | "unlinked"
   /** Down, because a process that its agent has not reported responds at its address. It never gets traffic. */
   | "foreign";
+
+/** Why a Redis server lacks the data that readers expect. */
+export type ReadObjection =
+  /** It has not completed a sync since it started, or since it flushed its data for one. */
+  | "unsynced"
+  | "syncing"
+  | "loading"
+  /** Its dataset does not descend from the primary's. */
+  | "unrelated"
+  /** A primary has accepted writes without it. */
+  | "stale";
 
 /** Whether a node gets traffic (`place`: in rotation, draining or out), and the rule that decided it. */
 export type Rotation = {
@@ -40,6 +51,8 @@ export type RotationRule =
   | "state"
   /** Out: its failure is conclusive. */
   | "certain"
+  /** Out: it is a replica that lacks the data. */
+  | "data"
   /** Out: it has never been healthy. */
   | "new"
   /** An operator's override applies, or the node is a spare. */

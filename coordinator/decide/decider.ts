@@ -2,7 +2,7 @@
  * Turns reports and votes into decisions, for one coordinator. Deterministic: every call is given the time, and `tick`
  * returns what to do. The caller commits the proposed decisions and reports back what was committed.
  */
-import { hasRoleCheck } from "../../common/config/cluster-types.js";
+import { hasInfoCheck, hasRoleCheck } from "../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import { freshnessMs } from "../../common/model/assignment.js";
 import type { ScheduledNode, ObserverOverload } from "../../common/model/assignment.js";
@@ -11,12 +11,14 @@ import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import type { Command } from "../state/commands.js";
+import { allows } from "../state/features.js";
 import type { NodeRecord } from "../state/model.js";
 import { clusterNodes } from "../state/state.js";
 import { checkedRoleOf, isRoleChecked } from "./checked-role.js";
 import { DecisionQueue, isSameChange } from "./decision-queue.js";
 import type { NodeStateChange } from "./decision-queue.js";
 import type { Evidence } from "./evidence.js";
+import { readVerdictOf } from "./read-verdict.js";
 import { ReportStore } from "./report-store.js";
 import { NodeEvaluator } from "./node-evaluator.js";
 import type { EvaluatedNode } from "./node-evaluator.js";
@@ -256,6 +258,19 @@ export class Decider {
       const memberCount = this.#context.members().length;
       const known = { evidence, votes, memberCount, uncheckedMs: nowMs - tracked.roleCheckedAtMs };
       change = { ...change, role: checkedRoleOf(this.#context.state, record, to, known) };
+    }
+    // Reads from a replica without the data must stop just as promptly.
+    const hasReadVerdict =
+      change.role !== null && hasInfoCheck(cluster) && allows(this.#context.state, "readObjections");
+    if (this.#isLeader && hasReadVerdict) {
+      const { objection, missingSinceMs } = readVerdictOf(this.#context.state, record, {
+        evidenceOf: (node) => (node === record ? evidence : this.#evaluator.evidenceOf(node, cluster, nowMs)),
+        isConclusivelyDown: change.isConclusive,
+        missingSinceMs: tracked.missingSinceMs,
+        nowMs,
+      });
+      tracked.missingSinceMs = missingSinceMs;
+      change = { ...change, readObjection: objection };
     }
     const isWanted = !isSameChange(change, committed);
     this.#queue.setChange(key, this.#isLeader && isWanted ? change : null, nowMs);

@@ -1,5 +1,5 @@
 /** Batches node state changes into decisions, and tracks those that are proposed but not yet committed. */
-import type { NodeKey, NodeRole, NodeState, NodeSymptom } from "../../common/model/node.js";
+import type { NodeKey, NodeRole, NodeState, NodeSymptom, ReadObjection } from "../../common/model/node.js";
 import { compareText } from "../../common/text/compare-text.js";
 
 /** The desired state of a node. */
@@ -12,6 +12,7 @@ export type NodeStateChange = {
   readonly ip: string | undefined;
   readonly runId?: string | undefined;
   readonly symptom?: NodeSymptom | undefined;
+  readonly readObjection?: ReadObjection | undefined;
 };
 
 export type QueuedChange = NodeStateChange & {
@@ -110,7 +111,8 @@ export function isSameChange(one: NodeStateChange, other: NodeStateChange): bool
     one.standby === other.standby &&
     one.ip === other.ip &&
     one.runId === other.runId &&
-    one.symptom === other.symptom
+    one.symptom === other.symptom &&
+    one.readObjection === other.readObjection
   );
 }
 

@@ -19,6 +19,8 @@ export type TrackedNode = {
   isSilent: boolean;
   /** When an observer last ran the check that has `roles`. */
   roleCheckedAtMs: number;
+  /** See `ReadVerdict`. */
+  missingSinceMs: number | null;
   probedUntilMs: number;
   /** When the sweep next selects the node. */
   dueMs: number;
@@ -67,6 +69,7 @@ export class NodeTracker {
       informedAtMs: nowMs,
       isSilent: false,
       roleCheckedAtMs: nowMs,
+      missingSinceMs: null,
       probedUntilMs: -Infinity,
       dueMs: nowMs,
     };
@@ -115,6 +118,7 @@ export class NodeTracker {
     for (const tracked of this.#nodes.values()) {
       tracked.informedAtMs = nowMs;
       tracked.roleCheckedAtMs = nowMs;
+      tracked.missingSinceMs = null;
     }
   }
 

@@ -1,5 +1,5 @@
 /** Derives from the votes on a node what its committed record should be, and the transition that commits it. */
-import { mayReportRoles } from "../../common/config/cluster-types.js";
+import { hasInfoCheck, mayReportRoles } from "../../common/config/cluster-types.js";
 import type { Transition } from "../../common/model/decision.js";
 import type { NodeState, NodeSymptom } from "../../common/model/node.js";
 import { isForeignNode } from "../state/failover/failovers.js";
@@ -48,7 +48,10 @@ export function desiredChange(
   const agentIp = cluster?.failoverPolicy?.connectBy === "ip" ? agentReportedIp(evidence) : undefined;
   const ip = agentIp ?? (updatesIp ? chooseNodeIp(evidence, record.ip) : record.ip);
   const runId = to === "unknown" ? record.runId : reportedRunId;
-  const hasSymptoms = cluster?.failover === "auto" && allows(state, "verifiedRouting");
+  const hasSymptoms =
+    cluster?.failover === "auto"
+      ? allows(state, "verifiedRouting")
+      : record.role === "replica" && hasInfoCheck(cluster) && allows(state, "readObjections");
   const symptom = hasSymptoms ? symptomOf(record, { to, runId }, evidence) : undefined;
   // Nothing would update this role. A decision that was in flight while its check was removed may have committed it.
   if (cluster !== undefined && !mayReportRoles(cluster) && allows(state, "checkedRoles"))
@@ -62,8 +65,8 @@ export function isConclusivelyDown(to: NodeState, votes: readonly MemberVote[]):
 }
 
 export function committedOf(record: NodeRecord): NodeStateChange {
-  const { state, isConclusive, role, standby, ip, runId, symptom } = record;
-  return { to: state, isConclusive, role, standby, ip, runId, symptom };
+  const { state, isConclusive, role, standby, ip, runId, symptom, readObjection } = record;
+  return { to: state, isConclusive, role, standby, ip, runId, symptom, readObjection };
 }
 
 export function transitionOf(
@@ -71,7 +74,7 @@ export function transitionOf(
   change: NodeStateChange,
   votes: readonly MemberVote[],
 ): Transition {
-  const { to, isConclusive, role, standby, ip, runId, symptom } = change;
+  const { to, isConclusive, role, standby, ip, runId, symptom, readObjection } = change;
   const agreeing = votes.find((vote) => vote.verdict === to) ?? votes[0];
   const cause = agreeing === undefined ? "" : agreeing.cause === "" ? agreeing.ballot.rule : agreeing.cause;
   return {
@@ -86,12 +89,13 @@ export function transitionOf(
     ...(ip === undefined ? {} : { ip }),
     ...(runId === undefined ? {} : { runId }),
     ...(symptom === undefined ? {} : { symptom }),
+    ...(readObjection === undefined ? {} : { readObjection }),
     ballots: votes.map((vote) => vote.ballot),
   };
 }
 
 /**
- * Classifies the failure of a node in a `failover: auto` cluster, where routing depends on more than its state.
+ * Classifies the failure of a Redis node, where routing depends on more than its state.
  * @param desired The state and the run ID that the same decision commits.
  */
 function symptomOf(

@@ -21,7 +21,7 @@ export function serviceNodesOf(
   cluster: ClusterConfig,
   records: readonly NodeRecord[],
   context: {
-    readonly state: Pick<StateView, "config" | "nodes" | "failovers" | "agents" | "members">;
+    readonly state: Pick<StateView, "config" | "nodes" | "failovers" | "agents" | "members" | "featureLevel">;
     /** The network identity of this coordinator. */
     readonly networkIdentity: string;
     readonly nowMs: number;

@@ -1,13 +1,13 @@
-/** Decides which servers the replica Service routes to. Pure. */
+/** Decides which servers the replica Service routes to: the rule for readers, applied to the leader's probes. Pure. */
 import { compareText } from "../../common/text/compare-text.js";
+import { readObjectionTo } from "../../redis/read-rule.js";
 import { summarizeReplication } from "../failover/replication-summary.js";
+import { serverAt } from "../failover/view.js";
 import type { ClusterView, ServerView } from "../failover/view.js";
 import { heldStateOf } from "../state/state.js";
 
 export type ReadableReplica = { readonly addr: string; readonly ip: string; readonly runId: string };
 
-/** Time for a replica to connect to a new primary. Sentinel clients get the same tolerance. */
-const UNLINKED_MAX_MS = 2_000;
 const SILENT_MAX_MS = 3_000;
 
 /** A replica enters when it is in sync. It stays until there is evidence against it, so reads survive a failover. */
@@ -56,10 +56,23 @@ function isCurrent(
   { addr, status, unlinkedSinceMs }: ServerView,
   primary: string | null,
 ): boolean {
-  if (status === null || status.isLoading || status.role === "primary") return false;
+  if (status === null || status.role === "primary") return false;
+  const working = primary === null ? null : serverAt(view, primary)?.status;
+  const ids = [
+    working?.replicationId,
+    working?.previous?.id,
+    ...(view.evidence?.history.map(({ id }) => id) ?? []),
+  ];
+  const objection = readObjectionTo(status, {
+    before: null,
+    isReplicating: status.isLinkUp && status.replicationId === working?.replicationId,
+    primaryIds: ids.filter((id) => id !== undefined),
+    missedMs: primary === null ? 0 : view.nowMs - (unlinkedSinceMs ?? view.nowMs),
+    isStaleAllowed: false,
+  });
+  if (objection !== null) return false;
   const exclusion = view.evidence?.replicas[addr]?.exclusion;
   // A replica that still has a link may have copied the server that took the primary's address.
   if (primary === null) return !(status.isLinkUp && exclusion === "syncing");
-  if (primary !== view.primary?.addr) return false;
-  return unlinkedSinceMs === null ? exclusion !== "lagging" : view.nowMs - unlinkedSinceMs < UNLINKED_MAX_MS;
+  return primary === view.primary?.addr && (unlinkedSinceMs !== null || exclusion !== "lagging");
 }

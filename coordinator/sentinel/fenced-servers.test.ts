@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { FENCE_ADDR } from "../../redis/status.js";
+import { isDownForClients } from "../../sentinel/known-clusters.js";
 import type { MasterGroup } from "../../sentinel/known-clusters.js";
 import { ScriptedState } from "../../test/support/scripted-state.js";
 import { masterGroups } from "./master-groups.js";
@@ -20,6 +21,7 @@ function cache() {
   );
   script
     .decide("cache/a:1", "healthy", { role: "primary" })
+    .decide(["cache/b:1", "cache/c:1"], "healthy", { role: "replica" })
     .beginFailover("cache", null, "a:1")
     .endFailover();
   const reports = new Map<string, ServerReport>();
@@ -36,7 +38,8 @@ function cache() {
     groups = masterGroups(script.state, groups, reports);
     return groups
       .flatMap(({ primary, replicas }) => [primary, ...replicas])
-      .flatMap(({ host, isFenced }) => (isFenced ? host : []));
+      .filter(isDownForClients)
+      .map(({ host }) => host);
   };
   check(0, { a: "primary", b: "replica", c: "replica" });
   return { script, check };
@@ -48,15 +51,6 @@ test("a fenced primary is withheld until it resumes, and detached replicas serve
   for (const atMs of [1_000, 60_000])
     assert.deepEqual(check(atMs, { a: "detached", b: "detached", c: "detached" }), ["a"]);
   assert.deepEqual(check(61_000, { a: "primary", b: "replica", c: "replica" }), []);
-});
-
-test("a replica that has missed writes while detached is withheld until it replicates again", () => {
-  const { check } = cache();
-
-  assert.deepEqual(check(1_000, { a: "primary", b: "detached" }), []);
-  assert.deepEqual(check(4_000, { a: "primary", b: "detached" }), ["b"]);
-  assert.deepEqual(check(5_000, { a: "detached" }), ["a", "b"]);
-  assert.deepEqual(check(6_000, { a: "primary", b: "replica" }), []);
 });
 
 test("after a failover the new primary is offered before its next check, and the former one is not", () => {

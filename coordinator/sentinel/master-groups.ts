@@ -7,8 +7,9 @@ import { failoverInProgress } from "../state/failover/failovers.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import { currentPrimary, failoverPolicyOf, lastChange, primaryRecord } from "../state/failover/primary.js";
 import { routedIpOf } from "../state/failover/routes.js";
+import { mayServeReads } from "../state/nodes/readers.js";
 import { heldStateOf, clusterNodes } from "../state/state.js";
-import { isPrimaryFenced, isReplicaFenced } from "./fenced-servers.js";
+import { isPrimaryFenced } from "./fenced-servers.js";
 import type { ServerReport } from "./server-reports.js";
 
 type State = Pick<StateView, "config" | "nodes" | "failovers">;
@@ -57,22 +58,16 @@ function groupOf(
     (last !== undefined && primary !== lastPrimary);
   const pending = failoverInProgress(state, name);
   const target = pending === undefined ? undefined : instances.get(pending.to);
-  const reportOf = (addr = ""): ServerReport | undefined => reports.get(nodeKey({ cluster: name, addr }));
-  const lastReplicas = new Map(last?.replicas.map((each) => [instanceName(each), each]));
-  const replicas = [...instances].flatMap(([addr, instance]) => {
-    if (instance === primary) return [];
-    const seen = { own: reportOf(addr), primary: reportOf(current) };
-    const isFenced = isReplicaFenced(
-      state,
-      { cluster: name, addr },
-      seen,
-      lastReplicas.get(instanceName(instance)),
-    );
-    return isFenced ? { ...instance, isFenced } : instance;
+  const primaryReport = reports.get(nodeKey({ cluster: name, addr: current ?? "" }));
+  const replicas = clusterNodes(state, name).flatMap((node) => {
+    const instance = instances.get(node.addr);
+    if (instance === undefined || instance === primary) return [];
+    // Most clients choose replicas by their flags alone, and ignore `master-link-status`.
+    return mayServeReads(state, node) ? instance : { ...instance, isDown: true };
   });
   return {
     name,
-    primary: isPrimaryFenced(state, name, reportOf(current), last) ? { ...primary, isFenced: true } : primary,
+    primary: isPrimaryFenced(state, name, primaryReport, last) ? { ...primary, isFenced: true } : primary,
     replicas,
     epoch: Number(lastChange(state, name)?.id ?? 0),
     downAfterMs: policy.downAfterMs,

@@ -166,6 +166,8 @@ export const SINCE = {
   safetyCore: 22,
   /** `agentFound` has `ifJoined`. */
   conditionalAgents: 22,
+  /** A Redis node records why it lacks the data, which keeps it out of rotation and away from readers. */
+  readObjections: 22,
   /** A failover policy has `wait_replicas` and `wait_aof`. Records say who can confirm writes, and what a failover proved. */
   confirmedWrites: 22,
 } as const;

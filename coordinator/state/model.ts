@@ -13,6 +13,7 @@ import type {
   NodeSource,
   NodeState,
   NodeSymptom,
+  ReadObjection,
   Overlay,
   Rotation,
 } from "../../common/model/node.js";
@@ -159,6 +160,8 @@ export type NodeRecord = {
   /** With `failover: auto`, the Redis process that its agent last reported. If absent, its address identifies it. */
   readonly runId?: string;
   readonly symptom?: NodeSymptom;
+  /** Why the Redis server must get no reads. Use `mayServeReads`, which also covers nodes without a role. */
+  readonly readObjection?: ReadObjection;
   /** The zone of the node's local agent at the last decision. Empty if unknown. */
   readonly zone: string;
   readonly damping: { readonly penalty: number; readonly atMs: number };

@@ -3,16 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import type { Facts, Observation } from "../../common/model/observation.js";
-import { Decider } from "../../coordinator/decide/decider.js";
-import { placeNodesByRole } from "../../coordinator/render/by-role.js";
-import { masterGroups } from "../../coordinator/sentinel/master-groups.js";
-import { runQuery } from "../../sentinel/queries.js";
-import { PASSED, REFUSED, TIMED_OUT, aReport } from "../support/decision-fixtures.js";
-import { ScriptedState } from "../support/scripted-state.js";
-
-const [A, B, C] = ["a:1", "b:1", "c:1"] as const;
-const OWN = "coordinator:c1";
-const STEP_MS = 250;
+import { PASSED, REFUSED, TIMED_OUT } from "../support/decision-fixtures.js";
+import { A, B, C, OWN, routingScene } from "../support/routing-scene.js";
 
 function passing(role: string, runId: string, facts: Facts = {}): Observation {
   return { ...PASSED, facts: { role, run_id: runId, ...facts } };
@@ -23,93 +15,9 @@ function unlinked(runId: string): Observation {
   return { outcome: "degraded", reason: "staleReplica", detail: "fenced", latencyMs: 1, facts };
 }
 
-/** A healthy cluster whose primary is A. A node's agent and its run ID are named after its address. */
-function scene({ settings = "failover: auto", check = "", hasAgents = true, level = 19 } = {}) {
-  const yaml = `{cache: {type: redis, ${settings}, nodes: ["${A}", "${B}", "${C}"], health_checks: [{type: info, ${check}}]}}`;
-  const script = new ScriptedState(yaml, level).beginFailover("cache", null, A).endFailover();
-  const { state } = script;
-  const results = new Map<
-    string,
-    { addr: string; observer: string; observation: Observation; count: number }
-  >();
-  const agents = new Set<string>(hasAgents ? [A, B, C] : []);
-  let nowMs = 0;
-  const start = (): Decider => {
-    const context = {
-      coordinatorId: "c1",
-      state,
-      members: () => ["c1"],
-      zoneOf: () => "",
-      mayProbe: () => true,
-    };
-    const started = new Decider(
-      { ...context, localAgentOf: ({ addr }) => (agents.has(addr) ? addr : null) },
-      nowMs,
-    );
-    for (const observer of [...agents, "p1", "p2"]) started.observerConnected(observer, "boot", nowMs);
-    started.onLeadership(true, nowMs);
-    return started;
-  };
-  let decider = start();
-  const it = {
-    script,
-    node: (addr: string) => state.nodes.get(`cache/${addr}`) ?? assert.fail(addr),
-    /** The observers repeat this result from now on. Null makes them silent. */
-    see(addr: string, observation: Observation | null, observers = [addr, OWN]) {
-      for (const observer of observers)
-        if (observation === null) results.delete(addr + observer);
-        else results.set(addr + observer, { addr, observer, observation, count: 0 });
-      return it;
-    },
-    run(durationMs: number) {
-      for (const endMs = nowMs + durationMs; nowMs < endMs; nowMs += STEP_MS) {
-        for (const result of results.values()) {
-          const { addr, observer, observation } = result;
-          const consecutive = ++result.count;
-          const streak = { check: "info", consecutive, refusals: observation === REFUSED ? consecutive : 0 };
-          decider.onReports(
-            observer,
-            [aReport({ cluster: "cache", addr }, observation, nowMs, streak)],
-            nowMs,
-          );
-        }
-        const { decision } = decider.tick({ nowMs, leaderNowMs: nowMs });
-        if (decision === null) continue;
-        script.at(nowMs).apply({ type: "cut", transitions: decision });
-        decider.onCommitted({ type: "cut", transitions: decision });
-      }
-      return it;
-    },
-    stopAgent(addr: string) {
-      script.apply({ type: "agentLost", agentId: addr, bootId: "boot", cause: "", hasEnded: true });
-      agents.delete(addr);
-      decider.observerDisconnected(addr, nowMs);
-      return it.see(addr, null, [addr]);
-    },
-    startAgent(id: string) {
-      const agent = { id, bootId: "boot", host: id, zone: "", labels: {}, version: "", proxies: [] };
-      script.apply({ type: "agentFound", agent: { ...agent, guards: [`cache/${id}`] } });
-      agents.add(id);
-      decider.observerConnected(id, "boot", nowMs);
-      return it;
-    },
-    restartCoordinator() {
-      decider = start();
-      return it;
-    },
-    routed(role: "primary" | "replica"): string[] {
-      const nodes = [...state.nodes.values()].map((node) => ({ ...node, place: node.rotation.place }));
-      return placeNodesByRole(role, nodes, state, "cache").flatMap(({ addr, place }) =>
-        place === "in" ? addr : [],
-      );
-    },
-    sentinel(query: "get-master-addr-by-name" | "master" | "replicas"): string {
-      const clusters = { all: masterGroups(state, [], new Map()), since: () => ({ stateMs: 0, roleMs: 0 }) };
-      const view = { id: "c1", others: [], quorum: 1, usable: 1, clusters, nowMs };
-      return JSON.stringify(runQuery(`sentinel|${query}`, ["cache"], view));
-    },
-  };
-  for (const id of agents) it.startAgent(id);
+/** A healthy cluster whose primary is A. */
+function scene(options: Parameters<typeof routingScene>[0] = {}) {
+  const it = routingScene({ level: 19, ...options });
   for (const addr of [A, B, C]) it.see(addr, passing(addr === A ? "primary" : "replica", addr));
   return it.run(10_000);
 }

@@ -2,11 +2,11 @@
 import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
 import type { Rotation, NodeRole } from "../../../common/model/node.js";
 import { NO_VERDICT_GRACE_MS } from "../../deliver/first-round.js";
-import { lastResortReplicas } from "../../render/by-role.js";
+import { isReadyStandby, lastResortReplicas } from "../../render/by-role.js";
 import { currentPrimary } from "../../state/failover/primary.js";
 import type { NodeRecord, StateView } from "../../state/model.js";
 import { nginxExclusionOf } from "../../state/nodes/accepts-traffic.js";
-import { clusterConfig, clusterNodes, isActive, isAssessed, heldStateOf } from "../../state/state.js";
+import { clusterConfig, clusterNodes, isActive, isAssessed } from "../../state/state.js";
 
 /** Without `rule`, the committed rule still applies. */
 type EffectiveRotation = {
@@ -80,6 +80,5 @@ export function routedRole(state: StateView, node: NodeRecord): NodeRole | null 
   const primary = currentPrimary(state, node.cluster);
   if (primary?.node.addr === node.addr && primary.isServing) return "primary";
   if (node.symptom === "unlinked" && lastResortReplicas(state, node.cluster).includes(node)) return "replica";
-  const isStandby = node.rotation.rule === "standby" && heldStateOf(node) === "healthy";
-  return node.role === "replica" && isStandby ? "replica" : null;
+  return node.role === "replica" && isReadyStandby(state, node) ? "replica" : null;
 }

@@ -1,9 +1,18 @@
 import { assertNever } from "../../../common/errors.js";
+import type { ReadObjection } from "../../../common/model/node.js";
 import { formatUtcTime } from "../../../common/text/time-format.js";
 import { returnAtMs } from "../../state/nodes/damping.js";
 import type { NodeRecord } from "../../state/model.js";
 import { clusterConfig } from "../../state/state.js";
 import type { ControlContext } from "../context.js";
+
+const OBJECTION_TEXTS: Readonly<Record<ReadObjection, string>> = {
+  unsynced: "it gets no reads until it has completed a sync from the primary",
+  syncing: "it gets no reads during a full sync",
+  loading: "it gets no reads while it loads its dataset",
+  unrelated: "it gets no reads, because its data does not come from the cluster's primary",
+  stale: "it gets no reads, because it does not receive the primary's writes",
+};
 
 /** Explains why a node is in or out of rotation. Empty if its state is explanation enough. */
 export function rotationReasonText(
@@ -22,6 +31,8 @@ export function rotationReasonText(
       if (node.isStopped === true) return "its container is not running";
       if (node.symptom === "foreign") return "another Redis process responds at its address";
       return "its failure is conclusive (process exited or connections refused)";
+    case "data":
+      return OBJECTION_TEXTS[node.readObjection ?? "unsynced"];
     case "new":
       return "it has not passed its health checks yet";
     case "overlay":
@@ -29,6 +40,8 @@ export function rotationReasonText(
     case "standby":
       // A node that is down reports no role, so the reason for its standby is outdated.
       if (node.state === "down") return "";
+      if (node.role === "replica" && node.readObjection !== undefined)
+        return OBJECTION_TEXTS[node.readObjection];
       return (
         node.standby ||
         "it reports the primary role but is not the cluster's primary, so writes to it would be lost"

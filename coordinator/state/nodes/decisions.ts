@@ -31,7 +31,7 @@ export function applyDecision(context: ApplyContext, command: DecisionCommand): 
     if (isReportable(node, transition)) {
       applied.push(transition);
       applyTransition(context, node, transition);
-    } else if (node.runId !== transition.runId || node.symptom !== transition.symptom) {
+    } else if (!hasDetailsOf(node, transition)) {
       // `cutIndex` stays, or the outdated role of a node that was just promoted would count as confirmed.
       const cause = node.symptom === transition.symptom ? node.cause : transition.cause;
       context.replaceNode({ ...withDetails(node, transition), cause });
@@ -81,14 +81,20 @@ function isReportable(node: NodeRecord, transition: Transition): boolean {
   );
 }
 
-/** The node with the transition's run ID and symptom. An absent one is removed. */
-function withDetails(node: NodeRecord, { runId, symptom }: Transition): NodeRecord {
-  if (node.runId === runId && node.symptom === symptom) return node;
-  const { runId: _runId, symptom: _symptom, ...rest } = node;
+function hasDetailsOf(node: NodeRecord, { runId, symptom, readObjection }: Transition): boolean {
+  return node.runId === runId && node.symptom === symptom && node.readObjection === readObjection;
+}
+
+/** The node with the transition's run ID, symptom and objection to reads. An absent one is removed. */
+function withDetails(node: NodeRecord, transition: Transition): NodeRecord {
+  if (hasDetailsOf(node, transition)) return node;
+  const { runId, symptom, readObjection } = transition;
+  const { runId: _runId, symptom: _symptom, readObjection: _readObjection, ...rest } = node;
   return {
     ...rest,
     ...(runId === undefined ? {} : { runId }),
     ...(symptom === undefined ? {} : { symptom }),
+    ...(readObjection === undefined ? {} : { readObjection }),
   };
 }
 

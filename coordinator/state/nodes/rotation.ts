@@ -10,7 +10,8 @@ import { compareText } from "../../../common/text/compare-text.js";
 import { isDamped } from "./damping.js";
 import { allows } from "../features.js";
 import type { NodeRecord, StateView } from "../model.js";
-import { primaryRecord, soleClaimant } from "../failover/primary.js";
+import { currentPrimary, primaryRecord, soleClaimant } from "../failover/primary.js";
+import { mayServeReads } from "./readers.js";
 import { RemovalBudget } from "./removal-budget.js";
 import { clusterConfig, clusterNodes, heldStateOf } from "../state.js";
 
@@ -59,7 +60,9 @@ export function rotationChanges(state: RotationState, name: string, atMs: number
   const inOrder = [...nodes.filter(isFailing).sort(worstFirst), ...nodes.filter((node) => !isFailing(node))];
   const changed: NodeRecord[] = [];
   for (const node of inOrder) {
-    const { place, rule } = placeOf(node, inputs);
+    const wanted = placeOf(node, inputs);
+    const { place, rule }: Place =
+      wanted.place === "in" && lacksData(state, node) ? { place: "out", rule: "data" } : wanted;
     const { rotation } = node;
     if (place === rotation.place && rule === rotation.rule) continue;
     const sinceMs = place === rotation.place ? rotation.sinceMs : atMs;
@@ -121,6 +124,12 @@ function placeOf(node: NodeRecord, inputs: RotationInputs): Place {
   return node.state === "healthy" ? placeOfHealthy(node, inputs) : placeOfUnhealthy(node, inputs);
 }
 
+/** A wrong response is worse than none, so no safeguard keeps a replica without the data in rotation. */
+function lacksData(state: RotationState, node: NodeRecord): boolean {
+  if (node.role !== "replica" || mayServeReads(state, node)) return false;
+  return currentPrimary(state, node.cluster)?.node !== node;
+}
+
 /** Another program may have a stopped container's address, so no safeguard or drain keeps traffic on it. */
 function placeOfStopped({ overlay, rotation }: NodeRecord): Place {
   if (overlay !== null) return { place: "out", rule: "overlay" };
@@ -143,9 +152,9 @@ function primaryOf(state: RotationState, cluster: string): NodeRecord | null {
   return addr === undefined ? null : (state.nodes.get(nodeKey({ cluster, addr })) ?? null);
 }
 
-/** An unknown node keeps its rotation. After an override or standby ends, its last known state decides. */
+/** An unknown node keeps its rotation. After an override, standby or lack of data ends, its last known state decides. */
 function placeOfUnknown({ rotation, heldState }: NodeRecord): Place {
-  if (rotation.rule !== "overlay" && rotation.rule !== "standby") return rotation;
+  if (!["overlay", "standby", "data"].includes(rotation.rule)) return rotation;
   if (heldState === "unknown") return { place: "out", rule: "new" };
   return { place: heldState === "healthy" ? "in" : "out", rule: "state" };
 }

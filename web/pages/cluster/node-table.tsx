@@ -162,7 +162,7 @@ function StateCell({ node }: { readonly node: NodeJson }) {
   const notes = [
     overlayReason,
     state === "healthy" ? "" : `${overlay === "" ? "" : `${state}: `}${formatCause(cause)}`,
-    rotationRule === "damping" ? rotationReason : "",
+    rotationRule === "damping" || rotationRule === "data" ? rotationReason : "",
   ].filter((note) => note !== "");
   return (
     <>

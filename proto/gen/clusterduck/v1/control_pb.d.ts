@@ -571,8 +571,8 @@ export declare type Node = Message<"clusterduck.v1.Node"> & {
   rotation: string;
 
   /**
-   * The rule that determined `rotation`: "state", "certain", "new", "standby", "budget", "pace", "panic", "damping", or
-   * the kind of override. Also "weight", "attribute" and "unchecked", which describe what the proxies do.
+   * The rule that determined `rotation`: "state", "certain", "new", "standby", "data", "budget", "pace", "panic",
+   * "damping", or the kind of override. Also "weight", "attribute" and "unchecked", which describe what the proxies do.
    *
    * @generated from field: string rotation_rule = 18;
    */
