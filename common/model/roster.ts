@@ -1,12 +1,9 @@
 /**
- * The servers that can confirm a write to `WAIT`, and the process in which each remembers what it confirmed. Every write
- * that any other process has confirmed lies at or before `floor`.
+ * The servers that can confirm a write to `WAIT`, and the process in which each remembers what it has received.
+ * Invariant: every confirmed write has reached `waitReplicas` + 1 members, in these processes or in later ones.
  */
 export type Roster = {
-  /** The number of replicas that confirmed each write after `floor`. */
   readonly waitReplicas: number;
-  /** An offset in the primary's replication stream. */
-  readonly floor: number;
   /** By address. Includes the primary, nodes that were just removed, and replicas that are not nodes. */
   readonly members: Readonly<Record<string, RosterMember>>;
   /** The primary, if its AOF has every confirmed write even after a power loss. A smaller AOF is not the same one. */
@@ -16,6 +13,6 @@ export type Roster = {
 export type RosterMember = {
   /** Empty until the leader has examined a process at this address. */
   readonly runId: string;
-  /** Its replication ID, if that is not the primary's. While it keeps that ID, it has confirmed nothing beyond `floor`. */
+  /** Its replication ID, if that is not the primary's. While it keeps that ID, it has received nothing. */
   readonly idleId?: string;
 };

@@ -163,20 +163,16 @@ export type Tolerance = {
 
 /** Undefined without `wait_replicas`, or without a working primary. */
 export function toleranceOf(view: ClusterView): Tolerance | undefined {
-  const { primary, evidence } = view;
+  const { primary } = view;
   const facts = confirmationFacts(view);
   if (facts === undefined || primary === undefined || !isServing(view, primary)) return undefined;
   const replicas = possibleHolders(facts).filter(({ addr }) => addr !== primary.addr);
   const reliable = replicas.filter((holder) => remembers(facts, holder));
-  const aboveFloor = reliable.filter(
-    ({ status }) =>
-      status !== null && (positionIn(evidence, status) ?? -1) >= (facts.roster?.floor ?? Infinity),
-  );
   return {
     waitReplicas: facts.waitReplicas,
     nodeCount: facts.nodes.length,
     confirming: primary.status.onlineReplicas.filter(({ isActive }) => isActive).length,
-    losses: Math.max(0, Math.min(reliable.length - witnessesNeeded(facts) + 1, aboveFloor.length)),
+    losses: Math.max(0, reliable.length - witnessesNeeded(facts) + 1),
     unreliable: replicas.filter((holder) => !reliable.includes(holder)).map(({ addr }) => addr),
     isPrimaryDurable: facts.roster?.durable?.addr === primary.addr,
   };

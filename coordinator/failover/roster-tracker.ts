@@ -3,9 +3,10 @@ import { joinAddress } from "../../redis/role.js";
 import { groupBy } from "../../common/group-by.js";
 import { TIMING } from "../../common/model/failover-timing.js";
 import type { Roster } from "../../common/model/roster.js";
-import { stepRoster } from "../../redis/safety/confirmed.js";
-import type { Holder, RosterState } from "../../redis/safety/confirmed.js";
+import type { Holder } from "../../redis/safety/confirmed.js";
 import type { Lineage } from "../../redis/safety/history.js";
+import { stepRoster } from "../../redis/safety/roster.js";
+import type { RosterState } from "../../redis/safety/roster.js";
 import type { ClusterView, LiveServer, ServerView } from "./view.js";
 
 export class RosterTracker {
@@ -60,13 +61,10 @@ export class RosterTracker {
   }
 }
 
-/** The roster with which a new primary starts. Whatever confirmed writes lie beyond its offset are lost for good. */
+/** The roster with which a new primary starts. A promotion changes no member. */
 export function inheritedRoster(view: ClusterView, primary: LiveServer): Roster | undefined {
   const roster = view.policy.waitReplicas === undefined ? undefined : view.evidence?.roster;
-  return (
-    roster &&
-    withDurability({ ...roster, floor: Math.min(roster.floor, primary.status.offset) }, view, primary, 0)
-  );
+  return roster && withDurability(roster, view, primary, 0);
 }
 
 function isAt({ addr, ip }: ServerView, announced: string): boolean {

@@ -19,7 +19,7 @@ function findingOf(cluster: string, tolerance: Tolerance): CheckFinding {
     );
   const cause =
     unreliable.length === 0
-      ? "no replica has caught up"
+      ? "too few replicas have caught up"
       : `${unreliable.join(", ")} could hold confirmed writes that a failover cannot see`;
   const hint = `Bring back each missing server, or remove it while the primary works: duckctl nodes remove ${cluster} ADDR. A server that has restarted counts again once it has caught up`;
   if (losses === 0)

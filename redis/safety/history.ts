@@ -58,6 +58,11 @@ export function positionIn(primary: Lineage | undefined, server: ServerStatus): 
   return null;
 }
 
+/** The offset up to which a server has received the primary's writes, even if it has flushed them since. */
+export function reachedIn(primary: Lineage | undefined, server: ServerStatus): number | null {
+  return positionIn(primary && { ...primary, keys: 0 }, server);
+}
+
 /** Bytes of the replication stream that a server holds and the primary lacks. Null if unknown. */
 export function divergedBytes(primary: Lineage | undefined, server: ServerStatus): number | null {
   const position = positionIn(primary, server);

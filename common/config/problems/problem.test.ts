@@ -184,3 +184,23 @@ test("a problem has machine-readable fields", () => {
     ]);
   }
 });
+
+test("wait_replicas needs more servers than its number, if the file says how many there are", () => {
+  const file = (policy: string, nodes = "", more = ""): string =>
+    `clusters: {a: {type: redis, failover_policy: {${policy}}, nodes: [${nodes}]}}\n${more}`;
+  const local = 'agent: {nodes: [{cluster: a, addr: "h:3"}]}';
+
+  assert.match(
+    messageOfConfig(file("wait_replicas: 2", '"h:1", "h:2"')),
+    /wait_replicas: needs a primary and 2 replicas, but the cluster has 2 servers: use at most 1, or add nodes/,
+  );
+  assert.match(messageOfConfig(file("wait_replicas: 3, bootstrap_expect: 3")), /the cluster has 3 servers/);
+  assert.match(messageOfConfig(file("wait_aof: true")), /wait_aof: needs wait_replicas/);
+  for (const text of [
+    file("wait_replicas: 1", '"h:1", "h:2"'),
+    file("wait_replicas: 2", '"h:1", "h:2"', local),
+    file("wait_replicas: 2, bootstrap_expect: 3", '"h:1"'),
+    file("wait_replicas: 2", "", local),
+  ])
+    assert.doesNotThrow(() => parseConfigText(text, "a.yaml", {}));
+});

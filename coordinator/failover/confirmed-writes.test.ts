@@ -1,0 +1,192 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
+import { NOW_MS, aServer, aView, someEvidence } from "../../test/support/failover-views.js";
+import { nodeRecord } from "../../test/support/fake-replica.js";
+import type { ServerStatus } from "../../redis/status.js";
+import { toleranceChecks } from "../readiness/tolerance-checks.js";
+import { toleranceOf } from "./confirmed-writes.js";
+import { plan } from "./plan.js";
+import type { ClusterView, ServerView } from "./view.js";
+
+type Options = Partial<ClusterView> & { waitReplicas?: number; roster?: object };
+
+/** The roster knows every server's process "run". */
+function viewOf(servers: readonly ServerView[], { waitReplicas = 1, roster, ...changes }: Options = {}) {
+  const members = Object.fromEntries(servers.map(({ addr }) => [addr, { runId: "run" }]));
+  const inSync = { runId: "run", behindSinceMs: null, exclusion: null };
+  const evidence = someEvidence({
+    replicas: Object.fromEntries(servers.slice(1).map(({ addr }) => [addr, inSync])),
+    roster: { waitReplicas, members, ...roster },
+  });
+  return aView(servers, { policy: { ...CONFIG_DEFAULTS.failover, waitReplicas }, evidence, ...changes });
+}
+
+/** The next action, or the promotion and its record. */
+function outcome(servers: readonly ServerView[], options: Options = {}): string {
+  const view = viewOf(servers, options);
+  const action = plan(view);
+  if (action.kind === "wait")
+    return action.problems.map(({ message, hint }) => `${message} | ${hint}`).join();
+  if (action.kind === "refuse") return `refuse: ${action.problem.message}`;
+  if (action.kind !== "begin") return `${action.kind} ${action.addr ?? ""}`;
+  const inProgress = { ...view.record, id: "3", to: action.choice.addr, end: null };
+  const { addr, confirmedWrites } = plan({ ...view, inProgress });
+  return `promote ${addr}: ${confirmedWrites.proof}: ${confirmedWrites.detail}`;
+}
+
+const exited = aServer("a:1", null, {
+  node: nodeRecord("cache", "a:1", { role: "primary", state: "down", isConclusive: true }),
+  failure: { kind: "refused", message: "refused" },
+  writableMs: NOW_MS - 60_000,
+});
+const fenced = (addr: string, status: Partial<ServerStatus> = {}) =>
+  aServer(addr, { role: "fenced", ...status });
+const silent = (addr: string) => aServer(addr, null);
+const fromRdb = (offset: number) => ({ runId: "new", offset, hasBacklog: false, linkDownMs: null });
+const FROM_AOF = { ...fromRdb(0), replicationId: "other", hasAof: true, aofBytes: 5_000 };
+const DURABLE = { roster: { durable: { addr: "a:1", aofBytesMin: 2_048 } } };
+const promoting = (addr: string, isForced: boolean) => ({
+  request: { kind: "promote", addr, isForced } as const,
+});
+
+test("the loss of the primary alone promotes the replica that is furthest ahead, once both are detached", () => {
+  assert.equal(outcome([exited, fenced("b:1", { offset: 1_001 }), aServer("c:1", {})]), "detach c:1");
+  assert.match(
+    outcome([exited, fenced("b:1"), fenced("c:1", { offset: 1_001 })]),
+    /^promote c:1: complete: /,
+  );
+});
+
+test("failover waits for a replica that may have confirmed a write, and says what --force may lose", () => {
+  const servers = [exited, silent("b:1"), fenced("c:1")];
+
+  assert.match(
+    outcome(servers),
+    /waits for a:1 or b:1, which may hold confirmed writes that c:1 lacks.*may lose the writes since .* \| Bring back a:1 or b:1.*promote cache c:1 --force$/,
+  );
+  assert.match(outcome(servers, promoting("c:1", false)), /^refuse: Failover waits for a:1 or b:1/);
+  assert.match(outcome(servers, promoting("c:1", true)), /^promote c:1: none: .*forced.*b:1/);
+});
+
+test("the hint has the operator stop a primary that may still run", () => {
+  assert.match(outcome([silent("a:1"), silent("b:1"), fenced("c:1")]), /stop Redis on a:1 .* only then run/);
+});
+
+test("a replica that cannot be promoted, or has never synced, counts like any other", () => {
+  const node = nodeRecord("cache", "b:1", { overlay: { kind: "maintenance" } });
+
+  for (const changes of [{ isOutOfService: true, node }, { isForeign: true }])
+    assert.match(outcome([exited, aServer("b:1", null, changes), fenced("c:1")]), /waits for a:1 or b:1/);
+});
+
+test("five servers with WAIT 2 survive the loss of two, but not of three", () => {
+  const rest = [silent("b:1"), fenced("d:1"), fenced("e:1")];
+
+  assert.match(outcome([exited, fenced("c:1"), ...rest], { waitReplicas: 2 }), /^promote c:1: complete/);
+  assert.match(outcome([exited, silent("c:1"), ...rest], { waitReplicas: 2 }), /waits for a:1, c:1 or b:1/);
+});
+
+test("a higher wait_replicas does not apply to the writes from before the change", () => {
+  const options = { waitReplicas: 2, roster: { waitReplicas: 1 } };
+
+  assert.match(outcome([exited, silent("b:1"), fenced("c:1")], options), /waits for/);
+  assert.match(
+    outcome([exited, silent("b:1"), fenced("c:1")], { waitReplicas: 2 }),
+    /^promote c:1: complete/,
+  );
+});
+
+test("a replica in its first sync, or one that has flushed older data, does not hold up a failover", () => {
+  const members = {
+    "a:1": { runId: "run" },
+    "b:1": { runId: "run", idleId: "own" },
+    "c:1": { runId: "run" },
+  };
+  const flushed = (offset: number) => fenced("b:1", { keys: 0, hasBacklog: false, offset });
+
+  assert.match(
+    outcome([exited, fenced("b:1", { replicationId: "own", keys: 0 }), fenced("c:1")], {
+      roster: { members },
+    }),
+    /^promote c:1: complete/,
+  );
+  assert.match(outcome([exited, flushed(900), fenced("c:1")]), /^promote c:1: complete/);
+  assert.match(outcome([exited, flushed(1_001), fenced("c:1")]), /waits for a:1,/);
+});
+
+test("a restarted replica is no witness until the primary is back to be compared too", () => {
+  const replicas = [fenced("b:1", fromRdb(900)), fenced("c:1")];
+
+  assert.match(outcome([exited, ...replicas]), /waits for a:1,/);
+  assert.match(
+    outcome([fenced("a:1", fromRdb(950)), ...replicas]),
+    /^promote c:1: surviving: .*a:1 and b:1 may have lost/,
+  );
+});
+
+test("a fenced primary that never restarted resumes without any replica", () => {
+  assert.match(outcome([fenced("a:1"), silent("b:1"), silent("c:1")]), /^promote a:1: complete/);
+});
+
+test("a fenced primary does not resume past missing servers of which one may have been promoted", () => {
+  const node = nodeRecord("cache", "b:1", { state: "down", isConclusive: true });
+  const rival = aServer("b:1", null, { node, failure: exited.failure, mayHaveBeenPromoted: true });
+
+  assert.match(outcome([fenced("a:1"), rival, silent("c:1")]), /waits for b:1 or c:1/);
+});
+
+test("the primary's AOF decides only if it was durable, and has not shrunk", () => {
+  const replicas = [fenced("b:1", { ...FROM_AOF, replicationId: "b" }), fenced("c:1", { offset: 950 })];
+  const after = (status: Partial<ServerStatus>, options = {}) =>
+    outcome([fenced("a:1", { ...FROM_AOF, ...status }), ...replicas], options);
+
+  assert.match(after({}, DURABLE), /^promote a:1: complete/);
+  assert.match(after({}), /waits for an operator/);
+  assert.match(after({ aofBytes: 1_000 }, DURABLE), /waits for an operator/);
+  assert.match(
+    after({ keys: 0, aofBytes: 88 }, { roster: { durable: { addr: "a:1", aofBytesMin: 64 } } }),
+    /waits for an operator/,
+  );
+});
+
+test("an empty primary is not resumed past a replica that has not synced since its restart", () => {
+  const empty = { ...FROM_AOF, keys: 0, aofBytes: 0 };
+  const members = { "a:1": { runId: "run" }, "b:1": { runId: "run" }, "c:1": { runId: "new", idleId: "c" } };
+  const servers = [
+    fenced("a:1", empty),
+    fenced("b:1", { ...empty, replicationId: "b" }),
+    fenced("c:1", { ...FROM_AOF, replicationId: "c" }),
+  ];
+
+  assert.match(outcome(servers, { roster: { members } }), /waits for an operator/);
+});
+
+test("the checklist says which losses the cluster survives at present", () => {
+  const linked = (addr: string, status = {}) => aServer(addr, { isLinkUp: true, ...status });
+  const item = (replicas: readonly ServerView[], options: Options = {}) => {
+    const onlineReplicas = replicas.flatMap(({ addr, status }) =>
+      status === null ? [] : { addr, isActive: true },
+    );
+    const view = viewOf([aServer("a:1", { role: "primary", onlineReplicas }), ...replicas], options);
+    const [{ result, message }] = toleranceChecks("cache", toleranceOf(view));
+    return `${result}: ${message}`;
+  };
+  const three = [linked("b:1"), linked("c:1"), linked("d:1")];
+
+  assert.match(item(three.slice(1)), /^ok: .* if the primary alone is lost\. /);
+  assert.match(item(three.slice(1), DURABLE), /^ok: .* or if all servers restart/);
+  assert.match(item([linked("b:1"), silent("c:1")]), /^failed: .*would wait.*c:1/);
+  assert.match(item([linked("b:1"), linked("c:1", { runId: "new" })]), /^failed: .*would wait.*c:1/);
+  assert.match(item([...three, linked("e:1")], { waitReplicas: 2 }), /^ok: .* any 2 servers/);
+  assert.match(item([...three, silent("e:1")], { waitReplicas: 2 }), /^warning: .* the primary alone .*e:1/);
+  assert.match(
+    item([linked("b:1"), silent("c:1")], { waitReplicas: 2 }),
+    /^failed: WAIT 2 confirms no write/,
+  );
+  assert.match(
+    item([linked("b:1")], { waitReplicas: 2 }),
+    /^failed: .*needs 3 servers, but the cluster has 2/,
+  );
+});

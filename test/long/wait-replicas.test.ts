@@ -1,0 +1,74 @@
+/** `wait_replicas` with real servers and the built programs, while the nodes change and all servers restart. */
+import assert from "node:assert/strict";
+import { mkdtemp } from "node:fs/promises";
+import { join } from "node:path";
+import { test } from "node:test";
+
+import { startManagedRedis } from "../support/managed-redis.js";
+import { until } from "../support/until.js";
+
+const CHECK = ["failovers", "check", "cache"];
+const aof = (appendfsync: string) => ({ appendonly: "yes", appendfsync, "repl-diskless-sync-delay": "0" });
+
+test("a replica that is no node is reported, and counts until it is a node or gone", async (t) => {
+  const { folder, primary, sees, succeed, startOther } = await startManagedRedis(t, {
+    policy: "{wait_replicas: 1}",
+    config: { "repl-diskless-sync-delay": "0" },
+  });
+  const other = await startOther(await mkdtemp(join(folder, "c-")));
+  const isReported = new RegExp(`replicas that are not nodes: ${other.addr}`);
+  const survives = /keeps every write that WAIT 1 confirmed if the primary alone is lost/;
+
+  await other.call("REPLICAOF", ...primary.addr.split(":"));
+  await sees(["status"], isReported);
+  await sees(CHECK, new RegExp(`failover would wait for it, because ${other.addr}`));
+
+  await succeed("nodes", "add", "cache", other.addr);
+  await sees(CHECK, survives);
+  await sees(["status"], /^(?![^]*(not nodes|would wait))/);
+
+  await succeed("nodes", "remove", "cache", other.addr, "--yes");
+  await sees(["status"], isReported);
+
+  await other.kill("SIGKILL");
+  await sees(CHECK, survives);
+});
+
+test("with appendfsync always, the primary resumes after a crash of all servers, even if it has emptied a queue", async (t) => {
+  const { primary, replica, sees, breakLink } = await startManagedRedis(t, {
+    policy: "{wait_replicas: 1}",
+    config: aof("always"),
+  });
+  await sees(CHECK, /or if all servers restart/);
+  await breakLink();
+  await primary.call("EVAL", "for i = 2, 100 do redis.call('del', i) end", "0");
+
+  await Promise.all([replica.kill("SIGKILL"), primary.kill("SIGKILL")]);
+  await Promise.all([replica.start(), primary.start()]);
+
+  await sees(["failovers", "show"], /has all that it had accepted/);
+  await until(
+    async () => (await primary.isWritable()) && (await replica.keys()) === 1,
+    "the replica follows",
+  );
+});
+
+test("with appendfsync everysec, the operator chooses after a crash of all servers", async (t) => {
+  const { primary, replica, sees, duckctl, succeed } = await startManagedRedis(t, {
+    policy: "{wait_replicas: 1}",
+    config: aof("everysec"),
+  });
+  await sees(CHECK, /if the primary alone is lost\./);
+
+  await Promise.all([replica.kill("SIGKILL"), primary.kill("SIGKILL")]);
+  await Promise.all([replica.start(), primary.start()]);
+
+  await sees(["status"], /waits for an operator[^]*--force/);
+  const refused = await duckctl("nodes", "promote", "cache", primary.addr);
+  assert.match(refused.err, /may hold confirmed writes/);
+  assert.deepEqual([await primary.isWritable(), await replica.isWritable()], [false, false]);
+
+  await succeed("nodes", "promote", "cache", primary.addr, "--force");
+  await sees(["failovers", "show"], /promotion was forced/);
+  assert.equal(await primary.isWritable(), true);
+});
