@@ -64,9 +64,9 @@ test("failover waits for a replica that may have confirmed a write, and says wha
 
   assert.match(
     outcome(servers),
-    /waits for a:1 or b:1, which may hold confirmed writes that c:1 lacks.*may lose the writes since .* \| Bring back a:1 or b:1.*promote cache c:1 --force$/,
+    /waits for a:1 and b:1, which may hold confirmed writes that c:1 lacks.*may lose the writes since .* \| Bring back a:1 and b:1.*promote cache c:1 --force$/,
   );
-  assert.match(outcome(servers, promoting("c:1", false)), /^refuse: Failover waits for a:1 or b:1/);
+  assert.match(outcome(servers, promoting("c:1", false)), /^refuse: Failover waits for a:1 and b:1/);
   assert.match(outcome(servers, promoting("c:1", true)), /^promote c:1: none: .*forced.*b:1/);
 });
 
@@ -78,14 +78,14 @@ test("a replica that cannot be promoted, or has never synced, counts like any ot
   const node = nodeRecord("cache", "b:1", { overlay: { kind: "maintenance" } });
 
   for (const changes of [{ isOutOfService: true, node }, { isForeign: true }])
-    assert.match(outcome([exited, aServer("b:1", null, changes), fenced("c:1")]), /waits for a:1 or b:1/);
+    assert.match(outcome([exited, aServer("b:1", null, changes), fenced("c:1")]), /waits for a:1 and b:1/);
 });
 
 test("five servers with WAIT 2 survive the loss of two, but not of three", () => {
   const rest = [silent("b:1"), fenced("d:1"), fenced("e:1")];
 
   assert.match(outcome([exited, fenced("c:1"), ...rest], { waitReplicas: 2 }), /^promote c:1: complete/);
-  assert.match(outcome([exited, silent("c:1"), ...rest], { waitReplicas: 2 }), /waits for a:1, c:1 or b:1/);
+  assert.match(outcome([exited, silent("c:1"), ...rest], { waitReplicas: 2 }), /waits for a:1, c:1 and b:1/);
 });
 
 test("a higher wait_replicas does not apply to the writes from before the change", () => {
@@ -134,7 +134,7 @@ test("a fenced primary does not resume past missing servers of which one may hav
   const node = nodeRecord("cache", "b:1", { state: "down", isConclusive: true });
   const rival = aServer("b:1", null, { node, failure: exited.failure, mayHaveBeenPromoted: true });
 
-  assert.match(outcome([fenced("a:1"), rival, silent("c:1")]), /waits for b:1 or c:1/);
+  assert.match(outcome([fenced("a:1"), rival, silent("c:1")]), /waits for b:1 and c:1/);
 });
 
 test("the primary's AOF decides only if it was durable, and has not shrunk", () => {

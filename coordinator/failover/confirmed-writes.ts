@@ -1,5 +1,6 @@
 /** Turns the view into the facts for the proof about confirmed writes, and the result into text for operators. Pure. */
 import { TIMING } from "../../common/model/failover-timing.js";
+import { andList } from "../../common/text/name-list.js";
 import { counted } from "../../common/text/plural.js";
 import { formatUtcTime } from "../../common/text/time-format.js";
 import { possibleHolders, proveConfirmed, witnessesNeeded, remembers } from "../../redis/safety/confirmed.js";
@@ -70,16 +71,18 @@ export function describeProof(
     return record("none", `The promotion was forced, although ${describeDoubt(view, target, verdict)}`);
   if (verdict.by === "primary")
     return record("complete", `${target} has all that ${target === old ? "it" : old} had accepted`);
-  if (verdict.by === "quorum")
-    return record(
-      "complete",
-      `${target} has all that ${listed(verdict.witnesses, "and")} confirmed. Every confirmed write reached at least one of them`,
-    );
+  if (verdict.by === "quorum") return record("complete", describeQuorum(target, verdict));
   const restarted = facts.nodes.filter((holder) => !remembers(facts, holder)).map(({ addr }) => addr);
   return record(
     "surviving",
-    `${target} has all that any server still had, but ${listed(restarted, "and") || "earlier servers"} may have lost confirmed writes`,
+    `${target} has all that any server still had, but ${andList(restarted, Infinity) || "earlier servers"} may have lost confirmed writes`,
   );
+}
+
+function describeQuorum(target: string, { witnesses }: Proof): string {
+  return witnesses.join() === target
+    ? `Every confirmed write had to reach ${target}`
+    : `Every confirmed write reached ${witnesses.join(" or ")}, and ${target} has all that they received`;
 }
 
 /** The problem while no server is proven to have the confirmed writes. `target` is the one that would be promoted. */
@@ -89,9 +92,9 @@ export function unprovenTarget(view: ClusterView, target: string, doubt: Unprove
   const waiting =
     missing.length === 0
       ? `an operator, because ${describeDoubt(view, target, doubt)}, and restarts have erased the offsets that would tell`
-      : `${listed(
+      : `${andList(
           missing.map((addr) => describeHolder(view, addr)),
-          "or",
+          Infinity,
         )}, which may hold confirmed writes that ${target} lacks`;
   const mayWrite = primary?.status === null && !hasProcessExited(view, primary);
   const force = `${mayWrite ? `stop Redis on ${primary.addr} or power off its host, and only then run` : "run"}: duckctl nodes promote ${name} ${target} --force`;
@@ -100,13 +103,13 @@ export function unprovenTarget(view: ClusterView, target: string, doubt: Unprove
     hint:
       missing.length === 0
         ? `Choose a server. The other datasets are backed up first. To accept that loss, ${force}`
-        : `Bring back ${listed(missing, "or")}. To accept that loss instead, ${force}`,
+        : `Bring back ${andList(missing, Infinity)}. To accept that loss instead, ${force}`,
   };
 }
 
 function describeDoubt(view: ClusterView, target: string, { missing, uncovered }: Unproven): string {
   const holders = [...missing, ...uncovered].map((addr) => describeHolder(view, addr));
-  return `${listed(holders, "and")} may hold confirmed writes that ${target} lacks`;
+  return `${andList(holders, Infinity)} may hold confirmed writes that ${target} lacks`;
 }
 
 function describeHolder(view: ClusterView, addr: string): string {
@@ -176,8 +179,4 @@ export function toleranceOf(view: ClusterView): Tolerance | undefined {
     unreliable: replicas.filter((holder) => !reliable.includes(holder)).map(({ addr }) => addr),
     isPrimaryDurable: facts.roster?.durable?.addr === primary.addr,
   };
-}
-
-function listed(items: readonly string[], word: "and" | "or"): string {
-  return items.length < 2 ? items.join("") : `${items.slice(0, -1).join(", ")} ${word} ${items.at(-1)}`;
 }

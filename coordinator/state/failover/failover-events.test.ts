@@ -70,6 +70,17 @@ test("the event and the notification say what was proven about confirmed writes,
   assert.deepEqual(runs().at(-1)?.event.failover?.confirmedWrites, confirmedWrites);
 });
 
+test("a primary that resumes notifies only if it may lack confirmed writes", () => {
+  const { change, runs } = cache();
+  const notifies = (proof: ConfirmedWrites["proof"]): boolean => {
+    const before = runs().length;
+    change({ to: "a:1", confirmedWrites: { waitReplicas: 1, proof, detail: "" } });
+    return runs().length > before;
+  };
+
+  assert.deepEqual([notifies("complete"), notifies("surviving")], [false, true]);
+});
+
 test("lost writes and backups are reported once each, and routine notes are not", () => {
   const { machine, apply, change, runs } = cache();
   const { id } = change({ to: "b:1" });

@@ -52,8 +52,9 @@ export function reportEnd(
 }
 
 /** Operators cause switchovers and manual role changes themselves. A primary that resumes is reported by its fence. */
-export function isNotifiedChange({ kind, lostBytes, backups }: FailoverReport): boolean {
-  return kind === "failover" || (lostBytes ?? 0) > 0 || backups.length > 0;
+export function isNotifiedChange({ kind, lostBytes, backups, confirmedWrites }: FailoverReport): boolean {
+  const mayLackWrites = (confirmedWrites?.proof ?? "complete") !== "complete";
+  return kind === "failover" || mayLackWrites || (lostBytes ?? 0) > 0 || backups.length > 0;
 }
 
 /** Reports lost writes or a backup. Both may become known long after the change, when the old primary returns. */
