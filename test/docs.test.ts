@@ -28,8 +28,8 @@ const SCHEMA = configJsonSchema();
 // Each page has its own clone and ports, and spends most of its time waiting for servers.
 describe("pages", { concurrency: 2 }, () => {
   for (const page of PAGES) {
-    // test/long/sentinel-migration.test.ts follows this page under traffic.
-    if (page === "docs/how-to/migrate-from-sentinel.md") continue;
+    // Tests in test/long/ follow these pages under traffic.
+    if (/\/(migrate-from-sentinel|redis-upgrade|redis-restore)\.md$/.test(page)) continue;
     // test/long/patroni.test.ts runs the blocks that need its PostgreSQL cluster.
     const blocks = blocksOf(read(page)).filter(({ words }) => !words.includes("patroni"));
     const steps = blocks.flatMap((block) => stepsOf(block)).filter((step) => step.kind !== "write");
