@@ -5,7 +5,7 @@ import type { Breach, Evidence } from "./finding.js";
 import { LIMITS } from "./limits.js";
 import { outagesOf } from "./reigns.js";
 import { lengthOf, ticks } from "./timeline.js";
-import { awaitedServers } from "./waiting.js";
+import { Waiting } from "./waiting.js";
 import { lastRightfulWrite } from "./writable-in-time.js";
 
 export function judgeHonestStatus(evidence: Evidence): readonly Breach[] {
@@ -32,23 +32,23 @@ function judgeAwaitedServers(evidence: Evidence): readonly Breach[] {
   return outagesOf(history)
     .filter((outage) => lengthOf(outage) > LIMITS.writableWithinMs)
     .flatMap((outage) => {
-      const awaited = awaitedServers(evidence, lastRightfulWrite(evidence, outage));
+      const waiting = new Waiting(evidence, lastRightfulWrite(evidence, outage));
       const status = history.statuses.find(({ sentMs, endedMs, problems }) => {
         const period = { fromMs: sentMs - LIMITS.writableWithinMs, untilMs: endedMs + LIMITS.reactionMs };
         if (period.fromMs < outage.fromMs || period.untilMs > outage.untilMs) return false;
         // A coordinator that is down or partitioned cannot return the leader's status.
         if (problems.length === 0 || !timeline.hasAllCoordinators(sentMs)) return false;
         const isWaiting = (atMs: number): boolean =>
-          awaited(atMs).length > 0 &&
+          waiting.awaited(atMs).length > 0 &&
           timeline.servers.some(
             (host) => timeline.reachesMajority(host, "redis", atMs) && timeline.hasSteadyMajority(host, atMs),
           );
         const isNamed = (host: string): boolean =>
           problems.some((problem) => /\bwait|--force/i.test(problem) && problem.includes(`${host}:6379`));
-        return !awaited(sentMs).some(isNamed) && ticks(period).every(isWaiting);
+        return !waiting.awaited(sentMs).some(isNamed) && ticks(period).every(isWaiting);
       });
       if (status === undefined) return [];
-      const text = `status did not say that the failover waits for one of ${awaited(status.sentMs).join(", ")}`;
+      const text = `status did not say that the failover waits for one of ${waiting.awaited(status.sentMs).join(", ")}`;
       return [{ atMs: status.sentMs, text, excuse: null }];
     });
 }

@@ -14,6 +14,8 @@ export const LIMITS = {
   steadyPauseMs: 500,
   /** The coordinators get this long to notice that a replica is back in sync, and to tell the primary's agent. */
   rejoinMs: 2_000,
+  /** With `appendfsync everysec`, a write is on disk after this time. */
+  syncedMs: 3_000,
   /** The time for a failover, which may include a Raft election and a second `down_after` for a silent replica. */
   writableWithinMs: 2 * SETTINGS.downAfterMs + 5_000,
   /** A shorter time between two acknowledged writes is no outage: the clients pause between their writes. */

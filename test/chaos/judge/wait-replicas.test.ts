@@ -157,9 +157,6 @@ describe("writable-in-time with wait_replicas", () => {
   test("when all servers are back, only an AOF that may lack its end is a reason to wait", () => {
     const back = (setup: Partial<Setup>): Scene =>
       h3Behind(setup).powerOff("h1", [11, 15]).powerOff("h2", [11, 15]);
-    const crashed = h3Behind({ persistence: "aof-everysec" })
-      .crash("h1", "redis", [11, 15])
-      .crash("h2", "redis", [11, 15]);
 
     assert.deepEqual(overdue(back({ persistence: "aof-everysec" })), []);
     assert.deepEqual(overdue(back({ persistence: "aof-everysec", wait: { ...WAIT, isAof: true } })), [
@@ -167,7 +164,18 @@ describe("writable-in-time with wait_replicas", () => {
     ]);
     assert.deepEqual(overdue(back({ persistence: "aof-always" })), ["violation"]);
     assert.deepEqual(overdue(back({ persistence: "rdb" })), ["violation"]);
-    assert.deepEqual(overdue(crashed), ["violation"]);
+    assert.deepEqual(overdue(back({ persistence: "aof-always" }).empty("h1", 12)), []);
+  });
+
+  test("the writes of an unfenced restart excuse a wait only if all datasets must be compared", () => {
+    const unfenced = (): Scene =>
+      h3Behind({ persistence: "rdb", startsFenced: false })
+        .crash("h1", "redis", [11, 12])
+        .empty("h1", 11.5)
+        .primary("h1", [12, 12.2]);
+
+    assert.deepEqual(overdue(unfenced()), ["violation"]);
+    assert.deepEqual(overdue(unfenced().crash("h2", "redis", [11, 12])), ["starts-fenced"]);
   });
 });
 

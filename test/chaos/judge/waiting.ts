@@ -2,26 +2,52 @@
 import type { Read, Write } from "../history.js";
 import { waitOf } from "../schedule.js";
 import type { Host } from "../schedule.js";
+import { isUnattended } from "./assumptions.js";
+import type { Copy } from "./datasets.js";
 import type { Evidence } from "./finding.js";
 import { LIMITS } from "./limits.js";
+import type { Reign } from "./reigns.js";
 import { lengthOf, periodsOf } from "./timeline.js";
 
-/**
- * For the outage after the write `last`: returns the servers that are missing at a moment, or have restarted without
- * catching up. The result is empty if they are no reason to wait.
- */
-export function awaitedServers(evidence: Evidence, last: Write): (atMs: number) => readonly Host[] {
-  const { history, timeline } = evidence;
-  const { replicas, isDeclared } = waitOf(history.setup);
-  if (!isDeclared) return () => [];
-  const forgottenMs = new Map(timeline.servers.map((host) => [host, restartMs(evidence, host, last)]));
-  return (atMs) => {
-    const missing = timeline.servers.filter((host) => !isReachable(evidence, host, atMs));
-    const restarted = timeline.servers.filter((host) => (forgottenMs.get(host) ?? Infinity) <= atMs);
-    const awaited = [...new Set([...missing, ...restarted])];
-    if (awaited.length <= replicas || !awaited.includes(last.host)) return [];
-    return missing.length === 0 && canBeOrdered(evidence, restarted, last, atMs) ? [] : awaited;
-  };
+/** The outage that follows one write. */
+export class Waiting {
+  readonly #evidence: Evidence;
+  readonly #last: Write;
+  /** Empty without `wait_replicas`. */
+  readonly #restartsMs: readonly (readonly [Host, number])[];
+
+  constructor(evidence: Evidence, last: Write) {
+    this.#evidence = evidence;
+    this.#last = last;
+    const servers = waitOf(evidence.history.setup).isDeclared ? evidence.timeline.servers : [];
+    this.#restartsMs = servers.map((host) => [host, restartMs(evidence, host, last)]);
+  }
+
+  /** The servers that a failover may wait for. Empty if there is no reason to wait. */
+  awaited(atMs: number): readonly Host[] {
+    const evidence = this.#evidence;
+    const lost = this.#lost(atMs);
+    const areAllBack = lost.every((host) => isReachable(evidence, host, atMs));
+    return lost.length === 0 || (areAllBack && canBeOrdered(evidence, this.#last, atMs)) ? [] : lost;
+  }
+
+  /** `starts-fenced`: all datasets must be compared, and an unfenced restart has added writes of its own to one. */
+  hasStrayWrites(atMs: number): boolean {
+    const isStray = ({ host, first }: Reign): boolean =>
+      first.endedMs > this.#last.endedMs &&
+      first.endedMs <= atMs &&
+      isUnattended(this.#evidence, host, first.endedMs);
+    return this.#lost(atMs).length > 0 && this.#evidence.reigns.some(isStray);
+  }
+
+  /** The servers that are missing or have restarted without catching up, if they include the primary and N others. */
+  #lost(atMs: number): readonly Host[] {
+    const lost = this.#restartsMs.flatMap(([host, sinceMs]) =>
+      sinceMs <= atMs || !isReachable(this.#evidence, host, atMs) ? host : [],
+    );
+    const { replicas } = waitOf(this.#evidence.history.setup);
+    return lost.length > replicas && lost.includes(this.#last.host) ? lost : [];
+  }
 }
 
 /** A server that has no recent read is loading, and may have flushed what it had. */
@@ -65,24 +91,27 @@ function restartMs(evidence: Evidence, host: Host, last: Write): number {
   return Math.min(...moments.filter((atMs) => atMs > sinceMs));
 }
 
-/** An AOF has no replication offset. Only the primary's is known to be the newest dataset, and only if it is whole. */
-function canBeOrdered(evidence: Evidence, restarted: readonly Host[], last: Write, atMs: number): boolean {
-  const { history, timeline, datasets } = evidence;
+/**
+ * An AOF has no replication offset, and an empty one may hold a confirmed deletion. Only the primary's is known to be the
+ * newest, and only if Redis synced it before each confirmation: with `everysec`, even a crash can lose its end.
+ */
+function canBeOrdered(evidence: Evidence, last: Write, atMs: number): boolean {
+  const { history, timeline, datasets, reigns } = evidence;
   const { persistence } = history.setup;
-  const hasData = (host: Host): boolean =>
-    datasets
-      .readsOf(host)
-      .reduce(
-        (count, { endedMs, change }) =>
-          endedMs > atMs || change === null ? count : count + change.gained.length - change.lost.length,
-        0,
-      ) > 0;
   if (!persistence.startsWith("aof")) return true;
-  const holders = timeline.servers.filter(hasData);
-  if (holders.length <= 1 || !holders.some((host) => restarted.includes(host))) return true;
-  const hasLostPower = timeline
-    .of(last.host, "redis", { fromMs: last.endedMs, untilMs: atMs })
-    .some(({ cause }) => cause === "powerLoss");
-  const isSynced = persistence === "aof-always" || waitOf(history.setup).isAof;
-  return holders.includes(last.host) && (isSynced || !hasLostPower);
+  const copyOf = ({ id }: Write): Copy | undefined =>
+    datasets.copiesOf(id).find(({ host }) => host === last.host);
+  const newest =
+    history.writes.findLast(({ host, isConfirmed }) => isConfirmed && host === last.host) ?? last;
+  if ((copyOf(newest)?.missedMs ?? 0) <= atMs) return false;
+  if (persistence === "aof-always") return true;
+  // WAITAOF says nothing about what the primary received as a replica.
+  const fromMs = reigns.findLast(({ host, first }) => host === last.host && first.endedMs <= last.endedMs)
+    ?.first.endedMs;
+  const reign = { fromMs: fromMs ?? last.endedMs, untilMs: last.endedMs };
+  const inSight = periodsOf(reign, (tickMs) => timeline.reachesMajority(last.host, "redis", tickMs));
+  return (
+    waitOf(history.setup).isAof &&
+    inSight.some((period) => lengthOf(period) >= LIMITS.syncedMs + LIMITS.reactionMs)
+  );
 }

@@ -16,7 +16,7 @@ import { outagesOf } from "./reigns.js";
 import type { Outage } from "./reigns.js";
 import { lengthOf, periodsOf } from "./timeline.js";
 import type { Period } from "./timeline.js";
-import { awaitedServers, isReachable, lastRead } from "./waiting.js";
+import { Waiting, isReachable, lastRead } from "./waiting.js";
 
 type Condition = (server: Host, atMs: number) => boolean;
 
@@ -25,8 +25,8 @@ export function judgeWritableInTime(evidence: Evidence): readonly Breach[] {
     .filter(isOverdue)
     .flatMap((found) => {
       const outage = { ...found, last: lastRightfulWrite(evidence, found) };
-      const assumptions = assumptionsOf(evidence, outage);
-      const awaited = awaitedServers(evidence, outage.last);
+      const waiting = new Waiting(evidence, outage.last);
+      const assumptions = assumptionsOf(evidence, outage, waiting);
       // The assumptions are waived one after another. The one whose waiver reveals a breach excuses it.
       for (let waived = 0; waived <= assumptions.length; waived++) {
         const breach = findBreach(
@@ -34,7 +34,8 @@ export function judgeWritableInTime(evidence: Evidence): readonly Breach[] {
           outage,
           assumptions[waived - 1]?.[0] ?? null,
           (server, atMs) =>
-            assumptions.slice(waived).every(([, holds]) => holds(server, atMs)) && awaited(atMs).length === 0,
+            assumptions.slice(waived).every(([, holds]) => holds(server, atMs)) &&
+            waiting.awaited(atMs).length === 0,
         );
         if (breach !== undefined) return breach;
       }
@@ -42,7 +43,11 @@ export function judgeWritableInTime(evidence: Evidence): readonly Breach[] {
     });
 }
 
-function assumptionsOf(evidence: Evidence, outage: Outage): readonly (readonly [Assumption, Condition])[] {
+function assumptionsOf(
+  evidence: Evidence,
+  outage: Outage,
+  waiting: Waiting,
+): readonly (readonly [Assumption, Condition])[] {
   const { timeline, datasets } = evidence;
   const { host, id } = outage.last;
   const doubtful = periodsWithoutAgent(evidence, host);
@@ -67,7 +72,9 @@ function assumptionsOf(evidence: Evidence, outage: Outage): readonly (readonly [
     [
       "starts-fenced",
       (server, untilMs) =>
-        !hasRestarted(server, untilMs) || !hasLostHistory(evidence, host, { fromMs: outage.fromMs, untilMs }),
+        !waiting.hasStrayWrites(untilMs) &&
+        (!hasRestarted(server, untilMs) ||
+          !hasLostHistory(evidence, host, { fromMs: outage.fromMs, untilMs })),
     ],
     ["restart-keeps-data", (server, atMs) => !hasRestarted(server, atMs) || hasPrimaryData(atMs)],
     ["majority-runs", (server, atMs) => timeline.hasSteadyMajority(server, atMs)],

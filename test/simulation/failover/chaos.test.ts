@@ -86,6 +86,15 @@ longTest("random schedules violate no rule", async (t) => {
   assert.deepEqual(violationsIn(output), [], output);
 });
 
+for (const replicas of ["1", "2"])
+  longTest(`wait_replicas: ${replicas} keeps the confirmed writes that are lost without it`, async (t) => {
+    const output = await simulate(t, thisTree, "5,11,18,21,36", "--wait-replicas", replicas);
+
+    assert.match(output, /^Schedules +5 +5$/m);
+    assert.deepEqual(violationsIn(output), [], output);
+    assert.match(output, /^ {2}lost despite a survivor +0 +[1-9]/m);
+  });
+
 /** Schedules that once found a bug, as options of `npm run chaos -- --simulate --seeds`. */
 const REGRESSIONS = {
   "a flushed replica keeps its offset": "1742 --faults 1,4",
