@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
+import { BY_INITIAL_PRIMARY } from "../../common/model/failover.js";
 import { NOW_MS, aServer, aView, someEvidence } from "../../test/support/failover-views.js";
 import { nodeRecord } from "../../test/support/fake-replica.js";
 import type { ServerStatus } from "../../redis/status.js";
@@ -161,6 +162,14 @@ test("an empty primary is not resumed past a replica that has not synced since i
   ];
 
   assert.match(outcome(servers, { roster: { members } }), /waits for an operator/);
+});
+
+test("a new node with data does not replace an empty first primary that can confirm writes", () => {
+  const empty = aServer("a:1", { role: "primary", keys: 0, connectedReplicas: 1 });
+  const added = aServer("c:1", { role: "primary", replicationId: "own" }, { isForeign: true });
+  const record = { ...aView([]).record, by: BY_INITIAL_PRIMARY };
+
+  assert.match(outcome([empty, aServer("b:1", { isLinkUp: true, keys: 0 }), added], { record }), /c:1 joined with/);
 });
 
 test("the checklist says which losses the cluster survives at present", () => {

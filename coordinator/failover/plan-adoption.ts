@@ -58,6 +58,8 @@ export function planAdoption(view: ClusterView, primary: ServerView): FailoverAc
   // Agents register nodes one by one, so an empty server may have been chosen before the one with data.
   if (view.record?.by !== BY_INITIAL_PRIMARY || !isServing(view, primary) || primary.status.keys > 0)
     return null;
+  // A primary with a replica can have a write confirmed at any moment.
+  if (view.policy.waitReplicas !== undefined && primary.status.connectedReplicas > 0) return null;
   const [withData, second] = view.servers.filter(
     ({ isForeign, status }) => isForeign && status?.role === "primary" && status.keys > 0,
   );
