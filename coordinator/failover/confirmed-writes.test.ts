@@ -7,7 +7,7 @@ import { NOW_MS, aServer, aView, someEvidence } from "../../test/support/failove
 import { nodeRecord } from "../../test/support/fake-replica.js";
 import type { ServerStatus } from "../../redis/status.js";
 import { toleranceChecks } from "../readiness/tolerance-checks.js";
-import { toleranceOf } from "./confirmed-writes.js";
+import { pairId, toleranceOf } from "./confirmed-writes.js";
 import { plan } from "./plan.js";
 import type { ClusterView, ServerView } from "./view.js";
 
@@ -139,7 +139,10 @@ test("a fenced primary does not resume past missing servers of which one may hav
 });
 
 test("the primary's AOF decides only if it was durable, and has not shrunk", () => {
-  const replicas = [fenced("b:1", { ...FROM_AOF, replicationId: "b" }), fenced("c:1", { offset: 950 })];
+  const replicas = [
+    fenced("b:1", { ...FROM_AOF, replicationId: "b", keys: 99 }),
+    fenced("c:1", { offset: 950 }),
+  ];
   const after = (status: Partial<ServerStatus>, options = {}) =>
     outcome([fenced("a:1", { ...FROM_AOF, ...status }), ...replicas], options);
 
@@ -150,6 +153,27 @@ test("the primary's AOF decides only if it was durable, and has not shrunk", () 
     after({ keys: 0, aofBytes: 88 }, { roster: { durable: { addr: "a:1", aofBytesMin: 64 } } }),
     /waits for an operator/,
   );
+});
+
+test("servers that have lost their offsets are compared if they have as many keys", () => {
+  const [a, b] = [fenced("a:1", FROM_AOF), fenced("b:1", { ...FROM_AOF, replicationId: "b" })];
+  const compared = (changes: object, target = a) => {
+    const comparison = {
+      id: pairId(b.status, target.status),
+      isEqual: false,
+      failures: 0,
+      retryAtMs: Infinity,
+      ...changes,
+    };
+    return outcome([a, { ...b, attempts: { ...b.attempts, comparison } }]);
+  };
+
+  assert.equal(outcome([a, b]), "compare b:1");
+  assert.match(compared({}), /are being compared/);
+  assert.match(compared({ isEqual: true }), /^promote a:1: surviving/);
+  assert.equal(compared({ isEqual: true }, fenced("a:1", { ...FROM_AOF, runId: "earlier" })), "compare b:1");
+  assert.match(compared({ failures: 1, retryAtMs: NOW_MS + 1 }), /waits for an operator(?!.*compared)/);
+  assert.equal(compared({ failures: 1, retryAtMs: NOW_MS }), "compare b:1");
 });
 
 test("an empty primary is not resumed past a replica that has not synced since its restart", () => {
@@ -169,7 +193,10 @@ test("a new node with data does not replace an empty first primary that can conf
   const added = aServer("c:1", { role: "primary", replicationId: "own" }, { isForeign: true });
   const record = { ...aView([]).record, by: BY_INITIAL_PRIMARY };
 
-  assert.match(outcome([empty, aServer("b:1", { isLinkUp: true, keys: 0 }), added], { record }), /c:1 joined with/);
+  assert.match(
+    outcome([empty, aServer("b:1", { isLinkUp: true, keys: 0 }), added], { record }),
+    /c:1 joined with/,
+  );
 });
 
 test("the checklist says which losses the cluster survives at present", () => {

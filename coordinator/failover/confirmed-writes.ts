@@ -6,6 +6,8 @@ import { formatUtcTime } from "../../common/text/time-format.js";
 import { possibleHolders, proveConfirmed, witnessesNeeded, remembers } from "../../redis/safety/confirmed.js";
 import type { ConfirmationFacts, Proof, Unproven } from "../../redis/safety/confirmed.js";
 import { positionIn } from "../../redis/safety/history.js";
+import { datasetId } from "../../redis/status.js";
+import type { ServerStatus } from "../../redis/status.js";
 import type { ConfirmedWrites } from "../state/failover/model.js";
 import { hasProcessExited, hasRestarted, isServing } from "./primary-health.js";
 import { nodeHolders } from "./roster-tracker.js";
@@ -19,6 +21,7 @@ const NEW_AOF_BYTES_MAX = 256;
 export function confirmationFacts(view: ClusterView): ConfirmationFacts | undefined {
   const { policy, evidence, servers, primary, inProgress } = view;
   if (policy.waitReplicas === undefined) return undefined;
+  const live = servers.filter(isLive);
   return {
     waitReplicas: policy.waitReplicas,
     roster: evidence?.roster,
@@ -30,7 +33,17 @@ export function confirmationFacts(view: ClusterView): ConfirmationFacts | undefi
         (server) => server !== primary && (server.mayHaveBeenPromoted || server.addr === inProgress?.to),
       )
       .map(({ addr }) => addr),
+    equalPairs: live.flatMap(({ addr, status, attempts: { comparison } }) =>
+      live
+        .filter((other) => comparison?.isEqual === true && comparison.id === pairId(status, other.status))
+        .map((other) => [addr, other.addr] as const),
+    ),
   };
+}
+
+/** Names two datasets, as long as both servers are fenced and unchanged. */
+export function pairId(server: ServerStatus, target: ServerStatus): string {
+  return [server, target].map((status) => `${status.role} ${datasetId(status)}`).join();
 }
 
 /** An AOF does not show how recent it is, so its size has to reveal a disk that was replaced. */

@@ -14,6 +14,7 @@ import type { ConfirmedWrites, FailoverRecord, ReplicationEvidence } from "../st
 import type { Requester } from "../state/requests.js";
 import { staleness } from "./candidates.js";
 import type { ClusterBackups } from "./cluster-backups.js";
+import type { Comparisons } from "./comparisons.js";
 import { describeProof } from "./confirmed-writes.js";
 import { provesWrites } from "./data-loss.js";
 import type { LossReporter } from "./data-loss.js";
@@ -40,6 +41,7 @@ export type ExecutorOptions = {
   readonly observer: ClusterObserver;
   readonly journal: Journal;
   readonly backups: ClusterBackups;
+  readonly comparisons: Comparisons;
   readonly losses: LossReporter;
   /** Runs the health checks of these nodes now. */
   readonly checkNow: (nodes: readonly NodeRef[]) => void;
@@ -90,6 +92,10 @@ export class Executor {
         const server = serverAt(view, action.addr) as LiveServer;
         this.#options.losses.report(view, server);
         return void this.#options.backups.run(view, server);
+      }
+      case "compare": {
+        const [server, target] = [serverAt(view, action.addr), serverAt(view, action.target)];
+        return void this.#options.comparisons.run(view, server as LiveServer, target as LiveServer);
       }
       case "attach":
         return this.#runOnEach(view, action.addrs, (server) =>

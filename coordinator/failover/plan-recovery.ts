@@ -12,8 +12,9 @@ import {
   isUpToDate,
   wasPromotedByUs,
 } from "./candidates.js";
-import { doubtAbout, unprovenTarget } from "./confirmed-writes.js";
+import { doubtAbout } from "./confirmed-writes.js";
 import { planPromotion, planSwitchover } from "./plan-promotion.js";
+import { planProof } from "./plan-proof.js";
 import {
   agentExpectedUntilMs,
   diagnose,
@@ -110,10 +111,7 @@ function planSuccession(view: ClusterView, primary: ServerView, cause: Cause): F
   if (view.servers.some((server) => isAwaited(view, server))) return { kind: "probeAgain" };
   const best = successorOf(view);
   const doubt = best === undefined ? null : doubtAbout(view, best.addr);
-  if (best !== undefined && doubt !== null) {
-    const { message, hint } = unprovenTarget(view, best.addr, doubt);
-    return wait("blocked", { message: [cause.reason || [], message].flat().join(". "), hint });
-  }
+  if (best !== undefined && doubt !== null) return planProof(view, best, doubt, cause.reason);
   if (best === undefined || primary.status?.isLoading !== false)
     return planFailover(view, primary, best, cause);
   const objection = objectionAfterRestart(view, primary as LiveServer, best);

@@ -11,6 +11,7 @@ import type { Requester } from "../state/requests.js";
 import { clusterConfig } from "../state/state.js";
 import { ClusterBackups } from "./cluster-backups.js";
 import type { ClusterBackupsOptions } from "./cluster-backups.js";
+import { Comparisons } from "./comparisons.js";
 import { strangerProblems } from "./confirmed-writes.js";
 import { LossReporter } from "./data-loss.js";
 import { Executor } from "./executor.js";
@@ -31,7 +32,7 @@ import { wait } from "./view.js";
 
 export type ReconcilerOptions = Omit<
   ExecutorOptions,
-  "observer" | "journal" | "backups" | "losses" | "signal"
+  "observer" | "journal" | "backups" | "comparisons" | "losses" | "signal"
 > &
   Pick<ClusterBackupsOptions, "saveDataset"> &
   Pick<ObserverOptions, "cluster" | "connect"> &
@@ -56,6 +57,7 @@ export class Reconciler {
   readonly #observer: ClusterObserver;
   readonly #journal: Journal;
   readonly #backups: ClusterBackups;
+  readonly #comparisons: Comparisons;
   readonly #losses: LossReporter;
   readonly #executor: Executor;
   readonly #observation: ObservationRecorder;
@@ -78,8 +80,15 @@ export class Reconciler {
     const { signal } = this.#stopping;
     const parts = { ...options, observer: this.#observer, journal: this.#journal };
     this.#backups = new ClusterBackups({ ...parts, onChange, signal });
+    this.#comparisons = new Comparisons({ ...parts, onChange, signal });
     this.#losses = new LossReporter(options.replica, this.#journal);
-    this.#executor = new Executor({ ...parts, backups: this.#backups, losses: this.#losses, signal });
+    this.#executor = new Executor({
+      ...parts,
+      backups: this.#backups,
+      comparisons: this.#comparisons,
+      losses: this.#losses,
+      signal,
+    });
     this.#observation = new ObservationRecorder({ ...parts, onChange });
     this.#running = this.#run(signal);
   }
@@ -173,6 +182,7 @@ export class Reconciler {
       return problems === null ? 0 : this.#onIdle(view, { ...wait("notManaged"), problems }, pending);
     }
     this.#backups.observe(view);
+    this.#comparisons.observe(view);
     this.#losses.observe(view);
     // If the primary works again, the failover was a false alarm: renew its lease before any repairs.
     const isIdle = view.inProgress === undefined && view.request === null;

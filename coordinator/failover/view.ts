@@ -125,6 +125,13 @@ export type ServerAttempts = {
   readonly isBackingUp: boolean;
   /** The running backup may yet find that the primary holds the same data. */
   readonly isComparing?: boolean;
+  /** The last comparison with the target of a failover. `retryAtMs` is Infinity unless it has failed. */
+  readonly comparison?: {
+    readonly id: string;
+    readonly isEqual: boolean;
+    readonly failures: number;
+    readonly retryAtMs: number;
+  };
   readonly authenticatedMs: number;
   /** This leader replaced the server after its exit as the primary, and has not tried to reconfigure it since. */
   readonly isLeftBehind?: boolean;
@@ -212,6 +219,7 @@ export type FailoverAction =
       readonly clearance: Clearance;
     }
   | { readonly kind: "backUp"; readonly addr: string }
+  | { readonly kind: "compare"; readonly addr: string; readonly target: string }
   | { readonly kind: "attach"; readonly addrs: readonly string[]; readonly isConfirmed: boolean }
   | { readonly kind: "authenticate"; readonly addrs: readonly string[] };
 

@@ -20,6 +20,8 @@ export type ConfirmationFacts = {
   readonly wholePrimary: string | undefined;
   /** Servers that may have been promoted since, and may have had writes confirmed that the last primary never saw. */
   readonly rivals: readonly string[];
+  /** A server and a target whose datasets a comparison has found to be equal. */
+  readonly equalPairs: readonly (readonly [string, string])[];
 };
 
 export type Proof = {
@@ -55,9 +57,9 @@ export function proveConfirmed(facts: ConfirmationFacts, target: string): Proof 
     return { kind: "proven", by: "primary", witnesses: rivals };
   if (own !== null && positionIn(lineage, own) !== null && witnesses.length >= witnessesNeeded(facts))
     return { kind: "proven", by: "quorum", witnesses };
-  const doubted = holders.filter(
-    (holder) => !isCovered(holder) && !holdsNothing(lineage, holder.status, own),
-  );
+  const doubted = holders
+    .filter((holder) => !isCovered(holder) && !holdsNothing(lineage, holder.status, own))
+    .filter(({ addr }) => !facts.equalPairs.some(([one, other]) => one === addr && other === target));
   if (doubted.length === 0)
     return { kind: "proven", by: "everyone", witnesses: holders.map(({ addr }) => addr) };
   const missing = doubted.filter(({ status }) => status === null).map(({ addr }) => addr);

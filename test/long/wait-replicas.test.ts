@@ -53,17 +53,30 @@ test("with appendfsync always, the primary resumes after a crash of all servers,
   );
 });
 
-test("with appendfsync everysec, the operator chooses after a crash of all servers", async (t) => {
-  const { primary, replica, sees, duckctl, succeed } = await startManagedRedis(t, {
+test("with appendfsync everysec, equal datasets need no operator after a restart of all servers, but others do", async (t) => {
+  const { primary, replica, sees, duckctl, succeed, breakLink } = await startManagedRedis(t, {
     policy: "{wait_replicas: 1}",
     config: aof("everysec"),
   });
+  const restartAll = async (): Promise<void> => {
+    await replica.kill("SIGTERM");
+    await primary.kill("SIGTERM");
+    await Promise.all([replica.start(), primary.start()]);
+  };
   await sees(CHECK, /if the primary alone is lost\./);
+  await primary.call("SET", "lock", "expires while the servers are down", "PX", "300");
+  await primary.call("WAIT", "1", "0");
 
-  await Promise.all([replica.kill("SIGKILL"), primary.kill("SIGKILL")]);
-  await Promise.all([replica.start(), primary.start()]);
+  await restartAll();
 
-  await sees(["status"], /waits for an operator[^]*--force/);
+  await sees(["failovers", "show"], /has all that any server still had/);
+  await sees(CHECK, /if the primary alone is lost\./);
+  await breakLink();
+  await primary.call("SET", "1", "another value of an old key");
+
+  await restartAll();
+
+  await sees(["status"], /waits for an operator(?![^]*being compared)[^]*--force/);
   const refused = await duckctl("nodes", "promote", "cache", primary.addr);
   assert.match(refused.err, /may hold confirmed writes/);
   assert.deepEqual([await primary.isWritable(), await replica.isWritable()], [false, false]);

@@ -89,7 +89,14 @@ export class SimulatedCoordinator {
       clock: process,
       relayLease: (leaderId, agentId, request) => this.#relayLease(process, leaderId, agentId, request),
       checkNow: () => this.#checkServers(process),
-      saveDataset: async ({ node, filesMax }) => {
+      saveDataset: async ({ node, filesMax, comparison }) => {
+        const writesOf = (addr = "") =>
+          servers
+            .get(addr)
+            ?.entries.map(({ write }) => write)
+            .join();
+        if (filesMax === 0 && writesOf(node.addr) === writesOf(comparison?.primary))
+          return { differingBytes: 0 };
         if (filesMax === 0) throw new Error("its dataset differs from that of the primary");
         const { bytes } = await this.#options.backUp(servers.get(node.addr) as SimulatedRedis, process);
         return { coordinator: member.id, path: `${node.addr}.rdb`, bytes };

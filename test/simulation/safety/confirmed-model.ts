@@ -166,6 +166,9 @@ export class ConfirmedModel {
       nodes: before.servers.filter(({ isNode }) => isNode).map((server) => this.#holder(server, reached)),
       wholePrimary: old.run === before.primaryRun || old.loaded === "durable" ? old.name : undefined,
       rivals: [],
+      equalPairs: before.servers
+        .filter(({ data }) => data === serverOf(before, target).data)
+        .map(({ name }) => [name, target] as const),
     };
     const confirmations = this.#rules.facts(facts, before);
     const verdict = clear({ nowMs: 0, withheldSinceMs: 0, writers: [], replicas: [], confirmations }, target);

@@ -1,0 +1,43 @@
+/** What to do while no server is proven to have the confirmed writes. Pure. */
+import type { Unproven } from "../../redis/safety/confirmed.js";
+import { pairId, unprovenTarget } from "./confirmed-writes.js";
+import { isLive, serverAt, wait } from "./view.js";
+import type { ClusterView, FailoverAction, LiveServer, ServerAttempts } from "./view.js";
+
+/** If all servers respond and have as many keys as `target`, their datasets may be equal. Otherwise only waiting helps. */
+export function planProof(
+  view: ClusterView,
+  target: LiveServer,
+  doubt: Unproven,
+  reason: string,
+): FailoverAction {
+  const others = doubt.uncovered.map((addr) => serverAt(view, addr)).filter(isLive);
+  const comparisonOf = ({ status, attempts }: LiveServer): ServerAttempts["comparison"] =>
+    attempts.comparison?.id === pairId(status, target.status) ? attempts.comparison : undefined;
+  const mayBeEqual =
+    doubt.missing.length === 0 &&
+    [target, ...others].every(
+      ({ status, attempts }) =>
+        status.keys === target.status.keys && status.role !== "primary" && attempts.retryAtMs <= view.nowMs,
+    );
+  const [next] = others;
+  if (
+    mayBeEqual &&
+    next !== undefined &&
+    others.every((each) => (comparisonOf(each)?.retryAtMs ?? 0) <= view.nowMs)
+  ) {
+    const attached = [target, next].find(({ status }) => status.role !== "fenced");
+    return attached === undefined
+      ? { kind: "compare", addr: next.addr, target: target.addr }
+      : { kind: "detach", addr: attached.addr };
+  }
+  const { message, hint } = unprovenTarget(view, target.addr, doubt);
+  const isFirstComparison = others.some((each) => comparisonOf(each)?.failures === 0);
+  const outlook = isFirstComparison
+    ? "Their datasets are being compared, and failover continues if they are equal"
+    : "";
+  return wait("blocked", {
+    message: [reason, message, outlook].filter((text) => text !== "").join(". "),
+    hint,
+  });
+}
