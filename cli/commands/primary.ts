@@ -20,7 +20,7 @@ export function addPrimaryCommands(nodes: DuckctlCommand): void {
     .option("--dry-run", "only show what would be done, or what prevents it")
     .option(
       "--force",
-      "promote even if the old primary may still accept writes, or another node has newer data",
+      "promote even if the old primary may still accept writes, or another node has newer data or may hold confirmed writes",
     )
     .sessionAction(async (session, first: string, second: string | undefined, flags: PromoteFlags) =>
       promote(session, await resolveNode(session, first, second), flags),
