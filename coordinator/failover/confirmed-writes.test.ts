@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import { BY_INITIAL_PRIMARY } from "../../common/model/failover.js";
-import { NOW_MS, aServer, aView, someEvidence } from "../../test/support/failover-views.js";
+import { NOW_MS, aServer as anyServer, aView, someEvidence } from "../../test/support/failover-views.js";
 import { nodeRecord } from "../../test/support/fake-replica.js";
 import type { ServerStatus } from "../../redis/status.js";
 import { toleranceChecks } from "../readiness/tolerance-checks.js";
@@ -13,12 +13,16 @@ import type { ClusterView, ServerView } from "./view.js";
 
 type Options = Partial<ClusterView> & { waitReplicas?: number; roster?: object };
 
-/** The roster knows every server's process "run". */
+/** A process that never restarted has its first address as its run ID. */
+const aServer: typeof anyServer = (addr, status, changes) =>
+  anyServer(addr, status && { runId: addr, ...status }, changes);
+
 function viewOf(servers: readonly ServerView[], { waitReplicas = 1, roster, ...changes }: Options = {}) {
-  const members = Object.fromEntries(servers.map(({ addr }) => [addr, { runId: "run" }]));
-  const inSync = { runId: "run", behindSinceMs: null, exclusion: null };
+  const members = Object.fromEntries(servers.map(({ addr }) => [addr, { runId: addr }]));
+  const inSync = { behindSinceMs: null, exclusion: null };
   const evidence = someEvidence({
-    replicas: Object.fromEntries(servers.slice(1).map(({ addr }) => [addr, inSync])),
+    runId: "a:1",
+    replicas: Object.fromEntries(servers.slice(1).map(({ addr }) => [addr, { ...inSync, runId: addr }])),
     roster: { waitReplicas, members, ...roster },
   });
   return aView(servers, { policy: { ...CONFIG_DEFAULTS.failover, waitReplicas }, evidence, ...changes });
@@ -47,6 +51,7 @@ const fenced = (addr: string, status: Partial<ServerStatus> = {}) =>
 const silent = (addr: string) => aServer(addr, null);
 const fromRdb = (offset: number) => ({ runId: "new", offset, hasBacklog: false, linkDownMs: null });
 const FROM_AOF = { ...fromRdb(0), replicationId: "other", hasAof: true, aofBytes: 5_000 };
+const ABORTED = { mayHaveBeenPromoted: true, abortedId: 3 };
 const DURABLE = { roster: { durable: { addr: "a:1", aofBytesMin: 2_048 } } };
 const promoting = (addr: string, isForced: boolean) => ({
   request: { kind: "promote", addr, isForced } as const,
@@ -101,9 +106,9 @@ test("a higher wait_replicas does not apply to the writes from before the change
 
 test("a replica in its first sync, or one that has flushed older data, does not hold up a failover", () => {
   const members = {
-    "a:1": { runId: "run" },
-    "b:1": { runId: "run", idleId: "own" },
-    "c:1": { runId: "run" },
+    "a:1": { runId: "a:1" },
+    "b:1": { runId: "b:1", idleId: "own" },
+    "c:1": { runId: "c:1" },
   };
   const flushed = (offset: number) => fenced("b:1", { keys: 0, hasBacklog: false, offset });
 
@@ -133,7 +138,7 @@ test("a fenced primary that never restarted resumes without any replica", () => 
 
 test("a fenced primary does not resume past missing servers of which one may have been promoted", () => {
   const node = nodeRecord("cache", "b:1", { state: "down", isConclusive: true });
-  const rival = aServer("b:1", null, { node, failure: exited.failure, mayHaveBeenPromoted: true });
+  const rival = aServer("b:1", null, { node, failure: exited.failure, ...ABORTED });
 
   assert.match(outcome([fenced("a:1"), rival, silent("c:1")]), /waits for b:1 and c:1/);
 });
@@ -178,7 +183,7 @@ test("servers that have lost their offsets are compared if they have as many key
 
 test("an empty primary is not resumed past a replica that has not synced since its restart", () => {
   const empty = { ...FROM_AOF, keys: 0, aofBytes: 0 };
-  const members = { "a:1": { runId: "run" }, "b:1": { runId: "run" }, "c:1": { runId: "new", idleId: "c" } };
+  const members = { "a:1": { runId: "a:1" }, "b:1": { runId: "b:1" }, "c:1": { runId: "new", idleId: "c" } };
   const servers = [
     fenced("a:1", empty),
     fenced("b:1", { ...empty, replicationId: "b" }),
@@ -197,6 +202,54 @@ test("a new node with data does not replace an empty first primary that can conf
     outcome([empty, aServer("b:1", { isLinkUp: true, keys: 0 }), added], { record }),
     /c:1 joined with/,
   );
+});
+
+test("a fenced primary gives way to a server that an aborted failover had promoted", () => {
+  const promoted = { replicationId: "next", previous: { id: "id", endOffset: 1_000 }, offset: 1_100 };
+  const rival = aServer("b:1", { role: "fenced", ...promoted }, ABORTED);
+
+  assert.match(outcome([fenced("a:1"), rival, fenced("c:1", promoted)]), /^promote b:1: complete/);
+});
+
+test("an aborted change does not count once the primary has worked again", () => {
+  const rival = aServer("b:1", { role: "fenced", ...FROM_AOF, replicationId: "b", keys: 99 }, ABORTED);
+  const servers = [fenced("a:1", FROM_AOF), rival];
+
+  assert.match(outcome(servers, DURABLE), /waits for an operator/);
+  assert.match(outcome(servers, { roster: { ...DURABLE.roster, settledId: 3 } }), /^promote a:1: complete/);
+});
+
+test("a primary that has copied another server's data is not taken for whole", () => {
+  const overwritten = fenced("a:1", { replicationId: "outside", keys: 0, linkDownMs: 0 });
+
+  assert.match(outcome([overwritten, fenced("b:1"), silent("c:1")]), /waits for c:1.*Forcing b:1/);
+});
+
+test("restored coordinators do not rely on their roster", () => {
+  assert.match(outcome([exited, fenced("b:1")]), /^promote b:1: complete/);
+  assert.match(outcome([exited, fenced("b:1")], { mayBeRestored: true }), /waits for a:1/);
+});
+
+test("a process counts once if its address has changed, and the hint explains servers that are no members or no nodes", () => {
+  const roster = {
+    members: { "a:1": { runId: "a:1" }, "b:1": { runId: "b:1" }, "old:1": { runId: "moved" } },
+  };
+
+  assert.match(
+    outcome([exited, fenced("b:1"), fenced("c:1", { runId: "moved" })], { roster }),
+    /^promote b:1: complete/,
+  );
+  assert.match(
+    outcome([exited, fenced("b:1"), fenced("c:1")], { roster }),
+    /examine old:1 only as a node: duckctl nodes add.*c:1 is new/,
+  );
+});
+
+test("status understates no loss if the primary's AOF has shrunk", () => {
+  const servers = [fenced("a:1", { ...FROM_AOF, aofBytes: 1_000 }), silent("b:1")];
+
+  assert.match(outcome(servers, DURABLE), /Forcing a:1 may lose any of them/);
+  assert.match(outcome(servers), /Forcing a:1 may lose .*up to 2 s/);
 });
 
 test("the checklist says which losses the cluster survives at present", () => {

@@ -70,7 +70,7 @@ export class EvidenceTracker {
     this.#seenWallMs = wallMs;
   }
 
-  /** `observe` drops the roster, so this follows it. */
+  /** Completes an `observe`, because the next roster depends on the history that it has recorded. */
   setRoster(roster: Roster | undefined): void {
     if (this.#evidence !== undefined && roster !== undefined) this.#evidence = { ...this.#evidence, roster };
   }

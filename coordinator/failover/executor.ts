@@ -15,7 +15,7 @@ import type { Requester } from "../state/requests.js";
 import { staleness } from "./candidates.js";
 import type { ClusterBackups } from "./cluster-backups.js";
 import type { Comparisons } from "./comparisons.js";
-import { describeProof } from "./confirmed-writes.js";
+import { describeProof } from "./confirmed-text.js";
 import { provesWrites } from "./data-loss.js";
 import type { LossReporter } from "./data-loss.js";
 import { evidenceAfterPromotion } from "./evidence.js";

@@ -212,6 +212,7 @@ export class ClusterObserver {
       };
     }
     const agent = this.#judgeAgent(node.addr, server);
+    const abort = aborted.findLast(({ to, end }) => to === node.addr && end?.isUntouched !== true);
     const writable = [server.writableMs, agent?.writableMs ?? null].filter((atMs) => atMs !== null);
     return {
       ...result,
@@ -226,7 +227,8 @@ export class ClusterObserver {
       lastRunId: server.runId,
       wasFoundWritable: server.wasFoundWritable,
       isForeign: isForeignNode(replica.state, node),
-      mayHaveBeenPromoted: aborted.some(({ to, end }) => to === node.addr && end?.isUntouched !== true),
+      mayHaveBeenPromoted: abort !== undefined,
+      abortedId: abort && Number(abort.id),
       isOutOfService: isOutOfService(replica.state, nodeKey(node)),
       attempts: server.attempts,
     };

@@ -5,7 +5,7 @@ import type { Blocked, Clearance } from "../../redis/safety/gate.js";
 import type { ServerStatus } from "../../redis/status.js";
 import { isBlank } from "./bootstrap.js";
 import { knownLossBytes } from "./candidates.js";
-import { describeProof, unprovenTarget } from "./confirmed-writes.js";
+import { describeProof, unprovenTarget } from "./confirmed-text.js";
 import { hasRestarted } from "./primary-health.js";
 import { unfencedWriter, unwatchedTarget } from "./problems.js";
 import { isLive, serverAt, wait } from "./view.js";

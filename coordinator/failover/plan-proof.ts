@@ -1,6 +1,7 @@
 /** What to do while no server is proven to have the confirmed writes. Pure. */
 import type { Unproven } from "../../redis/safety/confirmed.js";
-import { pairId, unprovenTarget } from "./confirmed-writes.js";
+import { unprovenTarget } from "./confirmed-text.js";
+import { pairId } from "./confirmed-writes.js";
 import { isLive, serverAt, wait } from "./view.js";
 import type { ClusterView, FailoverAction, LiveServer, ServerAttempts } from "./view.js";
 

@@ -44,12 +44,15 @@ export function planRecovery(view: ClusterView, primary: ServerView): FailoverAc
   const { addr, status } = primary;
   if (status.isLoading)
     return planSuccession(view, primary, { reason: `${addr} restarted and is loading its data` });
-  const isRestarted = hasRestarted(view, status);
-  const reason = `${addr} ${isRestarted ? "restarted" : "was reconfigured as a replica"}`;
+  const event = hasRestarted(view, status)
+    ? "restarted"
+    : status.role === "fenced"
+      ? "is fenced"
+      : "was reconfigured as a replica";
   const action =
-    !isRestarted && status.role === "fenced"
+    event === "is fenced" && doubtAbout(view, addr) === null
       ? planResume(view, primary)
-      : planSuccession(view, primary, { reason });
+      : planSuccession(view, primary, { reason: `${addr} ${event}` });
   // Until the decision is made, replicas must not copy what a restarted primary has loaded.
   const isUndecided = action.kind === "wait" || action.kind === "probeAgain";
   return isUndecided && status.role === "primary" && primary.attempts.retryAtMs <= view.nowMs

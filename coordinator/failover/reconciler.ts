@@ -12,7 +12,7 @@ import { clusterConfig } from "../state/state.js";
 import { ClusterBackups } from "./cluster-backups.js";
 import type { ClusterBackupsOptions } from "./cluster-backups.js";
 import { Comparisons } from "./comparisons.js";
-import { strangerProblems } from "./confirmed-writes.js";
+import { strangerProblems } from "./confirmed-text.js";
 import { LossReporter } from "./data-loss.js";
 import { Executor } from "./executor.js";
 import type { ExecutableAction, ExecutorOptions } from "./executor.js";

@@ -11,7 +11,7 @@ import type { ServerView } from "./view.js";
 const linked = (addr: string, changes = {}) => aServer(addr, { isLinkUp: true }, changes);
 
 function tracking(policy = {}) {
-  const tracker = new RosterTracker();
+  let tracker = new RosterTracker();
   let roster: Roster | undefined;
   const viewOf = (servers: readonly ServerView[], reignMs = 60_000) => {
     const view = aView(servers, {
@@ -27,14 +27,17 @@ function tracking(policy = {}) {
     return result;
   };
   /** An address that ends with "?" has not acknowledged anything for a while. */
-  const strangers = (listed: readonly string[], replicas: readonly ServerView[]) => {
+  const strangers = (listed: readonly string[], replicas: readonly ServerView[], transfers = 0) => {
     const onlineReplicas = listed.map((addr) => ({
       addr: addr.replace("?", ""),
       isActive: !addr.endsWith("?"),
     }));
-    return observe([aServer("a:1", { role: "primary", onlineReplicas }), ...replicas]).strangers;
+    return observe([
+      aServer("a:1", { role: "primary", onlineReplicas, connectedReplicas: listed.length + transfers }),
+      ...replicas,
+    ]).strangers;
   };
-  return { observe, strangers, viewOf };
+  return { observe, strangers, viewOf, changeLeader: () => void (tracker = new RosterTracker()) };
 }
 
 test("a replica that is no node is found, whatever state the nodes are in", () => {
@@ -59,6 +62,32 @@ test("a node is no stranger under its IP address, behind NAT, while silent, or w
   assert.deepEqual(strangers(["nat:9", "nat:8"], [linked("b:1"), linked("c:1")]), []);
   assert.deepEqual(strangers(["nat:9", "nat:8?"], [linked("b:1"), aServer("c:1", null)]), []);
   assert.deepEqual(strangers(["x:1", "nat:9", "nat:8"], [linked("b:1"), linked("c:1")]), ["x:1"]);
+});
+
+test("a node's full sync hides no stranger, and a node that loads its dataset is none", () => {
+  const { strangers } = tracking();
+  const syncing = aServer("b:1", { isSyncing: true });
+
+  assert.deepEqual(strangers(["x:1"], [syncing], 1), ["x:1"]);
+  assert.deepEqual(strangers(["x:1"], [aServer("b:1", null)]), ["x:1"]);
+  assert.deepEqual(strangers(["nat:9"], [syncing]), []);
+});
+
+test("a node stays known by its IP address to the next leader, and after it has moved", () => {
+  const { strangers, changeLeader } = tracking();
+  strangers(["10.0.0.2:1"], [linked("b:1", { ip: "10.0.0.2" })]);
+
+  changeLeader();
+
+  assert.deepEqual(strangers(["10.0.0.2:1"], [aServer("b:1", null)]), []);
+  for (const _ of [1, 2])
+    assert.deepEqual(strangers(["10.0.0.2:1?", "10.0.0.3:1"], [linked("b:1", { ip: "10.0.0.3" })]), []);
+});
+
+test("the working primary settles earlier aborts", () => {
+  const servers = [aServer("a:1", { role: "primary" }), linked("b:1", { abortedId: 7 })];
+
+  assert.equal(tracking().observe(servers).roster.settledId, 7);
 });
 
 test("a removed node counts until a remaining replica has every write that it may have confirmed", () => {

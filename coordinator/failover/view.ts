@@ -76,6 +76,8 @@ export type ServerView = {
   readonly isForeign: boolean;
   /** An aborted failover to this server is newer than the committed primary, so it may have accepted writes. */
   readonly mayHaveBeenPromoted: boolean;
+  /** The ID of the newest such record. */
+  readonly abortedId?: number | undefined;
   /** When the leader first saw this process, it was a writable primary that had been up for seconds. */
   readonly wasFoundWritable: boolean;
   /** An operator has taken the node out of service, or is draining its host. */

@@ -2,7 +2,7 @@
  * Proves that a server has every write that clients confirmed with `WAIT N`. Such a write has reached the primary and N
  * replicas, so any set that leaves out at most N servers includes one of them. No clock is involved.
  */
-import type { Roster } from "../../common/model/roster.js";
+import type { Roster, RosterMember } from "../../common/model/roster.js";
 import type { ServerStatus } from "../status.js";
 import { hasUnrecordedPromotion, holdsAllOf, positionIn, reachedIn } from "./history.js";
 import type { Lineage } from "./history.js";
@@ -75,27 +75,28 @@ export function witnessesNeeded(facts: ConfirmationFacts): number {
   return possibleHolders(facts).length - Math.min(facts.waitReplicas, facts.roster?.waitReplicas ?? 0);
 }
 
-/** Every server that may have confirmed a write, whether or not it may be promoted. */
+/** Every server that may have confirmed a write, whether or not it may be promoted. A process may change its address. */
 export function possibleHolders({ nodes, roster }: ConfirmationFacts): readonly Holder[] {
-  const others = Object.keys(roster?.members ?? {}).filter(
-    (addr) => !nodes.some((each) => each.addr === addr),
+  const others = Object.entries(roster?.members ?? {}).filter(
+    ([addr, { runId }]) => !nodes.some((node) => node.addr === addr || node.status?.runId === runId),
   );
-  return [...nodes, ...others.map((addr) => ({ addr, status: null }))];
+  return [...nodes, ...others.map(([addr]) => ({ addr, status: null }))];
 }
 
 /** Whether the server's status shows all that it has received as a member of the roster. A restart erases that. */
 export function remembers(facts: ConfirmationFacts, holder: Holder): boolean {
-  const { addr, status } = holder;
-  if (status === null || status.runId !== facts.roster?.members[addr]?.runId) return false;
+  const { status } = holder;
+  if (status === null || memberOf(facts, status) === undefined) return false;
   return reachedIn(facts.lineage, status) !== null || isIdle(facts, holder);
 }
 
-function isIdle({ roster, lineage }: ConfirmationFacts, { addr, status }: Holder): boolean {
-  return (
-    status !== null &&
-    status.replicationId === roster?.members[addr]?.idleId &&
-    reachedIn(lineage, status) === null
-  );
+function isIdle(facts: ConfirmationFacts, { status }: Holder): boolean {
+  if (status === null || reachedIn(facts.lineage, status) !== null) return false;
+  return status.replicationId === memberOf(facts, status)?.idleId;
+}
+
+function memberOf({ roster }: ConfirmationFacts, { runId }: ServerStatus): RosterMember | undefined {
+  return Object.values(roster?.members ?? {}).find((member) => member.runId === runId);
 }
 
 /** Whether `own` has every write that the other server has received from a primary of the cluster. */

@@ -5,7 +5,7 @@ import type { Holder } from "./confirmed.js";
 import { positionIn, reachedIn } from "./history.js";
 import type { Lineage } from "./history.js";
 
-/** `offset` is the primary's, read after the members were. It covers all that their predecessors have confirmed. */
+/** `offset` is the primary's, read after the members were. It covers all that earlier processes and removed members confirmed. */
 type Draft = Pick<Roster, "waitReplicas" | "members"> & { readonly offset?: number };
 
 export type RosterState = { readonly roster?: Roster | undefined; readonly draft?: Draft | undefined };
