@@ -76,6 +76,13 @@ test("failover waits for a replica that may have confirmed a write, and says wha
   assert.match(outcome(servers, promoting("c:1", true)), /^promote c:1: none: .*forced.*b:1/);
 });
 
+test("status keeps naming the missing servers while a primary that accepts no writes flaps", () => {
+  const flapping = (writableMs: number) => aServer("a:1", null, { respondedMs: NOW_MS - 1_000, writableMs });
+
+  assert.match(outcome([flapping(NOW_MS - 30_000), silent("b:1"), fenced("c:1")]), /waits for a:1 and b:1/);
+  assert.equal(outcome([flapping(NOW_MS - 1_000), silent("b:1"), fenced("c:1")]), "");
+});
+
 test("the hint has the operator stop a primary that may still run", () => {
   assert.match(outcome([silent("a:1"), silent("b:1"), fenced("c:1")]), /stop Redis on a:1 .* only then run/);
 });

@@ -1,9 +1,17 @@
 /** What to do while no server is proven to have the confirmed writes. Pure. */
 import type { Unproven } from "../../redis/safety/confirmed.js";
 import { unprovenTarget } from "./confirmed-text.js";
-import { pairId } from "./confirmed-writes.js";
+import { doubtAbout, pairId } from "./confirmed-writes.js";
+import { successorOf } from "./succession.js";
 import { isLive, serverAt, wait } from "./view.js";
-import type { ClusterView, FailoverAction, LiveServer, ServerAttempts } from "./view.js";
+import type {
+  ClusterView,
+  FailoverAction,
+  FailoverProblem,
+  LiveServer,
+  ServerAttempts,
+  ServerView,
+} from "./view.js";
 
 /** If all servers respond and have as many keys as `target`, their datasets may be equal. Otherwise only waiting helps. */
 export function planProof(
@@ -41,4 +49,12 @@ export function planProof(
     message: [reason, message, outlook].filter((text) => text !== "").join(". "),
     hint,
   });
+}
+
+/** What a failover would wait for, once writes have stopped for long. A flapping primary is never silent for long. */
+export function missingProof(view: ClusterView, { writableMs }: ServerView): FailoverProblem | null {
+  const best =
+    view.nowMs - (writableMs ?? Infinity) < view.policy.downAfterMs ? undefined : successorOf(view);
+  const doubt = best === undefined ? null : doubtAbout(view, best.addr);
+  return best === undefined || doubt === null ? null : unprovenTarget(view, best.addr, doubt);
 }
