@@ -24,7 +24,12 @@ assert.ok(functions && save && replicas && switchover && formerPrimary && rollBa
 describe("the upgrade of Redis to Valkey", { concurrency: true }, () => {
   test("loses no acknowledged write, nor does a rollback after the switchover", async (t) => {
     const { ports, writes } = await follow(t, { persistence: "rdb", waitReplicas: 0 }, [
-      ...[functions, save, replicas, switchover, rollBack],
+      ...[functions, save, replicas, switchover],
+      // The former primary reconnects after the switchover has returned. A full sync would never succeed.
+      commands(
+        "grep master_link_status:up <(redis-cli -p 6401 info replication) || ! tail -n 20 ~/cache/6401.log",
+      ),
+      rollBack,
       commands(
         "for port in 6401 6402 6403; do redis-cli -p $port info server; done | grep -ci valkey_ # exits with 1",
       ),
@@ -42,6 +47,7 @@ describe("the upgrade of Redis to Valkey", { concurrency: true }, () => {
         "npx duckctl wait nodes cache 127.0.0.1:6401 --for down",
         "redis-server ~/cache/6401.conf --replicaof 127.0.0.1 0 &",
         `grep "Can't handle RDB format version" ~/cache/6401.log`,
+        "grep '127.0.0.1:6401 cannot sync' <(npx duckctl status)",
       ),
       formerPrimary,
     ]);
