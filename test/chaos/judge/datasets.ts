@@ -31,6 +31,18 @@ export class Datasets {
     return this.#reads.get(host) ?? [];
   }
 
+  /** The last of those reads that had ended by `atMs`. The rules ask for it at every tick, so it is a binary search. */
+  lastRead(host: Host, atMs: number): Read | undefined {
+    const reads = this.readsOf(host);
+    let [low, high] = [0, reads.length];
+    while (low < high) {
+      const middle = Math.floor((low + high) / 2);
+      if ((reads[middle] as Read).endedMs <= atMs) low = middle + 1;
+      else high = middle;
+    }
+    return reads[low - 1];
+  }
+
   copiesOf(id: number): readonly Copy[] {
     return this.#copies.get(id) ?? [];
   }

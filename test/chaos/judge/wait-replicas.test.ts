@@ -190,6 +190,6 @@ test("while a failover waits, status must say for which server", () => {
     );
 
   assert.deepEqual(saying("The failover waits for h2:6379"), []);
-  assert.deepEqual(saying("h2:6379 is down"), ["violation"]);
+  assert.deepEqual(saying("h2:6379 is down: timed out waiting for a response"), ["violation"]);
   assert.deepEqual(saying("The failover waits for h3:6379"), ["violation"]);
 });

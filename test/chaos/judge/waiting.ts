@@ -1,5 +1,5 @@
 /** When an operator who has set `wait_replicas` must accept an outage, because confirmed writes could be out of reach. */
-import type { Read, Write } from "../history.js";
+import type { Write } from "../history.js";
 import { waitOf } from "../schedule.js";
 import type { Host } from "../schedule.js";
 import { isUnattended } from "./assumptions.js";
@@ -15,12 +15,14 @@ export class Waiting {
   readonly #last: Write;
   /** Empty without `wait_replicas`. */
   readonly #restartsMs: readonly (readonly [Host, number])[];
+  readonly #orderedUntilMs: number;
 
   constructor(evidence: Evidence, last: Write) {
     this.#evidence = evidence;
     this.#last = last;
     const servers = waitOf(evidence.history.setup).isDeclared ? evidence.timeline.servers : [];
     this.#restartsMs = servers.map((host) => [host, restartMs(evidence, host, last)]);
+    this.#orderedUntilMs = orderedUntilMs(evidence, last);
   }
 
   /** The servers that a failover may wait for. Empty if there is no reason to wait. */
@@ -28,7 +30,7 @@ export class Waiting {
     const evidence = this.#evidence;
     const lost = this.#lost(atMs);
     const areAllBack = lost.every((host) => isReachable(evidence, host, atMs));
-    return lost.length === 0 || (areAllBack && canBeOrdered(evidence, this.#last, atMs)) ? [] : lost;
+    return lost.length === 0 || (areAllBack && atMs < this.#orderedUntilMs) ? [] : lost;
   }
 
   /** `starts-fenced`: all datasets must be compared, and an unfenced restart has added writes of its own to one. */
@@ -53,13 +55,9 @@ export class Waiting {
 /** A server that has no recent read is loading, and may have flushed what it had. */
 export function isReachable(evidence: Evidence, host: Host, atMs: number): boolean {
   return (
-    atMs - (lastRead(evidence, host, atMs)?.endedMs ?? -Infinity) <= LIMITS.reactionMs &&
+    atMs - (evidence.datasets.lastRead(host, atMs)?.endedMs ?? -Infinity) <= LIMITS.reactionMs &&
     evidence.timeline.reachesMajority(host, "redis", atMs)
   );
-}
-
-export function lastRead({ datasets }: Evidence, host: Host, atMs: number): Read | undefined {
-  return datasets.readsOf(host).findLast(({ endedMs }) => endedMs <= atMs);
 }
 
 /** When the server first exited or lost its dataset without catching up afterwards. In a new cluster, it starts empty. */
@@ -74,7 +72,7 @@ function restartMs(evidence: Evidence, host: Host, last: Write): number {
     ...datasets.readsOf(host).flatMap(({ change, sentMs }) => (change?.lost.length ? sentMs : [])),
   ];
   const isInSight = (atMs: number): boolean => {
-    const { link, source = null } = lastRead(evidence, host, atMs) ?? {};
+    const { link, source = null } = evidence.datasets.lastRead(host, atMs) ?? {};
     return (
       link === "up" &&
       source !== null &&
@@ -92,26 +90,25 @@ function restartMs(evidence: Evidence, host: Host, last: Write): number {
 }
 
 /**
+ * Until when the datasets of restarted servers can be ordered.
  * An AOF has no replication offset, and an empty one may hold a confirmed deletion. Only the primary's is known to be the
  * newest, and only if Redis synced it before each confirmation: with `everysec`, even a crash can lose its end.
  */
-function canBeOrdered(evidence: Evidence, last: Write, atMs: number): boolean {
+function orderedUntilMs(evidence: Evidence, last: Write): number {
   const { history, timeline, datasets, reigns } = evidence;
   const { persistence } = history.setup;
-  if (!persistence.startsWith("aof")) return true;
+  if (!persistence.startsWith("aof")) return Infinity;
   const copyOf = ({ id }: Write): Copy | undefined =>
     datasets.copiesOf(id).find(({ host }) => host === last.host);
   const newest =
     history.writes.findLast(({ host, isConfirmed }) => isConfirmed && host === last.host) ?? last;
-  if ((copyOf(newest)?.missedMs ?? 0) <= atMs) return false;
-  if (persistence === "aof-always") return true;
+  const wipedMs = copyOf(newest)?.missedMs ?? 0;
+  if (persistence === "aof-always") return wipedMs;
+  if (!waitOf(history.setup).isAof) return 0;
   // WAITAOF says nothing about what the primary received as a replica.
   const fromMs = reigns.findLast(({ host, first }) => host === last.host && first.endedMs <= last.endedMs)
     ?.first.endedMs;
   const reign = { fromMs: fromMs ?? last.endedMs, untilMs: last.endedMs };
   const inSight = periodsOf(reign, (tickMs) => timeline.reachesMajority(last.host, "redis", tickMs));
-  return (
-    waitOf(history.setup).isAof &&
-    inSight.some((period) => lengthOf(period) >= LIMITS.syncedMs + LIMITS.reactionMs)
-  );
+  return inSight.some((period) => lengthOf(period) >= LIMITS.syncedMs + LIMITS.reactionMs) ? wipedMs : 0;
 }

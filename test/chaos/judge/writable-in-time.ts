@@ -16,7 +16,7 @@ import { outagesOf } from "./reigns.js";
 import type { Outage } from "./reigns.js";
 import { lengthOf, periodsOf } from "./timeline.js";
 import type { Period } from "./timeline.js";
-import { Waiting, isReachable, lastRead } from "./waiting.js";
+import { Waiting, isReachable } from "./waiting.js";
 
 type Condition = (server: Host, atMs: number) => boolean;
 
@@ -135,7 +135,7 @@ function isOverdue(period: Period): boolean {
 /** A server that has restarted cannot show that it was in sync, until all servers can be compared. */
 function canTakeOver(evidence: Evidence, server: Host, settled: Write, atMs: number): boolean {
   const { timeline, datasets } = evidence;
-  const read = lastRead(evidence, server, atMs);
+  const read = datasets.lastRead(server, atMs);
   if (read === undefined || !isReachable(evidence, server, atMs) || !datasets.shows(read, settled.id))
     return false;
   const hasRestarted = timeline.exitOf(server, { fromMs: settled.endedMs, untilMs: atMs }) !== undefined;
