@@ -187,7 +187,9 @@ function objectionAfterRestart(view: ClusterView, primary: LiveServer, best: Liv
       : !hasRestarted(view, status) || own >= (evidence?.lastSeen?.offset ?? Infinity);
   if (missing.length > 0 && !hasAllWrites)
     return `and may have lost data that ${missing.map(({ addr }) => addr).join(" or ")} still holds`;
-  const isProvenNewer = own !== null && bests !== null && best.status.priority > 0;
+  // Without an AOF, a server that is empty and has no offset has loaded nothing that it held as the primary.
+  const isComparable = own !== null || (status.keys === 0 && !status.hasAof);
+  const isProvenNewer = isComparable && bests !== null && best.status.priority > 0;
   return best === primary || isProvenNewer
     ? null
     : `with less data than ${best.addr}, which is not eligible for automatic failover`;

@@ -270,6 +270,8 @@ const RESTARTS: readonly (readonly [string, Partial<ServerStatus>, Partial<Serve
     ["a current RDB file, while the replica is down", fromRdb(1_000), null, /^begin a:1/],
     ["an old RDB file, while the replica is down", fromRdb(400), null, /^wait: .*b:1 still holds/],
     ["nothing, while the replica is down", EMPTY, null, /^wait: .*b:1 still holds/],
+    ["nothing, and the replica has the snapshot of its first sync", EMPTY, fromRdb(14), /^begin b:1/],
+    ["nothing, and that snapshot is empty", EMPTY, { ...fromRdb(0), keys: 0 }, /^begin b:1/],
     ["nothing, and the replica has old data", EMPTY, { ...FROM_AOF, keys: 10 }, /^wait: .*not eligible/],
   ];
 
