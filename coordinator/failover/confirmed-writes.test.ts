@@ -11,7 +11,7 @@ import { pairId, toleranceOf } from "./confirmed-writes.js";
 import { plan } from "./plan.js";
 import type { ClusterView, ServerView } from "./view.js";
 
-type Options = Partial<ClusterView> & { waitReplicas?: number; roster?: object };
+type Options = Partial<ClusterView> & { waitReplicas?: number; roster?: object; compares?: true };
 
 /** A process that never restarted has its first address as its run ID. */
 const aServer: typeof anyServer = (addr, status, changes) =>
@@ -28,13 +28,20 @@ function viewOf(servers: readonly ServerView[], { waitReplicas = 1, roster, ...c
   return aView(servers, { policy: { ...CONFIG_DEFAULTS.failover, waitReplicas }, evidence, ...changes });
 }
 
-/** The next action, or the promotion and its record. */
+/** The next action, or the promotion and its record. Without `compares`, a comparison finds a difference. */
 function outcome(servers: readonly ServerView[], options: Options = {}): string {
   const view = viewOf(servers, options);
   const action = plan(view);
   if (action.kind === "wait")
     return action.problems.map(({ message, hint }) => `${message} | ${hint}`).join();
   if (action.kind === "refuse") return `refuse: ${action.problem.message}`;
+  if (action.kind === "compare" && options.compares !== true) {
+    const statusOf = (addr: string) => servers.find((each) => each.addr === addr).status;
+    const id = pairId(statusOf(action.addr), statusOf(action.target));
+    const comparison = { id, isEqual: false, failures: 1, retryAtMs: NOW_MS + 1 };
+    const differing = (each: ServerView) => ({ ...each, attempts: { ...each.attempts, comparison } });
+    return outcome(servers.map(differing), options);
+  }
   if (action.kind !== "begin") return `${action.kind} ${action.addr ?? ""}`;
   const inProgress = { ...view.record, id: "3", to: action.choice.addr, end: null };
   const { addr, confirmedWrites } = plan({ ...view, inProgress });
@@ -167,7 +174,7 @@ test("the primary's AOF decides only if it was durable, and has not shrunk", () 
   );
 });
 
-test("servers that have lost their offsets are compared if they have as many keys", () => {
+test("servers that have lost their offsets are compared key by key", () => {
   const [a, b] = [fenced("a:1", FROM_AOF), fenced("b:1", { ...FROM_AOF, replicationId: "b" })];
   const compared = (changes: object, target = a) => {
     const comparison = {
@@ -177,10 +184,10 @@ test("servers that have lost their offsets are compared if they have as many key
       retryAtMs: Infinity,
       ...changes,
     };
-    return outcome([a, { ...b, attempts: { ...b.attempts, comparison } }]);
+    return outcome([a, { ...b, attempts: { ...b.attempts, comparison } }], { compares: true });
   };
 
-  assert.equal(outcome([a, b]), "compare b:1");
+  assert.equal(outcome([a, b], { compares: true }), "compare b:1");
   assert.match(compared({}), /are being compared/);
   assert.match(compared({ isEqual: true }), /^promote a:1: surviving/);
   assert.equal(compared({ isEqual: true }, fenced("a:1", { ...FROM_AOF, runId: "earlier" })), "compare b:1");

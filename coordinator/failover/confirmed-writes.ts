@@ -53,7 +53,11 @@ function isPrimaryWhole(view: ClusterView): boolean {
     );
   const durable = evidence?.roster?.durable;
   const isReloaded = status.linkDownMs === null && (status.keys > 0 || status.aofBytes > NEW_AOF_BYTES_MAX);
-  return durable?.addr === addr && isReloaded && status.aofBytes >= durable.aofBytesMin;
+  return (
+    durable?.addr === addr &&
+    isReloaded &&
+    status.aofBytes >= Math.max(durable.aofBytesMin, evidence?.lastSeen?.aofBytes ?? 0)
+  );
 }
 
 /** Why `target` may lack confirmed writes. Null if it has them all, or without `wait_replicas`. */

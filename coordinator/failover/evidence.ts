@@ -9,7 +9,7 @@ import { divergedBytes, epochsOf, hasEpoch, hasUnrecordedPromotion } from "../..
 import type { Lineage } from "../../redis/safety/history.js";
 import type { LiveServer, ServerView } from "./view.js";
 
-type Sample = { readonly atMs: number; readonly offset: number };
+type Sample = { readonly atMs: number; readonly offset: number; readonly aofBytes: number };
 
 export type ReplicationObservation = {
   readonly primary: ServerStatus;
@@ -65,7 +65,11 @@ export class EvidenceTracker {
         agentAbsentAtMs: before?.agentAbsentAtMs ?? Math.round(wallMs),
       }),
     };
-    this.#samples.push({ atMs: nowMs, offset: primary.offset });
+    this.#samples.push({
+      atMs: nowMs,
+      offset: primary.offset,
+      aofBytes: primary.isAofPending ? 0 : primary.aofBytes,
+    });
     while ((this.#samples[1]?.atMs ?? nowMs) <= nowMs - policy.maxLagMs) this.#samples.shift();
     this.#seenWallMs = wallMs;
   }
@@ -82,7 +86,16 @@ export class EvidenceTracker {
     const settledOffset = this.#offsetAt(last.atMs - SETTLE_MS) ?? 0;
     const requiredOffset = this.#offsetAt(last.atMs - maxLagMs);
     const required = requiredOffset === undefined ? {} : { requiredOffset };
-    const lastSeen = { atMs: Math.round(this.#seenWallMs), offset: last.offset, settledOffset, ...required };
+    // A rewrite may shrink the AOF at any moment, and a power loss may take its end.
+    const aofBytes = Math.min(...this.#samples.map((sample) => sample.aofBytes));
+    const aof = this.#evidence.roster?.durable === undefined ? {} : { aofBytes };
+    const lastSeen = {
+      atMs: Math.round(this.#seenWallMs),
+      offset: last.offset,
+      settledOffset,
+      ...required,
+      ...aof,
+    };
     this.#evidence = { ...this.#evidence, lastSeen };
   }
 

@@ -13,7 +13,7 @@ import type {
   ServerView,
 } from "./view.js";
 
-/** If all servers respond and have as many keys as `target`, their datasets may be equal. Otherwise only waiting helps. */
+/** If all servers respond, their datasets may be equal. Key counts do not tell, because they include expired keys. */
 export function planProof(
   view: ClusterView,
   target: LiveServer,
@@ -26,8 +26,7 @@ export function planProof(
   const mayBeEqual =
     doubt.missing.length === 0 &&
     [target, ...others].every(
-      ({ status, attempts }) =>
-        status.keys === target.status.keys && status.role !== "primary" && attempts.retryAtMs <= view.nowMs,
+      ({ status, attempts }) => status.role !== "primary" && attempts.retryAtMs <= view.nowMs,
     );
   const [next] = others;
   if (

@@ -1,8 +1,9 @@
 /** `wait_replicas` with real servers and the built programs, while the nodes change and all servers restart. */
 import assert from "node:assert/strict";
-import { mkdtemp } from "node:fs/promises";
+import { mkdtemp, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import { startManagedRedis } from "../support/managed-redis.js";
 import { until } from "../support/until.js";
@@ -53,6 +54,29 @@ test("with appendfsync always, the primary resumes after a crash of all servers,
   );
 });
 
+test("an older copy of a durable AOF is not taken for the primary's own", async (t) => {
+  const { primary, replica, sees } = await startManagedRedis(t, {
+    policy: "{wait_replicas: 1, max_lag: 2s}",
+    config: aof("always"),
+  });
+  await sees(CHECK, /or if all servers restart/);
+  const [, dir] = (await primary.call("CONFIG", "GET", "dir")) as string[];
+  const file = join(dir, "appendonlydir", "appendonly.aof.1.incr.aof");
+  const older = await readFile(file);
+  await primary.fill(10);
+  await until(async () => (await replica.keys()) === 110, "the replica has the writes");
+  // The leader compares with the size of `max_lag` ago.
+  await sleep(3_500);
+
+  await replica.kill("SIGKILL");
+  await primary.kill("SIGKILL");
+  await writeFile(file, older);
+  await primary.start();
+
+  await sees(["status"], new RegExp(`restarted\\. Failover waits for ${replica.addr}`));
+  assert.equal(await primary.isWritable(), false);
+});
+
 test("with appendfsync everysec, equal datasets need no operator after a restart of all servers, but others do", async (t) => {
   const { primary, replica, sees, duckctl, succeed, breakLink } = await startManagedRedis(t, {
     policy: "{wait_replicas: 1}",
@@ -60,11 +84,15 @@ test("with appendfsync everysec, equal datasets need no operator after a restart
   });
   const restartAll = async (): Promise<void> => {
     await replica.kill("SIGTERM");
+    await until(
+      async () => (await primary.call("GET", "lock")) === null,
+      "only the primary deletes the lock",
+    );
     await primary.kill("SIGTERM");
     await Promise.all([replica.start(), primary.start()]);
   };
   await sees(CHECK, /if the primary alone is lost\./);
-  await primary.call("SET", "lock", "expires while the servers are down", "PX", "300");
+  await primary.call("SET", "lock", "owner", "PX", "1000");
   await primary.call("WAIT", "1", "0");
 
   await restartAll();

@@ -135,6 +135,8 @@ export type ReplicationEvidence = {
     readonly settledOffset: number;
     /** The offset `max_lag` earlier. Absent in older records, and if the leader had not watched for so long. */
     readonly requiredOffset?: number;
+    /** The smallest size of a durable AOF during the last `max_lag`. */
+    readonly aofBytes?: number;
   };
   /** When the leader found that the primary kept responding while its agent was silent. */
   readonly agentAbsentAtMs?: number;
