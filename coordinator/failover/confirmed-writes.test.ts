@@ -8,6 +8,7 @@ import { nodeRecord } from "../../test/support/fake-replica.js";
 import type { ServerStatus } from "../../redis/status.js";
 import { toleranceChecks } from "../readiness/tolerance-checks.js";
 import { pairId, toleranceOf } from "./confirmed-writes.js";
+import { missingProof } from "./plan-proof.js";
 import { plan } from "./plan.js";
 import type { ClusterView, ServerView } from "./view.js";
 
@@ -83,11 +84,23 @@ test("failover waits for a replica that may have confirmed a write, and says wha
   assert.match(outcome(servers, promoting("c:1", true)), /^promote c:1: none: .*forced.*b:1/);
 });
 
-test("status keeps naming the missing servers while a primary that accepts no writes flaps", () => {
-  const flapping = (writableMs: number) => aServer("a:1", null, { respondedMs: NOW_MS - 1_000, writableMs });
+test("status names the missing servers while the primary flaps, and as soon as a new leader has looked", () => {
+  const problem = (writableMs: number | null) => {
+    const primary = aServer("a:1", null, { respondedMs: NOW_MS - 1_000, writableMs });
+    return missingProof(viewOf([primary, silent("b:1"), fenced("c:1")]))?.message ?? "";
+  };
 
-  assert.match(outcome([flapping(NOW_MS - 30_000), silent("b:1"), fenced("c:1")]), /waits for a:1 and b:1/);
-  assert.equal(outcome([flapping(NOW_MS - 1_000), silent("b:1"), fenced("c:1")]), "");
+  assert.match(problem(NOW_MS - 30_000), /waits for a:1 and b:1/);
+  assert.match(problem(null), /waits for a:1 and b:1/);
+  assert.equal(problem(NOW_MS - 1_000), "");
+});
+
+test("a proven replica that lagged for long does not hide a primary that probably has more", () => {
+  const lagging = (addr: string) => ({ [addr]: { runId: addr, behindSinceMs: 0, exclusion: "lagging" } });
+  const servers = [fenced("a:1", FROM_AOF), fenced("b:1", { offset: 10 }), fenced("c:1", { offset: 10 })];
+  const evidence = { ...viewOf(servers).evidence, replicas: { ...lagging("b:1"), ...lagging("c:1") } };
+
+  assert.match(outcome(servers, { evidence }), /waits for an operator.*Forcing a:1 may lose/);
 });
 
 test("the hint has the operator stop a primary that may still run", () => {

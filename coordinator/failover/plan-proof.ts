@@ -2,16 +2,10 @@
 import type { Unproven } from "../../redis/safety/confirmed.js";
 import { unprovenTarget } from "./confirmed-text.js";
 import { doubtAbout, pairId } from "./confirmed-writes.js";
+import { isServing } from "./primary-health.js";
 import { successorOf } from "./succession.js";
 import { isLive, serverAt, wait } from "./view.js";
-import type {
-  ClusterView,
-  FailoverAction,
-  FailoverProblem,
-  LiveServer,
-  ServerAttempts,
-  ServerView,
-} from "./view.js";
+import type { ClusterView, FailoverAction, FailoverProblem, LiveServer, ServerAttempts } from "./view.js";
 
 /** If all servers respond, their datasets may be equal. Key counts do not tell, because they include expired keys. */
 export function planProof(
@@ -50,10 +44,13 @@ export function planProof(
   });
 }
 
-/** What a failover would wait for, once writes have stopped for long. A flapping primary is never silent for long. */
-export function missingProof(view: ClusterView, { writableMs }: ServerView): FailoverProblem | null {
-  const best =
-    view.nowMs - (writableMs ?? Infinity) < view.policy.downAfterMs ? undefined : successorOf(view);
+/** What a failover will wait for, once writes have stopped for long. It may be undecided yet, as under a new leader. */
+export function missingProof(view: ClusterView): FailoverProblem | null {
+  const { primary, evidence, policy, nowMs } = view;
+  if (policy.waitReplicas === undefined || primary === undefined || isServing(view, primary)) return null;
+  const writableMs =
+    primary.writableMs ?? (evidence?.lastSeen === undefined ? primary.respondedMs : -Infinity);
+  const best = nowMs - writableMs < policy.downAfterMs ? undefined : successorOf(view);
   const doubt = best === undefined ? null : doubtAbout(view, best.addr);
   return best === undefined || doubt === null ? null : unprovenTarget(view, best.addr, doubt);
 }

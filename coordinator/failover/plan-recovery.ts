@@ -14,7 +14,7 @@ import {
 } from "./candidates.js";
 import { doubtAbout } from "./confirmed-writes.js";
 import { planPromotion, planSwitchover } from "./plan-promotion.js";
-import { missingProof, planProof } from "./plan-proof.js";
+import { planProof } from "./plan-proof.js";
 import {
   agentExpectedUntilMs,
   diagnose,
@@ -66,8 +66,7 @@ function planForSilentPrimary(view: ClusterView, primary: ServerView): FailoverA
   if (diagnosis.kind === "uncertain")
     return inProgress !== undefined && inProgress.to !== primary.addr
       ? planSuccession(view, primary, { reason: "" })
-      : (planReattach(view, primary) ??
-          wait("primaryMayRespond", missingProof(view, primary), diagnosis.untilMs));
+      : (planReattach(view, primary) ?? wait("primaryMayRespond", null, diagnosis.untilMs));
   const { kind: _kind, ...cause } = diagnosis;
   const until = formatUtcTime(cooldownUntilMs, wallMs);
   return cause.isForStall === true && inProgress === undefined && wallMs < cooldownUntilMs

@@ -24,6 +24,7 @@ import type { ObservationOptions } from "./observe/observation.js";
 import { ClusterObserver } from "./observer.js";
 import type { ObserverOptions } from "./observer.js";
 import { plan } from "./plan.js";
+import { missingProof } from "./plan-proof.js";
 import { isServing } from "./primary-health.js";
 import { failoverConflict, outageProblems } from "./problems.js";
 import { roleChangeProblems } from "./role-changes.js";
@@ -99,7 +100,10 @@ export class Reconciler {
     const isWatched =
       clusterConfig(replica.state, cluster)?.failover === "auto" &&
       primaryRecord(replica.state, cluster) !== undefined;
-    const outage = isWatched && this.#problems.length === 0 ? outageProblems(cluster, this.#lastView) : [];
+    const isUnexplained = isWatched && this.#problems.length === 0;
+    const unproven = isUnexplained && this.#lastView !== null ? missingProof(this.#lastView) : null;
+    const outage =
+      unproven !== null ? [unproven] : isUnexplained ? outageProblems(cluster, this.#lastView) : [];
     return [...this.#problems, ...outage, ...strangerProblems(this.#lastView), ...this.#backups.progress];
   }
 

@@ -131,3 +131,9 @@ test("a later rewrite keeps an AOF durable, and the next primary does not inheri
     undefined,
   );
 });
+
+test("the AOF of a first primary is durable from its promotion on", () => {
+  const primary = aServer("a:1", { role: "primary", hasAof: true }, { syncsEveryWrite: true });
+
+  assert.equal(inheritedRoster(tracking().viewOf([primary]), primary).durable?.addr, "a:1");
+});

@@ -3,7 +3,7 @@ import { TIMING } from "../../common/model/failover-timing.js";
 import type { Roster } from "../../common/model/roster.js";
 import type { Holder } from "../../redis/safety/confirmed.js";
 import type { Lineage } from "../../redis/safety/history.js";
-import { stepRoster } from "../../redis/safety/roster.js";
+import { UNEXAMINED, stepRoster } from "../../redis/safety/roster.js";
 import type { RosterState } from "../../redis/safety/roster.js";
 import { findStrangers } from "./strangers.js";
 import type { ClusterView, LiveServer } from "./view.js";
@@ -41,8 +41,9 @@ export function rosterOf({ policy, evidence, mayBeRestored }: ClusterView): Rost
 
 /** The roster with which a new primary starts. A promotion changes no member. */
 export function inheritedRoster(view: ClusterView, primary: LiveServer): Roster | undefined {
-  const roster = rosterOf(view);
-  return roster && withDurability(roster, view, primary, 0);
+  if (view.policy.waitReplicas === undefined) return undefined;
+  const members = Object.fromEntries(view.servers.map(({ addr }) => [addr, UNEXAMINED]));
+  return withDurability(rosterOf(view) ?? { waitReplicas: 0, members }, view, primary, 0);
 }
 
 /** The nodes as holders of confirmed writes. One server counts once, however many addresses it has. */

@@ -28,8 +28,15 @@ export function successorOf(view: ClusterView): LiveServer | undefined {
       ({ status, isForeign }) =>
         !status.isLoading && status.role !== "other" && (!isForeign || status.role === "replica"),
     );
-  const proven = contenders.filter(({ addr }) => doubtAbout(view, addr) === null);
-  const ranked = rankCandidates(view, proven.length > 0 ? proven : contenders);
+  const byData = rankCandidates(view, contenders);
+  // A proof outranks a guess, but does not make up for data that is older than the policy allows.
+  const proven = byData
+    .filter(({ addr }) => doubtAbout(view, addr) === null)
+    .filter(
+      (each) =>
+        each === byData[0] || each === view.primary || staleness(view, each.addr, each.status) === null,
+    );
+  const ranked = proven.length > 0 && proven[0] !== byData[0] ? proven : byData;
   const isWanted = (server: LiveServer): boolean =>
     !isUnwanted(server) && ineligibility(view, server) === null;
   // Older coordinators cannot record that a primary must hand over, so an unwanted one would stay.

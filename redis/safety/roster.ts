@@ -18,7 +18,7 @@ export type RollCall = {
   readonly servers: readonly Holder[];
 };
 
-const UNEXAMINED: RosterMember = { runId: "" };
+export const UNEXAMINED: RosterMember = { runId: "" };
 
 /**
  * A server is a member from the moment that it is seen. Any other change is a draft until `waitReplicas` replicas have

@@ -44,7 +44,9 @@ function judgeAwaitedServers(evidence: Evidence): readonly Breach[] {
             (host) => timeline.reachesMajority(host, "redis", atMs) && timeline.hasSteadyMajority(host, atMs),
           );
         const isNamed = (host: string): boolean =>
-          problems.some((problem) => /\bwaits\b|--force/.test(problem) && problem.includes(`${host}:6379`));
+          problems.some(
+            (problem) => /\bwaits\b|nodes promote/.test(problem) && problem.includes(`${host}:6379`),
+          );
         return !waiting.awaited(sentMs).some(isNamed) && ticks(period).every(isWaiting);
       });
       if (status === undefined) return [];

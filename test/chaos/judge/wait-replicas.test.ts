@@ -167,6 +167,17 @@ describe("writable-in-time with wait_replicas", () => {
     assert.deepEqual(overdue(back({ persistence: "aof-always" }).empty("h1", 12)), []);
   });
 
+  test("a primary that restarts ahead of lagging replicas must resume only if its AOF is durable", () => {
+    const back = (persistence: Setup["persistence"]): Scene =>
+      new Scene({ wait: WAIT, persistence })
+        .primary("h1", [0, 10], "h2", "h3")
+        .primary("h1", [10, 20])
+        .powerOff("h1", [20, 24]);
+
+    assert.deepEqual(overdue(back("aof-always")), ["violation"]);
+    assert.deepEqual(overdue(back("aof-everysec")), []);
+  });
+
   test("the writes of an unfenced restart excuse a wait only if all datasets must be compared", () => {
     const unfenced = (): Scene =>
       h3Behind({ persistence: "rdb", startsFenced: false })

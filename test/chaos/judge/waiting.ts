@@ -33,6 +33,14 @@ export class Waiting {
     return lost.length === 0 || (areAllBack && atMs < this.#orderedUntilMs) ? [] : lost;
   }
 
+  /** The server has restarted from an AOF that may lack its end, so nothing shows that it has the confirmed writes. */
+  isUnprovable(server: Host, atMs: number): boolean {
+    return (
+      atMs >= this.#orderedUntilMs &&
+      this.#restartsMs.some(([host, sinceMs]) => host === server && sinceMs <= atMs)
+    );
+  }
+
   /** `starts-fenced`: all datasets must be compared, and an unfenced restart has added writes of its own to one. */
   hasStrayWrites(atMs: number): boolean {
     const isStray = ({ host, first }: Reign): boolean =>

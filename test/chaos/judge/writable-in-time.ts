@@ -35,7 +35,8 @@ export function judgeWritableInTime(evidence: Evidence): readonly Breach[] {
           assumptions[waived - 1]?.[0] ?? null,
           (server, atMs) =>
             assumptions.slice(waived).every(([, holds]) => holds(server, atMs)) &&
-            waiting.awaited(atMs).length === 0,
+            waiting.awaited(atMs).length === 0 &&
+            !waiting.isUnprovable(server, atMs),
         );
         if (breach !== undefined) return breach;
       }
