@@ -48,8 +48,8 @@ export function planProof(
 export function missingProof(view: ClusterView): FailoverProblem | null {
   const { primary, evidence, policy, nowMs } = view;
   if (policy.waitReplicas === undefined || primary === undefined || isServing(view, primary)) return null;
-  const writableMs =
-    primary.writableMs ?? (evidence?.lastSeen === undefined ? primary.respondedMs : -Infinity);
+  const isKnownLost = evidence?.lastSeen !== undefined || primary.node.state === "down";
+  const writableMs = primary.writableMs ?? (isKnownLost ? -Infinity : primary.respondedMs);
   const best = nowMs - writableMs < policy.downAfterMs ? undefined : successorOf(view);
   const doubt = best === undefined ? null : doubtAbout(view, best.addr);
   return best === undefined || doubt === null ? null : unprovenTarget(view, best.addr, doubt);

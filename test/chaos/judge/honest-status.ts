@@ -1,5 +1,6 @@
 /** Rule 6: `status` never says "No problems" while writes keep failing, and names a server that a failover waits for. */
 import { NO_PROBLEMS } from "../history.js";
+import { SETTINGS } from "../schedule.js";
 import { seconds } from "./finding.js";
 import type { Breach, Evidence } from "./finding.js";
 import { LIMITS } from "./limits.js";
@@ -34,7 +35,9 @@ function judgeAwaitedServers(evidence: Evidence): readonly Breach[] {
     .flatMap((outage) => {
       const waiting = new Waiting(evidence, lastRightfulWrite(evidence, outage));
       const status = history.statuses.find(({ sentMs, endedMs, problems }) => {
-        const period = { fromMs: sentMs - LIMITS.writableWithinMs, untilMs: endedMs + LIMITS.reactionMs };
+        // If writes resume within a lease, the failover was not waiting for a server but already under way.
+        const untilMs = endedMs + SETTINGS.downAfterMs + LIMITS.reactionMs;
+        const period = { fromMs: sentMs - LIMITS.writableWithinMs, untilMs };
         if (period.fromMs < outage.fromMs || period.untilMs > outage.untilMs) return false;
         // A coordinator that is down or partitioned cannot return the leader's status.
         if (problems.length === 0 || !timeline.hasAllCoordinators(sentMs)) return false;
