@@ -1,6 +1,7 @@
 /** Rule 6: `status` never says "No problems" while writes keep failing, and names a server that a failover waits for. */
 import { NO_PROBLEMS } from "../history.js";
 import { SETTINGS } from "../schedule.js";
+import { isUnidentified } from "./assumptions.js";
 import { seconds } from "./finding.js";
 import type { Breach, Evidence } from "./finding.js";
 import { LIMITS } from "./limits.js";
@@ -35,19 +36,27 @@ function judgeAwaitedServers(evidence: Evidence): readonly Breach[] {
     .flatMap((outage) => {
       const waiting = new Waiting(evidence, lastRightfulWrite(evidence, outage));
       const status = history.statuses.find(({ sentMs, endedMs, problems }) => {
-        // If writes resume within a lease, the failover was not waiting for a server but already under way.
-        const untilMs = endedMs + SETTINGS.downAfterMs + LIMITS.reactionMs;
-        const period = { fromMs: sentMs - LIMITS.writableWithinMs, untilMs };
+        const period = { fromMs: sentMs - LIMITS.writableWithinMs, untilMs: endedMs + LIMITS.reactionMs };
         if (period.fromMs < outage.fromMs || period.untilMs > outage.untilMs) return false;
         // A coordinator that is down or partitioned cannot return the leader's status.
         if (problems.length === 0 || !timeline.hasAllCoordinators(sentMs)) return false;
         const isWaiting = (atMs: number): boolean =>
           waiting.awaited(atMs).length > 0 &&
           timeline.servers.some(
-            (host) => timeline.reachesMajority(host, "redis", atMs) && timeline.hasSteadyMajority(host, atMs),
+            (host) =>
+              timeline.reachesMajority(host, "redis", atMs) &&
+              timeline.hasSteadyMajority(host, atMs) &&
+              !isUnidentified(evidence, host, atMs),
           );
+        // A sign of life from the primary, such as its last packets, or a new leader restarts the wait of `down_after`.
+        const recent = history.statuses
+          .filter(
+            (each) =>
+              each.sentMs <= sentMs && each.sentMs >= sentMs - SETTINGS.downAfterMs - 2 * LIMITS.reactionMs,
+          )
+          .flatMap((each) => each.problems);
         const isNamed = (host: string): boolean =>
-          problems.some(
+          recent.some(
             (problem) => /\bwaits\b|nodes promote/.test(problem) && problem.includes(`${host}:6379`),
           );
         return !waiting.awaited(sentMs).some(isNamed) && ticks(period).every(isWaiting);

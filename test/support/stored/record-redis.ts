@@ -15,8 +15,11 @@ const KUBERNETES_LEVEL = 21;
 /** The missing token stores a condition, without any request. */
 const KUBERNETES = `, kubernetes: { server: "https://kubernetes.test", token_file: missing, stateful_set: c }`;
 
+const CONFIRMED_LEVEL = 22;
+const CONFIRMED = ", failover_policy: { wait_replicas: 1, wait_aof: true }";
+
 const yamlOf = (level: number): string => `clusters:
-  cache: { type: redis, failover: auto, nodes: [127.0.0.1:6401, 127.0.0.1:6402], health_checks: [{ type: info }] }
+  cache: { type: redis, failover: auto${level >= CONFIRMED_LEVEL ? CONFIRMED : ""}, nodes: [127.0.0.1:6401, 127.0.0.1:6402], health_checks: [{ type: info }] }
 ${level >= OBSERVED_LEVEL ? OBSERVED : ""}coordinator: { id: c1, data_dir: coordinator${level >= KUBERNETES_LEVEL ? KUBERNETES : ""} }
 agent: { id: a1, state_dir: agent }
 `;
