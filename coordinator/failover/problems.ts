@@ -22,7 +22,7 @@ export function waitForOperator(view: ClusterView, situation: string): FailoverW
   });
   const hint =
     options.length === 0
-      ? `Start the Redis servers of ${name}`
+      ? `Failover waits for a server that it can promote. Start the Redis servers of ${name}`
       : `Restart the missing server, which recovers what it had saved to disk. Or choose a node and accept its loss: duckctl nodes promote ${name} ADDR`;
   return wait("blocked", { message: [situation, ...described].join(". "), hint });
 }

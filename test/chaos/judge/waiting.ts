@@ -6,7 +6,6 @@ import { isUnattended } from "./assumptions.js";
 import type { Copy } from "./datasets.js";
 import type { Evidence } from "./finding.js";
 import { LIMITS } from "./limits.js";
-import type { Reign } from "./reigns.js";
 import { lengthOf, periodsOf } from "./timeline.js";
 
 /** The outage that follows one write. */
@@ -16,6 +15,7 @@ export class Waiting {
   /** Empty without `wait_replicas`. */
   readonly #restartsMs: readonly (readonly [Host, number])[];
   readonly #orderedUntilMs: number;
+  readonly #strayMs: number;
 
   constructor(evidence: Evidence, last: Write) {
     this.#evidence = evidence;
@@ -23,6 +23,12 @@ export class Waiting {
     const servers = waitOf(evidence.history.setup).isDeclared ? evidence.timeline.servers : [];
     this.#restartsMs = servers.map((host) => [host, restartMs(evidence, host, last)]);
     this.#orderedUntilMs = orderedUntilMs(evidence, last);
+    // The fence may have closed the connection before the server could acknowledge the write.
+    const isStray = ({ id, host, endedMs }: Write): boolean =>
+      endedMs >= last.endedMs &&
+      evidence.datasets.copiesOf(id).length > 0 &&
+      isUnattended(evidence, host, endedMs);
+    this.#strayMs = evidence.history.writes.find(isStray)?.endedMs ?? Infinity;
   }
 
   /** The servers that a failover may wait for. Empty if there is no reason to wait. */
@@ -43,11 +49,7 @@ export class Waiting {
 
   /** `starts-fenced`: all datasets must be compared, and an unfenced restart has added writes of its own to one. */
   hasStrayWrites(atMs: number): boolean {
-    const isStray = ({ host, first }: Reign): boolean =>
-      first.endedMs > this.#last.endedMs &&
-      first.endedMs <= atMs &&
-      isUnattended(this.#evidence, host, first.endedMs);
-    return this.#lost(atMs).length > 0 && this.#evidence.reigns.some(isStray);
+    return this.#strayMs <= atMs && this.#lost(atMs).length > 0;
   }
 
   /** The servers that are missing or have restarted without catching up, if they include the primary and N others. */
@@ -93,7 +95,9 @@ function restartMs(evidence: Evidence, host: Host, last: Write): number {
   const caughtUp = periodsOf({ fromMs: 0, untilMs: last.endedMs }, isInSight).findLast(
     (period) => lengthOf(period) >= LIMITS.rejoinMs + LIMITS.reactionMs,
   );
-  const sinceMs = host === last.host ? last.sentMs : (caughtUp?.fromMs ?? -Infinity);
+  // A write between an unfenced start and its fence does not make the server a primary that has caught up.
+  const isPrimary = host === last.host && !isUnattended(evidence, host, last.endedMs);
+  const sinceMs = isPrimary ? last.sentMs : (caughtUp?.fromMs ?? -Infinity);
   return Math.min(...moments.filter((atMs) => atMs > sinceMs));
 }
 
