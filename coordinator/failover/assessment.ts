@@ -4,9 +4,10 @@ import { eligibleReplicas, ineligibility } from "./candidates.js";
 import { toleranceOf } from "./confirmed-writes.js";
 import type { Tolerance } from "./confirmed-writes.js";
 import { isPromotable } from "./lease-terms.js";
+import { missingProof } from "./plan-proof.js";
 import { rankCandidates } from "./succession.js";
 import { isLive, serverAt } from "./view.js";
-import type { ClusterView, ServerView } from "./view.js";
+import type { ClusterView, FailoverProblem, ServerView } from "./view.js";
 import { isFenceable } from "./writer-facts.js";
 
 export type Assessment = {
@@ -16,6 +17,8 @@ export type Assessment = {
   readonly hasUnconfirmedTerms?: boolean;
   /** Present with `wait_replicas` while the committed primary works. */
   readonly tolerance?: Tolerance | undefined;
+  /** With `wait_replicas`: what the failover from a lost primary waits for. */
+  readonly missingProof?: FailoverProblem | null;
   readonly nodes: readonly {
     readonly addr: string;
     readonly isEligible: boolean;
@@ -41,10 +44,12 @@ export function assess(observed: ClusterView, primaryAddr: string | undefined): 
     return ineligibility(view, server) ?? (isInSync ? null : "does not replicate from the primary");
   };
   const watched = hasEvidence ? Object.keys(view.record?.replication?.terms?.watched ?? {}) : [];
+  const unproven = missingProof(observed, 0);
   return {
     hasUnconfirmedTerms: watched.length > 0 && !watched.some((addr) => isPromotable(view, addr)),
     tolerance: toleranceOf(observed),
     primary: primary?.addr ?? null,
+    missingProof: unproven,
     wouldPromote:
       rankCandidates(view, eligibleReplicas(view)).find((server) => ineligibilityOf(server) === null)?.addr ??
       null,

@@ -7,7 +7,8 @@ import { NOW_MS, aServer as anyServer, aView, someEvidence } from "../../test/su
 import { nodeRecord } from "../../test/support/fake-replica.js";
 import type { ServerStatus } from "../../redis/status.js";
 import { toleranceChecks } from "../readiness/tolerance-checks.js";
-import { pairId, toleranceOf } from "./confirmed-writes.js";
+import { assess } from "./assessment.js";
+import { pairId } from "./confirmed-writes.js";
 import { missingProof } from "./plan-proof.js";
 import { plan } from "./plan.js";
 import type { ClusterView, ServerView } from "./view.js";
@@ -100,7 +101,10 @@ test("a proven replica that lagged for long does not hide a primary that probabl
   const servers = [fenced("a:1", FROM_AOF), fenced("b:1", { offset: 10 }), fenced("c:1", { offset: 10 })];
   const evidence = { ...viewOf(servers).evidence, replicas: { ...lagging("b:1"), ...lagging("c:1") } };
 
-  assert.match(outcome(servers, { evidence }), /waits for an operator.*Forcing a:1 may lose/);
+  assert.match(
+    outcome(servers, { evidence }),
+    /waits for an operator.*a:1 has 100 keys, and forcing it may lose what its AOF lacks/,
+  );
 });
 
 test("the hint has the operator stop a primary that may still run", () => {
@@ -249,7 +253,10 @@ test("an aborted change does not count once the primary has worked again", () =>
 test("a primary that has copied another server's data is not taken for whole", () => {
   const overwritten = fenced("a:1", { replicationId: "outside", keys: 0, linkDownMs: 0 });
 
-  assert.match(outcome([overwritten, fenced("b:1"), silent("c:1")]), /waits for c:1.*Forcing b:1/);
+  assert.match(
+    outcome([overwritten, fenced("b:1"), silent("c:1")]),
+    /waits for c:1, which may hold confirmed writes that b:1 lacks/,
+  );
 });
 
 test("restored coordinators do not rely on their roster", () => {
@@ -268,15 +275,39 @@ test("a process counts once if its address has changed, and the hint explains se
   );
   assert.match(
     outcome([exited, fenced("b:1"), fenced("c:1")], { roster }),
-    /examine old:1 only as a node: duckctl nodes add.*c:1 is new/,
+    /duckctl nodes add cache old:1.*c:1 is new/,
   );
 });
 
 test("status understates no loss if the primary's AOF has shrunk", () => {
   const servers = [fenced("a:1", { ...FROM_AOF, aofBytes: 1_000 }), silent("b:1")];
 
-  assert.match(outcome(servers, DURABLE), /Forcing a:1 may lose any of them/);
-  assert.match(outcome(servers), /Forcing a:1 may lose .*up to 2 s/);
+  assert.match(outcome(servers, DURABLE), /forcing it may lose any confirmed write/);
+  assert.match(outcome(servers), /forcing it may lose .*up to 2 s/);
+});
+
+test("status recommends no server while another one that responds may have newer data", () => {
+  const restarted = fenced("c:1", { ...FROM_AOF, keys: 110 });
+  const wiped = fenced("a:1", { ...FROM_AOF, replicationId: "a", keys: 0, aofBytes: 0 });
+
+  for (const primary of [exited, wiped])
+    for (const request of [{}, promoting("b:1", false), promoting("c:1", false)]) {
+      const text = outcome([primary, fenced("b:1"), restarted], request);
+      assert.match(text, /b:1 has 100 keys.*c:1 has 110 keys/);
+      assert.doesNotMatch(text, /promote cache [abc]:1|Promote [abc]:1/);
+    }
+});
+
+test("a removed replica that is added again during the outage is promoted if it is ahead", () => {
+  const readded = aServer("c:1", { role: "fenced", offset: 1_100 }, { isForeign: true });
+
+  assert.match(outcome([exited, fenced("b:1"), readded]), /^promote c:1: complete/);
+});
+
+test("the checklist fails while the failover waits", () => {
+  const [item] = toleranceChecks("cache", assess(viewOf([exited, silent("b:1"), fenced("c:1")]), "a:1"));
+
+  assert.match(`${item.result}: ${item.message}`, /^failed: Failover waits for a:1 and b:1/);
 });
 
 test("the checklist says which losses the cluster survives at present", () => {
@@ -286,7 +317,7 @@ test("the checklist says which losses the cluster survives at present", () => {
       status === null ? [] : { addr, isActive: true },
     );
     const view = viewOf([aServer("a:1", { role: "primary", onlineReplicas }), ...replicas], options);
-    const [{ result, message }] = toleranceChecks("cache", toleranceOf(view));
+    const [{ result, message }] = toleranceChecks("cache", assess(view, "a:1"));
     return `${result}: ${message}`;
   };
   const three = [linked("b:1"), linked("c:1"), linked("d:1")];

@@ -45,12 +45,12 @@ export function planProof(
 }
 
 /** What a failover will wait for, once writes have stopped for long. It may be undecided yet, as under a new leader. */
-export function missingProof(view: ClusterView): FailoverProblem | null {
+export function missingProof(view: ClusterView, afterMs = view.policy.downAfterMs): FailoverProblem | null {
   const { primary, evidence, policy, nowMs } = view;
   if (policy.waitReplicas === undefined || primary === undefined || isServing(view, primary)) return null;
   const isKnownLost = evidence?.lastSeen !== undefined || primary.node.state === "down";
   const writableMs = primary.writableMs ?? (isKnownLost ? -Infinity : primary.respondedMs);
-  const best = nowMs - writableMs < policy.downAfterMs ? undefined : successorOf(view);
+  const best = nowMs - writableMs < afterMs ? undefined : successorOf(view);
   const doubt = best === undefined ? null : doubtAbout(view, best.addr);
   return best === undefined || doubt === null ? null : unprovenTarget(view, best.addr, doubt);
 }

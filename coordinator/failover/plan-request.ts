@@ -4,6 +4,7 @@ import { counted } from "../../common/text/plural.js";
 import { TIMING } from "../../common/model/failover-timing.js";
 import { compareData } from "../../redis/safety/datasets.js";
 import { wasPromotedByUs } from "./candidates.js";
+import { doubtAbout } from "./confirmed-writes.js";
 import { planPromotion, planSwitchover } from "./plan-promotion.js";
 import { agentExpectedUntilMs, isAgentLate, isServing, mayBeSlow } from "./primary-health.js";
 import { datasetOf, isUnwanted, rankCandidates } from "./succession.js";
@@ -67,7 +68,10 @@ function planPromote(view: ClusterView, target: LiveServer, isForced: boolean): 
   const own = datasetOf(view, target);
   const isNewer = (server: LiveServer): boolean => compareData(datasetOf(view, server), own) > 0;
   const [ahead] = rankCandidates(view, others.filter(isLive).filter(isNewer));
-  if (ahead !== undefined && !isForced && !wasPromotedByUs(view, target))
+  // If the other server is unproven too, the gate explains both.
+  const isBetter =
+    ahead !== undefined && (doubtAbout(view, ahead.addr) === null || doubtAbout(view, addr) === null);
+  if (isBetter && !isForced && !wasPromotedByUs(view, target))
     return refuse(
       describeLead(view, ahead, target),
       `Promote ${ahead.addr}, or repeat the command with --force`,

@@ -4,6 +4,7 @@ import { compareText } from "../../common/text/compare-text.js";
 import { newestOf } from "../../redis/safety/datasets.js";
 import type { Dataset } from "../../redis/safety/datasets.js";
 import { isFlushed, positionIn } from "../../redis/safety/history.js";
+import type { ServerStatus } from "../../redis/status.js";
 import {
   defersToPrimary,
   hasFewerKeys,
@@ -22,11 +23,14 @@ import type { ClusterView, LiveServer, ServerView } from "./view.js";
 
 /** The server that should be the primary, whether or not its data is recent enough for an automatic failover. */
 export function successorOf(view: ClusterView): LiveServer | undefined {
+  // A node that was just added may have been detached before its first sync was recorded.
+  const isRelated = (status: ServerStatus): boolean =>
+    status.role === "replica" || (status.role === "fenced" && positionIn(view.evidence, status) !== null);
   const contenders = view.servers
     .filter(isLive)
     .filter(
       ({ status, isForeign }) =>
-        !status.isLoading && status.role !== "other" && (!isForeign || status.role === "replica"),
+        !status.isLoading && status.role !== "other" && (!isForeign || isRelated(status)),
     );
   const byData = rankCandidates(view, contenders);
   // A proof outranks a guess, but does not make up for data that is older than the policy allows.

@@ -46,11 +46,11 @@ export async function buildChecklist(
   const policy = failoverPolicyOf(state, cluster.name);
   const items = [
     ...topologyChecks(cluster, policy, { ...assessment, primary, wouldPromote, nodes }, inspection),
-    ...toleranceChecks(cluster.name, assessment.tolerance),
+    ...toleranceChecks(cluster.name, assessment),
     ...checkSentinels(cluster, inspection),
     ...serverChecks(cluster, policy, inspection),
   ];
-  return { primary, wouldPromote, items };
+  return { primary, wouldPromote: assessment.missingProof == null ? wouldPromote : null, items };
 }
 
 // The readiness check that exactly one system handles failover. Pure.

@@ -1,12 +1,21 @@
 /** The readiness check of `wait_replicas`: which losses the cluster can survive at present. Pure. */
 import { counted } from "../../common/text/plural.js";
+import type { Assessment } from "../failover/assessment.js";
 import type { Tolerance } from "../failover/confirmed-writes.js";
 import { advice, blocker, passed } from "./item.js";
 import type { CheckFinding, ReadinessItem } from "./item.js";
 
-export function toleranceChecks(cluster: string, tolerance: Tolerance | undefined): ReadinessItem[] {
-  if (tolerance === undefined) return [];
-  return [{ ...findingOf(cluster, tolerance), check: "confirmed-writes", nodes: tolerance.unreliable }];
+export function toleranceChecks(
+  cluster: string,
+  { tolerance, missingProof }: Pick<Assessment, "tolerance" | "missingProof">,
+): ReadinessItem[] {
+  const check = "confirmed-writes";
+  // Status has the leader's own report of the wait.
+  if (missingProof != null)
+    return [{ ...blocker(missingProof.message, missingProof.hint), isInStatus: false, check, nodes: [] }];
+  return tolerance === undefined
+    ? []
+    : [{ ...findingOf(cluster, tolerance), check, nodes: tolerance.unreliable }];
 }
 
 function findingOf(cluster: string, tolerance: Tolerance): CheckFinding {
@@ -21,7 +30,11 @@ function findingOf(cluster: string, tolerance: Tolerance): CheckFinding {
     unreliable.length === 0
       ? "too few replicas have caught up"
       : `${unreliable.join(", ")} could hold confirmed writes that a failover cannot see`;
-  const hint = `Bring back each missing server, or remove it while the primary works: duckctl nodes remove ${cluster} ADDR. A server that has restarted counts again once it has caught up`;
+  const hint = [
+    `Bring back each missing node, or remove it while the primary works: duckctl nodes remove ${cluster} ADDR`,
+    "A replica that is not a node must stop replicating, or be added",
+    "A server that has restarted counts again once it has caught up",
+  ].join(". ");
   if (losses === 0)
     return blocker(
       `If the primary were lost now, failover would wait for it, because ${cause} (wait_replicas)`,

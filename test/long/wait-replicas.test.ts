@@ -106,7 +106,7 @@ test("with appendfsync everysec, equal datasets need no operator after a restart
 
   await sees(["status"], /waits for an operator(?![^]*being compared)[^]*--force/);
   const refused = await duckctl("nodes", "promote", "cache", primary.addr);
-  assert.match(refused.err, /may hold confirmed writes/);
+  assert.match(refused.err, /nothing shows which server has all confirmed writes/);
   assert.deepEqual([await primary.isWritable(), await replica.isWritable()], [false, false]);
 
   await succeed("nodes", "promote", "cache", primary.addr, "--force");
