@@ -44,7 +44,7 @@ export type Unproven = {
 };
 
 export function proveConfirmed(facts: ConfirmationFacts, target: string): Proof | Unproven {
-  const { lineage, wholePrimary, rivals } = facts;
+  const { lineage, wholePrimary, rivals, equalPairs } = facts;
   const holders = possibleHolders(facts);
   const own = holders.find(({ addr }) => addr === target)?.status ?? null;
   const isCovered = ({ addr, status }: Holder): boolean =>
@@ -59,7 +59,10 @@ export function proveConfirmed(facts: ConfirmationFacts, target: string): Proof 
     return { kind: "proven", by: "quorum", witnesses };
   const doubted = holders
     .filter((holder) => !isCovered(holder) && !holdsNothing(lineage, holder.status, own))
-    .filter(({ addr }) => !facts.equalPairs.some(([one, other]) => one === addr && other === target));
+    .filter(
+      ({ addr, status }) =>
+        status === null || !equalPairs.some(([one, other]) => one === addr && other === target),
+    );
   if (doubted.length === 0)
     return { kind: "proven", by: "everyone", witnesses: holders.map(({ addr }) => addr) };
   const missing = doubted.filter(({ status }) => status === null).map(({ addr }) => addr);

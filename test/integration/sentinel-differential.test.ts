@@ -211,7 +211,8 @@ async function startSides(
     nodes: ports.map((port) => `127.0.0.1:${port}`),
     failover,
     failover_policy: { down_after: `${downAfterMs}ms` },
-    health_checks: [{ type: "info", every: "500ms", timeout: "5s" }],
+    // Sentinel offers a replica however long its link has been down. By default, clusterduck flags it after 2 s.
+    health_checks: [{ type: "info", every: "500ms", timeout: "5s", stale_replica: "allowed" }],
   };
   const { grpc, program: running } = await startCoordinatorProgram(
     t,

@@ -109,7 +109,7 @@ export class ConfirmedModel {
     if (isWorking && used.changes === 0) yield* this.#changes(count(world, "changes"));
     for (const reached of subsets(servers.filter(({ isNode }) => isNode).map(({ name }) => name))) {
       if (isWorking && reached.includes(world.primary))
-        yield { text: `the leader examines ${reached}`, world: this.#observe(world, reached) };
+        yield { text: `the leader examines ${reached.join()}`, world: this.#observe(world, reached) };
       if (used.promotions < promotions)
         for (const target of reached) yield* this.#promotion(world, reached, target);
     }
@@ -125,7 +125,7 @@ export class ConfirmedModel {
     const replicas = world.servers.filter(({ source }) => source === writer.name).map(({ name }) => name);
     for (const confirmers of subsets(replicas).filter(({ length }) => length === this.#bounds.waitReplicas))
       yield {
-        text: `${writer.name} accepts ${write}, and ${confirmers} confirms it`,
+        text: `${writer.name} accepts ${write}, and ${confirmers.join()} confirms it`,
         world: { ...confirmers.reduce(synced, world), confirmed: world.confirmed + write },
         ...(writer.name !== world.primary && { loss: `${write} was confirmed on a replaced primary` }),
       };
@@ -201,9 +201,9 @@ export class ConfirmedModel {
       (write) => !data.includes(write) && (by !== "everyone" || isKept(write)),
     );
     yield {
-      text: `the leader reaches ${reached}, and promotes ${target} (${by})`,
+      text: `the leader reaches ${reached.join()}, and promotes ${target} (${by})`,
       world: { ...world, ...this.#rules.afterPromotion({ roster: world.roster }, world) },
-      ...(lost.length > 0 && { loss: `${target} lacks ${lost}` }),
+      ...(lost.length > 0 && { loss: `${target} lacks ${lost.join()}` }),
     };
   }
 

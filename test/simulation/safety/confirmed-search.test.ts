@@ -42,8 +42,12 @@ const SCOPES = {
   "five servers and WAIT 2": { ...THREE, nodes: 5, waitReplicas: 2 },
 } satisfies Record<string, Bounds>;
 
+test("no promotion loses the one confirmed write of three servers", () => {
+  assert.equal(search(THREE).counterexample, null);
+});
+
 for (const [scope, bounds] of Object.entries(SCOPES))
-  (scope === "two writes" ? test : longTest)(`no promotion loses a confirmed write, with ${scope}`, (t) => {
+  longTest(`no promotion loses a confirmed write, with ${scope}`, (t) => {
     const { counterexample, proofs, states } = search(bounds);
 
     assert.equal(counterexample, null);
