@@ -153,6 +153,17 @@ test("a replica in its first sync, or one that has flushed older data, does not 
   assert.match(outcome([exited, flushed(1_001), fenced("c:1")]), /waits for a:1,/);
 });
 
+test("once all servers are back, a flushed replica has nothing to wait for, but an empty snapshot may hold a deletion", () => {
+  const withEmpty = (status: object) =>
+    outcome([
+      fenced("a:1", fromRdb(950)),
+      fenced("b:1", { offset: 1_000, keys: 0, hasBacklog: false, ...status }),
+    ]);
+
+  assert.match(withEmpty({}), /^promote a:1: surviving/);
+  assert.match(withEmpty(fromRdb(1_000)), /waits for an operator/);
+});
+
 test("a restarted replica is no witness until the primary is back to be compared too", () => {
   const replicas = [fenced("b:1", fromRdb(900)), fenced("c:1")];
 

@@ -119,6 +119,8 @@ function holdsNothing(
   status: ServerStatus | null,
   own: ServerStatus | null,
 ): boolean {
-  if (status === null || status.keys > 0 || reachedIn(lineage, status) !== null) return false;
+  if (status === null || status.keys > 0) return false;
+  // A process that has had a link loses its backlog only by a flush. One that loaded an empty RDB file has had no link.
+  if (reachedIn(lineage, status) !== null) return !status.hasBacklog && status.linkDownMs !== null;
   return !status.hasAof || lineage === undefined || own?.keys === 0;
 }

@@ -98,7 +98,7 @@ function restartMs(evidence: Evidence, host: Host, last: Write): number {
   // A write between an unfenced start and its fence does not make the server a primary that has caught up.
   const isPrimary = host === last.host && !isUnattended(evidence, host, last.endedMs);
   const sinceMs = isPrimary ? last.sentMs : (caughtUp?.fromMs ?? -Infinity);
-  return Math.min(...moments.filter((atMs) => atMs > sinceMs));
+  return Math.min(...moments.filter((atMs) => atMs >= sinceMs));
 }
 
 /**

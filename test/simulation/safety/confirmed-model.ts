@@ -227,6 +227,7 @@ export class ConfirmedModel {
       offset,
       previous,
       hasBacklog: loaded === null,
+      linkDownMs: loaded === null ? 0 : null,
       keys: this.#keysOf(server),
       hasAof: this.#bounds.restartKinds.some((kind) => /aof|durable/.test(kind)),
     };
