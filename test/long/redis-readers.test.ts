@@ -90,18 +90,22 @@ balancers: {edge: {type: haproxy, mode: file, path: ${file}, reload: {command: "
   await untilOffered("the server that cannot sync is withheld", good);
 
   const unsynced = await start(next, { ...valkey, config: { masterauth: "wrong", masteruser: "nobody" } });
-  for (const { addr } of [unsynced, stranger, other]) {
+  const add = async ({ addr }: RedisServer): Promise<void> => {
     await succeed(tier, "nodes", "add", "cache", addr);
     await until(async () => {
       assert.deepEqual(await sentinelOffers(), [good.port]);
       return !/unknown/.test((await tier.duckctl("nodes", "list", "cache")).out);
     }, `${addr} is checked`);
-  }
+  };
+  await add(unsynced);
+  await add(stranger);
+  // This is the reason only until its source is added, which the leader then makes a replica of the primary.
+  await until(async () => {
+    const { out } = await tier.duckctl("nodes", "list", "cache", "-o", "json");
+    return out.includes("does not come from the cluster's primary");
+  }, "the unrelated replica is explained");
+  await add(other);
   await untilOffered("no added server is offered", good);
-  assert.match(
-    (await tier.duckctl("nodes", "list", "cache", "-o", "json")).out,
-    /does not come from the cluster's primary/,
-  );
   await succeed(tier, "nodes", "remove", "cache", other.addr);
 
   await next.kill("SIGKILL");
