@@ -14,11 +14,11 @@ const VIEW = aView([
   aServer("c:1", { role: "fenced" }),
 ]);
 
-function anExecutor(monotonicMs: () => number, observer: object): Executor {
+function anExecutor(monotonicMs: () => number, observer: object, journal: object = {}): Executor {
   return new Executor({
     clock: { monotonicMs },
     observer: { noteAttempt: ignore, noteAttached: ignore, ...observer },
-    journal: { step: ignore, end: ignore },
+    journal: { step: ignore, end: ignore, flush: ignore, ...journal },
     leases: { transfer: ignore, announcePromotion: ignore, endTransfer: ignore },
     replica: { state: { term: 1 } },
     losses: { report: ignore },
@@ -93,4 +93,30 @@ test("only a primary that exited before its failover counts as never attached to
   assert.equal(await leftBehind(exited, null), true);
   assert.equal(await leftBehind({}, null), false, "an aborted switchover may have attached it");
   assert.equal(await leftBehind(exited, "a:1"), false, "the switchover has attached it");
+});
+
+test("an aborted failover leaves its target in doubt, unless this leader knows that no promotion was sent", async () => {
+  const isUntouched = async (to: string, kinds: readonly string[]) => {
+    const inProgress = { id: "2", cluster: "cache", from: null, to, by: "alice", beganAtMs: 0, end: null };
+    const ends = [];
+    const driver = { promote: () => Promise.reject(new Error("the reply was lost")) };
+    const journal = { begin: async () => inProgress, end: (_record, end) => ends.push(end) };
+    const executor = anExecutor(() => NOW_MS, { driverOf: () => driver }, journal);
+    const details = {
+      choice: { addr: to, by: "alice" },
+      attach: [],
+      clearance: { target: to, followers: [] },
+    };
+
+    for (const kind of [...kinds, "abort"])
+      await executor.execute({ kind, ...details }, { ...VIEW, inProgress }, null).catch(ignore);
+
+    assert.equal(ends.length, 1);
+    return ends[0].isUntouched === true;
+  };
+
+  assert.equal(await isUntouched("b:1", ["begin"]), true);
+  assert.equal(await isUntouched("b:1", ["begin", "promote"]), false, "the promotion had no reply");
+  assert.equal(await isUntouched("b:1", []), false, "an earlier leader began the failover");
+  assert.equal(await isUntouched("a:1", ["begin"]), false, "the target was a primary already");
 });

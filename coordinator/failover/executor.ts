@@ -56,6 +56,8 @@ export class Executor {
   readonly #options: ExecutorOptions;
   /** The ID of the failover record whose promotion has been announced to the target's agent. */
   #announcedRecordId = "";
+  /** The ID of a failover record that this leader has begun, and whose target it has not told to become a primary. */
+  #unsentRecordId = "";
 
   constructor(options: ExecutorOptions) {
     this.#options = options;
@@ -83,8 +85,10 @@ export class Executor {
         return this.#beginFailover(view, action, caller);
       case "promote":
         return this.#promote(view, view.inProgress as FailoverRecord, action);
-      case "abort":
-        return this.#abort(view, view.inProgress as FailoverRecord, action.note);
+      case "abort": {
+        const record = view.inProgress as FailoverRecord;
+        return this.#abort(view, record, action.note, record.id === this.#unsentRecordId);
+      }
       case "switchover":
         observer.noteAttempt(action.choice.addr, { switchoverAtMs: view.nowMs + BACKOFF.maxMs });
         return this.#switchOver(view, action, caller);
@@ -151,6 +155,8 @@ export class Executor {
       this.#runOnEach(view, attach, (server) => this.#attach(view, server, choice.addr, null)),
     ]);
     if (begun.status === "rejected") throw begun.reason;
+    const role = serverAt(view, choice.addr)?.status?.role ?? "primary";
+    if (role !== "primary") this.#unsentRecordId = begun.value.id;
   }
 
   async #begin(
@@ -185,6 +191,7 @@ export class Executor {
       this.#announcedRecordId = record.id;
       return;
     }
+    this.#unsentRecordId = "";
     leases.transfer(cluster, to, to);
     if (clearance !== null) {
       for (const addr of clearance.followers)
@@ -303,7 +310,7 @@ export class Executor {
   }
 
   /** Resumes writes on the old primary and records the abort. `isUntouched`: the target was certainly not promoted. */
-  async #abort(view: ClusterView, record: FailoverRecord, note: string, isUntouched = false): Promise<void> {
+  async #abort(view: ClusterView, record: FailoverRecord, note: string, isUntouched: boolean): Promise<void> {
     const { observer, journal, leases } = this.#options;
     const from = serverAt(view, record.from ?? "");
     if (from?.status != null)

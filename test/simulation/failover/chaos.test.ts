@@ -122,6 +122,7 @@ const REGRESSIONS = {
   "an agent wakes just after a short network gap": "14429",
   "a deposed leader's command outlasts a partition": "14532 --faults 1,3,4",
   "a full sync arrives after its primary has restarted empty": "14014",
+  "the target vanishes with its agent before its promotion": "7124 --wait-replicas 1",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))
@@ -130,7 +131,7 @@ for (const [situation, options] of Object.entries(REGRESSIONS))
 
     const output = await simulate(t, thisTree, seed, ...more);
 
-    assert.match(output, /^Schedules +1$/m);
+    assert.match(output, /^Schedules( +1)+$/m);
     assert.deepEqual(violationsIn(output), [], output);
   });
 
