@@ -77,7 +77,7 @@ test("the report lists the schedules in which Sentinel did better, and only thos
   );
 });
 
-test("--wait-replicas plays each schedule with the setting, without it and on Sentinel, and only the first can fail", async (t) => {
+test("--wait-replicas plays each schedule with the setting, without it and on Sentinel, and only the first must keep confirmed writes", async (t) => {
   const played: string[] = [];
   const play: Hunt["play"] = async ({ setup: { wait } }, manager) => {
     played.push(`${manager} ${wait?.isDeclared}`);
@@ -85,6 +85,7 @@ test("--wait-replicas plays each schedule with the setting, without it and on Se
       .primary("h1", [0, 10], "h2", "h3")
       .primary("h1", [10, 11], "h2");
     scene.crash("h1", "redis", [11, 60]).primary(wait?.isDeclared ? "h2" : "h3", [13, 60]);
+    if (!wait?.isDeclared) scene.stall("h2", "redis", [11, 60]);
     return { history: scene.history(), log: [] };
   };
 
@@ -96,6 +97,15 @@ test("--wait-replicas plays each schedule with the setting, without it and on Se
   assert.match(out, /^ +clusterduck +setting off +Sentinel$/m);
   assert.match(out, /^ {2}lost despite a survivor +0 +10 +10\n {4}in schedules +0 +1 +1$/m);
   assert.match(out, /^Time without a primary +2\.1 s +2\.1 s +2\.1 s$/m);
+});
+
+test("the other rules hold with the setting off too", async (t) => {
+  const { code, out } = await run(t, "--wait-replicas 1 --seeds 1 --no-sentinel", async ({ setup }) =>
+    setup.wait?.isDeclared ? quiet() : refusing(),
+  );
+
+  assert.equal(code, 1);
+  assert.match(out, /^seed 1: VIOLATION.*\n {2}no-refusal, .*\(setting off\)\n {2}log: .*-off\.log/m);
 });
 
 test("the replay command keeps --wait-replicas", async (t) => {

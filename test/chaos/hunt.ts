@@ -46,7 +46,8 @@ export async function hunt(options: Hunt): Promise<0 | 1 | 2> {
         (!hasSentinel || sentinel !== undefined) && (!hasSettingOff || settingOff !== undefined),
     ).length;
   if (incomplete > 0) print(`Not played completely: ${incomplete} of ${seeds.length} schedules.\n`);
-  if (results.some(({ clusterduck }) => clusterduck.violations.length > 0)) return 1;
+  if (results.some((each) => each.clusterduck.violations.length + stillBinding(each.settingOff).length > 0))
+    return 1;
   return incomplete > 0 ? 2 : 0;
 }
 
@@ -64,7 +65,10 @@ async function examine(options: Hunt, seed: number): Promise<readonly Result[]> 
   const off = hasSettingOff ? await playOn(options, withSettingOff(schedule), "clusterduck") : null;
   const { violations, excused, harm } = own.judgement;
   const lines = excused.map(describeFinding);
-  if (violations.length > 0 || keepsAllLogs) {
+  const offViolations = stillBinding(off?.judgement);
+  const isViolated = violations.length + offViolations.length > 0;
+  lines.push(...offViolations.map((each) => `${describeFinding(each)} (setting off)`));
+  if (isViolated || keepsAllLogs) {
     const files = [own, off, sentinel].flatMap((each) => (each === null ? [] : saveRun(options, each)));
     lines.push(`log: ${files.join(", ")}`);
   }
@@ -74,8 +78,8 @@ async function examine(options: Hunt, seed: number): Promise<readonly Result[]> 
       lines.push(...(await explain(options, own, rule)));
   }
   // Thousands of passing simulations would hide the failing ones.
-  if (violations.length > 0 || !isSimulated || seeds.length === 1) {
-    const verdict = violations.length > 0 ? "VIOLATION" : "ok";
+  if (isViolated || !isSimulated || seeds.length === 1) {
+    const verdict = isViolated ? "VIOLATION" : "ok";
     print(`seed ${seed}: ${verdict}: ${describeHarm(harm)}\n${lines.map((line) => `  ${line}\n`).join("")}`);
   }
   return [
@@ -86,6 +90,11 @@ async function examine(options: Hunt, seed: number): Promise<readonly Result[]> 
       ...(sentinel === null ? {} : { sentinel: sentinel.judgement }),
     },
   ];
+}
+
+/** The violations of the rules that hold without `wait_replicas` too. */
+function stillBinding(settingOff: Judgement | undefined): Judgement["violations"] {
+  return settingOff?.violations.filter(({ rule }) => rule !== "wait-replicas") ?? [];
 }
 
 /** The faults that a violation of one rule needs, and the command that replays them. */
