@@ -39,8 +39,8 @@ type RunningBackup = {
   progress?: FailoverProblem;
 };
 
-/** A backup reads the whole dataset, so a failed one is repeated less often than other actions. */
-const BACKOFF = { firstMs: TIMING.restartMs / 2, maxMs: TIMING.rareMs };
+/** A backup or a comparison reads the whole dataset, so a failed one is repeated less often than other actions. */
+export const DATASET_BACKOFF = { firstMs: TIMING.restartMs / 2, maxMs: TIMING.rareMs };
 
 export class ClusterBackups {
   readonly #options: ClusterBackupsOptions;
@@ -131,7 +131,7 @@ export class ClusterBackups {
     const message = [backupLimitReason(view) ?? [], reason].flat().join("; ");
     logger.error("failover.backup_failed", { cluster: view.name, addr, message });
     const failures = attempts.failures + 1;
-    const retryAtMs = clock.monotonicMs() + backoffMs(BACKOFF, failures);
+    const retryAtMs = clock.monotonicMs() + backoffMs(DATASET_BACKOFF, failures);
     observer.noteAttempt(addr, { failures, retryAtMs, problem: divergedDataset(view, server, message) });
     this.#failedUnder.set(addr, view.policy);
   }

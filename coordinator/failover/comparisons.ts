@@ -2,16 +2,13 @@
 import { withAnySignal } from "../../common/async/any-signal.js";
 import { backoffMs } from "../../common/async/backoff.js";
 import { messageOf } from "../../common/errors.js";
-import { TIMING } from "../../common/model/failover-timing.js";
 import { datasetId } from "../../redis/status.js";
 import { ipRoutesOf } from "../state/failover/routes.js";
+import { DATASET_BACKOFF } from "./cluster-backups.js";
 import type { ClusterBackupsOptions } from "./cluster-backups.js";
 import { pairId } from "./confirmed-writes.js";
 import { serverAt } from "./view.js";
 import type { ClusterView, LiveServer } from "./view.js";
-
-/** A comparison also fails for passing reasons, such as an agent that restarts. */
-const BACKOFF = { firstMs: TIMING.restartMs / 2, maxMs: TIMING.rareMs };
 
 export class Comparisons {
   readonly #options: ClusterBackupsOptions;
@@ -54,7 +51,8 @@ export class Comparisons {
       observer.noteAttempt(addr, { comparison: { id, isEqual: true, failures, retryAtMs: Infinity } });
     } catch (thrown) {
       logger.debug("failover.datasets_differ", { cluster: view.name, addr, message: messageOf(thrown) });
-      const retryAtMs = clock.monotonicMs() + backoffMs(BACKOFF, failures + 1);
+      // A comparison also fails for passing reasons, such as an agent that restarts.
+      const retryAtMs = clock.monotonicMs() + backoffMs(DATASET_BACKOFF, failures + 1);
       observer.noteAttempt(addr, { comparison: { id, isEqual: false, failures: failures + 1, retryAtMs } });
     }
     onChange();

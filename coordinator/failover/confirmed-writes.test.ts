@@ -60,7 +60,7 @@ const fenced = (addr: string, status: Partial<ServerStatus> = {}) =>
 const silent = (addr: string) => aServer(addr, null);
 const fromRdb = (offset: number) => ({ runId: "new", offset, hasBacklog: false, linkDownMs: null });
 const FROM_AOF = { ...fromRdb(0), replicationId: "other", hasAof: true, aofBytes: 5_000 };
-const ABORTED = { mayHaveBeenPromoted: true, abortedId: 3 };
+const ABORTED = { abortedId: 3 };
 const DURABLE = { roster: { durable: { addr: "a:1", aofBytesMin: 2_048 } } };
 const promoting = (addr: string, isForced: boolean) => ({
   request: { kind: "promote", addr, isForced } as const,

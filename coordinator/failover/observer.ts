@@ -227,7 +227,6 @@ export class ClusterObserver {
       lastRunId: server.runId,
       wasFoundWritable: server.wasFoundWritable,
       isForeign: isForeignNode(replica.state, node),
-      mayHaveBeenPromoted: abort !== undefined,
       abortedId: abort && Number(abort.id),
       isOutOfService: isOutOfService(replica.state, nodeKey(node)),
       attempts: server.attempts,

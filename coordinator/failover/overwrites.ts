@@ -7,7 +7,7 @@ import type { ClusterView, LiveServer } from "./view.js";
 /** A backup is skipped only on proof that the primary has all that the server has, or all but `max_discard`. */
 export function needsBackup(view: ClusterView, server: LiveServer): boolean {
   const { evidence, policy, primary } = view;
-  const { addr, status, mayHaveBeenPromoted } = server;
+  const { addr, status, abortedId } = server;
   const entry = evidence?.replicas[addr];
   if (status.keys === 0 || mayOverwrite(view, server) || entry?.releasedId === status.replicationId)
     return false;
@@ -15,7 +15,7 @@ export function needsBackup(view: ClusterView, server: LiveServer): boolean {
   // Offsets alone never justify replacing data by nothing.
   if (bytes !== null && primary?.status?.keys !== 0) return bytes > policy.maxDiscardBytes;
   // A replica of this primary process holds nothing else, even if a restart has erased its offset.
-  return entry === undefined || mayHaveBeenPromoted;
+  return entry === undefined || abortedId !== undefined;
 }
 
 /** Whether the server's present dataset has a backup, or this leader has allowed the current primary to overwrite it. */

@@ -74,9 +74,7 @@ export type ServerView = {
   readonly agent: AgentView | null;
   /** The server has never been part of this cluster's replication, so its data is unrelated. */
   readonly isForeign: boolean;
-  /** An aborted failover to this server is newer than the committed primary, so it may have accepted writes. */
-  readonly mayHaveBeenPromoted: boolean;
-  /** The ID of the newest such record. */
+  /** The ID of the newest aborted failover that may have promoted this server since the committed primary was. */
   readonly abortedId?: number | undefined;
   /** When the leader first saw this process, it was a writable primary that had been up for seconds. */
   readonly wasFoundWritable: boolean;

@@ -65,7 +65,7 @@ function writerStateOf(view: ClusterView, server: ServerView): Writer["state"] |
   // With automatic failover a former primary had exited or was fenced for good before it was replaced.
   const isRecordComplete = view.mode === "auto" && view.primary !== undefined && !view.mayBeRestored;
   const mayBePrimary = !isRecordComplete && node.role === "primary" && !server.isForeign;
-  if (!(isCommitted || server.mayHaveBeenPromoted || mayBePrimary) || failure?.kind === "duplicate")
+  if (!(isCommitted || server.abortedId !== undefined || mayBePrimary) || failure?.kind === "duplicate")
     return null;
   return hasProcessExited(view, server) ? "exited" : "silent";
 }

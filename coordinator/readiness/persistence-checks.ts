@@ -1,4 +1,5 @@
 /** The readiness check of what survives when all servers restart. Pure. */
+import { hasInfoCheck } from "../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import type { FailoverPolicy } from "../../common/config/schema/failover-policy.js";
 import type { InspectedServer } from "./inspect.js";
@@ -8,12 +9,12 @@ import type { CheckFinding, ReadinessItem } from "./item.js";
 const SAVE_STATUS_FIELDS = ["rdb_last_bgsave_status", "aof_last_write_status", "aof_last_bgrewrite_status"];
 
 export function checkPersistence(
-  { checks }: ClusterConfig,
+  cluster: ClusterConfig,
   policy: FailoverPolicy,
   servers: readonly InspectedServer[],
 ): ReadinessItem[] {
   // The `info` health check reports failed writes itself.
-  const reportFailing = checks.some(({ type }) => type === "info") ? advice : warning;
+  const reportFailing = hasInfoCheck(cluster) ? advice : warning;
   return checkEach("persistence", servers, okMessageOf(policy, servers), (server) => {
     const failing = SAVE_STATUS_FIELDS.find((field) => server.info.get(field) === "err");
     if (failing !== undefined)

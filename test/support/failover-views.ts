@@ -79,7 +79,6 @@ export function aServer(
     agent: null,
     advancedMs: -Infinity,
     isForeign: false,
-    mayHaveBeenPromoted: false,
     wasFoundWritable: false,
     isOutOfService: false,
     attempts: {
