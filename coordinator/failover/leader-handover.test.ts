@@ -5,10 +5,15 @@ import { silentLogger } from "../../common/logging/logger.js";
 import { NOW_MS, aServer, aView, anAgent } from "../../test/support/failover-views.js";
 import { LeaderHandover } from "./leader-handover.js";
 
-function leader() {
+function leader({ isFailing = false } = {}) {
   const successors: (string | null)[] = [];
   const handover = new LeaderHandover(
-    { transferLeadership: async (to) => void successors.push(to) },
+    {
+      transferLeadership: async (to) => {
+        successors.push(to);
+        if (isFailing) throw new Error("the successor did not take over");
+      },
+    },
     silentLogger,
   );
   /** The leader cannot reach "b:1", whose agent is like this. */
@@ -51,4 +56,14 @@ test("a coordinator hands over once a minute, and once more if the cluster has n
     attempts.push(await attempt({ relayedBy: "c2" }, situation));
 
   assert.deepEqual(attempts, [true, false, true, false, true]);
+});
+
+test("a handover that fails is repeated within seconds if the cluster has no primary", async () => {
+  const { attempt } = leader({ isFailing: true });
+  const attempts = [];
+
+  for (const afterMs of [0, 500, 5_000])
+    attempts.push(await attempt({ relayedBy: "c2" }, { afterMs, isServing: false }));
+
+  assert.deepEqual(attempts, [true, false, true]);
 });

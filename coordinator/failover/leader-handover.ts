@@ -10,8 +10,8 @@ import type { ClusterView } from "./view.js";
 export class LeaderHandover {
   readonly #log: Pick<ReplicatedLog, "transferLeadership">;
   readonly #logger: Logger;
-  /** The last attempt for each server while its cluster had no visible primary. */
-  readonly #urgentMs = new Map<string, number>();
+  /** Until when each server causes no further attempt while its cluster has no visible primary. */
+  readonly #pausedUntilMs = new Map<string, number>();
   #attemptedMs = -Infinity;
 
   constructor(log: Pick<ReplicatedLog, "transferLeadership">, logger: Logger) {
@@ -23,27 +23,29 @@ export class LeaderHandover {
   async attempt(view: ClusterView): Promise<boolean> {
     const { name: cluster, servers, primary, nowMs } = view;
     if (view.mode !== "auto" || view.inProgress !== undefined) return false;
-    for (const [addr, atMs] of this.#urgentMs) if (nowMs - atMs >= TIMING.calmMs) this.#urgentMs.delete(addr);
+    for (const [addr, untilMs] of this.#pausedUntilMs) if (nowMs >= untilMs) this.#pausedUntilMs.delete(addr);
     const isUrgent = primary === undefined || !isServing(view, primary);
     if (!isUrgent && nowMs - this.#attemptedMs < TIMING.calmMs) return false;
     const unseen = servers
       .filter(({ failure, probedMs }) => failure?.kind === "silent" && nowMs - probedMs >= TIMING.secondMs)
       .filter((server) => hasFreshReport(view, server) && server.agent?.liveness?.activity === "responsive")
-      .find(({ addr, agent }) => agent?.relayedBy !== undefined && !(isUrgent && this.#urgentMs.has(addr)));
+      .find(
+        ({ addr, agent }) => agent?.relayedBy !== undefined && !(isUrgent && this.#pausedUntilMs.has(addr)),
+      );
     const to = unseen?.agent?.relayedBy;
     if (unseen === undefined || to === undefined) return false;
     this.#attemptedMs = nowMs;
-    if (isUrgent) this.#urgentMs.set(unseen.addr, nowMs);
     const fields = { cluster, addr: unseen.addr, to };
     this.#logger.warn("failover.handing_over", {
       ...fields,
       why: "only the other coordinator reaches this server",
     });
-    await this.#log
-      .transferLeadership(to)
-      .catch((thrown: unknown) =>
-        this.#logger.warn("failover.failed", { ...fields, message: messageOf(thrown) }),
-      );
+    if (isUrgent) this.#pausedUntilMs.set(unseen.addr, nowMs + TIMING.calmMs);
+    await this.#log.transferLeadership(to).catch((thrown: unknown) => {
+      this.#logger.warn("failover.failed", { ...fields, message: messageOf(thrown) });
+      // No other coordinator has had its turn. The short pause lets this one work between attempts.
+      if (isUrgent) this.#pausedUntilMs.set(unseen.addr, nowMs + TIMING.absentMs);
+    });
     return true;
   }
 }
