@@ -25,8 +25,7 @@ export class Waiting {
     this.#orderedUntilMs = orderedUntilMs(evidence, last);
     // The fence may have closed the connection before the server could acknowledge the write.
     const isStray = ({ id, host, endedMs }: Write): boolean =>
-      endedMs >= last.endedMs &&
-      evidence.datasets.copiesOf(id).length > 0 &&
+      evidence.datasets.copiesOf(id).some(({ missedMs }) => missedMs > last.endedMs) &&
       isUnattended(evidence, host, endedMs);
     this.#strayMs = evidence.history.writes.find(isStray)?.endedMs ?? Infinity;
   }
