@@ -86,9 +86,10 @@ export class EvidenceTracker {
     const settledOffset = this.#offsetAt(last.atMs - SETTLE_MS) ?? 0;
     const requiredOffset = this.#offsetAt(last.atMs - maxLagMs);
     const required = requiredOffset === undefined ? {} : { requiredOffset };
-    // A rewrite may shrink the AOF at any moment, and a power loss may take its end.
+    // A rewrite may shrink the AOF at any moment, and a power loss may take what the last seconds have added.
     const aofBytes = Math.min(...this.#samples.map((sample) => sample.aofBytes));
-    const aof = this.#evidence.roster?.durable === undefined ? {} : { aofBytes };
+    const isSynced = this.#offsetAt(last.atMs - Math.min(maxLagMs, TIMING.absentMs)) !== undefined;
+    const aof = this.#evidence.roster?.durable !== undefined && isSynced ? { aofBytes } : {};
     const lastSeen = {
       atMs: Math.round(this.#seenWallMs),
       offset: last.offset,

@@ -123,6 +123,9 @@ const REGRESSIONS = {
   "a deposed leader's command outlasts a partition": "14532 --faults 1,3,4",
   "a full sync arrives after its primary has restarted empty": "14014",
   "the target vanishes with its agent before its promotion": "7124 --wait-replicas 1",
+  "the only coordinator that reaches a replica is down for a moment": "10980 --wait-replicas 1",
+  "a new leader has seen only the unsynced end of the primary's AOF": "11138 --wait-replicas 1",
+  "a stray write of an unfenced start outlasts the next primary": "10604 --wait-replicas 2",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))
