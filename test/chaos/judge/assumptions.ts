@@ -123,3 +123,16 @@ export function hasLostHistory({ history, timeline }: Evidence, host: Host, peri
 export function hasLostOffset({ history, timeline }: Evidence, host: Host, period: Period): boolean {
   return history.setup.persistence.startsWith("aof") && timeline.exitOf(host, period) !== undefined;
 }
+
+/** `restart-keeps-data`: the last primary was resumed from an AOF, and the server has not synced since, so they share no offset. */
+export function sharesNoOffset(evidence: Evidence, host: Host, last: Write): boolean {
+  const { history, timeline, datasets } = evidence;
+  if (isUnattended(evidence, last.host, last.endedMs)) return false;
+  const start = timeline
+    .of(last.host, "redis", { fromMs: -Infinity, untilMs: last.endedMs })
+    .findLast(({ state, untilMs }) => state === "down" && untilMs <= last.sentMs);
+  if (host === last.host || start === undefined || !history.setup.persistence.startsWith("aof")) return false;
+  return !datasets
+    .readsOf(host)
+    .some(({ link, sentMs }) => link === "up" && start.untilMs < sentMs && sentMs <= last.endedMs);
+}

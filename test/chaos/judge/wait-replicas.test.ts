@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 
 import { Scene } from "../scene.js";
-import type { Setup } from "../schedule.js";
+import type { Host, Setup } from "../schedule.js";
 import { judge } from "./judge.js";
 
 const WAIT = { replicas: 1, isAof: false, isDeclared: true } as const;
@@ -176,6 +176,18 @@ describe("writable-in-time with wait_replicas", () => {
 
     assert.deepEqual(overdue(back("aof-always")), ["violation"]);
     assert.deepEqual(overdue(back("aof-everysec")), []);
+  });
+
+  test("a primary that resumes from its AOF excuses a wait only until a replica has synced", () => {
+    const lostAgain = (...replicas: readonly Host[]): Scene =>
+      new Scene({ wait: WAIT, persistence: "aof-always" })
+        .primary("h1", [0, 10], "h2", "h3")
+        .crash("h1", "redis", [10, 11])
+        .primary("h1", [12, 14], ...replicas)
+        .crash("h1", "redis", [14, 60]);
+
+    assert.deepEqual(overdue(lostAgain()), ["restart-keeps-data"]);
+    assert.deepEqual(overdue(lostAgain("h2", "h3")), ["violation"]);
   });
 
   test("the writes of an unfenced restart excuse a wait only if all datasets must be compared", () => {

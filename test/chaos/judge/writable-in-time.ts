@@ -8,6 +8,7 @@ import {
   isUnattended,
   isUnidentified,
   periodsWithoutAgent,
+  sharesNoOffset,
 } from "./assumptions.js";
 import { seconds } from "./finding.js";
 import type { Assumption, Breach, Evidence } from "./finding.js";
@@ -53,6 +54,7 @@ function assumptionsOf(
   const { host, id } = outage.last;
   const doubtful = periodsWithoutAgent(evidence, host);
   const rejoining = timeline.servers.filter((server) => isRejoining(evidence, server, outage.last));
+  const unsynced = timeline.servers.filter((server) => sharesNoOffset(evidence, server, outage.last));
   const hasRestarted: Condition = (server, atMs) =>
     timeline.exitOf(server, { fromMs: outage.fromMs, untilMs: atMs }) !== undefined;
   const isFenceable = (atMs: number): boolean =>
@@ -77,7 +79,10 @@ function assumptionsOf(
         (!hasRestarted(server, untilMs) ||
           !hasLostHistory(evidence, host, { fromMs: outage.fromMs, untilMs })),
     ],
-    ["restart-keeps-data", (server, atMs) => !hasRestarted(server, atMs) || hasPrimaryData(atMs)],
+    [
+      "restart-keeps-data",
+      (server, atMs) => !unsynced.includes(server) && (!hasRestarted(server, atMs) || hasPrimaryData(atMs)),
+    ],
     ["majority-runs", (server, atMs) => timeline.hasSteadyMajority(server, atMs)],
     ["agent-runs", (server, atMs) => isFenceable(atMs) && isIdentified(server, atMs)],
   ];
