@@ -6,8 +6,9 @@ import { eventually } from "../kubernetes/api.js";
 import { SWITCHOVER, UNDISTURBED } from "../kubernetes/drill.js";
 import type { Goal } from "../kubernetes/drill.js";
 import type { Traffic } from "../kubernetes/traffic.js";
+import { callOnce } from "../plain-client.js";
 import { withHealthChecks } from "./engine.js";
-import { compose } from "./project.js";
+import { compose, composeWith } from "./project.js";
 import type { Project } from "./project.js";
 
 type Scene = { readonly project: Project; readonly primary: string; readonly traffic: Traffic };
@@ -22,6 +23,7 @@ export type ComposeDrill = {
 const DOWN_AFTER_MS = 5_000;
 const VANISHED: Goal = { pauseMs: DOWN_AFTER_MS + 5_000 };
 const COORDINATORS = ["coordinator-1", "coordinator-2", "coordinator-3"];
+const SERVERS = ["redis-1", "redis-2", "redis-3"];
 
 export const COMPOSE_DRILLS: readonly ComposeDrill[] = [
   {
@@ -81,9 +83,27 @@ export const COMPOSE_DRILLS: readonly ComposeDrill[] = [
     name: "replace",
     title: "Coordinators and servers replaced in turn",
     goal: SWITCHOVER,
-    async run() {
-      for (const service of [...COORDINATORS, "redis-1", "redis-2", "redis-3"])
-        await withHealthChecks(compose("up", "--wait", "--no-deps", "--force-recreate", service));
+    run: () => replaceInTurn([...COORDINATORS, ...SERVERS]),
+  },
+  {
+    name: "wait-replicas",
+    title: "`WAIT_REPLICAS=1` set, Redis killed, then unset",
+    goal: { pauseMs: 3_000 },
+    async run({ project }) {
+      const duckctl = (...args: string[]): Promise<string> =>
+        compose("exec", "coordinator-1", "duckctl", ...args);
+      await replaceInTurn([...SERVERS, ...COORDINATORS], ["WAIT_REPLICAS=1"]);
+      await project.untilHealthy();
+      assert.deepEqual(await callOnce(project.target(), "CONFIG", "GET", "appendfsync"), [
+        "appendfsync",
+        "always",
+      ]);
+      await project.killProcess(await project.primary(), "redis-server");
+      await eventually(async () =>
+        assert.match(await duckctl("failovers", "show"), /failed over[^]*Confirmed writes: proven complete/),
+      );
+      await project.untilHealthy();
+      await replaceInTurn([...COORDINATORS, ...SERVERS]);
     },
   },
   {
@@ -110,6 +130,11 @@ export const COMPOSE_DRILLS: readonly ComposeDrill[] = [
     run: () => compose("kill").then(() => compose("up", "-d")),
   },
 ];
+
+async function replaceInTurn(services: readonly string[], variables: readonly string[] = []): Promise<void> {
+  for (const service of services)
+    await withHealthChecks(composeWith(variables, "up", "--wait", "--no-deps", "--force-recreate", service));
+}
 
 /** The container stays down until another server has accepted writes. */
 async function interrupt(command: "stop" | "kill", { project, primary, traffic }: Scene): Promise<void> {

@@ -13,7 +13,12 @@ import type { Container } from "./engine.js";
 const HEAL_TIMEOUT_MS = 300_000;
 
 export function compose(...args: readonly string[]): Promise<string> {
-  return inLab(["docker-compose", ...args], { cwd: join(CHECKOUT, "deploy/compose") });
+  return composeWith([], ...args);
+}
+
+/** @param variables As `NAME=VALUE`. */
+export function composeWith(variables: readonly string[], ...args: readonly string[]): Promise<string> {
+  return inLab(["env", ...variables, "docker-compose", ...args], { cwd: join(CHECKOUT, "deploy/compose") });
 }
 
 export async function removeProjects(): Promise<void> {

@@ -21,11 +21,32 @@ export const FAILURE_DRILLS: readonly Drill[] = [
     name: "kill-redis",
     title: "Redis killed",
     goal: { pauseMs: 3_000 },
+    run: killRedis,
+  },
+  {
+    name: "wait-replicas",
+    title: "`wait_replicas: 1` set, Redis killed, then unset",
+    goal: { pauseMs: 3_000 },
     async run(release) {
-      const primary = await release.primary();
-      const pid = Number(await release.info(primary.ip, "process_id"));
-      await kubectl("exec", primary.name, "-c", "agent", "--", "sh", "-c", `kill -9 ${pid}`);
-      await untilRestarted(release, primary);
+      const set = async (count: number): Promise<void> => {
+        const servers = await release.pods("redis");
+        await release.upgrade(`failoverPolicy.wait_replicas=${count}`);
+        await untilReplaced(release, servers);
+      };
+      await set(1);
+      await eventually(async () => assert.match(await release.duckctl("config", "show"), /wait_replicas: 1/));
+      await untilHealthy(release);
+      assert.deepEqual(await callOnce(release.target(), "CONFIG", "GET", "appendfsync"), [
+        "appendfsync",
+        "always",
+      ]);
+      await killRedis(release);
+      await untilHealthy(release);
+      assert.match(
+        await release.duckctl("failovers", "show"),
+        /failed over[^]*Confirmed writes: proven complete/,
+      );
+      await set(0);
     },
   },
   {
@@ -191,4 +212,11 @@ async function loseVolume(release: Release, pod: Pod): Promise<void> {
   await untilReplaced(release, [pod]);
   await untilHealthy(release);
   assert.notEqual(await volume(), former, `${pod.name} kept its volume`);
+}
+
+async function killRedis(release: Release): Promise<void> {
+  const primary = await release.primary();
+  const pid = Number(await release.info(primary.ip, "process_id"));
+  await kubectl("exec", primary.name, "-c", "agent", "--", "sh", "-c", `kill -9 ${pid}`);
+  await untilRestarted(release, primary);
 }
