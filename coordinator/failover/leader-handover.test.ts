@@ -42,28 +42,24 @@ test("the leadership moves only to a coordinator that hears from the agent of a 
   assert.deepEqual(successors, ["c3"]);
 });
 
-test("a coordinator hands over once a minute, and once more if the cluster has no primary", async () => {
+test("a coordinator hands over once a minute while the cluster has a primary", async () => {
   const { attempt } = leader();
   const attempts = [];
 
-  for (const situation of [
-    {},
-    { afterMs: 5_000 },
-    { afterMs: 6_000, isServing: false },
-    { afterMs: 7_000, isServing: false },
-    { afterMs: 66_000 },
-  ])
-    attempts.push(await attempt({ relayedBy: "c2" }, situation));
-
-  assert.deepEqual(attempts, [true, false, true, false, true]);
-});
-
-test("a handover that fails is repeated within seconds if the cluster has no primary", async () => {
-  const { attempt } = leader({ isFailing: true });
-  const attempts = [];
-
-  for (const afterMs of [0, 500, 5_000])
-    attempts.push(await attempt({ relayedBy: "c2" }, { afterMs, isServing: false }));
+  for (const afterMs of [0, 5_000, 66_000]) attempts.push(await attempt({ relayedBy: "c2" }, { afterMs }));
 
   assert.deepEqual(attempts, [true, false, true]);
 });
+
+for (const isFailing of [false, true])
+  test(`without a primary, a handover that ${isFailing ? "fails" : "does not last"} is repeated soon, but not for long`, async () => {
+    const { attempt } = leader({ isFailing });
+    const attemptsMs = [];
+    await attempt({ relayedBy: "c2" });
+
+    for (let afterMs = 100; afterMs < 50_000; afterMs += 100)
+      if (await attempt({ relayedBy: "c2" }, { afterMs, isServing: false })) attemptsMs.push(afterMs);
+
+    assert.equal(attemptsMs[0], 100);
+    assert.ok(attemptsMs.length > 1 && attemptsMs.at(-1) < 5_000, attemptsMs.join());
+  });

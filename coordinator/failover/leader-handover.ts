@@ -4,14 +4,17 @@ import type { Logger } from "../../common/logging/logger.js";
 import { TIMING } from "../../common/model/failover-timing.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { hasFreshReport, isServing } from "./primary-health.js";
-import type { ClusterView } from "./view.js";
+import type { ClusterView, ServerView } from "./view.js";
+
+/** Attempts per server and minute while a cluster has no primary. A successor may be down, or may fail soon afterwards. */
+const URGENT_MAX = 3;
 
 /** Outlives a term as the leader, so that two coordinators that each miss a server do not take turns without pause. */
 export class LeaderHandover {
   readonly #log: Pick<ReplicatedLog, "transferLeadership">;
   readonly #logger: Logger;
-  /** Until when each server causes no further attempt while its cluster has no visible primary. */
-  readonly #pausedUntilMs = new Map<string, number>();
+  /** The attempts of the last minute that were made while a cluster had no visible primary. */
+  #urgent: readonly { readonly addr: string; readonly atMs: number }[] = [];
   #attemptedMs = -Infinity;
 
   constructor(log: Pick<ReplicatedLog, "transferLeadership">, logger: Logger) {
@@ -23,15 +26,18 @@ export class LeaderHandover {
   async attempt(view: ClusterView): Promise<boolean> {
     const { name: cluster, servers, primary, nowMs } = view;
     if (view.mode !== "auto" || view.inProgress !== undefined) return false;
-    for (const [addr, untilMs] of this.#pausedUntilMs) if (nowMs >= untilMs) this.#pausedUntilMs.delete(addr);
     const isUrgent = primary === undefined || !isServing(view, primary);
-    if (!isUrgent && nowMs - this.#attemptedMs < TIMING.calmMs) return false;
+    this.#urgent = this.#urgent.filter(({ atMs }) => nowMs - atMs < TIMING.calmMs);
+    // Without a primary, the next step may be a promotion that passes over the server's data.
+    const isDue = ({ addr, probedMs }: ServerView): boolean => {
+      if (!isUrgent) return nowMs - this.#attemptedMs >= TIMING.calmMs && nowMs - probedMs >= TIMING.secondMs;
+      const earlier = this.#urgent.filter((each) => each.addr === addr);
+      return earlier.length < URGENT_MAX && earlier.every(({ atMs }) => nowMs - atMs >= TIMING.secondMs);
+    };
     const unseen = servers
-      .filter(({ failure, probedMs }) => failure?.kind === "silent" && nowMs - probedMs >= TIMING.secondMs)
-      .filter((server) => hasFreshReport(view, server) && server.agent?.liveness?.activity === "responsive")
-      .find(
-        ({ addr, agent }) => agent?.relayedBy !== undefined && !(isUrgent && this.#pausedUntilMs.has(addr)),
-      );
+      .filter((server) => server.failure?.kind === "silent" && hasFreshReport(view, server))
+      .filter(({ agent }) => agent?.liveness?.activity === "responsive" && agent.relayedBy !== undefined)
+      .find(isDue);
     const to = unseen?.agent?.relayedBy;
     if (unseen === undefined || to === undefined) return false;
     this.#attemptedMs = nowMs;
@@ -40,12 +46,12 @@ export class LeaderHandover {
       ...fields,
       why: "only the other coordinator reaches this server",
     });
-    if (isUrgent) this.#pausedUntilMs.set(unseen.addr, nowMs + TIMING.calmMs);
-    await this.#log.transferLeadership(to).catch((thrown: unknown) => {
-      this.#logger.warn("failover.failed", { ...fields, message: messageOf(thrown) });
-      // No other coordinator has had its turn. The short pause lets this one work between attempts.
-      if (isUrgent) this.#pausedUntilMs.set(unseen.addr, nowMs + TIMING.absentMs);
-    });
+    if (isUrgent) this.#urgent = [...this.#urgent, { addr: unseen.addr, atMs: nowMs }];
+    await this.#log
+      .transferLeadership(to)
+      .catch((thrown: unknown) =>
+        this.#logger.warn("failover.failed", { ...fields, message: messageOf(thrown) }),
+      );
     return true;
   }
 }

@@ -126,6 +126,8 @@ const REGRESSIONS = {
   "the only coordinator that reaches a replica is down for a moment": "10980 --wait-replicas 1",
   "a new leader has seen only the unsynced end of the primary's AOF": "11138 --wait-replicas 1",
   "a stray write of an unfenced start outlasts the next primary": "10604 --wait-replicas 2",
+  "a new leader is the only coordinator that cannot reach the fenced primary": "20149 --wait-replicas 1",
+  "the coordinator that took over the leadership loses power": "20014 --wait-replicas 2",
 };
 
 for (const [situation, options] of Object.entries(REGRESSIONS))
