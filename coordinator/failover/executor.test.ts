@@ -20,7 +20,7 @@ function anExecutor(monotonicMs: () => number, observer: object, journal: object
     observer: { noteAttempt: ignore, noteAttached: ignore, ...observer },
     journal: { step: ignore, end: ignore, flush: ignore, ...journal },
     leases: { transfer: ignore, announcePromotion: ignore, endTransfer: ignore },
-    replica: { state: { term: 1 } },
+    replica: { state: { term: 1, featureLevel: 22 } },
     losses: { report: ignore },
     logger: silentLogger,
     checkNow: ignore,
@@ -112,7 +112,7 @@ test("an aborted failover leaves its target in doubt, unless this leader knows t
       await executor.execute({ kind, ...details }, { ...VIEW, inProgress }, null).catch(ignore);
 
     assert.equal(ends.length, 1);
-    return ends[0].isUntouched === true;
+    return ends[0].isUntouched === true && ends[0].term === 1;
   };
 
   assert.equal(await isUntouched("b:1", ["begin"]), true);

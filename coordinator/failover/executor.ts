@@ -58,6 +58,8 @@ export class Executor {
   #announcedRecordId = "";
   /** The ID of a failover record that this leader has begun, and whose target it has not told to become a primary. */
   #unsentRecordId = "";
+  /** The term in which the current action was planned. */
+  #term = 0;
 
   constructor(options: ExecutorOptions) {
     this.#options = options;
@@ -68,7 +70,8 @@ export class Executor {
    * @throws ClusterduckError when the action fails. A server that rejects a command is retried with backoff.
    */
   async execute(action: ExecutableAction, view: ClusterView, caller: Requester | null): Promise<void> {
-    const { observer, journal } = this.#options;
+    const { observer, journal, replica } = this.#options;
+    this.#term = replica.state.term;
     switch (action.kind) {
       case "fence":
         return this.#runWithBackoff(view, action.addr, async ({ addr, status }) => {
@@ -156,7 +159,8 @@ export class Executor {
     ]);
     if (begun.status === "rejected") throw begun.reason;
     const role = serverAt(view, choice.addr)?.status?.role ?? "primary";
-    if (role !== "primary") this.#unsentRecordId = begun.value.id;
+    if (role !== "primary" && allows(this.#options.replica.state, "safetyCore"))
+      this.#unsentRecordId = begun.value.id;
   }
 
   async #begin(
@@ -311,7 +315,8 @@ export class Executor {
 
   /** Resumes writes on the old primary and records the abort. `isUntouched`: the target was certainly not promoted. */
   async #abort(view: ClusterView, record: FailoverRecord, note: string, isUntouched: boolean): Promise<void> {
-    const { observer, journal, leases } = this.#options;
+    const { observer, journal, leases, replica } = this.#options;
+    const term = allows(replica.state, "safetyCore") ? { term: this.#term } : {};
     const from = serverAt(view, record.from ?? "");
     if (from?.status != null)
       await observer
@@ -322,7 +327,7 @@ export class Executor {
       isDone: false,
       note,
       pauseMs: null,
-      ...(isUntouched ? { isUntouched } : {}),
+      ...(isUntouched ? { isUntouched, ...term } : {}),
     });
     await journal.flush();
     leases.endTransfer(view.name);

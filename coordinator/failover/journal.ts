@@ -71,7 +71,10 @@ export class Journal {
   /** Commits the outcome: completed or aborted. @throws as `begin`. */
   async end(
     record: FailoverRecord,
-    { confirmedWrites, ...end }: Omit<FailoverEnd, "atMs"> & Pick<FailoverRecord, "confirmedWrites">,
+    {
+      confirmedWrites,
+      ...end
+    }: Omit<FailoverEnd, "atMs"> & Pick<FailoverRecord, "confirmedWrites"> & { readonly term?: number },
     replication?: ReplicationEvidence,
   ): Promise<void> {
     const { replica, logger } = this.#options;

@@ -50,6 +50,26 @@ test("a late proposal of a deposed leader does not bring back earlier lease term
   assert.deepEqual(machine.view.failovers.get(id).replication.terms.promotable, []);
 });
 
+test("a late proposal of a deposed leader does not call the target of a failover untouched", () => {
+  const { machine, apply } = cacheOf("a:1", "b:1");
+  apply({ type: "beginFailover", cluster: "cache", from: null, to: "a:1" });
+  const { index, term } = machine.view;
+  const abort = {
+    type: "endFailover",
+    id: String(index),
+    isDone: false,
+    note: "",
+    pauseMs: null,
+    isUntouched: true,
+  };
+
+  assert.throws(() => apply({ ...abort, term: term - 1 }), /aborted in term 0/);
+  assert.equal(machine.view.failovers.get(abort.id).end, null);
+
+  apply({ ...abort, term });
+  assert.equal(machine.view.failovers.get(abort.id).end.isUntouched, true);
+});
+
 test("the record of the current primary survives any number of aborted failovers", () => {
   const { machine, apply } = cacheOf("a:1", "b:1");
 

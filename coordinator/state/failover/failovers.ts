@@ -3,7 +3,7 @@ import { leavesRolesAlone, plansFailover } from "../../../common/config/cluster-
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { MAX_FINISHED_FAILOVERS, MAX_FAILOVER_STEPS } from "../bounds.js";
-import { ACCEPTED, refused } from "../context.js";
+import { ACCEPTED, refused, wrongTerm } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import { reportBegin, reportEnd, reportLoss } from "./failover-events.js";
 import { endFencesBy } from "./fences.js";
@@ -97,16 +97,20 @@ type EndFailoverCommand = Omit<FailoverEnd, "atMs"> & {
   readonly id: string;
   readonly replication?: ReplicationEvidence;
   readonly confirmedWrites?: ConfirmedWrites;
+  /** The command is rejected in any other term, whose leader may have promoted a target that this one calls untouched. */
+  readonly term?: number;
 };
 
 export function endFailover(
   context: ApplyContext,
-  { type: _type, id, replication, confirmedWrites, ...end }: EndFailoverCommand,
+  { type: _type, id, replication, confirmedWrites, term, ...end }: EndFailoverCommand,
 ): CommandResult {
   const { state, atMs, index } = context;
   const existing = state.failovers.get(id);
   if (existing === undefined || existing.end !== null)
     return refused("CONFLICT", `Failover ${id} has already ended`);
+  if (term !== undefined && term !== context.term)
+    return wrongTerm(context, "The failover was aborted", term);
   const { cluster, to } = existing;
   const isNewPrimary = to !== primaryRecord(state, cluster)?.to;
   const endIndex = allows(state, "failoverEnds") ? { index } : {};
