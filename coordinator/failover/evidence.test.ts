@@ -99,3 +99,19 @@ test("a replica in its first sync has no evidence, and one that was promoted by 
     undefined,
   );
 });
+
+test("the size of an AOF counts only if a power loss cannot have reduced it", () => {
+  const sizeAfter = (seconds: number, syncsEveryWrite: boolean) => {
+    const policy = { ...CONFIG_DEFAULTS.failover, waitReplicas: 1, waitAof: true };
+    const tracker = new EvidenceTracker("1", undefined);
+    for (let nowMs = 0; nowMs <= 1_000 * seconds; nowMs += 500) {
+      const primary = aStatus({ role: "primary", hasAof: true, aofBytes: 5_000 + nowMs });
+      tracker.observe({ primary, syncsEveryWrite, replicas: [], policy, nowMs, wallMs: nowMs, term: 1 });
+    }
+    tracker.setRoster({ waitReplicas: 1, members: {}, durable: { addr: "a:1", aofBytesMin: 2_048 } });
+    tracker.recordPrimaryLoss(policy);
+    return tracker.evidence.lastSeen.aofBytes;
+  };
+
+  assert.deepEqual([sizeAfter(1, false), sizeAfter(1, true), sizeAfter(5, false)], [undefined, 5_000, 5_000]);
+});

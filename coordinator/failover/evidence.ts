@@ -16,6 +16,7 @@ export type ReplicationObservation = {
   readonly replicas: readonly Pick<ServerView, "addr" | "status">[];
   /** The primary has kept responding while its agent was silent. */
   readonly isAgentAbsent?: boolean;
+  readonly syncsEveryWrite?: boolean | undefined;
   readonly policy: FailoverPolicy;
   readonly nowMs: number;
   readonly wallMs: number;
@@ -33,6 +34,7 @@ export class EvidenceTracker {
   #samples: Sample[] = [];
   readonly #replicaOffsets = new Map<string, number>();
   #seenWallMs = 0;
+  #syncsEveryWrite = false;
   #keysNotHalvedAtMs = 0;
 
   constructor(recordId: string, committed: ReplicationEvidence | undefined) {
@@ -72,6 +74,7 @@ export class EvidenceTracker {
     });
     while ((this.#samples[1]?.atMs ?? nowMs) <= nowMs - policy.maxLagMs) this.#samples.shift();
     this.#seenWallMs = wallMs;
+    this.#syncsEveryWrite = observation.syncsEveryWrite === true;
   }
 
   /** Completes an `observe`, because the next roster depends on the history that it has recorded. */
@@ -80,7 +83,7 @@ export class EvidenceTracker {
   }
 
   /** Stores the last observation of the primary as `lastSeen`. */
-  recordPrimaryLoss({ maxLagMs }: FailoverPolicy): void {
+  recordPrimaryLoss({ maxLagMs, waitAof }: FailoverPolicy): void {
     const last = this.#samples.at(-1);
     if (this.#evidence === undefined || last === undefined || this.#evidence.lastSeen !== undefined) return;
     const settledOffset = this.#offsetAt(last.atMs - SETTLE_MS) ?? 0;
@@ -88,7 +91,10 @@ export class EvidenceTracker {
     const required = requiredOffset === undefined ? {} : { requiredOffset };
     // A rewrite may shrink the AOF at any moment, and a power loss may take what the last seconds have added.
     const aofBytes = Math.min(...this.#samples.map((sample) => sample.aofBytes));
-    const isSynced = this.#offsetAt(last.atMs - Math.min(maxLagMs, TIMING.absentMs)) !== undefined;
+    const isSynced =
+      waitAof !== true ||
+      this.#syncsEveryWrite ||
+      this.#offsetAt(last.atMs - Math.min(maxLagMs, TIMING.absentMs)) !== undefined;
     const aof = this.#evidence.roster?.durable !== undefined && isSynced ? { aofBytes } : {};
     const lastSeen = {
       atMs: Math.round(this.#seenWallMs),

@@ -180,7 +180,17 @@ export class ClusterObserver {
       const { term } = this.#options.replica.state;
       const tracked = this.#servers.get(primary.addr) as TrackedServer;
       const isAgentAbsent = tracked.absentReportMs === primary.agent?.reportedMs;
-      tracker.observe({ primary: primary.status, replicas, isAgentAbsent, policy, nowMs, wallMs, term });
+      const { status, syncsEveryWrite } = primary;
+      tracker.observe({
+        primary: status,
+        syncsEveryWrite,
+        replicas,
+        isAgentAbsent,
+        policy,
+        nowMs,
+        wallMs,
+        term,
+      });
       tracked.writableMs = primary.probedMs;
       const { roster, strangers } = this.#roster.observe(view, primary, tracker.evidence as Lineage);
       tracker.setRoster(roster);
