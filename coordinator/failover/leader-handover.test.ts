@@ -61,5 +61,5 @@ for (const isFailing of [false, true])
       if (await attempt({ relayedBy: "c2" }, { afterMs, isServing: false })) attemptsMs.push(afterMs);
 
     assert.equal(attemptsMs[0], 100);
-    assert.ok(attemptsMs.length > 1 && attemptsMs.at(-1) < 5_000, attemptsMs.join());
+    assert.ok(attemptsMs.length > 1 && attemptsMs.at(-1) < 10_000, attemptsMs.join());
   });

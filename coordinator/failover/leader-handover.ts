@@ -31,8 +31,9 @@ export class LeaderHandover {
     // Without a primary, the next step may be a promotion that passes over the server's data.
     const isDue = ({ addr, probedMs }: ServerView): boolean => {
       if (!isUrgent) return nowMs - this.#attemptedMs >= TIMING.calmMs && nowMs - probedMs >= TIMING.secondMs;
+      // The pause outlasts a transfer that times out, so that this leader can act between attempts.
       const earlier = this.#urgent.filter((each) => each.addr === addr);
-      return earlier.length < URGENT_MAX && earlier.every(({ atMs }) => nowMs - atMs >= TIMING.secondMs);
+      return earlier.length < URGENT_MAX && earlier.every(({ atMs }) => nowMs - atMs >= TIMING.absentMs);
     };
     const unseen = servers
       .filter((server) => server.failure?.kind === "silent" && hasFreshReport(view, server))
