@@ -23,9 +23,11 @@ export class Waiting {
     const servers = waitOf(evidence.history.setup).isDeclared ? evidence.timeline.servers : [];
     this.#restartsMs = servers.map((host) => [host, restartMs(evidence, host, last)]);
     this.#orderedUntilMs = orderedUntilMs(evidence, last);
+    const inherited = evidence.datasets.before(last.id);
     // The fence may have closed the connection before the server could acknowledge the write.
     const isStray = ({ id, host, endedMs }: Write): boolean =>
       evidence.datasets.copiesOf(id).some(({ missedMs }) => missedMs > last.endedMs) &&
+      inherited?.has(id) !== true &&
       isUnattended(evidence, host, endedMs);
     this.#strayMs = evidence.history.writes.find(isStray)?.endedMs ?? Infinity;
   }
