@@ -4,6 +4,7 @@ import { setImmediate } from "node:timers/promises";
 
 import { silentLogger } from "../../common/logging/logger.js";
 import { NOW_MS, aServer, aView, anAgent } from "../../test/support/failover-views.js";
+import { FEATURE_LEVEL } from "../state/features.js";
 import { Executor } from "./executor.js";
 import type { ExecutorOptions } from "./executor.js";
 
@@ -20,7 +21,7 @@ function anExecutor(monotonicMs: () => number, observer: object, journal: object
     observer: { noteAttempt: ignore, noteAttached: ignore, ...observer },
     journal: { step: ignore, end: ignore, flush: ignore, ...journal },
     leases: { transfer: ignore, announcePromotion: ignore, endTransfer: ignore },
-    replica: { state: { term: 1, featureLevel: 22 } },
+    replica: { state: { term: 1, featureLevel: { level: FEATURE_LEVEL } } },
     losses: { report: ignore },
     logger: silentLogger,
     checkNow: ignore,
