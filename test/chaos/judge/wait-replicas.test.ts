@@ -178,6 +178,14 @@ describe("writable-in-time with wait_replicas", () => {
     assert.deepEqual(overdue(back("aof-everysec")), []);
   });
 
+  test("a primary has restarted even if it acknowledged a write after its crash began", () => {
+    const scene = h3Behind({ persistence: "aof-everysec" })
+      .crash("h1", "redis", [10.5, 20])
+      .crash("h2", "redis", [11, 20]);
+
+    assert.deepEqual(overdue(scene), []);
+  });
+
   test("a primary that resumes from its AOF excuses a wait only until a replica has synced", () => {
     const lostAgain = (...replicas: readonly Host[]): Scene =>
       new Scene({ wait: WAIT, persistence: "aof-always" })

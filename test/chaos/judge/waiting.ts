@@ -79,7 +79,10 @@ function restartMs(evidence: Evidence, host: Host, last: Write): number {
     .filter(({ state }) => state === "down");
   const moments = [
     ...(history.setup.primary === null ? [0] : []),
-    ...exits.map(({ fromMs }) => fromMs),
+    // A real server may acknowledge a write between the start of a fault and its exit.
+    ...exits.map(({ fromMs, untilMs }) =>
+      host === last.host && untilMs > last.endedMs ? Math.max(fromMs, last.sentMs) : fromMs,
+    ),
     ...datasets.readsOf(host).flatMap(({ change, sentMs }) => (change?.lost.length ? sentMs : [])),
   ];
   const isInSight = (atMs: number): boolean => {
