@@ -46,8 +46,7 @@ export async function hunt(options: Hunt): Promise<0 | 1 | 2> {
         (!hasSentinel || sentinel !== undefined) && (!hasSettingOff || settingOff !== undefined),
     ).length;
   if (incomplete > 0) print(`Not played completely: ${incomplete} of ${seeds.length} schedules.\n`);
-  if (results.some((each) => each.clusterduck.violations.length + stillBinding(each.settingOff).length > 0))
-    return 1;
+  if (results.some(hasViolation)) return 1;
   return incomplete > 0 ? 2 : 0;
 }
 
@@ -64,10 +63,15 @@ async function examine(options: Hunt, seed: number): Promise<readonly Result[]> 
   // Two installations of clusterduck at a time would need twice the cores.
   const off = hasSettingOff ? await playOn(options, withSettingOff(schedule), "clusterduck") : null;
   const { violations, excused, harm } = own.judgement;
+  const result: Result = {
+    seed,
+    clusterduck: own.judgement,
+    ...(off === null ? {} : { settingOff: off.judgement }),
+    ...(sentinel === null ? {} : { sentinel: sentinel.judgement }),
+  };
+  const isViolated = hasViolation(result);
   const lines = excused.map(describeFinding);
-  const offViolations = stillBinding(off?.judgement);
-  const isViolated = violations.length + offViolations.length > 0;
-  lines.push(...offViolations.map((each) => `${describeFinding(each)} (setting off)`));
+  lines.push(...stillBinding(result.settingOff).map((each) => `${describeFinding(each)} (setting off)`));
   if (isViolated || keepsAllLogs) {
     const files = [own, off, sentinel].flatMap((each) => (each === null ? [] : saveRun(options, each)));
     lines.push(`log: ${files.join(", ")}`);
@@ -82,14 +86,11 @@ async function examine(options: Hunt, seed: number): Promise<readonly Result[]> 
     const verdict = isViolated ? "VIOLATION" : "ok";
     print(`seed ${seed}: ${verdict}: ${describeHarm(harm)}\n${lines.map((line) => `  ${line}\n`).join("")}`);
   }
-  return [
-    {
-      seed,
-      clusterduck: own.judgement,
-      ...(off === null ? {} : { settingOff: off.judgement }),
-      ...(sentinel === null ? {} : { sentinel: sentinel.judgement }),
-    },
-  ];
+  return [result];
+}
+
+function hasViolation({ clusterduck, settingOff }: Result): boolean {
+  return clusterduck.violations.length + stillBinding(settingOff).length > 0;
 }
 
 /** The violations of the rules that hold without `wait_replicas` too. */
