@@ -13,9 +13,7 @@ import type { Period } from "./timeline.js";
  */
 export function isUnattended({ history, timeline }: Evidence, host: Host, atMs: number): boolean {
   if (history.setup.startsFenced) return false;
-  const start = timeline
-    .of(host, "redis", { fromMs: -Infinity, untilMs: atMs })
-    .findLast(({ state }) => state === "down");
+  const start = timeline.downtimes(host, { untilMs: atMs }).at(-1);
   if (start === undefined) return false;
   return ticks({ fromMs: start.untilMs, untilMs: atMs - LIMITS.reactionMs }).every((fromMs) => {
     const period = { fromMs, untilMs: fromMs + LIMITS.reactionMs };
@@ -57,9 +55,7 @@ const identifiedMs = new WeakMap<Period, number>();
 
 /** `agent-runs`: the server has restarted, and its agent has not told the coordinators so. */
 export function isUnidentified({ timeline, history }: Evidence, host: Host, atMs: number): boolean {
-  const exit = timeline
-    .of(host, "redis", { fromMs: -Infinity, untilMs: atMs })
-    .findLast(({ state }) => state === "down");
+  const exit = timeline.downtimes(host, { untilMs: atMs }).at(-1);
   if (exit === undefined || exit.untilMs > atMs) return false;
   if (!identifiedMs.has(exit)) {
     const isSeen = (tickMs: number): boolean =>
@@ -87,8 +83,8 @@ export function isRejoining({ history, timeline, datasets }: Evidence, host: Hos
     return write.host === host || isLate ? arrivedMs : -Infinity;
   });
   const exits = timeline
-    .of(host, "redis", { fromMs: -Infinity, untilMs: last.endedMs })
-    .flatMap(({ state, fromMs, untilMs }) => (state === "down" && fromMs < last.sentMs ? untilMs : []));
+    .downtimes(host, { untilMs: last.endedMs })
+    .flatMap(({ fromMs, untilMs }) => (fromMs < last.sentMs ? untilMs : []));
   const sinceMs = [...absences, ...exits].reduce(
     (latest, each) => Math.max(latest, each),
     history.setup.primary === null ? 0 : -Infinity,
@@ -110,7 +106,7 @@ export function isRejoining({ history, timeline, datasets }: Evidence, host: Hos
  */
 export function hasLostHistory({ history, timeline }: Evidence, host: Host, period: Period): boolean {
   const { startsFenced, persistence } = history.setup;
-  const exits = timeline.of(host, "redis", period).filter(({ state }) => state === "down");
+  const exits = timeline.downtimes(host, period);
   const hasSaved = exits.some(({ fromMs, cause }) => {
     const uptimeMs =
       fromMs - Math.max(...exits.flatMap((each) => (each.fromMs < fromMs ? each.untilMs : [])));
@@ -129,8 +125,8 @@ export function sharesNoOffset(evidence: Evidence, host: Host, last: Write): boo
   const { history, timeline, datasets } = evidence;
   if (isUnattended(evidence, last.host, last.endedMs)) return false;
   const start = timeline
-    .of(last.host, "redis", { fromMs: -Infinity, untilMs: last.endedMs })
-    .findLast(({ state, untilMs }) => state === "down" && untilMs <= last.sentMs);
+    .downtimes(last.host, { untilMs: last.endedMs })
+    .findLast(({ untilMs }) => untilMs <= last.sentMs);
   if (host === last.host || start === undefined || !history.setup.persistence.startsWith("aof")) return false;
   return !datasets
     .readsOf(host)

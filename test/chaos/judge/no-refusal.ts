@@ -42,12 +42,7 @@ export function judgeNoRefusal(evidence: Evidence): readonly Breach[] {
 function hasCause(evidence: Evidence, { host, first }: Reign, refusedMs: number): boolean {
   const { timeline } = evidence;
   const recently = { fromMs: refusedMs - LIMITS.aftermathMs, untilMs: refusedMs };
-  if (
-    timeline
-      .of(host, "redis", recently)
-      .some(({ state, untilMs }) => state === "down" && untilMs > first.endedMs)
-  )
-    return true;
+  if (timeline.downtimes(host, recently).some(({ untilMs }) => untilMs > first.endedMs)) return true;
   if (timeline.during(recently).some(({ state }) => state === "switchover")) return true;
   const around = {
     fromMs: recently.fromMs - SETTINGS.downAfterMs,

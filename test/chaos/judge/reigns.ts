@@ -38,10 +38,8 @@ export function reignsOf({ writes }: History, timeline: Timeline): readonly Reig
 function hasRestarted(timeline: Timeline, last: Write, next: Write): boolean {
   const between = { fromMs: last.endedMs, untilMs: next.sentMs };
   return timeline
-    .of(next.host, "redis", between)
-    .some(
-      ({ state, fromMs, untilMs }) => state === "down" && fromMs >= last.sentMs && untilMs <= next.endedMs,
-    );
+    .downtimes(next.host, between)
+    .some(({ fromMs, untilMs }) => fromMs >= last.sentMs && untilMs <= next.endedMs);
 }
 
 /** The time from an acknowledged write to the next one of any server, or to the end. */

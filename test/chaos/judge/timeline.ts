@@ -12,6 +12,8 @@ export class Timeline {
   readonly servers: readonly Host[];
   readonly #coordinators: readonly Host[];
   readonly #disturbances: readonly Disturbance[];
+  /** The rules ask about the same hosts and ticks many times. */
+  readonly #inMajority = new Map<Host, Map<number, boolean>>();
 
   constructor({ setup, disturbances }: History) {
     const layout: Layout = LAYOUTS[setup.layout];
@@ -35,9 +37,17 @@ export class Timeline {
     );
   }
 
+  /** The periods from an exit of the server's process to its restart that overlap a period. */
+  downtimes(
+    host: Host,
+    { fromMs = -Infinity, untilMs }: { fromMs?: number; untilMs: number },
+  ): readonly Disturbance[] {
+    return this.of(host, "redis", { fromMs, untilMs }).filter(({ state }) => state === "down");
+  }
+
   /** When the server's process exited, if it was down at some time in the period. */
   exitOf(host: Host, period: Period): number | undefined {
-    return this.of(host, "redis", period).find(({ state }) => state === "down")?.fromMs;
+    return this.downtimes(host, period)[0]?.fromMs;
   }
 
   /** A starved program runs, although slowly. */
@@ -54,12 +64,19 @@ export class Timeline {
 
   /** Whether the program runs, and reaches a majority of the coordinators that also reach each other. */
   reachesMajority(host: Host, program: Program, atMs: number): boolean {
+    const known = this.#inMajority.get(host) ?? new Map<number, boolean>();
+    const isInMajority = known.get(atMs) ?? this.#isInMajority(host, atMs);
+    this.#inMajority.set(host, known.set(atMs, isInMajority));
+    return isInMajority && this.runs(host, program, atMs);
+  }
+
+  #isInMajority(host: Host, atMs: number): boolean {
     const reached = this.#coordinators.filter(
       (each) => this.runs(each, "coordinator", atMs) && this.connects(each, host, atMs),
     );
     const canLead = (one: Host): boolean =>
       2 * reached.filter((other) => this.connects(one, other, atMs)).length > this.#coordinators.length;
-    return this.runs(host, program, atMs) && reached.some(canLead);
+    return reached.some(canLead);
   }
 
   /** Whether a majority remains for the host without the coordinators that keep pausing for too long to keep a leader. */

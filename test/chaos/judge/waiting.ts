@@ -74,9 +74,7 @@ export function isReachable(evidence: Evidence, host: Host, atMs: number): boole
 /** When the server first exited or lost its dataset without catching up afterwards. In a new cluster, it starts empty. */
 function restartMs(evidence: Evidence, host: Host, last: Write): number {
   const { history, timeline, datasets } = evidence;
-  const exits = timeline
-    .of(host, "redis", { fromMs: -Infinity, untilMs: Infinity })
-    .filter(({ state }) => state === "down");
+  const exits = timeline.downtimes(host, { untilMs: Infinity });
   const moments = [
     ...(history.setup.primary === null ? [0] : []),
     // A real server may acknowledge a write between the start of a fault and its exit.
