@@ -1,4 +1,5 @@
 import { jitteredBackoffMs } from "../../common/async/backoff.js";
+import type { JitteredBackoff } from "../../common/async/backoff.js";
 import { AgentService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type {
   Apply,
@@ -133,6 +134,8 @@ export type StreamStatus = {
 const STABLE_AFTER_MS = 5_000;
 /** Full jitter, so that a thousand agents do not reconnect at the same moment. */
 export const RECONNECT_BACKOFF = { firstMs: 200, maxMs: 10_000, jitter: [0, 1] } as const;
+/** A coordinator that returns may be the only one that can relay leases and reports, and a failover waits only `down_after`. */
+const FENCING_BACKOFF = { firstMs: 200, maxMs: 1_000, jitter: [0.5, 1] } as const;
 /** A coordinator that refused this agent will probably refuse it again. */
 const REFUSED_BACKOFF = { ...RECONNECT_BACKOFF, firstMs: 5_000, maxMs: 60_000 };
 /** A duplicate agent must learn quickly that the other agent fences its Redis servers, or has exited. */
@@ -252,13 +255,15 @@ export class CoordinatorStream {
       const hasKindChanged = wasRefused !== this.#isRefused;
       const resetsBackoff = hasKindChanged || (ended.wasWelcomed && lastedMs >= STABLE_AFTER_MS);
       failures = resetsBackoff ? 1 : failures + 1;
-      const delayMs = jitteredBackoffMs(
-        this.#isDuplicateFencer ? DUPLICATE_BACKOFF : this.#isRefused ? REFUSED_BACKOFF : RECONNECT_BACKOFF,
-        failures,
-        random,
-      );
+      const delayMs = jitteredBackoffMs(this.#backoff(), failures, random);
       await withAnySignal([signal, this.#reconnect.signal], (either) => clock.sleep(delayMs, either));
     }
+  }
+
+  #backoff(): JitteredBackoff {
+    if (this.#isDuplicateFencer) return DUPLICATE_BACKOFF;
+    if (this.#isRefused) return REFUSED_BACKOFF;
+    return this.#options.handlers.leaseRequest() === null ? RECONNECT_BACKOFF : FENCING_BACKOFF;
   }
 
   /** Runs one session and returns how it ended, or null if a new session is to supersede it. */

@@ -5,7 +5,7 @@ import type { Random } from "./random.js";
 export type Backoff = { readonly firstMs: number; readonly maxMs: number; readonly factor?: number };
 
 /** `jitter` is the range of a random factor, applied after `maxMs`, that keeps clients from retrying in step. */
-type JitteredBackoff = Backoff & { readonly jitter: readonly [min: number, max: number] };
+export type JitteredBackoff = Backoff & { readonly jitter: readonly [min: number, max: number] };
 
 /** The delay after `failures` consecutive failures. A count below 1 is treated as 1. */
 export function backoffMs({ firstMs, maxMs, factor = 2 }: Backoff, failures: number): number {
