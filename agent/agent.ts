@@ -43,6 +43,7 @@ import { CoordinatorStream } from "./stream/stream.js";
 import type { StreamHandlers } from "./stream/stream.js";
 import { PrimariesCache } from "./primaries-cache.js";
 import { TriggerRuns } from "./trigger-runs.js";
+import { pollPause } from "../common/async/repeat.js";
 
 const ADDRESS_POLL_MS = 5_000;
 const FENCE_POLL_MS = 1_000;
@@ -342,9 +343,10 @@ export class Agent {
       latest: () => this.#schedule.latest(),
       services: () => this.services.stored?.services ?? null,
       leaseRequest: () => {
+        const request = this.#fencers.leaseRequest();
         // The leader may lift a fence in response, before the next poll has seen it.
-        this.#fenceLog.observe(this.#fencers.reports());
-        return this.#fencers.leaseRequest();
+        this.#fenceLog.observe(request?.nodes ?? []);
+        return request;
       },
       fences: () => this.#fenceLog.unreported,
       onFencesRecorded: (recorded) => this.#fenceLog.onRecorded(recorded),
@@ -419,7 +421,7 @@ export class Agent {
   async #watchAddresses(signal: AbortSignal): Promise<void> {
     let bridges = containerBridgeAddresses();
     while (!signal.aborted) {
-      await this.#options.clock.sleep(ADDRESS_POLL_MS, signal);
+      await pollPause(this.#options.clock, ADDRESS_POLL_MS, signal);
       const before = this.#addresses.current;
       if (signal.aborted || !this.#updateAddresses()) continue;
       const earlierBridges = bridges;
@@ -436,7 +438,7 @@ export class Agent {
     while (!signal.aborted) {
       this.#fenceLog.observe(this.#fencers.reports());
       this.#primaries.withhold(this.#fenceLog.fencedNodes, this.hasLeader);
-      await this.#options.clock.sleep(FENCE_POLL_MS, signal);
+      await pollPause(this.#options.clock, FENCE_POLL_MS, signal);
     }
   }
 

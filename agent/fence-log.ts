@@ -38,6 +38,7 @@ export class FenceLog {
   /** The servers that were last seen as writable primaries. */
   readonly #primaries = new Set<NodeKey>();
   #savedMs: number;
+  #observedCount = 0;
 
   constructor(stored: readonly StoredFence[], options: FenceLogOptions) {
     const [nowMs, wallMs] = [options.clock.monotonicMs(), options.clock.wallMs()];
@@ -77,6 +78,9 @@ export class FenceLog {
 
   /** Compares the log with the current state of all servers that the agent manages. */
   observe(reports: readonly Pick<GuardedNode, "node" | "state" | "liveness" | "isObserved">[]): void {
+    const isQuiet = !reports.some(({ state }) => state === "fenced") && this.#open().length === 0;
+    if (isQuiet && reports.length === this.#observedCount) return;
+    this.#observedCount = reports.length;
     const byNode = new Map(reports.map((report) => [nodeKey(report.node), report]));
     for (const key of this.#primaries) if (!byNode.has(key)) this.#primaries.delete(key);
     for (const { node, state, liveness, isObserved = false } of reports)

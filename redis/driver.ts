@@ -14,6 +14,7 @@ import { ReplyError } from "./resp/reply-reader.js";
 import type { RedisReply } from "./resp/reply-reader.js";
 import { FENCE_TARGET, parseStatus } from "./status.js";
 import type { ServerStatus } from "./status.js";
+import { SAMPLED_SECTIONS, Sampler } from "./sampler.js";
 
 /** @param onLoss Called when the server closes an idle connection. */
 export type ConnectRedis = (addr: string, onLoss: () => void) => RedisSocket;
@@ -59,6 +60,8 @@ export class RedisDriver {
   /** ACLs written for Sentinel allow only SLAVEOF, so the driver switches to it if REPLICAOF is denied. */
   #roleCommand: "REPLICAOF" | "SLAVEOF" = "REPLICAOF";
   #isClosed = false;
+  /** Continues the last status of the current connection. */
+  #sampler: Sampler | null = null;
   /** The logins in flight, by their credentials. */
   readonly #logins = new Map<string, Promise<string | undefined>>();
   readonly #rewrites: ConfigRewrites;
@@ -70,14 +73,40 @@ export class RedisDriver {
   }
 
   async status(): Promise<ServerStatus> {
-    return this.#statusOf(await this.info());
+    return (await this.inspect()).status;
+  }
+
+  /** The status, and all fields of INFO. */
+  async inspect(): Promise<{ readonly status: ServerStatus; readonly fields: InfoFields }> {
+    const fields = await this.#info(RECONNECTS_MAX, false);
+    const reported = parseStatus(fields);
+    const status = this.#withNames(reported);
+    this.#sampler = Sampler.after(fields, status, reported.source);
+    return { status, fields };
+  }
+
+  /**
+   * Updates the last status at a fraction of its cost. Resolves to null if `status` is needed, because the server or the
+   * connection has changed. The result has the uptime, the counters and `isShuttingDown` of that status.
+   */
+  async sample(): Promise<ServerStatus | null> {
+    const sampler = this.#sampler;
+    if (sampler === null || this.#connection?.isOpen !== true) return null;
+    try {
+      const reply = await this.#request("INFO", sendSample, "deadline");
+      return sampler === this.#sampler ? sampler.read(String(reply)) : null;
+    } catch (thrown) {
+      this.#sampler = null;
+      if (this.#isClosed || (replyErrorOf(thrown) === "" && !isHangUp(driverCause(thrown)))) throw thrown;
+      return null;
+    }
   }
 
   /** Like `status`, but first increments the server's `failsafeQueries`. The status may be as old as the call. */
   async countedStatus(): Promise<ServerStatus> {
     const fields = await this.#info(RECONNECTS_MAX, true);
     const wouldCount = this.#options.isDryRun === true && fields.has("total_error_replies");
-    return { ...this.#statusOf(fields), ...(wouldCount ? { failsafeQueries: 0 } : {}) };
+    return { ...this.#withNames(parseStatus(fields)), ...(wouldCount ? { failsafeQueries: 0 } : {}) };
   }
 
   /** Increments `failsafeQueries`. Every user may send HELLO, and no client asks for protocol version 0. */
@@ -104,8 +133,10 @@ export class RedisDriver {
   }
 
   async #info(reconnects: number, isCounted: boolean): Promise<InfoFields> {
-    if (!this.#isClosed && (this.#connection === null || this.#connection.isEnded))
+    if (!this.#isClosed && (this.#connection === null || this.#connection.isEnded)) {
       this.#connection = this.#connect();
+      this.#sampler = null;
+    }
     const { clock, timeoutMs } = this.#options;
     const sendInfo = async (connection: RedisSocket): Promise<RedisReply> => {
       if (!connection.isOpen) await connection.open();
@@ -383,8 +414,7 @@ export class RedisDriver {
     return endpointLoader(this.#options.checks, this.#nameOf(this.addr), this.#routeTo(this.addr));
   }
 
-  #statusOf(fields: InfoFields): ServerStatus {
-    const status = parseStatus(fields);
+  #withNames(status: ServerStatus): ServerStatus {
     return { ...status, source: this.#nameOf(status.source) };
   }
 
@@ -418,6 +448,10 @@ export function replyErrorOf(thrown: unknown): string {
 /** The command is denied by an ACL, renamed, or too new for the server. */
 export function isForbidden(thrown: unknown): boolean {
   return /^(NOPERM|ERR unknown (sub)?command|ERR syntax error)/i.test(replyErrorOf(thrown));
+}
+
+function sendSample(connection: RedisSocket): Promise<RedisReply> {
+  return connection.send("INFO", SAMPLED_SECTIONS);
 }
 
 function ignore(): void {}

@@ -1,6 +1,9 @@
 /** Fields of INFO by name. */
 export type InfoFields = ReadonlyMap<string, string>;
 
+/** For a source that can only look fields up. */
+export type InfoLookup = Pick<InfoFields, "get" | "has">;
+
 /** Reads INFO's `name:value` lines; section titles and anything else are skipped. */
 export function parseInfo(text: string): InfoFields {
   const fields = new Map<string, string>();
@@ -15,7 +18,7 @@ export function parseInfo(text: string): InfoFields {
 }
 
 /** A field as a number. Undefined if it is absent or not a number. */
-export function numberOf(fields: InfoFields, name: string): number | undefined {
+export function numberOf(fields: InfoLookup, name: string): number | undefined {
   const text = fields.get(name);
   const value = text === undefined || text === "" ? NaN : Number(text);
   return Number.isFinite(value) ? value : undefined;
@@ -24,8 +27,8 @@ export function numberOf(fields: InfoFields, name: string): number | undefined {
 /** The number of keys in all databases. Needs the `keyspace` section. */
 export function countKeys(fields: InfoFields): number {
   let sum = 0;
-  for (const [name, value] of fields)
-    if (/^db\d+$/.test(name)) sum += Number(/(?:^|,)keys=(\d+)/.exec(value)?.[1] ?? 0);
+  for (const name of fields.keys())
+    if (name.startsWith("db") && /^db\d+$/.test(name)) sum += Number(/(?:^|,)keys=(\d+)/.exec(fields.get(name) ?? "")?.[1] ?? 0);
   return sum;
 }
 

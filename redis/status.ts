@@ -1,6 +1,6 @@
 /** What failover and fencing need to know about a server, read from one INFO reply. */
 import { countKeys, numberOf } from "./info-text.js";
-import type { InfoFields } from "./info-text.js";
+import type { InfoFields, InfoLookup } from "./info-text.js";
 import { joinAddress } from "./role.js";
 
 /** A fenced server replicates from this host and port, where no server can listen. */
@@ -65,6 +65,10 @@ const NO_REPLICATION_ID = "0".repeat(40);
 const NEVER_UP_SECONDS = 1_000_000_000;
 
 export function parseStatus(fields: InfoFields): ServerStatus {
+  return statusFrom(fields, countKeys(fields));
+}
+
+export function statusFrom(fields: InfoLookup, keys: number): ServerStatus {
   const source =
     fields.get("role") === "slave" ? joinAddress(fields.get("master_host"), fields.get("master_port")) : "";
   const role = roleOf(fields, source);
@@ -73,10 +77,9 @@ export function parseStatus(fields: InfoFields): ServerStatus {
   const wasNeverUp = downSeconds < 0 || downSeconds > NEVER_UP_SECONDS;
   const previousId = fields.get("master_replid2") ?? NO_REPLICATION_ID;
   const connectedReplicas = numberOf(fields, "connected_slaves") ?? 0;
-  const replicaLines = Array.from(
-    { length: Math.min(connectedReplicas, fields.size) },
-    (_, at) => fields.get(`slave${at}`) ?? "",
-  );
+  const replicaLines: string[] = [];
+  while (replicaLines.length < connectedReplicas && fields.has(`slave${replicaLines.length}`))
+    replicaLines.push(fields.get(`slave${replicaLines.length}`) ?? "");
   const queries = /^count=(\d+)/.exec(fields.get("errorstat_NOPROTO") ?? "")?.[1];
   // Redis reports whole seconds.
   const replicaSilencesMs = replicaLines.map(
@@ -110,7 +113,7 @@ export function parseStatus(fields: InfoFields): ServerStatus {
     errorReplies: numberOf(fields, "total_error_replies") ?? null,
     commandCount: numberOf(fields, "total_commands_processed") ?? 0,
     isShuttingDown: fields.has("shutdown_in_milliseconds"),
-    keys: countKeys(fields),
+    keys,
     removedKeys: (numberOf(fields, "expired_keys") ?? 0) + (numberOf(fields, "evicted_keys") ?? 0),
     isLoading: fields.get("loading") === "1",
     hasAof: fields.get("aof_enabled") === "1",
@@ -126,7 +129,7 @@ export function parseStatus(fields: InfoFields): ServerStatus {
   };
 }
 
-function roleOf(fields: InfoFields, source: string): ServerStatus["role"] {
+function roleOf(fields: InfoLookup, source: string): ServerStatus["role"] {
   const mode = fields.get("redis_mode") ?? fields.get("server_mode") ?? "standalone";
   if (mode !== "standalone") return "other";
   if (source !== "") return source === FENCE_ADDR ? "fenced" : "replica";

@@ -79,7 +79,8 @@ export class KnownClusters {
   readonly #listeners = new Listeners<readonly SentinelEvent[]>();
   readonly onChange = this.#listeners.add;
   #all: readonly MasterGroup[] = [];
-  #tracked = new Map<string, TrackedInstance>();
+  /** By cluster, and then by `instanceName`. */
+  #tracked = new Map<string, ReadonlyMap<string, TrackedInstance>>();
 
   constructor(clock: Pick<Clock, "monotonicMs">, all: readonly MasterGroup[] = []) {
     this.#clock = clock;
@@ -92,24 +93,38 @@ export class KnownClusters {
 
   since(cluster: string, instance: Instance): StateSince {
     const nowMs = this.#clock.monotonicMs();
-    return this.#tracked.get(keyOf(cluster, instance)) ?? { stateMs: nowMs, roleMs: nowMs };
+    return this.#tracked.get(cluster)?.get(instanceName(instance)) ?? { stateMs: nowMs, roleMs: nowMs };
   }
 
-  /** Replaces the view and then notifies listeners. The order matters: clients query immediately after an event. */
+  /**
+   * Replaces the view and then notifies listeners. The order matters: clients query immediately after an event. A group
+   * that is taken from `all` costs almost nothing.
+   */
   update(clusters: readonly MasterGroup[]): void {
     const before = this.#all;
+    const byName = new Map(before.map((each) => [each.name, each]));
+    const trackedBefore = this.#tracked;
+    this.#tracked = new Map();
+    this.#all = clusters.map((cluster) => {
+      const last = trackedBefore.get(cluster.name);
+      if (cluster !== byName.get(cluster.name) || last === undefined) return this.#track(cluster, last);
+      this.#tracked.set(cluster.name, last);
+      return cluster;
+    });
+    const changed = this.#all.filter((each) => !isSameGroup(byName.get(each.name), each));
+    const isSameList = before.length === this.#all.length && before.every(({ name }, at) => name === this.#all[at]?.name);
+    if (changed.length > 0 || !isSameList)
+      this.#listeners.notify(changed.flatMap((each) => eventsOf(byName.get(each.name), each)));
+  }
+
+  #track(cluster: MasterGroup, last: ReadonlyMap<string, TrackedInstance> | undefined): MasterGroup {
     const tracked = new Map<string, TrackedInstance>();
-    this.#all = mapInstances(clusters, (instance, cluster) => {
-      const key = keyOf(cluster, instance);
-      const next = track(this.#tracked.get(key), instance, this.#clock.monotonicMs());
-      tracked.set(key, next);
+    this.#tracked.set(cluster.name, tracked);
+    return mapInstances(cluster, (instance) => {
+      const next = track(last?.get(instanceName(instance)), instance, this.#clock.monotonicMs());
+      tracked.set(instanceName(instance), next);
       return next.instance;
     });
-    this.#tracked = tracked;
-    if (isDeepStrictEqual(withoutProgress(before), withoutProgress(this.#all))) return;
-    const byName = new Map(before.map((each) => [each.name, each]));
-    const events = this.#all.flatMap((each) => eventsOf(byName.get(each.name), each));
-    this.#listeners.notify(events);
   }
 }
 
@@ -128,22 +143,15 @@ export function clientEndpoint(instance: Instance, cluster: MasterGroup): HostAn
 }
 
 export function withoutProgress(clusters: readonly MasterGroup[]): readonly MasterGroup[] {
-  return mapInstances(clusters, ({ progress: _, ...instance }) => instance);
+  return clusters.map((cluster) => mapInstances(cluster, ({ progress: _, ...instance }) => instance));
 }
 
-function mapInstances(
-  clusters: readonly MasterGroup[],
-  map: (instance: Instance, cluster: string) => Instance,
-): readonly MasterGroup[] {
-  return clusters.map((cluster) => ({
-    ...cluster,
-    primary: map(cluster.primary, cluster.name),
-    replicas: cluster.replicas.map((replica) => map(replica, cluster.name)),
-  }));
+function isSameGroup(last: MasterGroup | undefined, current: MasterGroup): boolean {
+  return last === current || (last !== undefined && isDeepStrictEqual(withoutProgress([last]), withoutProgress([current])));
 }
 
-function keyOf(cluster: string, instance: Instance): string {
-  return `${cluster} ${instanceName(instance)}`;
+function mapInstances(cluster: MasterGroup, map: (instance: Instance) => Instance): MasterGroup {
+  return { ...cluster, primary: map(cluster.primary), replicas: cluster.replicas.map(map) };
 }
 
 function track(last: TrackedInstance | undefined, reported: Instance, nowMs: number): TrackedInstance {

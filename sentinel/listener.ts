@@ -18,7 +18,7 @@ const HANDSHAKE_TIMEOUT_MS = 10_000;
  */
 export async function createListener(
   tls: SentinelConfig["tls"],
-  clock: Pick<Clock, "after">,
+  clock: Pick<Clock, "after" | "monotonicMs">,
   onSocket: (socket: Socket) => void,
 ): Promise<{ readonly server: Server; readonly stop: () => void }> {
   if (tls === null) return { server: createServer(onSocket), stop: () => undefined };

@@ -5,6 +5,7 @@ import { VirtualClock } from "../../test/support/virtual-clock.js";
 import type { ServerStatus } from "../../redis/status.js";
 import { aStatus } from "../../test/support/failover-views.js";
 import { deadlineMs, startFencer, stepFencer } from "../../redis/safety/fencer.js";
+import { Beat } from "./beat.js";
 import { FencerRunner } from "./fencer-runner.js";
 import type { FencingMemory } from "./memory.js";
 
@@ -26,6 +27,7 @@ function start(
   const fencer = new FencerRunner({
     addr: "a:1",
     clock,
+    beat: new Beat(clock),
     logger: silentLogger,
     onChange: () => undefined,
     onFenceChange: () => undefined,

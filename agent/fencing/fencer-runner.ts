@@ -6,6 +6,7 @@ import type { Logger } from "../../common/logging/logger.js";
 import { TIMING } from "../../common/model/failover-timing.js";
 import type { FencingReport, FencingState } from "../../common/model/lease.js";
 import { ACL_HINT, replyErrorOf } from "../../redis/driver.js";
+import type { Beat } from "./beat.js";
 import type { Failsafe } from "./failsafe.js";
 import {
   isResumable,
@@ -58,6 +59,7 @@ export type FencerOptions = {
   readonly failsafe: Pick<Failsafe, "query" | "close">;
   readonly memory: FencingMemoryStore;
   readonly clock: Clock;
+  readonly beat: Beat;
   readonly logger: Logger;
   /** `redis` only pretends to fence. */
   readonly isObserved?: boolean;
@@ -77,9 +79,11 @@ export class FencerRunner {
   #isLeaseLogged = false;
   #isClosed = false;
   /** The main facts of the report when `onChange` was last called. */
-  #reported = "";
+  #reported: readonly unknown[] = [];
   #queriedMs = -Infinity;
-  #sleep = new AbortController();
+  /** Something has happened since the last check began, so the next one is due now, and is no routine. */
+  #isWoken = true;
+  #resume = (): void => undefined;
   #tick = { atMs: Infinity, cancel: (): void => undefined };
 
   constructor({ previous, ...options }: FencerOptions) {
@@ -96,16 +100,16 @@ export class FencerRunner {
   }
 
   report(): FencingReport {
-    const { redis, memory, isObserved } = this.#options;
-    const upstream = this.#options.upstream.sighting();
+    const { redis, memory, upstream, isObserved } = this.#options;
     return {
       state: this.#reportedState(),
       isResumable: mayResume(this.#state),
       liveness: redis.liveness(),
       runId: this.runId,
       termsId: memory.savedTermsId(),
-      ...(upstream === undefined ? {} : { upstream }),
-      ...(isObserved === true ? { isObserved } : {}),
+      upstream: upstream.sighting(),
+      isObserved: isObserved === true || undefined,
+      sample: redis.lastSample,
     };
   }
 
@@ -125,13 +129,14 @@ export class FencerRunner {
   }
 
   /** The leader has just heard that these primary processes exist. */
-  onLiving(runIds: readonly string[]): void {
+  onLiving(runIds: ReadonlySet<string>): void {
     this.#options.upstream.onLiving(runIds);
   }
 
   /** Triggers an immediate check of the server. */
   wake(): void {
-    this.#sleep.abort();
+    this.#isWoken = true;
+    this.#resume();
   }
 
   /** Keeps a replica from copying the dataset of a primary that may have lost data. Resolves to whether it did. */
@@ -166,22 +171,22 @@ export class FencerRunner {
 
   /** Runs until `signal` aborts. Never throws. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock } = this.#options;
     signal.addEventListener("abort", () => this.#close(), { once: true });
     let failures = 0;
     while (!signal.aborted) {
-      this.#sleep = new AbortController();
-      let sleepMs: number = TIMING.heartbeatMs;
+      const isRoutine = !this.#isWoken && failures === 0;
+      this.#isWoken = false;
+      let spinMs: number | null = null;
       try {
-        await this.#check();
+        await this.#check(isRoutine);
         const { phase } = this.#state;
         if (phase.kind !== "fencing" && !(phase.kind === "replica" && phase.maySync)) failures = 0;
-        else if (!this.#isUnable) sleepMs = RETRY_BACKOFF.maxMs;
+        else if (!this.#isUnable) spinMs = RETRY_BACKOFF.maxMs;
       } catch (thrown) {
         this.#onError(thrown);
-        sleepMs = backoffMs(RETRY_BACKOFF, ++failures);
+        spinMs = backoffMs(RETRY_BACKOFF, ++failures);
       }
-      await clock.sleep(sleepMs, this.#sleep.signal);
+      if (!this.#isWoken) await this.#pause(this.#options.beat.pauseOf(this, spinMs));
     }
   }
 
@@ -211,10 +216,22 @@ export class FencerRunner {
     return false;
   }
 
-  async #check(): Promise<void> {
+  /** Resolves after the pause, or else at the next beat, unless `wake` is called first. */
+  #pause(pauseMs: number | null): Promise<void> {
+    const { clock, beat } = this.#options;
+    return new Promise((resolve) => {
+      const cancel = pauseMs === null ? beat.onNext(resolve) : clock.after(pauseMs, resolve);
+      this.#resume = () => {
+        cancel();
+        resolve();
+      };
+    });
+  }
+
+  async #check(isRoutine: boolean): Promise<void> {
     const { redis, clock, memory, upstream } = this.#options;
     const sentMs = clock.monotonicMs();
-    const status = await redis.status();
+    const status = await redis.status(isRoutine);
     if (this.#isClosed) return;
     if (this.#state.phase.kind !== "fencing") this.#isUnable = false;
     const source = memory.read().upstream;
@@ -258,17 +275,18 @@ export class FencerRunner {
 
   /** Ticks run apart from `run`, which may wait for the server indefinitely. */
   #scheduleTick(): void {
-    const { clock } = this.#options;
+    const { clock, beat } = this.#options;
     const nowMs = clock.monotonicMs();
-    const atMs = nextTickMs(this.#state, nowMs);
+    const { nextAtMs } = beat;
+    const atMs = Math.min(nextTickMs(this.#state, nowMs), nextAtMs);
     if (atMs >= this.#tick.atMs) return;
     this.#tick.cancel();
-    const cancel = clock.after(Math.ceil(atMs - nowMs), () => {
+    const onDue = (): void => {
       this.#tick.atMs = Infinity;
       this.handle({ kind: "tick", lateMs: clock.monotonicMs() - atMs });
       this.#queryPeers();
-    });
-    this.#tick = { atMs, cancel };
+    };
+    this.#tick = { atMs, cancel: atMs === nextAtMs ? beat.onNext(onDue) : clock.after(Math.ceil(atMs - nowMs), onDue) };
   }
 
   #queryPeers(): void {
@@ -312,8 +330,8 @@ export class FencerRunner {
 
   #reportChange(): void {
     const { redis, onChange } = this.#options;
-    const reported = [this.#reportedState(), mayResume(this.#state), this.runId, redis.hasExited].join();
-    if (reported === this.#reported) return;
+    const reported = [this.#reportedState(), mayResume(this.#state), this.runId, redis.hasExited];
+    if (reported.every((fact, at) => fact === this.#reported[at])) return;
     this.#reported = reported;
     onChange();
   }
@@ -336,8 +354,9 @@ export class FencerRunner {
   }
 
   #close(): void {
-    const { redis, upstream, failsafe } = this.#options;
+    const { redis, upstream, failsafe, beat } = this.#options;
     this.#isClosed = true;
+    beat.pauseOf(this, null);
     for (const part of [redis, upstream, failsafe]) part.close();
     this.#tick.cancel();
     this.wake();

@@ -1,17 +1,17 @@
 import { isDeepStrictEqual } from "node:util";
-import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { ScheduledNode } from "../../checks/schedule.js";
 import type { Clock } from "../../common/async/clock.js";
 import { Wakeup } from "../../common/async/wakeup.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { TIMING } from "../../common/model/failover-timing.js";
-import type { GuardedNode } from "../../common/model/lease.js";
+import type { GuardedNode, LeaseRequest } from "../../common/model/lease.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import type { Random } from "../../common/async/random.js";
-import { decodeLease, encodeLeaseRequest } from "../../common/wire/lease.js";
-import type { Lease, LeaseRequestSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import { decodeLease } from "../../common/wire/lease.js";
+import type { Lease } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { RedisDriver } from "../../redis/driver.js";
+import { Beat } from "./beat.js";
 import { Failsafe } from "./failsafe.js";
 import { FencerRunner } from "./fencer-runner.js";
 import type { FenceChange } from "./fencer-runner.js";
@@ -19,6 +19,7 @@ import { DryRunRedis, LocalRedis } from "./local-redis.js";
 import type { LocalRedisOptions } from "./local-redis.js";
 import type { FencingMemory, FencingMemoryStore } from "./memory.js";
 import { UpstreamWatch } from "./upstream-watch.js";
+import { groupBy } from "../../common/group-by.js";
 
 export type FencersOptions = Pick<LocalRedisOptions, "connect" | "findProcess"> & {
   readonly clock: Clock;
@@ -46,6 +47,7 @@ type FencerEntry = {
 /** Runs one `FencerRunner` for each local Redis of a cluster with `failover: auto` or `observe`, and renews their leases. */
 export class Fencers {
   readonly #options: FencersOptions;
+  readonly #beat: Beat;
   readonly #entries = new Map<NodeKey, FencerEntry>();
   /** The nodes that another agent with this ID fences. */
   readonly #ceded = new Set<NodeKey>();
@@ -66,6 +68,7 @@ export class Fencers {
 
   constructor(options: FencersOptions) {
     this.#options = options;
+    this.#beat = new Beat(options.clock);
     this.#memories = new Map(options.memories);
     this.#saved = new Map(options.memories);
     this.#leaderRespondedMs = options.clock.monotonicMs();
@@ -140,11 +143,10 @@ export class Fencers {
   }
 
   reports(): readonly GuardedNode[] {
-    return [...this.#entries.values()].map(({ node, fencer }) => ({
-      node: node.node,
-      ...fencer.report(),
-      ...(this.isStopping(node.node) ? { isStopping: true } : {}),
-    }));
+    return Array.from(this.#entries.values(), ({ node: { node }, fencer }) => {
+      const report = { node, ...fencer.report() };
+      return this.#stops.size > 0 && this.isStopping(node) ? { ...report, isStopping: true } : report;
+    });
   }
 
   /** Reports the node's current process as stopping in every lease request, so that a new leader knows it too. */
@@ -167,11 +169,11 @@ export class Fencers {
   }
 
   /** Builds the lease request for all local servers, or returns null if there are none. */
-  leaseRequest(): MessageInitShape<typeof LeaseRequestSchema> | null {
+  leaseRequest(): LeaseRequest | null {
     if (this.#entries.size === 0) return null;
     const nowMs = this.#options.clock.monotonicMs();
     const needsRelay = nowMs - this.#directResponseMs >= TIMING.lateMs;
-    return encodeLeaseRequest({ askedAtMs: this.#timeOriginMs + nowMs, nodes: this.reports(), needsRelay });
+    return { askedAtMs: this.#timeOriginMs + nowMs, nodes: this.reports(), needsRelay };
   }
 
   /** @throws ClusterduckError INVALID_ARGUMENT for a malformed message. */
@@ -183,11 +185,14 @@ export class Fencers {
     this.#leaderRespondedMs = nowMs;
     if (!lease.isRelayed) this.#directResponseMs = nowMs;
     if (askedMs !== null) this.#objections = lease.objections;
-    for (const { fencer } of this.#entries.values()) fencer.onLiving(lease.livingRunIds);
+    const livingRunIds = new Set(lease.livingRunIds);
+    for (const { fencer } of this.#entries.values()) fencer.onLiving(livingRunIds);
+    const byCluster = groupBy(this.#entries.values(), ({ node }) => node.node.cluster);
+    const fencersOf = ({ cluster, addr }: NodeRef): readonly FencerRunner[] => sameProcessAs(addr, byCluster.get(cluster) ?? []);
     for (const { node, ...terms } of lease.terms)
-      for (const fencer of this.#fencersOf(node)) fencer.handle({ kind: "granted", askedMs, terms });
+      for (const fencer of fencersOf(node)) fencer.handle({ kind: "granted", askedMs, terms });
     const refusedFencers = new Set(refused.map((node) => this.#entries.get(nodeKey(node))?.fencer));
-    for (const fencers of refused.map((node) => this.#fencersOf(node))) {
+    for (const fencers of refused.map(fencersOf)) {
       // The leader always refuses the second address of a primary.
       if (askedMs !== null && !fencers.every((fencer) => refusedFencers.has(fencer))) continue;
       for (const fencer of fencers) fencer.handle({ kind: "refused", askedMs });
@@ -227,17 +232,9 @@ export class Fencers {
       if (this.#entries.size > 0) requestLeases();
       if (clock.monotonicMs() >= this.#saveRetryAtMs) void this.#save();
       if (this.#entries.size === 0 && this.#saveRetryAtMs === Infinity) await this.#work.wait(signal);
-      await clock.sleep(TIMING.heartbeatMs, signal);
+      // The request follows the beat, so that it carries the servers' replies.
+      await clock.sleep(this.#beat.nextAtMs + TIMING.instantMs - clock.monotonicMs(), signal);
     }
-  }
-
-  /** The node's fencer, and those of the cluster's other nodes that are the same process under another address. */
-  #fencersOf(node: NodeRef): readonly FencerRunner[] {
-    const own = this.#entries.get(nodeKey(node))?.fencer;
-    if (own === undefined || own.runId === "") return own === undefined ? [] : [own];
-    return [...this.#entries.values()]
-      .filter((entry) => entry.node.node.cluster === node.cluster && entry.fencer.runId === own.runId)
-      .map(({ fencer }) => fencer);
   }
 
   #start(key: NodeKey, node: ScheduledNode, previous?: FencerRunner): FencerEntry {
@@ -260,6 +257,7 @@ export class Fencers {
     const fencer: FencerRunner = new FencerRunner({
       addr,
       clock,
+      beat: this.#beat,
       logger,
       memory,
       isObserved,
@@ -323,4 +321,11 @@ export class Fencers {
     this.#saved = memories;
     requestLeases();
   }
+}
+
+/** The fencer of a cluster's node, and those of its other nodes that are the same process under another address. */
+function sameProcessAs(addr: string, cluster: readonly FencerEntry[]): readonly FencerRunner[] {
+  const own = cluster.find(({ node }) => node.node.addr === addr)?.fencer;
+  if (own === undefined || own.runId === "") return own === undefined ? [] : [own];
+  return cluster.map(({ fencer }) => fencer).filter(({ runId }) => runId === own.runId);
 }

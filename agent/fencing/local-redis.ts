@@ -2,7 +2,7 @@
 import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { TIMING } from "../../common/model/failover-timing.js";
-import type { Activity, Liveness } from "../../common/model/lease.js";
+import type { Activity, Liveness, ServerSample } from "../../common/model/lease.js";
 import { parseAddress } from "../../common/model/address.js";
 import { RedisDriver, driverCause, isForbidden, replyErrorOf } from "../../redis/driver.js";
 import type { DriverOptions } from "../../redis/driver.js";
@@ -10,7 +10,7 @@ import type { InfoFields } from "../../redis/info-text.js";
 import { findRedisProcess, guessRedisProcess } from "../../redis/find-process.js";
 import type { RedisProcess } from "../../redis/process-activity.js";
 import { isHangUp, isConnectionRefused } from "../../redis/resp/connection-error.js";
-import { parseStatus } from "../../redis/status.js";
+import { outlineOf } from "../../redis/sampler.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { FencingMemoryStore } from "./memory.js";
 
@@ -40,6 +40,7 @@ export class LocalRedis {
   #pendingSinceMs: number | null = null;
   #hasExited = false;
   #isResponding = false;
+  #lastSample: ServerSample | undefined;
   /** Since when the running server has refused or closed the agent's connections. */
   #lockedOutSinceMs = Infinity;
   #busyAtMs = Number.NEGATIVE_INFINITY;
@@ -69,6 +70,11 @@ export class LocalRedis {
     return this.#isResponding;
   }
 
+  /** For the leader: the last status, unless the server has stopped responding since. */
+  get lastSample(): ServerSample | undefined {
+    return this.#isResponding ? this.#lastSample : undefined;
+  }
+
   get canFence(): boolean {
     if (this.#clock.monotonicMs() - this.#lockedOutSinceMs >= TIMING.secondMs) return false;
     return this.#canChangeRole && (this.#canSetReadOnly || !this.#allowsReplicaWrites);
@@ -90,23 +96,27 @@ export class LocalRedis {
     };
   }
 
-  async status(): Promise<ServerStatus> {
-    this.#pendingSinceMs ??= this.#clock.monotonicMs();
-    const fields = await this.#driver.info().catch((thrown: unknown) => {
+  /** @param isRoutine Nothing suggests a change, so `RedisDriver.sample` may suffice. */
+  async status(isRoutine = false): Promise<ServerStatus> {
+    const sentMs = this.#clock.monotonicMs();
+    this.#pendingSinceMs ??= sentMs;
+    // ACLs and settings can change at run time.
+    const isInspectionDue = sentMs - this.#lastInspection.atMs >= TIMING.refreshMs;
+    const outline = isRoutine && !isInspectionDue ? this.lastSample?.outline : undefined;
+    let inspected: Awaited<ReturnType<RedisDriver["inspect"]>>;
+    try {
+      const sampled = outline === undefined ? null : await this.#driver.sample();
+      if (sampled !== null && outline !== undefined) return this.#onStatus(sampled, outline);
+      inspected = await this.#driver.inspect();
+    } catch (thrown) {
       this.#onFailure(thrown);
       throw thrown;
-    });
-    const status = parseStatus(fields);
+    }
+    const { status, fields } = inspected;
     this.#assertOurs(status);
-    this.#isResponding = true;
-    this.#lockedOutSinceMs = Infinity;
-    this.#respondedAtMs = this.#clock.monotonicMs();
-    this.#pendingSinceMs = null;
-    this.#hasExited = false;
-    const { runId, atMs } = this.#lastInspection;
-    // ACLs and settings can change at run time. Not awaited: a restarted server has to be fenced first.
-    if (status.runId !== runId || this.#respondedAtMs - atMs >= TIMING.refreshMs)
-      void this.#inspect(fields, status);
+    this.#onStatus(status, outlineOf(status));
+    // Not awaited: a restarted server has to be fenced first.
+    if (status.runId !== this.#lastInspection.runId || isInspectionDue) void this.#inspect(fields, status);
     return status;
   }
 
@@ -181,6 +191,17 @@ export class LocalRedis {
   #mayBeElsewhere(): boolean {
     const isAccepted = this.#isResponding && this.#process?.hasExited?.() !== true;
     return !isAccepted && this.#driver.peer !== "local" && this.#options.memory.read().isOnThisHost === true;
+  }
+
+  #onStatus(status: ServerStatus, outline: string): ServerStatus {
+    const { offset, keys, aofBytes } = status;
+    this.#lastSample = { outline, offset, keys, aofBytes };
+    this.#isResponding = true;
+    this.#lockedOutSinceMs = Infinity;
+    this.#respondedAtMs = this.#clock.monotonicMs();
+    this.#pendingSinceMs = null;
+    this.#hasExited = false;
+    return status;
   }
 
   #onFailure(thrown: unknown): void {
@@ -276,8 +297,8 @@ export class DryRunRedis extends LocalRedis {
     super({ ...options, isDryRun: true });
   }
 
-  override async status(): Promise<ServerStatus> {
-    const status = await super.status();
+  override async status(isRoutine = false): Promise<ServerStatus> {
+    const status = await super.status(isRoutine);
     const isFenced =
       status.role === "primary" && (this.#fencedRunId === "" || this.#fencedRunId === status.runId);
     this.#runId = status.runId;

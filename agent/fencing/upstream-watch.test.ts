@@ -37,6 +37,7 @@ function startWatch(memory: FencingMemory = { runId: "" }, primaryData: Partial<
         if (typeof primary !== "string") throw primary;
         return aStatus({ role: "primary", runId: primary, replicationId: primary, ...primaryData });
       },
+      sample: async () => null,
       close: () => undefined,
     }),
   });
@@ -101,7 +102,7 @@ test("a replica stays with a silent host for as long as the leader hears from it
     await after("first");
 
     for (let second = 0; second < 30; second++) {
-      watch.onLiving([runId]);
+      watch.onLiving(new Set([runId]));
       await after(UNREACHABLE, 1_000);
     }
 

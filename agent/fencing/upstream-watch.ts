@@ -12,7 +12,7 @@ import { holdsAllOf } from "../../redis/safety/history.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { FencingMemoryStore } from "./memory.js";
 
-type Upstream = Pick<RedisDriver, "addr" | "status" | "isAccepted" | "close">;
+type Upstream = Pick<RedisDriver, "addr" | "status" | "sample" | "isAccepted" | "close">;
 
 export type UpstreamWatchOptions = {
   readonly connect: (addr: string, onLoss: () => void) => Upstream;
@@ -25,11 +25,15 @@ export type UpstreamWatchOptions = {
   readonly onReturn: (addr: string) => void;
 };
 
+/** The longest time between two polls while the leader confirms that the primary exists. Shorter than any lease. */
+const CONFIRMED_POLL_MS = 3 * TIMING.heartbeatMs;
+
 export class UpstreamWatch {
   readonly #options: UpstreamWatchOptions;
   #driver: Upstream | null = null;
   #replica: ServerStatus | null = null;
   #isPolling = false;
+  #polledMs = -Infinity;
   /** When the primary's host last accepted or refused a connection, responded, or sent data to the replica. */
   #reachedMs = 0;
   /** When the leader last knew that the primary's process exists. */
@@ -70,12 +74,14 @@ export class UpstreamWatch {
     // Detaching a replica can cost a full sync, so the host must be silent to the leader too, for as long as a reboot takes.
     const silentMs = nowMs - Math.max(this.#reachedMs, this.#livingMs);
     if (this.#hasFailed && silentMs >= TIMING.restartMs) void this.#detach({ keepsLink: false });
-    void this.#poll();
+    // The connection shows an exit at once, and the primary's own agent notices a stall or a restart first.
+    const isConfirmed = replica.isLinkUp && !this.#hasFailed && nowMs - this.#livingMs < TIMING.lateMs;
+    if (!isConfirmed || nowMs - this.#polledMs > CONFIRMED_POLL_MS - TIMING.overdueMs) void this.#poll(isConfirmed);
   }
 
-  onLiving(runIds: readonly string[]): void {
+  onLiving(runIds: ReadonlySet<string>): void {
     const { memory, clock } = this.#options;
-    if (runIds.includes(memory.read().upstream?.runId ?? "")) this.#livingMs = clock.monotonicMs();
+    if (runIds.has(memory.read().upstream?.runId ?? "")) this.#livingMs = clock.monotonicMs();
   }
 
   sighting(): FencingReport["upstream"] {
@@ -87,15 +93,18 @@ export class UpstreamWatch {
     this.#driver?.close();
     this.#driver = null;
     this.#isPolling = false;
+    this.#polledMs = -Infinity;
     this.#hasFailed = false;
   }
 
-  async #poll(): Promise<void> {
+  async #poll(isRoutine = false): Promise<void> {
     const driver = this.#driver;
     if (driver === null || this.#isPolling) return;
     this.#isPolling = true;
     const sentMs = this.#options.clock.monotonicMs();
-    const result = await driver.status().then(
+    this.#polledMs = sentMs;
+    const read = async (): Promise<ServerStatus> => (isRoutine ? await driver.sample() : null) ?? driver.status();
+    const result = await read().then(
       (status) => ({ status }),
       (thrown: unknown) => ({ cause: driverCause(thrown) }),
     );

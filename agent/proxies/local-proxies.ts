@@ -6,6 +6,7 @@ import type { AgentProxyConfig } from "../../common/config/schema/proxy-target.j
 import type { ProxyHealth } from "../../common/model/delivery.js";
 import { BundleDispatcher } from "./bundle-dispatcher.js";
 import type { DispatcherOptions, DeclaredProxy } from "./bundle-dispatcher.js";
+import { pollPause } from "../../common/async/repeat.js";
 
 const HEALTH_EVERY_MS = 1_000;
 /** The same interval as a coordinator uses for its own local proxies. */
@@ -58,7 +59,7 @@ export class LocalProxies {
   async #pollDrift(signal: AbortSignal): Promise<void> {
     const { clock, observeEveryMs = DRIFT_EVERY_MS } = this.#options;
     while (!signal.aborted) {
-      await clock.sleep(observeEveryMs, signal);
+      await pollPause(clock, observeEveryMs, signal);
       if (!signal.aborted) await this.dispatcher.checkDrift();
     }
   }
@@ -69,7 +70,7 @@ export class LocalProxies {
         async ([balancer, { applier }]) => [balancer, await applier.health()] as const,
       );
       this.health = new Map(await Promise.all(polls));
-      await this.#options.clock.sleep(HEALTH_EVERY_MS, signal);
+      await pollPause(this.#options.clock, HEALTH_EVERY_MS, signal);
     }
   }
 }

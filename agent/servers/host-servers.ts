@@ -11,6 +11,7 @@ import { tagsField } from "../../common/model/tags.js";
 import { processReport } from "./process-report.js";
 import type { ServerNote } from "./server-notes.js";
 import { ServerNotes } from "./server-notes.js";
+import { pollPause } from "../../common/async/repeat.js";
 
 export type HostServersOptions = {
   readonly stateDir: string;
@@ -64,7 +65,7 @@ export class HostServers {
     while (!signal.aborted) {
       this.#poll();
       // Polling is needed too: no file changes when a server exits while its supervisor is dead or hangs.
-      await clock.sleep(PROCESS_CHECK.everyMs, signal);
+      await pollPause(clock, PROCESS_CHECK.everyMs, signal);
     }
   }
 

@@ -4,6 +4,7 @@ import type { NodeRef } from "../../common/model/node.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
 import type { ListedNode } from "../sources/source.js";
+import { pollPause } from "../../common/async/repeat.js";
 
 const RUNNING: Observation = { outcome: "passed", latencyMs: 0 };
 const EXITED: Observation = {
@@ -47,6 +48,6 @@ export async function reportProcesses(
         : processReport(node, !node.isRunning, before.get(nodeKey(node)), clock.monotonicMs()),
     );
     if (reports.length > 0) onReports(reports);
-    await clock.sleep(PROCESS_CHECK.everyMs, signal);
+    await pollPause(clock, PROCESS_CHECK.everyMs, signal);
   }
 }

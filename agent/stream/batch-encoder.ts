@@ -2,7 +2,7 @@ import { create } from "@bufbuild/protobuf";
 import { ObservationBatchSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { ObservationBatch } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { Facts, Observation, ObservationReport } from "../../common/model/observation.js";
-import { encodeObservationReport } from "../../common/wire/observation.js";
+import { encodeObservationReport, fitsOnWire } from "../../common/wire/observation.js";
 import { toUint32, toUint64 } from "../../common/wire/values.js";
 import type { BufferedBatch } from "./observation-buffer.js";
 
@@ -12,6 +12,9 @@ type Repeats = {
   readonly latencyMs: number[];
   readonly ageMs: number[];
   readonly consecutive: number[];
+  readonly changedNumbers: number[];
+  readonly changedNames: string[];
+  readonly changedValues: string[];
 };
 
 /** The last report of one check that was sent in full on this stream. */
@@ -23,6 +26,8 @@ type CheckSlot = {
   report: ObservationReport | null;
   /** The batch with that report. Only later batches may repeat it: the receiver reads repeats first. */
   sequence: number;
+  /** The last batch with a repeat of this check. */
+  repeatedIn: number;
   /** When the check last reported. Monotonic milliseconds. */
   atMs: number;
 };
@@ -32,9 +37,12 @@ const SLOT_IDLE_MS = 600_000;
 
 /**
  * Encodes the observation batches of one stream. Most results equal the check's previous one, and are sent as a 16-byte
- * repeat: the check's number on this stream, the latency, the age and the streak length.
+ * repeat: the check's number on this stream, the latency, the age and the streak length. A repeat can also
+ * give facts new values, because some of them, such as a server's uptime, differ in every result.
  */
 export class BatchEncoder {
+  /** Whether the coordinator understands the changed facts of a repeat. */
+  sendsChanges = false;
   /** By the node's address. Building a key of cluster, address and check would cost more than the rest of a repeat. */
   readonly #slots = new Map<string, readonly CheckSlot[]>();
   readonly #freeNumbers: number[] = [];
@@ -45,12 +53,16 @@ export class BatchEncoder {
   /** @param nowMs the moment of sending, on the same monotonic clock as the reports. */
   encode(batch: BufferedBatch, dropped: number, nowMs: number): ObservationBatch {
     const observations: (ReturnType<typeof encodeObservationReport> & { readonly number: number })[] = [];
-    const repeats: Repeats = { numbers: [], latencyMs: [], ageMs: [], consecutive: [] };
+    const repeats: Repeats = { numbers: [], latencyMs: [], ageMs: [], consecutive: [], changedNumbers: [], changedNames: [], changedValues: [] };
     this.#evictIdle(nowMs);
     for (const report of batch.reports) {
       const slot = this.#touchSlot(report, nowMs);
-      if (slot.sequence < batch.sequence && slot.report !== null && isRepeat(slot.report, report)) {
-        addRepeat(repeats, slot.number, report, nowMs);
+      const changed = slot.sequence < batch.sequence && slot.report !== null ? changedFacts(slot.report, report) : null;
+      // The receiver applies changes before it reads any repeat, so only a check's first report in a batch may have them.
+      if (changed !== null && (changed.length === 0 || (this.sendsChanges && slot.repeatedIn < batch.sequence))) {
+        addRepeat(repeats, slot.number, report, nowMs, changed);
+        slot.report = report;
+        slot.repeatedIn = batch.sequence;
         continue;
       }
       slot.sequence = batch.sequence;
@@ -74,7 +86,7 @@ export class BatchEncoder {
     let slot = slots.find((each) => each.cluster === cluster && each.check === check);
     if (slot === undefined) {
       const number = this.#freeNumbers.pop() ?? ++this.#highestNumber;
-      slot = { cluster, check, number, report: null, sequence: 0, atMs: nowMs };
+      slot = { cluster, check, number, report: null, sequence: 0, repeatedIn: 0, atMs: nowMs };
       this.#slots.set(addr, slots.concat(slot));
     }
     slot.atMs = nowMs;
@@ -97,32 +109,30 @@ export class BatchEncoder {
   }
 }
 
-function addRepeat(repeats: Repeats, number: number, report: ObservationReport, nowMs: number): void {
+function addRepeat(repeats: Repeats, number: number, report: ObservationReport, nowMs: number, changed: readonly string[]): void {
   repeats.numbers.push(number);
   repeats.latencyMs.push(report.observation.latencyMs);
   repeats.ageMs.push(Math.max(0, nowMs - report.takenAtMs));
   repeats.consecutive.push(toUint32(report.consecutive));
+  for (const name of changed) {
+    repeats.changedNumbers.push(number);
+    repeats.changedNames.push(name);
+    repeats.changedValues.push(report.observation.facts?.[name] ?? "");
+  }
 }
 
-/** Whether two reports of one check differ only in their times and streak length. */
-function isRepeat(before: ObservationReport, report: ObservationReport): boolean {
-  return (
+/** The facts that have new values. Null if the reports differ in more than these, their times and their streak length. */
+function changedFacts(before: ObservationReport, report: ObservationReport): readonly string[] | null {
+  const [old, current] = [before.observation, report.observation];
+  const isSame =
     before.isDoubt === report.isDoubt &&
     before.hasProcessExited === report.hasProcessExited &&
     before.refusals === report.refusals &&
-    isSameObservation(before.observation, report.observation)
-  );
-}
-
-function isSameObservation(before: Observation, current: Observation): boolean {
-  return (
-    before.outcome === current.outcome &&
-    isSameReason(before, current) &&
-    isSameFacts(before.facts, current.facts) &&
-    // Warnings carry changing values, so they are always sent in full.
-    !hasWarnings(before) &&
-    !hasWarnings(current)
-  );
+    old.outcome === current.outcome &&
+    isSameReason(old, current) &&
+    warningsOf(old) === warningsOf(current);
+  if (!isSame || old.facts === current.facts) return isSame ? [] : null;
+  return old.facts === undefined || current.facts === undefined ? null : changesBetween(old.facts, current.facts);
 }
 
 function isSameReason(before: Observation, current: Observation): boolean {
@@ -130,13 +140,13 @@ function isSameReason(before: Observation, current: Observation): boolean {
   return before.reason === current.reason && before.detail === current.detail;
 }
 
-function hasWarnings(observation: Observation): boolean {
-  return "warnings" in observation && observation.warnings !== undefined && observation.warnings.length > 0;
+function warningsOf(observation: Observation): string {
+  return "warnings" in observation && observation.warnings !== undefined ? JSON.stringify(observation.warnings) : "";
 }
 
-function isSameFacts(known: Facts | undefined, facts: Facts | undefined): boolean {
-  if (known === facts) return true;
-  if (known === undefined || facts === undefined) return false;
+function changesBetween(known: Facts, facts: Facts): readonly string[] | null {
   const names = Object.keys(facts);
-  return names.length === Object.keys(known).length && names.every((name) => known[name] === facts[name]);
+  const changed = names.filter((name) => known[name] !== facts[name]);
+  const isFit = (name: string): boolean => Object.hasOwn(known, name) && fitsOnWire(name, facts[name] ?? "", names.length);
+  return names.length === Object.keys(known).length && changed.every(isFit) ? changed : null;
 }

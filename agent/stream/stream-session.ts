@@ -9,7 +9,6 @@ import type { FileTrouble } from "../../common/config/files/file-trouble.js";
 import type {
   ConnectRequestSchema,
   HelloSchema,
-  LeaseRequestSchema,
 } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { ObserverOverload } from "../../checks/schedule.js";
 import type { Clock } from "../../common/async/clock.js";
@@ -32,11 +31,14 @@ import type { RunEnd } from "../../triggers/order.js";
 import { BatchEncoder } from "./batch-encoder.js";
 import type { ObservationBuffer } from "./observation-buffer.js";
 import { SwitchoverRequests } from "./switchover-requests.js";
+import type { LeaseRequest } from "../../common/model/lease.js";
+import { LeaseRequester } from "../../common/wire/lease-changes.js";
+import { untilRoundMs } from "../../common/async/repeat.js";
 
 export type AgentRequest = MessageInitShape<typeof ConnectRequestSchema>;
 
 /** How long non-urgent reports wait to be batched. This halves the messages that a coordinator reads. */
-const BATCH_DELAY_MS = 200;
+const BATCH_DELAY_MS = 250;
 /** Longer than a coordinator lets agents wait for admission. */
 const WELCOME_TIMEOUT_MS = 30_000;
 /** The coordinator counts as lost after this many silent heartbeat intervals, but at least `SILENCE_MIN_MS`. */
@@ -62,7 +64,7 @@ export type StreamSessionOptions = {
     readonly poolReports: ReadonlyMap<string, PoolServerReport> | null;
   };
   /** Builds the lease request at send time, because the lease counts from then. Null if no lease is needed. */
-  readonly leaseRequest: () => MessageInitShape<typeof LeaseRequestSchema> | null;
+  readonly leaseRequest: () => LeaseRequest | null;
   /** The fences that the coordinators have not recorded yet. */
   readonly fences?: (() => readonly LoggedFence[]) | undefined;
   readonly clock: Clock;
@@ -75,6 +77,7 @@ export class StreamSession {
   readonly #options: StreamSessionOptions;
   readonly #controller = new AbortController();
   readonly #encoder = new BatchEncoder();
+  readonly leases = new LeaseRequester();
   /** Aborts to cancel the stream. */
   readonly signal: AbortSignal;
   isWelcomed = false;
@@ -89,13 +92,17 @@ export class StreamSession {
   #lastReceivedMs: number;
   #cancelTimer: () => void;
   #cancelFlush: (() => void) | null = null;
+  #flushAtMs = 0;
 
   /** Paused until the first acknowledgement. The fields below add its queues (lanes), highest priority first. */
   readonly #outbox = new Outbox<AgentRequest>({ isPaused: true });
   readonly requestLease = this.#outbox.addFlag(() => {
-    const value = this.#options.leaseRequest();
-    this.#isFencing ||= (value?.nodes?.length ?? 0) > 0;
-    return value === null ? null : { message: { case: "leaseRequest", value } };
+    const request = this.#options.leaseRequest();
+    if (request === null) return null;
+    this.#isFencing = true;
+    // Waiting reports follow it, so that the coordinator wakes up only once.
+    this.#flush();
+    return { message: { case: "leaseRequest", value: this.leases.encode(request) } };
   });
   readonly switchovers = new SwitchoverRequests(
     this.#outbox.addKeyed((node: NodeRef) => ({ message: { case: "switchoverRequest", value: { node } } })),
@@ -158,8 +165,10 @@ export class StreamSession {
     this.#lastReceivedMs = this.#time.nowMs();
   }
 
-  onWelcome(heartbeatIntervalMs: number): void {
+  onWelcome(heartbeatIntervalMs: number, acceptsChanges = false): void {
     this.isWelcomed = true;
+    this.leases.sendsChanges = acceptsChanges;
+    this.#encoder.sendsChanges = acceptsChanges;
     this.#cancelTimer();
     this.#runHeartbeat(Math.max(10, heartbeatIntervalMs));
   }
@@ -178,9 +187,16 @@ export class StreamSession {
     this.sendFences();
   }
 
-  scheduleFlush(isUrgent: boolean): void {
-    if (isUrgent) this.#flush();
-    else this.#cancelFlush ??= this.#options.clock.after(BATCH_DELAY_MS, () => this.#flush());
+  /** @param mayWaitMs How long the new reports may wait. Null if they are urgent. */
+  scheduleFlush(mayWaitMs: number | null): void {
+    if (mayWaitMs === null) return this.#flush();
+    const { clock } = this.#options;
+    const waitMs = Math.max(BATCH_DELAY_MS, mayWaitMs);
+    const atMs = clock.monotonicMs() + waitMs;
+    if (this.#cancelFlush !== null && this.#flushAtMs <= atMs) return;
+    this.#cancelFlush?.();
+    this.#flushAtMs = atMs;
+    this.#cancelFlush = clock.after(waitMs, () => this.#flush());
   }
 
   /** Sends a change in the heartbeat's content that cannot wait for the next interval. */
@@ -249,7 +265,7 @@ export class StreamSession {
       // Waiting reports leave with the heartbeat, so their timer need not wake the process.
       this.#flush();
     }
-    this.#cancelTimer = this.#options.clock.after(usualMs, () => {
+    this.#cancelTimer = this.#options.clock.after(untilRoundMs(this.#options.clock, usualMs), () => {
       // Failover depends on noticing quickly that a fencing agent is silent.
       const isSlow = this.slowHeartbeatMs > usualMs && !this.#isFencing;
       const nextMs = isSlow ? this.slowHeartbeatMs : usualMs;

@@ -44,6 +44,7 @@ import type { FollowTlsOptions } from "./follow-tls.js";
 import { ObservationBuffer } from "./observation-buffer.js";
 import { StreamSession } from "./stream-session.js";
 import type { AgentRequest, StreamSessionOptions } from "./stream-session.js";
+import { useDirectCodec } from "../../common/grpc/direct-codec.js";
 
 /** Opens the stream to one coordinator. Tests substitute their own. */
 export type ConnectStream = (
@@ -54,6 +55,7 @@ export type ConnectStream = (
 
 /** Opens a new connection per attempt, so that each uses the current certificate. `tls` is null for plaintext. */
 export function connectGrpc(tls: TlsSource | null, follow?: FollowTlsOptions): ConnectStream {
+  useDirectCodec(AgentService.method.connect.input, AgentService.method.connect.output);
   return async function* (address, requests, signal) {
     const client = createGrpcClient(AgentService, address, {
       ...STREAM_LIMITS,
@@ -203,7 +205,8 @@ export class CoordinatorStream {
 
   report(reports: readonly ObservationReport[], isUrgent: boolean): void {
     this.#buffer.add(reports);
-    this.#session?.scheduleFlush(isUrgent);
+    const mayWaitMs = reports.reduce((shortest, report) => Math.min(shortest, report.mayWaitMs ?? 0), Infinity);
+    if (reports.length > 0) this.#session?.scheduleFlush(isUrgent ? null : mayWaitMs);
   }
 
   /** The ID from the coordinator's last welcome message. Empty before the first. */
@@ -339,7 +342,7 @@ export class CoordinatorStream {
         this.#acceptsDeclarations = message.value.acceptsDeclarations;
         this.#offersCatalog = message.value.offersCatalog;
         session.switchovers.isSupported = message.value.acceptsSwitchovers;
-        session.onWelcome(intervalMs);
+        session.onWelcome(intervalMs, message.value.acceptsChanges);
         if (this.#hasNewDeclaration) this.redeclare();
         logger.info("stream.connected", { coordinator: address, id: message.value.coordinatorId });
         return;
@@ -386,7 +389,7 @@ export class CoordinatorStream {
         handlers.onBundle(message.value);
         return;
       case "lease":
-        handlers.onLease(message.value);
+        handlers.onLease(session.leases.expand(message.value));
         return;
       case "fencesRecorded":
         handlers.onFencesRecorded?.(message.value.recorded);

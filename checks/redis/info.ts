@@ -28,12 +28,13 @@ export function createInfoCheck(context: CheckContext, clock: Clock = systemCloc
   const announced = new AnnouncedAddress(clock);
   const probe = async (connection: RedisConnection): Promise<ProbeFinding> => {
     const startedAtMs = clock.monotonicMs();
-    const [finding, address] = await Promise.all([
+    const [finding, address] = await connection.together(() => Promise.all([
       queryServer(connection, options, session),
       announced.facts(connection),
-    ]);
+    ]));
     roundTrips.add(clock.monotonicMs() - startedAtMs);
-    const facts = { ...finding.facts, ...address, round_trip_p99_ms: roundTrips.p99Text() };
+    // The finding's facts are new, and so many that a copy would cost as much as reading them.
+    const facts = Object.assign(finding.facts ?? {}, address, { round_trip_p99_ms: roundTrips.p99Text() });
     if (finding.outcome !== "passed" || options.canary === undefined || finding.facts?.role !== "primary") {
       return { ...finding, facts };
     }
@@ -137,8 +138,7 @@ class RoundTrips {
 
   /** The 99th percentile in milliseconds. Two significant digits, or it would change in every report. */
   p99Text(): string {
-    const sorted = [...this.#durationsMs].sort((a, b) => a - b);
-    const value = sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * 0.99))] ?? 0;
-    return String(Number(value.toPrecision(2)));
+    // Of at most 100 samples, that is the largest.
+    return String(Number(Math.max(0, ...this.#durationsMs).toPrecision(2)));
   }
 }

@@ -62,8 +62,9 @@ export function isClusterRedirect(thrown: unknown): boolean {
 }
 
 /** A passing finding for a server whose role keeps it out of rotation. `reason` is shown to operators. */
+/** Adds the reason to `facts` itself. */
 export function standbyFinding(facts: Facts, reason: string): ProbeFinding {
-  return { outcome: "passed", facts: { ...facts, standby: reason } };
+  return { outcome: "passed", facts: Object.assign(facts, { standby: reason }) };
 }
 
 /** Classifies any error thrown by a Redis command. */

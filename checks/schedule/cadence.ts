@@ -2,11 +2,10 @@ import type { Random } from "../../common/async/random.js";
 
 /** Maximum jitter in either direction, as a fraction of the interval. */
 const JITTER = 0.1;
-/**
- * Jitter picks a multiple of this, so that the checks of a busy agent start in groups: every wake-up of the process
- * begins with cold CPU caches.
- */
-const GROUP_MS = 32;
+/** See `groupMsFor`. */
+const GROUP_MS = { small: 30, large: 100 };
+/** A larger group would delay the responses to its first checks by more than a few milliseconds. */
+const GROUP_RUNS_MAX = 50;
 /** A new check first runs within this time, however long its interval is. */
 const FIRST_RUN_WITHIN_MS = 1_000;
 
@@ -41,19 +40,28 @@ export function firstRunAtMs(cadence: Cadence, nowMs: number, random: Random, sp
   return cadence.dueMs - nowMs > withinMs ? nowMs + random() * withinMs : null;
 }
 
+/**
+ * Jitter picks a multiple of this, so that checks start in groups: every wake-up of the process begins with cold CPU
+ * caches.
+ */
+export function groupMsFor(runsPerSecond: number): number {
+  return (runsPerSecond * GROUP_MS.large) / 1_000 <= GROUP_RUNS_MAX ? GROUP_MS.large : GROUP_MS.small;
+}
+
 /** Advances to the next run. Grid points missed during a stall are skipped. */
-export function nextCadence(cadence: Cadence, intervalMs: number, nowMs: number, random: Random): Cadence {
+export function nextCadence(cadence: Cadence, intervalMs: number, nowMs: number, random: Random, groupMs = GROUP_MS.small): Cadence {
   const behindMs = nowMs - (cadence.gridMs + intervalMs);
   const skipped = behindMs > 0 ? Math.ceil(behindMs / intervalMs - JITTER) : 0;
   const gridMs = cadence.gridMs + intervalMs * (1 + Math.max(0, skipped));
-  return { gridMs, dueMs: withJitter(gridMs, JITTER * intervalMs, random) };
+  return { gridMs, dueMs: withJitter(gridMs, JITTER * intervalMs, random, groupMs) };
 }
 
-function withJitter(gridMs: number, jitterMs: number, random: Random): number {
+function withJitter(gridMs: number, jitterMs: number, random: Random, wantedGroupMs: number): number {
   const dueMs = gridMs + (random() * 2 - 1) * jitterMs;
-  if (jitterMs < GROUP_MS) return dueMs;
-  const groupMs = Math.round(dueMs / GROUP_MS) * GROUP_MS;
-  return Math.abs(groupMs - gridMs) <= jitterMs ? groupMs : groupMs - Math.sign(groupMs - gridMs) * GROUP_MS;
+  const groupMs = jitterMs < wantedGroupMs ? GROUP_MS.small : wantedGroupMs;
+  if (jitterMs < groupMs) return dueMs;
+  const groupedMs = Math.round(dueMs / groupMs) * groupMs;
+  return Math.abs(groupedMs - gridMs) <= jitterMs ? groupedMs : groupedMs - Math.sign(groupedMs - gridMs) * groupMs;
 }
 
 /** Adapts to a changed interval: restarts the grid if the next run is more than one interval away. */

@@ -4,7 +4,7 @@ import { nodeKey, type NodeKey, type NodeRef } from "../../common/model/node.js"
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
 import type { ProcessEvidence } from "./process-watcher.js";
 import { extendStreak, NO_STREAK, outcomeClass, type Streak } from "./streak.js";
-import { isSuspicious, isUrgent, mayBeExit } from "./watch-rules.js";
+import { isSuspicious, isUrgent, mayBeExit, patienceMs } from "./watch-rules.js";
 
 export type ReporterHost = {
   readonly clock: Clock;
@@ -69,7 +69,8 @@ export class CheckReporter {
     this.#last = this.#createReport(reported, { hasProcessExited, isDoubt: false }, nowMs);
     const isNewExit = hasProcessExited && previous?.hasProcessExited !== true;
     const isChange = isUrgent(previous?.observation ?? null, observation, this.#streak, config);
-    this.#host.emit(this.#nodeKey, this.#last, isNewExit || isChange, nowMs);
+    const mayWaitMs = patienceMs(previous?.observation ?? null, observation, this.#streak, config);
+    this.#host.emit(this.#nodeKey, mayWaitMs === 0 ? this.#last : { mayWaitMs, ...this.#last }, isNewExit || isChange, nowMs);
   }
 
   /** Warns that a response is late, at most once until the next pass or failure. The streak is unchanged. */

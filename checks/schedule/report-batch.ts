@@ -13,6 +13,8 @@ export class ReportBatch {
   readonly #wheel: TimingWheel;
   readonly #onReports: (reports: readonly ObservationReport[]) => void;
   readonly #afterTurn: (callback: () => void) => void;
+  /** False if the receiver batches reports itself, so that a timer would only add a wake-up. */
+  readonly #collects: boolean;
   readonly #entry = wheelEntry(() => this.#flush());
   #waiting: ObservationReport[] = [];
   #isFlushQueued = false;
@@ -21,7 +23,9 @@ export class ReportBatch {
     wheel: TimingWheel,
     onReports: (reports: readonly ObservationReport[]) => void,
     afterTurn: (callback: () => void) => void,
+    collects = true,
   ) {
+    this.#collects = collects;
     this.#afterTurn = afterTurn;
     this.#wheel = wheel;
     this.#onReports = onReports;
@@ -29,7 +33,7 @@ export class ReportBatch {
 
   add(report: ObservationReport, isUrgent: boolean, nowMs: number): void {
     this.#waiting.push(report);
-    if (isUrgent && !this.#isFlushQueued) {
+    if ((isUrgent || !this.#collects) && !this.#isFlushQueued) {
       this.#isFlushQueued = true;
       this.#afterTurn(() => this.#flush());
     } else if (this.#waiting.length === 1) {

@@ -10,7 +10,7 @@ import type { Observation, ObservationReport } from "../../common/model/observat
 import type { Random } from "../../common/async/random.js";
 import type { HealthCheck, CheckContext } from "../check.js";
 import type { Schedule, ScheduledNode, ScheduleStats, ObserverOverload } from "../schedule.js";
-import { spreadMs } from "./cadence.js";
+import { groupMsFor, spreadMs } from "./cadence.js";
 import { RecentHistogram } from "./histogram.js";
 import { addressHostOf, isLocalHost, readLocalHosts } from "./local-hosts.js";
 import { MassLossDetector, type RemoteTarget } from "./mass-loss.js";
@@ -33,6 +33,8 @@ export type ScheduleOptions = {
   readonly extensions?: Readonly<Record<string, string>>;
   /** Receives batches of reports. Must not throw. */
   readonly onReports: (reports: readonly ObservationReport[]) => void;
+  /** `onReports` holds reports back itself, so it gets them at once. */
+  readonly isReceiverBatching?: boolean;
   /** Detects process exits; null disables that. The default watches this host, unless the clock is virtual. */
   readonly processWatcher?: ProcessWatcher | null;
   /** Null ignores CPU pressure and the canary. The default samples this host, unless the clock is virtual. */
@@ -80,6 +82,7 @@ class WheelSchedule implements Schedule {
   readonly #loopSample = wheelEntry(() => this.#sampleLoopDelay());
   readonly #overloadUpdate = wheelEntry(() => this.#updateOverload());
   #loopSampleDueMs = 0;
+  #groupMs = groupMsFor(0);
   #overload: ObserverOverload = NO_OVERLOAD;
   #runCount = 0;
   #stallCount = 0;
@@ -100,11 +103,13 @@ class WheelSchedule implements Schedule {
     });
     this.#batch = new ReportBatch(this.#wheel, onReports, (flush) =>
       isReal ? setImmediate(flush) : queueMicrotask(flush),
+      options.isReceiverBatching !== true,
     );
     this.#host = {
       clock,
       random,
       wheel: this.#wheel,
+      groupMs: () => this.#groupMs,
       stretch: () => 1 + this.#overload.level,
       afterReads,
       emit: (key, report, isUrgent, nowMs) => {
@@ -132,6 +137,7 @@ class WheelSchedule implements Schedule {
         if (watch.isAssigned) watch.unassign();
       } else if (!isSameCheck(watch.target, entry.node, entry.check)) this.#remove(watch);
     }
+    this.#groupMs = groupMsFor([...desired.values()].reduce((sum, { check }) => sum + 1_000 / check.everyMs, 0));
     const newCount = [...desired.keys()].filter((key) => this.#watches.get(key)?.isAssigned !== true).length;
     for (const [key, { node, check }] of desired) {
       (this.#watches.get(key) ?? this.#addWatch(key, node, check)).assign(check, spreadMs(newCount));
@@ -240,11 +246,11 @@ class WheelSchedule implements Schedule {
     if (this.#loopSample.tick !== -1 || this.#watches.size === 0) return;
     const nowMs = this.#clock.monotonicMs();
     this.#scheduleLoopSample(nowMs);
-    if (this.#overloadUpdate.tick === -1) this.#wheel.set(this.#overloadUpdate, nowMs + OVERLOAD_UPDATE_MS);
+    if (this.#overloadUpdate.tick === -1) this.#wheel.set(this.#overloadUpdate, nextRoundMs(nowMs, OVERLOAD_UPDATE_MS));
   }
 
   #scheduleLoopSample(nowMs: number): void {
-    this.#wheel.set(this.#loopSample, nowMs + LOOP_SAMPLE_MS);
+    this.#wheel.set(this.#loopSample, nextRoundMs(nowMs, LOOP_SAMPLE_MS));
     this.#loopSampleDueMs = this.#wheel.dueMsOf(this.#loopSample);
   }
 
@@ -263,8 +269,13 @@ class WheelSchedule implements Schedule {
     const signals = { ...load, loopDelayP99Ms, areStallsBrief, massLoss: this.#massLoss.describeLoss(nowMs) };
     this.#overload = nextOverload(this.#overload, signals, this.#options.overloadRules);
     if (this.#watches.size > 0 || this.#overload.level > 0)
-      this.#wheel.set(this.#overloadUpdate, nowMs + OVERLOAD_UPDATE_MS);
+      this.#wheel.set(this.#overloadUpdate, nextRoundMs(nowMs, OVERLOAD_UPDATE_MS));
   }
+}
+
+/** On a round time, the timer shares its wake-up with the checks and with other periodic tasks. */
+function nextRoundMs(nowMs: number, intervalMs: number): number {
+  return (Math.floor(nowMs / intervalMs) + 1) * intervalMs;
 }
 
 /** Identifies one check of one node. None of the parts can contain a line break. */

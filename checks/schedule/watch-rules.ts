@@ -4,6 +4,7 @@ import { isRoleCheck } from "../../common/config/cluster-types.js";
 import type { CheckConfig } from "../../common/config/checks/index.js";
 import type { Observation, CheckReason } from "../../common/model/observation.js";
 import { outcomeClass, type Streak } from "./streak.js";
+import { isSameAttributes } from "../../common/model/node.js";
 
 /** The fast interval is FAST_SHARE of the timeout, clamped to FAST_MIN_MS and FAST_MAX_MS. */
 const FAST_MAX_MS = 250;
@@ -78,3 +79,15 @@ export function isUrgent(
   if (before === null || before.outcome !== after.outcome) return true;
   return outcomeClass(after.outcome) === "failing" && streak.count <= config.fall;
 }
+
+/**
+ * How long a report may wait because it only repeats a settled pass, or 0. The coordinators expect the next one within two
+ * intervals and a timeout.
+ */
+export function patienceMs(before: Observation | null, after: Observation, streak: Streak, config: CheckConfig): number {
+  if (before?.outcome !== "passed" || after.outcome !== "passed" || streak.count <= config.rise) return 0;
+  const isSame = isSameAttributes(before.facts ?? NO_FACTS, after.facts ?? NO_FACTS) && before.warnings === after.warnings;
+  return isSame ? (config.everyMs + config.timeoutMs) / 2 : 0;
+}
+
+const NO_FACTS = {};

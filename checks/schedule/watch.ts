@@ -16,6 +16,8 @@ export interface WatchHost extends RunnerHost, ReporterHost {
   readonly random: Random;
   /** See `ProcessWatcher.onExit`. */
   onExit(addr: string, listener: () => void): () => void;
+  /** See `groupMsFor`. */
+  groupMs(): number;
   onRun(): void;
   onLateness(lateMs: number, nowMs: number): void;
   onFinished(watch: Watch): void;
@@ -186,7 +188,7 @@ export class Watch implements RunListener, ReporterOwner {
     const nowMs = this.#host.clock.monotonicMs();
     if (this.#cadence === null) return;
     this.#host.onLateness(nowMs - this.#regularDueMs, nowMs);
-    this.#setCadence(nextCadence(this.#cadence, this.#regularIntervalMs(), nowMs, this.#host.random));
+    this.#setCadence(nextCadence(this.#cadence, this.#regularIntervalMs(), nowMs, this.#host.random, this.#host.groupMs()));
     if (this.#runner.pendingCount === 0) this.startRun(nowMs);
     else this.#hasSkippedRun = true;
   }

@@ -10,6 +10,7 @@ import { readConfigText } from "../config/files/read-file.js";
 import { ClusterduckError, messageOf, tryOr } from "../errors.js";
 import type { ErrorCode } from "../errors.js";
 import type { Logger } from "../logging/logger.js";
+import { pollPause } from "../async/repeat.js";
 
 export type ConfigWatchOptions = {
   readonly program: string;
@@ -77,7 +78,7 @@ export class ConfigWatch {
     if ((await stat(path).catch(() => null))?.isFile() === false && !this.#isProjected) return;
     while (!signal.aborted) {
       await enqueue(() => this.check());
-      await clock.sleep(POLL_INTERVAL_MS, signal);
+      await pollPause(clock, POLL_INTERVAL_MS, signal);
     }
   }
 

@@ -7,14 +7,15 @@ const WORKLOAD = `
   import { getHeapSpaceStatistics } from "node:v8";
   import { tuneV8 } from "./common/daemon/tune-v8.ts";
   const timers = [], kept = [];
-  globalThis.setInterval = (callback) => (timers.push(callback), { unref() {} });
-  process.cpuUsage = () => ({ user: 5e6, system: 0 });
+  globalThis.setTimeout = (callback) => (timers.push(callback), { unref() {} });
+  let user = 0;
+  process.cpuUsage = () => ({ user: (user += 5e6), system: 0 });
   tuneV8(process.argv[1]);
   timers.shift()();
   for (let round = 0; round < 1_000; round++) {
     kept[round % 20] = new Array(10_000).fill(round);
     if (round % 50 === 0) kept.push(Array.from({ length: 20_000 }, (_, at) => ({ at })));
-    timers[0]?.();
+    timers.shift()();
   }
   console.log(getHeapSpaceStatistics().find((space) => space.space_name === "new_space").space_size);`;
 

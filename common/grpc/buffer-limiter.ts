@@ -1,6 +1,8 @@
 import { constants } from "node:http2";
 import type { ServerHttp2Stream } from "node:http2";
 import type { Metadata } from "@grpc/grpc-js";
+import { systemClock } from "../async/clock.js";
+import { untilRoundMs } from "../async/repeat.js";
 
 /** Each of the two limits below. The largest message is a 16 MB configuration, and those are rare. */
 const BYTES_MAX = 128 * 1024 * 1024;
@@ -75,7 +77,7 @@ export class BufferLimiter {
       this.#isCheckScheduled = false;
       this.#enforce();
       if (this.#calls.size > 0) this.#scheduleCheck();
-    }, CHECK_INTERVAL_MS).unref();
+    }, untilRoundMs(systemClock, CHECK_INTERVAL_MS)).unref();
   }
 
   #enforce(): void {

@@ -7,6 +7,7 @@ import { ClusterduckError, messageOf } from "../errors.js";
 import { formatAddress, parseAddress } from "../model/address.js";
 import type { Address } from "../model/address.js";
 import { findControlSocket } from "../net/local-socket.js";
+import { untilRoundMs } from "../async/repeat.js";
 
 export type GrpcConnectionOptions = {
   /** The connect timeout. Waiting calls fail, and the next call reconnects. Default: 5 s. */
@@ -145,7 +146,7 @@ function keepAlive(session: ClientHttp2Session, socket: Socket, options: GrpcCon
       socket.destroy();
       return;
     }
-    const nextMs = systemClock.monotonicMs() + intervalMs;
+    const nextMs = systemClock.monotonicMs() + untilRoundMs(systemClock, intervalMs);
     const scheduleNext = (): void => {
       cancel();
       if (!isClosed) cancel = systemClock.after(Math.max(0, nextMs - systemClock.monotonicMs()), ping);

@@ -9,6 +9,8 @@ import type { Server } from "@grpc/grpc-js";
 import { ClusterduckError, hasCode, messageOf } from "../errors.js";
 import { probeSocket, removeDeadSockets } from "../net/dead-sockets.js";
 import { fileIdentity, markNamespace, unmarkNamespace } from "../net/socket-namespace.js";
+import { systemClock } from "../async/clock.js";
+import { untilRoundMs } from "../async/repeat.js";
 
 export type SocketListener = {
   readonly path: string;
@@ -87,9 +89,11 @@ export async function listenAtSocket(
       await open().catch(() => undefined);
     }
     if (isClosed) close();
-    else timer.refresh();
+    else timer = schedule();
   };
-  const timer = setTimeout(() => void recreateIfMissing(), CHECK_INTERVAL_MS).unref();
+  const schedule = (): NodeJS.Timeout =>
+    setTimeout(() => void recreateIfMissing(), untilRoundMs(systemClock, CHECK_INTERVAL_MS)).unref();
+  let timer = schedule();
   return {
     get path() {
       return path;

@@ -23,6 +23,14 @@ export type Liveness = {
   readonly isProcessVisible: boolean;
 };
 
+/** What a server replied `Liveness.silentMs` ago. `outline` stands for everything but the figures; see `outlineOf`. */
+export type ServerSample = {
+  readonly outline: string;
+  readonly offset: number;
+  readonly keys: number;
+  readonly aofBytes: number;
+};
+
 export type FencingReport = {
   readonly state: FencingState;
   /** The server is fenced, but may accept writes again without a lease, by the failsafe. */
@@ -30,15 +38,17 @@ export type FencingReport = {
   /** Whether the server responds and its process runs. Null from older agents. */
   readonly liveness: Liveness | null;
   /** The process that the agent last reached, or empty. Absent from older agents. */
-  readonly runId?: string;
+  readonly runId?: string | undefined;
   /** The `LeaseTerms.id` that the agent has stored on disk. */
-  readonly termsId?: string;
+  readonly termsId?: string | undefined;
   /** The process that this replica replicates from, and the time since the agent last saw it as a primary. */
-  readonly upstream?: { readonly runId: string; readonly silentMs: number };
+  readonly upstream?: { readonly runId: string; readonly silentMs: number } | undefined;
   /** The agent only observes the server, so "fenced" means that it would be. */
-  readonly isObserved?: true;
+  readonly isObserved?: true | undefined;
   /** The process is about to stop, so no switchover may choose it. */
-  readonly isStopping?: true;
+  readonly isStopping?: true | undefined;
+  /** Absent while the server does not respond, and from older agents. */
+  readonly sample?: ServerSample | undefined;
 };
 
 /** The conditions under which a primary may accept writes. They belong to one period of one process as the primary. */

@@ -77,4 +77,6 @@ export type ObservationReport = {
   readonly isDoubt: boolean;
   /** When the check ended, by the observer's monotonic clock. */
   readonly takenAtMs: number;
+  /** Within the observer only: the report has no news, and may wait this long for another message to leave with. */
+  readonly mayWaitMs?: number;
 };

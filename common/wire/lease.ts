@@ -9,10 +9,11 @@ import type {
   GuardedNode,
   LeaseRequest,
   LeaseResponse,
+  ServerSample,
 } from "../model/lease.js";
 import { nodeKey } from "../model/node.js";
 import type { NodeRef } from "../model/node.js";
-import { fromDuration, fromNodeRef } from "./values.js";
+import { fromDuration, fromNodeRef, invalidMessage } from "./values.js";
 
 /** In order: primary, replica, replica that awaits promotion, fenced, and cannot be fenced. */
 const STATES: readonly FencingState[] = ["leading", "following", "ready", "fenced", "unable"];
@@ -65,23 +66,30 @@ export function decodeLease(lease: pb.Lease): Required<LeaseResponse> {
   };
 }
 
-export function encodeLeaseRequest({ nodes, ...request }: LeaseRequest): Init<typeof pb.LeaseRequestSchema> {
-  return { ...request, nodes: nodes.map(({ node, ...report }) => encodeFencingReport(node, report)) };
+export function encodeLeaseRequest(
+  { askedAtMs, nodes, needsRelay = false }: LeaseRequest,
+  changes?: Init<typeof pb.LeaseChangesSchema>,
+): Init<typeof pb.LeaseRequestSchema> {
+  return { askedAtMs, needsRelay, nodes: nodes.map(encodeNode), changes };
 }
 
-function encodeFencingReport(
-  node: NodeRef,
-  { liveness, upstream, ...report }: FencingReport,
-): Init<typeof pb.GuardedNodeSchema> {
-  const base = {
+function encodeNode(report: GuardedNode): Init<typeof pb.GuardedNodeSchema> {
+  const { node, state, isResumable, runId, liveness, upstream, sample } = report;
+  return {
     node,
-    ...report,
+    state,
+    isResumable,
+    runId,
+    sample,
+    termsId: report.termsId ?? "",
+    isObserved: report.isObserved === true,
+    isStopping: report.isStopping === true,
     upstreamRunId: upstream?.runId ?? "",
     upstreamSilentMs: upstream?.silentMs ?? 0,
+    activity: liveness?.activity ?? "",
+    silentMs: liveness?.silentMs ?? undefined,
+    isProcessVisible: liveness?.isProcessVisible === true,
   };
-  if (liveness === null) return base;
-  const { activity, silentMs, isProcessVisible } = liveness;
-  return { ...base, activity, isProcessVisible, ...(silentMs === null ? {} : { silentMs }) };
 }
 
 /** @throws ClusterduckError INVALID_ARGUMENT for a malformed message. */
@@ -109,8 +117,19 @@ function decodeNode(wire: pb.GuardedNode): GuardedNode {
         silentMs: fromDuration(upstreamSilentMs, "the time since a primary responded"),
       },
     }),
+    ...(wire.sample !== undefined && { sample: decodeFigures(wire.sample) }),
     liveness: wire.activity === "" ? null : decodeLiveness(wire),
   };
+}
+
+/** @throws ClusterduckError INVALID_ARGUMENT */
+export function decodeFigures({ outline, offset, keys, aofBytes }: ServerSample): ServerSample {
+  if (isCount(offset) && isCount(keys) && isCount(aofBytes)) return { outline, offset, keys, aofBytes };
+  throw invalidMessage(`a server's sample has the figures ${offset}, ${keys} and ${aofBytes}, expected at least 0`);
+}
+
+function isCount(value: number): boolean {
+  return Number.isFinite(value) && value >= 0;
 }
 
 function decodeLiveness({ activity, silentMs, isProcessVisible }: pb.GuardedNode) {

@@ -104,6 +104,11 @@ export function isReason(reason: string): reason is CheckReason {
   return REASONS.has(reason);
 }
 
+/** Whether a fact is sent whole, as one of `count`. */
+export function fitsOnWire(name: string, value: string, count: number): boolean {
+  return count <= FACTS_MAX && fromText(name) === name && fromText(value) === value;
+}
+
 function limitFacts(facts: Facts | undefined): Record<string, string> {
   const entries = Object.entries(facts ?? {}).slice(0, FACTS_MAX);
   return Object.fromEntries(entries.map(([name, value]) => [fromText(name), fromText(value)]));

@@ -79,7 +79,8 @@ export class NodeTracker {
 
   /** Adds the nodes that need evaluation to `dirty`, and drops removed nodes and old reports. */
   sweep(dirty: Set<NodeKey>, nowMs: number): void {
-    this.#nextSweepMs = nowMs + SWEEP_MS;
+    // On a round time, so that every second sweep shares a wake-up with other periodic tasks.
+    this.#nextSweepMs = (Math.floor(nowMs / SWEEP_MS) + 1) * SWEEP_MS;
     const { nodes } = this.#context.state;
     if (this.#nodes.size !== nodes.size) {
       for (const [key, record] of nodes) this.track(key, record, nowMs);

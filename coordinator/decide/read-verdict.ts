@@ -3,7 +3,7 @@ import type { ReadObjection } from "../../common/model/node.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { Facts } from "../../common/model/observation.js";
 import { readObjectionTo } from "../../redis/read-rule.js";
-import { parseStatus } from "../../redis/status.js";
+import { statusFrom } from "../../redis/status.js";
 import type { ServerStatus } from "../../redis/status.js";
 import { failoverInProgress } from "../state/failover/failovers.js";
 import { currentPrimary, primaryRecord } from "../state/failover/primary.js";
@@ -128,11 +128,10 @@ function latestInfo(evidence: readonly Evidence[]): Info | null {
 function statusOf(facts: Facts): ServerStatus {
   const keys = Number(facts["keys"] ?? 0);
   const [, host = "", port = ""] = /^\[?([^\]]*)\]?:(\d+)$/.exec(facts["primary"] ?? "") ?? [];
-  const fields = new Map(Object.entries(facts))
-    .set("role", facts["role"] === "replica" ? "slave" : "master")
-    .set("master_host", host)
-    .set("master_port", port);
+  const replaced: Facts = { role: facts["role"] === "replica" ? "slave" : "master", master_host: host, master_port: port };
+  const get = (name: string): string | undefined => replaced[name] ?? facts[name];
+  const fields = { get, has: (name: string) => get(name) !== undefined };
   // Older agents do not report the backlog.
   const hasBacklog = (facts["repl_backlog_active"] ?? (keys > 0 ? "1" : "0")) === "1";
-  return { ...parseStatus(fields), keys, hasBacklog };
+  return { ...statusFrom(fields, keys), hasBacklog };
 }

@@ -15,6 +15,7 @@ import type { BalancerSyncStatus } from "./sync-status.js";
 import { DeliveryRecorder } from "./recorder.js";
 import { RenderedHistory } from "./rendered-history.js";
 import { Rollouts } from "./rollouts.js";
+import { pollPause } from "../../common/async/repeat.js";
 
 export type DeliveryOptions = Pick<
   BalancerDependencies,
@@ -144,7 +145,7 @@ export class Delivery {
     this.#updateAll();
     const everyMs = this.#options.observeEveryMs ?? OBSERVE_EVERY_MS;
     while (!signal.aborted) {
-      await clock.sleep(everyMs, signal);
+      await pollPause(clock, everyMs, signal);
       if (signal.aborted) return;
       // A snapshot or an expired override can change the state without a log entry.
       this.#updateAll();
@@ -156,7 +157,7 @@ export class Delivery {
     const { signal } = this.#stopping;
     while (!signal.aborted) {
       await Promise.all([...this.#balancers.values()].map((balancer) => balancer.checkLocalHealth()));
-      await this.#options.clock.sleep(HEALTH_EVERY_MS, signal);
+      await pollPause(this.#options.clock, HEALTH_EVERY_MS, signal);
     }
   }
 

@@ -13,7 +13,7 @@ export type AgentReport = Omit<AgentView, "zone" | "leaseUntilMs"> & {
   readonly agentId: string;
   /** When the agent sent the report, by its own clock. */
   readonly askedAtMs?: number;
-  readonly needsRelay?: boolean;
+  readonly needsRelay?: boolean | undefined;
   /** When the server last responded to its agent, and when it last did so as a writable primary. */
   readonly respondedMs: number | null;
   readonly writableMs: number | null;
@@ -73,8 +73,9 @@ export class AgentReports {
   }
 
   /** Returns whether the report may change a plan. One that a newer report has overtaken on another route is dropped. */
-  store(origin: ReportOrigin, { node, ...report }: GuardedNode): boolean {
-    const before = this.received(node);
+  store(origin: ReportOrigin, report: GuardedNode): boolean {
+    const key = nodeKey(report.node);
+    const before = this.#reports.get(key);
     // A restarted agent has another, random time origin.
     const elapsedMs = origin.askedAtMs - (before?.askedAtMs ?? -Infinity);
     if (elapsedMs < 0 && elapsedMs > -TIMING.calmMs) return false;
@@ -96,9 +97,20 @@ export class AgentReports {
       : undefined;
     // Requests may still arrive directly although the responses do not.
     const relayedBy = origin.relayedBy ?? (origin.needsRelay === true ? before?.relayedBy : undefined);
-    this.#reports.set(nodeKey(node), {
-      ...report,
-      ...origin,
+    // Every field is named, because spreads would be the largest cost of a report.
+    this.#reports.set(key, {
+      state: report.state,
+      isResumable: report.isResumable,
+      liveness: report.liveness,
+      runId: report.runId,
+      termsId: report.termsId,
+      upstream: report.upstream,
+      isObserved: report.isObserved,
+      isStopping: report.isStopping,
+      sample: report.sample,
+      agentId: origin.agentId,
+      askedAtMs: origin.askedAtMs,
+      needsRelay: origin.needsRelay,
       relayedBy,
       formerRunId,
       reportedMs,
@@ -106,12 +118,14 @@ export class AgentReports {
       endedMs: null,
       respondedMs,
       writableMs,
-    });
+    } satisfies Record<keyof Omit<AgentReport, "awaitedSinceMs">, unknown>);
     if (this.#reports.size >= this.#pruneThreshold) this.#pruneRemovedNodes();
     return (
       report.state !== before?.state ||
       report.runId !== before.runId ||
       report.termsId !== before.termsId ||
+      report.isStopping !== before.isStopping ||
+      report.liveness?.isProcessVisible !== before.liveness?.isProcessVisible ||
       report.liveness?.activity !== before.liveness?.activity
     );
   }

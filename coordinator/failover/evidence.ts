@@ -26,6 +26,9 @@ export type ReplicationObservation = {
 /** A replica counts as in sync if it has reached the offset that the primary had this long ago. */
 const SETTLE_MS = 3 * TIMING.heartbeatMs;
 
+/** A server's status, and the time at which it had that. */
+export type Sampled = Pick<LiveServer, "addr" | "status" | "probedMs">;
+
 export class EvidenceTracker {
   /** The ID of the failover record that made this server the primary. */
   readonly recordId: string;
@@ -67,14 +70,23 @@ export class EvidenceTracker {
         agentAbsentAtMs: before?.agentAbsentAtMs ?? Math.round(wallMs),
       }),
     };
-    this.#samples.push({
-      atMs: nowMs,
-      offset: primary.offset,
-      aofBytes: primary.isAofPending ? 0 : primary.aofBytes,
-    });
-    while ((this.#samples[1]?.atMs ?? nowMs) <= nowMs - policy.maxLagMs) this.#samples.shift();
-    this.#seenWallMs = wallMs;
+    this.#addSample(primary, policy, nowMs, wallMs);
     this.#syncsEveryWrite = observation.syncsEveryWrite === true;
+  }
+
+  /**
+   * Continues the last `observe` of replicas that were all in sync, with new figures from the same processes. Returns
+   * false, and changes nothing, if a replica may have fallen behind.
+   */
+  extend(primary: Sampled, replicas: readonly Sampled[], policy: FailoverPolicy, wallMs: number): boolean {
+    const isBehind = ({ status, probedMs }: Sampled): boolean => status.offset < (this.#offsetAt(probedMs - SETTLE_MS) ?? 0);
+    if (this.#evidence === undefined || replicas.some(isBehind)) return false;
+    for (const { addr, status } of replicas) this.#replicaOffsets.set(addr, status.offset);
+    if (primary.probedMs <= (this.#samples.at(-1)?.atMs ?? Infinity)) return true;
+    const { keys } = primary.status;
+    if (keys !== this.#evidence.keys) this.#evidence = { ...this.#evidence, keys };
+    this.#addSample(primary.status, policy, primary.probedMs, wallMs);
+    return true;
   }
 
   /** Completes an `observe`, because the next roster depends on the history that it has recorded. */
@@ -122,12 +134,23 @@ export class EvidenceTracker {
   isWorthCommitting(committed: ReplicationEvidence | undefined, nowMs: number): boolean {
     const current = this.#evidence;
     if (current === undefined) return false;
-    if (committed === undefined || current.keys > 2 * committed.keys) return true;
-    // A falling key count is committed rarely, so that a queue that fills and empties does not keep the log busy.
-    if (current.keys >= committed.keys / 2) this.#keysNotHalvedAtMs = nowMs;
-    else if (nowMs - this.#keysNotHalvedAtMs >= TIMING.rareMs) return true;
+    if (committed === undefined || this.isKeyCountWorthCommitting(committed, nowMs)) return true;
     const ignored = { keys: 0, term: 0, terms: null };
     return !isDeepStrictEqual({ ...current, ...ignored }, { ...committed, ...ignored });
+  }
+
+  isKeyCountWorthCommitting(committed: Pick<ReplicationEvidence, "keys">, nowMs: number): boolean {
+    const keys = this.#evidence?.keys ?? committed.keys;
+    if (keys > 2 * committed.keys) return true;
+    // A falling key count is committed rarely, so that a queue that fills and empties does not keep the log busy.
+    if (keys >= committed.keys / 2) this.#keysNotHalvedAtMs = nowMs;
+    return nowMs - this.#keysNotHalvedAtMs >= TIMING.rareMs;
+  }
+
+  #addSample(primary: ServerStatus, { maxLagMs }: FailoverPolicy, atMs: number, wallMs: number): void {
+    this.#samples.push({ atMs, offset: primary.offset, aofBytes: primary.isAofPending ? 0 : primary.aofBytes });
+    while ((this.#samples[1]?.atMs ?? atMs) <= atMs - maxLagMs) this.#samples.shift();
+    this.#seenWallMs = wallMs;
   }
 
   /** The updated evidence about one replica. Undefined if it has not completed a sync from this primary. */

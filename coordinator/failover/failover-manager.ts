@@ -52,6 +52,7 @@ export class FailoverManager {
     this.#leases = new Leases({
       ...options,
       onChange: (cluster) => this.#reconcilers.get(cluster)?.wake(),
+      onReport: (cluster) => this.#reconcilers.get(cluster)?.onReport(),
     });
     this.#handover = new LeaderHandover(log, options.logger);
     this.#unsubscribe = [
@@ -137,7 +138,7 @@ export class FailoverManager {
 
   /** What automatic failover would do if the primary failed now. Works in every mode, and changes nothing. */
   async assess(cluster: string): Promise<Assessment> {
-    const view = await this.#reconcilerOf(cluster).inspect();
+    const view = await this.#reconcilerOf(cluster).confirmedView();
     const addr = currentPrimary(this.#options.replica.state, cluster)?.node.addr;
     return assess(view, addr);
   }
@@ -232,7 +233,7 @@ export class FailoverManager {
   }
 }
 
-/** The clusters whose plan a command may change. Polling catches everything else. */
+/** The clusters whose plan a command may change. The next poll or report catches everything else. */
 function clustersOf(command: Command): readonly string[] {
   if (command.type === "cut") return command.transitions.map(({ node }) => node.cluster);
   if (command.type === "setOverlay") return [command.node.cluster];

@@ -3,7 +3,7 @@ import type { Clock } from "../../common/async/clock.js";
 import { repeatEvery } from "../../common/async/repeat.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
-import type { FenceBatch, FenceReceipt } from "../../common/model/fence.js";
+import type { FenceBatch, FenceReceipt, LoggedFence } from "../../common/model/fence.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import type { Fleet } from "../fleet/fleet.js";
@@ -11,6 +11,7 @@ import type { Replica } from "../replica/replica.js";
 import { failoverInProgress } from "../state/failover/failovers.js";
 import { currentPrimary, isOpenFence } from "../state/failover/primary.js";
 import { allows } from "../state/features.js";
+import { groupBy } from "../../common/group-by.js";
 
 type FenceRecorderOptions = {
   readonly replica: Pick<Replica, "state" | "propose">;
@@ -72,28 +73,24 @@ export class FenceRecorder {
     const offsetMs = clock.wallMs() - nowMs;
     const recorded: FenceReceipt["recorded"][number][] = [];
     this.#busy.add(agentId);
-    try {
-      for (const logged of batch.fences) {
-        const { id, node, outcome, sinceMs, durationMs } = logged;
-        // A report on a removed node, or on another agent's, is confirmed too, so that the agent stops sending it.
-        if (fleet.localAgentOf(node) === agentId) {
-          const fence = {
-            ...logged,
-            sinceMs: Math.round(sinceMs + offsetMs),
-            durationMs: Math.round(durationMs),
-          };
-          await replica.propose(
-            { type: fence.isObserved === true ? "predictFence" : "noteFence", fence },
-            "leader",
-          );
-          checkNow([node]);
-        }
-        recorded.push({ id, outcome });
-        respond({ recorded, challengeMs: 0 });
+    const record = async (logged: LoggedFence): Promise<void> => {
+      const { id, node, outcome, sinceMs, durationMs } = logged;
+      // A report on a removed node, or on another agent's, is confirmed too, so that the agent stops sending it.
+      if (fleet.localAgentOf(node) === agentId) {
+        const fence = { ...logged, sinceMs: Math.round(sinceMs + offsetMs), durationMs: Math.round(durationMs) };
+        await replica.propose({ type: fence.isObserved === true ? "predictFence" : "noteFence", fence }, "leader");
+        checkNow([node]);
       }
-    } finally {
-      this.#busy.delete(agentId);
-    }
+      recorded.push({ id, outcome });
+      respond({ recorded, challengeMs: 0 });
+    };
+    // Clusters share their commits. Within a cluster, the order of the fences matters.
+    const recording = [...groupBy(batch.fences, ({ node }) => node.cluster).values()].map(async (fences) => {
+      for (const fence of fences) await record(fence);
+    });
+    await Promise.allSettled(recording);
+    this.#busy.delete(agentId);
+    await Promise.all(recording);
   }
 
   /** An agent that has exited or lost its state never reports the end of its fence. */

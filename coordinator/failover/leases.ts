@@ -30,6 +30,8 @@ export type LeaseOptions = {
   readonly clock: Clock;
   /** Called when an agent reports something that may change the plan for a cluster. */
   readonly onChange: (cluster: string) => void;
+  /** Called on the leader for every report. */
+  readonly onReport?: (cluster: string) => void;
 };
 
 /** While the primary changes, `holder` gets the lease instead of the committed primary. Null withholds it. */
@@ -90,6 +92,11 @@ export class Leases {
       leaseUntilMs,
       zone: state.agents.get(report.agentId)?.zone ?? "",
     };
+  }
+
+  /** Like `agentOf`, but only what the agent has sent. */
+  reportOf(node: NodeRef): AgentReport | undefined {
+    return this.#reports.received(node);
   }
 
   /** Since when this leader has withheld all leases in the cluster. Null if it grants them. */
@@ -163,44 +170,47 @@ export class Leases {
     { askedAtMs, nodes, needsRelay = false }: LeaseRequest,
     relayedBy?: string,
   ): Promise<LeaseResponse | null> {
-    const { log, replica, clock, onChange } = this.#options;
+    const { log, replica, clock, onChange, onReport } = this.#options;
     const isFresh = (report: AgentReport | undefined): report is AgentReport =>
       report !== undefined && isFreshAt(clock.monotonicMs(), report);
     const isServed = (report: AgentReport | undefined): boolean =>
       isFresh(report) && report.needsRelay !== true;
     if (relayedBy !== undefined && nodes.some(({ node }) => isServed(this.#reports.received(node))))
       return null;
+    const origin = { agentId, askedAtMs, needsRelay, relayedBy };
     for (const each of nodes) {
       const { node } = each;
       // The agent may have received a lease with its assignment.
       if (this.#reports.received(node) === undefined) this.#extend(node, this.#leaseMaxMs(node.cluster));
-      const isNew = this.#reports.store({ agentId, askedAtMs, needsRelay, relayedBy }, each);
+      const isNew = this.#reports.store(origin, each);
       if (isNew || this.withheldSinceMs(node.cluster) !== null) onChange(node.cluster);
     }
     for (const waiter of this.#waiters) waiter.wake();
     if (!log.leadership().isLeader) return null;
+    const clusters = [...new Set(nodes.map(({ node }) => node.cluster))];
+    for (const cluster of clusters) onReport?.(cluster);
     // A leader that was deposed without noticing fails here.
     const isConfirmed = await replica.readBarrier().then(
       () => true,
       () => false,
     );
     if (!isConfirmed || !log.leadership().isLeader) return null;
-    const nodesWith = (decision: string): readonly GuardedNode[] =>
-      nodes.filter((each) => this.#decide(each) === decision);
-    const terms = nodesWith("grant").map((each) => ({ node: each.node, ...this.#termsFor(each) }));
+    const terms: (LeaseTerms & { readonly node: NodeRef })[] = [];
+    const refused: NodeRef[] = [];
+    const objections: Record<string, string> = {};
+    for (const each of nodes) {
+      const { node } = each;
+      const decision = this.#decide(each);
+      if (decision === "grant") terms.push({ node, ...this.#termsFor(each) });
+      if (decision === "refuse") refused.push(node);
+      const objection = takeoverObjection(primaryRecord(replica.state, node.cluster), each);
+      if (objection !== null) objections[nodeKey(node)] = objection;
+    }
     for (const { node, leaseMs } of terms) this.#extend(node, leaseMs);
-    const refused = nodesWith("refuse").map(({ node }) => node);
-    const objections = Object.fromEntries(
-      nodes.flatMap((each) => {
-        const objection = takeoverObjection(primaryRecord(replica.state, each.node.cluster), each);
-        return objection === null ? [] : [[nodeKey(each.node), objection]];
-      }),
-    );
-    const livingRunIds = nodes
-      .map(({ node: { cluster } }) =>
-        this.#reports.received({ cluster, addr: primaryRecord(replica.state, cluster)?.to ?? "" }),
-      )
-      .flatMap((report) => (isFresh(report) && report.liveness?.activity !== "gone" && report.runId) || []);
+    const livingRunIds = clusters
+      .map((cluster) => this.#reports.received({ cluster, addr: primaryRecord(replica.state, cluster)?.to ?? "" }))
+      .map((report) => (isFresh(report) && report.liveness?.activity !== "gone" && report.runId) || "")
+      .filter((runId) => runId !== "");
     return { askedAtMs, granted: terms.map(({ node }) => node), refused, terms, objections, livingRunIds };
   }
 
@@ -240,11 +250,11 @@ export class Leases {
   #decide({
     node: { cluster, addr },
     state: fencing,
-    ...report
+    isObserved: isOnlyObserved,
   }: GuardedNode): "grant" | "refuse" | "ignore" {
     const { state } = this.#options.replica;
     // The other tool may promote any node without notice. That is no reason to predict a fence.
-    if (report.isObserved === true) return isObserved(state, cluster) ? "grant" : "ignore";
+    if (isOnlyObserved === true) return isObserved(state, cluster) ? "grant" : "ignore";
     const record = primaryRecord(state, cluster);
     const transfer = this.#transfers.get(cluster);
     if (transfer !== undefined) {

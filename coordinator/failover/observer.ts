@@ -18,8 +18,10 @@ import { failoverPolicyOf, lastChange, primaryRecord } from "../state/failover/p
 import { ipRoutesOf } from "../state/failover/routes.js";
 import { clusterConfig, clusterNodes } from "../state/state.js";
 import { isFreshAt } from "./agent-reports.js";
+import type { AgentReport } from "./agent-reports.js";
 import { isOutOfService } from "./drained-primaries.js";
 import { EvidenceTracker } from "./evidence.js";
+import type { Sampled } from "./evidence.js";
 import { identityFailure, unguardedIdentityFailure, withoutDuplicates } from "./identity.js";
 import { nextTerms } from "./lease-terms.js";
 import type { Leases } from "./leases.js";
@@ -73,6 +75,8 @@ export class ClusterObserver {
   #checks: readonly CheckConfig[] = [];
   #tracker: EvidenceTracker | null = null;
   #roster = new RosterTracker();
+  /** The committed state behind the last view, and the log index up to which it is known to be unchanged. */
+  #basis = { index: -1, parts: [] as readonly unknown[] };
 
   constructor(options: ObserverOptions) {
     this.#options = options;
@@ -96,6 +100,7 @@ export class ClusterObserver {
   view(request: OperatorRequest | null): ClusterView {
     const { cluster, replica, leases, clock } = this.#options;
     const { state } = replica;
+    this.#basis = { index: state.index, parts: basisOf(state, cluster) };
     const record = primaryRecord(state, cluster);
     const records = recordsOf(state, cluster);
     const aborted = records.filter(({ id, end }) => Number(id) > Number(record?.id ?? 0) && end !== null);
@@ -136,6 +141,34 @@ export class ClusterObserver {
     return this.#updateEvidence(view);
   }
 
+  /**
+   * Updates the figures of the last view from the agents' reports.
+   * @returns Until when the reports confirm that view. -Infinity if anything else has changed, or may have.
+   */
+  followReports(): number {
+    const { cluster, replica, leases, clock } = this.#options;
+    const [record, tracker] = [primaryRecord(replica.state, cluster), this.#tracker];
+    if (!this.#hasSameBasis() || this.#roster.hasDraft || record?.replication === undefined) return -Infinity;
+    const policy = failoverPolicyOf(replica.state, cluster);
+    let primary: Sampled | undefined;
+    const replicas: Sampled[] = [];
+    let oldestMs = Infinity;
+    for (const [addr, { probe }] of this.#servers) {
+      const report = leases.reportOf({ cluster, addr });
+      if (report === undefined || !confirms(report, probe)) return -Infinity;
+      oldestMs = Math.min(oldestMs, report.sentMs ?? -Infinity);
+      const { status, probedMs } = probe.result;
+      if (status !== null && addr === record.to) primary = { addr, status, probedMs };
+      else if (status !== null) replicas.push({ addr, status, probedMs });
+    }
+    if (primary === undefined || tracker === null) return -Infinity;
+    const nowMs = clock.monotonicMs();
+    if (!tracker.extend(primary, replicas, policy, clock.wallMs() - (nowMs - primary.probedMs))) return -Infinity;
+    if (tracker.isKeyCountWorthCommitting(record.replication, nowMs)) return -Infinity;
+    // The leader's own probes must have timed out by `down_after`.
+    return oldestMs + Math.min(TIMING.freshMs, policy.downAfterMs / 2);
+  }
+
   /** The evidence that should be committed now. Null if the committed evidence is recent enough. */
   evidenceToCommit(view: ClusterView, { keepsTerms = false } = {}): ReplicationEvidence | null {
     const { record, primary, mode, nowMs, mayBeRestored } = view;
@@ -169,6 +202,16 @@ export class ClusterObserver {
   disconnect(): void {
     for (const { probe } of this.#servers.values()) probe.driver.close();
     this.#servers.clear();
+  }
+
+  #hasSameBasis(): boolean {
+    const { cluster, replica } = this.#options;
+    const { index, parts } = this.#basis;
+    if (index === replica.state.index) return true;
+    const current = basisOf(replica.state, cluster);
+    if (current.length !== parts.length || current.some((part, at) => part !== parts[at])) return false;
+    this.#basis = { index: replica.state.index, parts };
+    return true;
   }
 
   #updateEvidence(view: ClusterView): ClusterView {
@@ -226,6 +269,7 @@ export class ClusterObserver {
     const writable = [server.writableMs, agent?.writableMs ?? null].filter((atMs) => atMs !== null);
     return {
       ...result,
+      syncsEveryWrite: server.probe.syncsEveryWrite,
       addr: node.addr,
       node,
       respondedMs:
@@ -332,6 +376,21 @@ export class ClusterObserver {
       });
     }
   }
+}
+
+/** All that a view takes from the committed state. Records are replaced, never changed, so identity suffices. */
+function basisOf(state: Replica["state"], cluster: string): readonly unknown[] {
+  const nodes = clusterNodes(state, cluster).flatMap((node) => [node, isOutOfService(state, nodeKey(node))]);
+  return [state.term, state.featureLevel, clusterConfig(state, cluster), ...recordsOf(state, cluster), ...nodes];
+}
+
+/** Whether a report shows the server as the probe has last found it. If so, the probe gets its figures. */
+function confirms(report: AgentReport, probe: Probe): boolean {
+  const { state, liveness, sample, runId, sentMs = -Infinity } = report;
+  if (state === "unable" || report.needsRelay === true || report.isObserved === true) return false;
+  if (probe.result.status === null) return liveness?.activity === "gone";
+  if (liveness?.activity !== "responsive" || liveness.silentMs === null || sample === undefined) return false;
+  return probe.follow(runId, sample, sentMs - liveness.silentMs);
 }
 
 /** A primary is not silent while the agent of a replica sees its process as a primary, or a replica receives its writes. */

@@ -7,6 +7,8 @@ import type { RedisDriver } from "../../redis/driver.js";
 import { isHangUp, isConnectionRefused } from "../../redis/resp/connection-error.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { ProbeFailure, ServerView } from "./view.js";
+import type { ServerSample } from "../../common/model/lease.js";
+import { outlineOf } from "../../redis/sampler.js";
 
 export type ProbeResult = Pick<
   ServerView,
@@ -15,7 +17,6 @@ export type ProbeResult = Pick<
   | "rewriteError"
   | "failure"
   | "isRejectingWrites"
-  | "syncsEveryWrite"
   | "probedMs"
   | "detachedSinceMs"
   | "queriedMs"
@@ -34,6 +35,7 @@ export class Probe {
   readonly #identify: (status: ServerStatus) => ProbeFailure | null;
   #result: ProbeResult;
   #lastStatus: ServerStatus | null = null;
+  #outline = "";
   #pending: Promise<void> | null = null;
   #fsync: { readonly runId: string; readonly askedMs: number; readonly isAlways?: boolean } | null = null;
 
@@ -66,8 +68,29 @@ export class Probe {
   }
 
   get result(): ProbeResult {
-    const isCurrent = this.#fsync?.runId === this.#result.status?.runId;
-    return { ...this.#result, syncsEveryWrite: isCurrent ? this.#fsync?.isAlways : undefined };
+    return this.#result;
+  }
+
+  get syncsEveryWrite(): boolean | undefined {
+    return this.#fsync?.runId === this.#result.status?.runId ? this.#fsync?.isAlways : undefined;
+  }
+
+  /** Takes an agent's sample of this process for a probe at `atMs`. Returns false if more than figures have changed. */
+  follow(runId: string | undefined, { outline, offset, keys, aofBytes }: ServerSample, atMs: number): boolean {
+    const before = this.#result;
+    const { status } = before;
+    if (status === null || status.runId !== runId || outline !== this.#outline) return false;
+    // The sample predates the last probe.
+    if (atMs <= before.probedMs || offset < status.offset) return true;
+    const isSame = offset === status.offset && keys === status.keys && aofBytes === status.aofBytes;
+    this.#result = {
+      ...before,
+      status: isSame ? status : { ...status, offset, keys, aofBytes },
+      probedMs: atMs,
+      advancedMs: status.isLinkUp && offset > status.offset ? before.probedMs : before.advancedMs,
+      respondingMs: before.respondingMs + atMs - before.probedMs,
+    };
+    return true;
   }
 
   /**
@@ -145,6 +168,7 @@ export class Probe {
       last.commandCount <= status.commandCount;
     const queriedMs = isUnqueried ? before.queriedMs : probedMs;
     this.#lastStatus = status;
+    this.#outline = outlineOf(status);
     this.#result = {
       status,
       ip: this.driver.remoteIp,

@@ -27,6 +27,7 @@ import { plan } from "./plan.js";
 import { missingProof } from "./plan-proof.js";
 import { isServing } from "./primary-health.js";
 import { failoverConflict, outageProblems } from "./problems.js";
+import { Rest } from "./rest.js";
 import { roleChangeProblems } from "./role-changes.js";
 import type { ClusterView, FailoverProblem, FailoverWait, OperatorRequest } from "./view.js";
 import { wait } from "./view.js";
@@ -62,6 +63,7 @@ export class Reconciler {
   readonly #losses: LossReporter;
   readonly #executor: Executor;
   readonly #observation: ObservationRecorder;
+  readonly #rest: Rest;
   readonly #wakeup = new Wakeup();
   readonly #stopping = new AbortController();
   readonly #requests: PendingRequest[] = [];
@@ -91,6 +93,7 @@ export class Reconciler {
       signal,
     });
     this.#observation = new ObservationRecorder({ ...parts, onChange });
+    this.#rest = new Rest({ ...parts, onChange });
     this.#running = this.#run(signal);
   }
 
@@ -108,7 +111,19 @@ export class Reconciler {
   }
 
   wake(): void {
+    this.#rest.end();
     this.#wakeup.wake();
+  }
+
+  /** An agent has reported on a server of this cluster. */
+  onReport(): void {
+    this.#rest.onReport();
+  }
+
+  /** Like `inspect`, but causes no probes while the agents confirm the last view. Its figures may then be old. */
+  async confirmedView(): Promise<ClusterView> {
+    this.#rest.onReport();
+    return this.#rest.isActive && this.#lastView !== null ? this.#lastView : this.inspect();
   }
 
   /** Like `inspect`, but causes no probes while the loop polls the servers anyway. */
@@ -152,6 +167,7 @@ export class Reconciler {
       const cancel = sleepMs === Infinity ? undefined : clock.after(sleepMs, () => this.wake());
       await this.#wakeup.wait(signal);
       cancel?.();
+      this.#rest.end();
     }
     this.#observer.disconnect();
     this.#observation.pause();
@@ -239,6 +255,7 @@ export class Reconciler {
       this.#problems = problems;
     }
     const pollMs = plansFailover(view.mode) ? TIMING.pollMs : TIMING.commandMs;
+    if (pending === undefined && this.#rest.begin(view, action)) return Infinity;
     if (pending === undefined)
       return Math.max(1, Math.min(pollMs, (action.untilMs ?? Infinity) - clock.monotonicMs()));
     const end = this.#options.replica.state.failovers.get(pending.record?.id ?? "")?.end;

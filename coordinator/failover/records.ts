@@ -4,13 +4,14 @@ import { TERM_JUMP } from "../log/storage/restore-snapshot.js";
 import type { FailoverRecord } from "../state/failover/model.js";
 import type { StateView } from "../state/model.js";
 import type { PrimaryRecord } from "../state/failover/primary.js";
+import { clusterFailovers } from "../state/failover/failover-records.js";
 
 /** A cluster's failover records since another tool last managed its roles, oldest first. */
 export function recordsOf(
-  { failovers }: Pick<StateView, "failovers">,
+  state: Pick<StateView, "failovers">,
   cluster: string,
 ): readonly FailoverRecord[] {
-  const records = [...failovers.values()].filter((record) => record.cluster === cluster);
+  const records = [...clusterFailovers(state, cluster)];
   return records.slice(records.findLastIndex(({ isExpired }) => isExpired === true) + 1);
 }
 

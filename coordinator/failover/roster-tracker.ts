@@ -11,6 +11,11 @@ import type { ClusterView, LiveServer } from "./view.js";
 export class RosterTracker {
   #draft: RosterState["draft"];
 
+  /** A change of the roster waits for replicas to catch up. */
+  get hasDraft(): boolean {
+    return this.#draft !== undefined;
+  }
+
   /** The next roster, and the primary's replicas that are not nodes. */
   observe(
     view: ClusterView,

@@ -56,7 +56,7 @@ export type ServerView = {
   readonly syncsEveryWrite?: boolean | undefined;
   /** When the server last responded to the leader or to any agent; at the earliest, when the leader began to watch it. */
   readonly respondedMs: number;
-  /** The same, counting only responses to the leader. */
+  /** The same, counting only responses to the leader, and the samples that it follows while it rests. */
   readonly probedMs: number;
   /** When the server was last known to accept writes. Null if this coordinator never saw that. */
   readonly writableMs: number | null;

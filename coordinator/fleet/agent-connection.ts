@@ -8,24 +8,20 @@ import type { FenceReceipt } from "../../common/model/fence.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
 import type { SwitchoverResponse } from "../../common/model/switchover.js";
-import type { ObservationReport } from "../../common/model/observation.js";
 import { encodeScheduledNode } from "../../common/wire/assignment.js";
 import { encodeBundle } from "../../common/wire/bundle.js";
-import { encodeLease } from "../../common/wire/lease.js";
-import { decodeObservationReport } from "../../common/wire/observation.js";
+import { LeaseResponder } from "../../common/wire/lease-changes.js";
 import type { LeaseResponse } from "../../common/model/lease.js";
-import { fromDuration, invalidMessage, toUint64 } from "../../common/wire/values.js";
+import { toUint64 } from "../../common/wire/values.js";
 import type { DatasetOrder } from "../../common/model/backup.js";
 import { encodeBackupOrder } from "../../common/wire/backup.js";
 import { encodeRunOrder } from "../../triggers/order.js";
 import type { RunOrder } from "../../triggers/order.js";
-import { sizeOf } from "../state/bounds.js";
 import type {
   AcknowledgementSchema,
   ConnectResponseSchema,
-  ObservationBatch,
-  Repeats,
 } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import { ObservationReader } from "./observation-reader.js";
 
 type Acknowledgement = MessageInitShape<typeof AcknowledgementSchema>;
 export type AgentResponse = MessageInitShape<typeof ConnectResponseSchema>;
@@ -49,6 +45,7 @@ export type MessageSources = Readonly<
 /** One open stream to an agent. Unsent messages are coalesced, so an agent that does not read costs bounded memory. */
 export class AgentConnection {
   readonly observations = new ObservationReader();
+  readonly leases = new LeaseResponder();
   readonly #sources: MessageSources;
   readonly #ended = new AbortController();
   readonly #leases: LeaseResponse[] = [];
@@ -59,7 +56,7 @@ export class AgentConnection {
   readonly #outbox = new Outbox<AgentResponse>();
   readonly #sendLeases = this.#outbox.addLane(() => {
     const lease = this.#leases.shift();
-    return lease === undefined ? null : { message: { case: "lease", value: encodeLease(lease) } };
+    return lease === undefined ? null : { message: { case: "lease", value: this.leases.encode(lease) } };
   });
   readonly sendPrimaries = this.#outbox.addFlag(() => this.#sources.primaries());
   readonly sendPoolOrders = this.#outbox.addFlag(() => this.#sources.poolOrders());
@@ -149,65 +146,5 @@ export class AgentConnection {
   #acknowledgementOf(sequence: number): Acknowledgement {
     const slowHeartbeatMs = this.#sources.grantSlowHeartbeatMs?.() ?? 0;
     return { sequence: toUint64(sequence), isLeaderless: !this.#sources.hasLeader(), slowHeartbeatMs };
-  }
-}
-
-/** Cached observations per stream: enough for several checks on 10,000 nodes, at 1–2 kB each. */
-export const OBSERVATION_NUMBERS_MAX = 65_536;
-/** Limit of the cached observations' total size as JSON. */
-const CACHE_MAX_CHARS = 64 * 1024 * 1024;
-
-/** Decodes one stream's batches, in which an unchanged result is only a number and timings. */
-export class ObservationReader {
-  /** The last full report for each observation number. */
-  readonly #cache = new Map<number, ObservationReport>();
-  #cacheChars = 0;
-
-  /** Reports of the same check are returned in order. @throws ClusterduckError INVALID_ARGUMENT */
-  read(batch: ObservationBatch, receivedAtMs: number): readonly ObservationReport[] {
-    const reports = batch.repeats === undefined ? [] : this.#expandRepeats(batch.repeats, receivedAtMs);
-    for (const wire of batch.observations) {
-      const report = decodeObservationReport(wire, receivedAtMs);
-      if (wire.number > OBSERVATION_NUMBERS_MAX)
-        throw invalidMessage(
-          `an observation has the number ${wire.number}, expected at most ${OBSERVATION_NUMBERS_MAX}`,
-        );
-      if (wire.number !== 0) this.#cacheReport(wire.number, report);
-      reports.push(report);
-    }
-    return reports;
-  }
-
-  #cacheReport(number: number, report: ObservationReport): void {
-    this.#cacheChars += sizeOf(report) - sizeOf(this.#cache.get(number));
-    if (this.#cacheChars > CACHE_MAX_CHARS)
-      throw invalidMessage(`the agent's observations exceed ${CACHE_MAX_CHARS} characters`);
-    this.#cache.set(number, report);
-  }
-
-  #expandRepeats(
-    { numbers, latencyMs, ageMs, consecutive }: Repeats,
-    receivedAtMs: number,
-  ): ObservationReport[] {
-    const lengths = [numbers, latencyMs, ageMs, consecutive].map(({ length }) => length);
-    if (new Set(lengths).size !== 1)
-      throw invalidMessage(`the lists in repeats have ${lengths.join(", ")} entries, expected equal lengths`);
-    if (numbers.length > OBSERVATION_NUMBERS_MAX)
-      throw invalidMessage(
-        `one batch repeats ${numbers.length} observations, expected at most ${OBSERVATION_NUMBERS_MAX}`,
-      );
-    return numbers.map((number, index) => {
-      const cached = this.#cache.get(number);
-      if (cached === undefined)
-        throw invalidMessage(`observation ${number} is repeated, but was never sent on this stream`);
-      const latency = fromDuration(latencyMs[index] as number, "a repeat's latency");
-      const age = fromDuration(ageMs[index] as number, "a repeat's age");
-      return {
-        ...cached,
-        observation: { ...cached.observation, latencyMs: latency },
-        consecutive: consecutive[index] as number,
-        takenAtMs: receivedAtMs - age,
-      };
-    });
   }
 }

@@ -116,6 +116,7 @@ export class AgentPublisher {
       acceptsDeclarations: true,
       offersCatalog: true,
       acceptsSwitchovers: true,
+      acceptsChanges: true,
     };
     return { message: { case: "welcome", value } };
   }

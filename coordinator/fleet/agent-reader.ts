@@ -6,7 +6,6 @@ import type { Logger } from "../../common/logging/logger.js";
 import { nodeKey } from "../../common/model/node.js";
 import { decodeApplyOutcome } from "../../common/wire/bundle.js";
 import { decodeFences } from "../../common/wire/fences.js";
-import { decodeLeaseRequest } from "../../common/wire/lease.js";
 import { fromNodeRef, invalidMessage } from "../../common/wire/values.js";
 import { decodeBackupReport } from "../../common/wire/backup.js";
 import type { ConnectRequest } from "../../proto/gen/clusterduck/v1/agent_pb.js";
@@ -47,7 +46,7 @@ export async function readAgentMessages(
       }
       if (connection.ended.aborted) return;
       if (next.done === true) throw new ClusterduckError("STOPPING", "the agent stopped");
-      handleMessage(agent, next.value, options);
+      handleMessage(agent, connection, next.value, options);
     }
   } catch (thrown) {
     // The iterator also throws when this coordinator has ended the stream.
@@ -58,7 +57,7 @@ export async function readAgentMessages(
   }
 }
 
-function handleMessage(agent: FleetAgent, { message }: ConnectRequest, options: ReaderOptions): void {
+function handleMessage(agent: FleetAgent, connection: AgentConnection, { message }: ConnectRequest, options: ReaderOptions): void {
   const { plan, listeners, tuning, clock, logger } = options;
   const { id } = agent.hello;
   agent.lastMessageAtMs = clock.monotonicMs();
@@ -84,13 +83,9 @@ function handleMessage(agent: FleetAgent, { message }: ConnectRequest, options: 
       return;
     }
     case "leaseRequest": {
-      const request = decodeLeaseRequest(message.value);
+      const request = connection.leases.decode(message.value);
       const local = request.nodes.filter(({ node }) => plan.localAgentOf(node) === id);
-      agent.guards = local.flatMap(({ node, state, isObserved }) =>
-        state === "unable" || isObserved === true ? [] : [nodeKey(node)],
-      );
-      agent.guardsReportedMs = agent.lastMessageAtMs;
-      agent.guardedRunIds = local.flatMap(({ runId, state }) => (state === "unable" ? [] : runId || []));
+      agent.receiveGuards(local);
       for (const listener of listeners) listener.onLeaseRequest?.(id, { ...request, nodes: local });
       return;
     }
@@ -107,10 +102,9 @@ function handleMessage(agent: FleetAgent, { message }: ConnectRequest, options: 
     }
     case "switchoverRequest": {
       const node = fromNodeRef(message.value.node);
-      const { connection } = agent;
       for (const listener of listeners)
         listener.onSwitchoverRequest?.(id, node, (response) =>
-          connection?.sendSwitchoverResult(node, response),
+          connection.sendSwitchoverResult(node, response),
         );
       return;
     }

@@ -20,6 +20,8 @@ import { diffAssignments } from "./assignment.js";
 import type { AgentConnection, AgentResponse } from "./agent-connection.js";
 import type { AgentSession } from "./fleet.js";
 import type { AgentHello } from "./agent-hello.js";
+import { memoizeByObject } from "../../common/memoize.js";
+import type { GuardedNode } from "../../common/model/lease.js";
 
 /** A probe may start late, and it finishes the check that is in flight when its time is up. */
 const PROBE_SLACK_MS = 5_000;
@@ -38,11 +40,9 @@ export class FleetAgent {
   discoveryUsage: DiscoveryUsage | undefined;
   refusedWrites: RefusedWrites | null = null;
   proxyHealth: ReadonlyMap<string, ProxyHealth> = new Map();
-  /** The Redis servers that the agent can fence. Null until it has reported them. */
-  guards: readonly NodeKey[] | null = null;
-  guardsReportedMs = 0;
-  /** The run IDs of those servers. Empty for an older agent. */
-  guardedRunIds: readonly string[] = [];
+  /** The agent's last reports on its Redis servers. Null until it has sent any. */
+  #guarded: readonly GuardedNode[] | null = null;
+  #guardsReportedMs = 0;
   /** The state of the agent's pool servers, by server ID. Undefined until its first report since it started. */
   poolServers: ReadonlyMap<string, PoolServerReport> | undefined;
   lastMessageAtMs: number;
@@ -82,8 +82,7 @@ export class FleetAgent {
     if (!isSameBoot) {
       this.#recordReplacedBoot(this.hello.bootId);
       // An agent that has no Redis servers to fence sends no lease request that would clear the list.
-      this.guards = [];
-      this.guardedRunIds = [];
+      this.#guarded = [];
       this.poolServers = undefined;
     }
     if (receivedSequence === 0) this.lastSequence = hello.firstSequence - 1;
@@ -145,6 +144,16 @@ export class FleetAgent {
     this.proxyHealth = proxyHealthsFromWire(heartbeat.proxies, this.lastMessageAtMs);
     this.poolServers = decodePoolReports(heartbeat.poolWords);
     this.acknowledge();
+  }
+
+  receiveGuards(reports: readonly GuardedNode[]): void {
+    this.#guarded = reports;
+    this.#guardsReportedMs = this.lastMessageAtMs;
+  }
+
+  /** The run IDs of the Redis servers that the agent can fence. Empty for an older agent. */
+  get guardedRunIds(): readonly string[] {
+    return (this.#guarded ?? []).flatMap(({ runId, state }) => (state === "unable" ? [] : runId || []));
   }
 
   acknowledge(): void {
@@ -222,8 +231,8 @@ export class FleetAgent {
       proxies: proxies.map(({ balancer }) => balancer),
       commands,
       proxyHealth: this.proxyHealth,
-      guards: this.guards,
-      guardsReportedMs: this.guardsReportedMs,
+      guards: this.#guarded && fencedKeysOf(this.#guarded),
+      guardsReportedMs: this.#guardsReportedMs,
       servesSentinel: this.hello.answersSentinel,
       serverCommands: this.hello.serverCommands,
       updateTimeouts: this.hello.updateTimeouts,
@@ -237,6 +246,11 @@ export class FleetAgent {
     return session;
   }
 }
+
+/** The Redis servers that an agent can fence. */
+const fencedKeysOf = memoizeByObject((reports: readonly GuardedNode[]): readonly NodeKey[] =>
+  reports.filter(({ state, isObserved }) => state !== "unable" && isObserved !== true).map(({ node }) => nodeKey(node)),
+);
 
 /** The fields of a hello that listeners see. If one of them changes, `onFound` is called again. */
 export function announcedFieldsOf(hello: AgentHello): unknown {

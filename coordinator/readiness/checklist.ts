@@ -1,5 +1,6 @@
 /** Builds the failover checklist of one cluster, as if it had `failover: auto`. Changes nothing. */
 import type { ClusterConfig } from "../../common/config/schema/cluster.js";
+import type { FailoverPolicy } from "../../common/config/schema/failover-policy.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { FailoverManager } from "../failover/failover-manager.js";
 import type { Fleet } from "../fleet/fleet.js";
@@ -48,9 +49,20 @@ export async function buildChecklist(
     ...topologyChecks(cluster, policy, { ...assessment, primary, wouldPromote, nodes }, inspection),
     ...toleranceChecks(cluster.name, assessment),
     ...checkSentinels(cluster, inspection),
-    ...serverChecks(cluster, policy, inspection),
+    ...checkServers(cluster, policy, inspection),
   ];
   return { primary, wouldPromote: assessment.missingProof == null ? wouldPromote : null, items };
+}
+
+/** An inspection serves several checklists. */
+const serverItems = new WeakMap<Inspection, { readonly cluster: ClusterConfig; readonly items: readonly ReadinessItem[] }>();
+
+function checkServers(cluster: ClusterConfig, policy: FailoverPolicy, inspection: Inspection): readonly ReadinessItem[] {
+  const known = serverItems.get(inspection);
+  if (known?.cluster === cluster) return known.items;
+  const items = serverChecks(cluster, policy, inspection);
+  serverItems.set(inspection, { cluster, items });
+  return items;
 }
 
 // The readiness check that exactly one system handles failover. Pure.

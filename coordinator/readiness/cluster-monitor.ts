@@ -13,6 +13,7 @@ import { inspectCluster } from "./inspect.js";
 import type { Inspection } from "./inspect.js";
 import type { CheckName, ReadinessItem } from "./item.js";
 import { SyncLoops } from "./sync-loops.js";
+import { untilRoundMs } from "../../common/async/repeat.js";
 
 export type MonitorOptions = ChecklistSources & {
   readonly coordinators: CoordinatorProber;
@@ -150,7 +151,7 @@ export class ClusterMonitor {
     const isUnsettled = inspection.uninspected.length > 0 || this.#syncLoops.hasSuspects;
     if (this.#hasServerProblem() || hasCoordinatorProblem || isUnsettled)
       this.#inspectAtMs = Math.min(this.#inspectAtMs, startMs + INSPECT_MS.withProblem);
-    this.#schedule(this.#foundAtMs.size > 0 ? EVALUATE_MS.withProblem : EVALUATE_MS.healthy);
+    this.#schedule(this.#foundAtMs.size > 0 ? EVALUATE_MS.withProblem : untilRoundMs(clock, EVALUATE_MS.healthy));
     return checklist;
   }
 

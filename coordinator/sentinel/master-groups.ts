@@ -16,17 +16,20 @@ type State = Pick<StateView, "config" | "nodes" | "failovers">;
 /** The latest health check data of each server, by `nodeKey()`. */
 type Reports = ReadonlyMap<string, ServerReport>;
 
-/** The Redis clusters as Sentinel clients see them. `before` is the previous result. */
+/** The Redis clusters as Sentinel clients see them. `before` is the previous result.
+ * @param changed If set, all other clusters keep their previous group.
+ */
 export function masterGroups(
   state: State,
   before: readonly MasterGroup[],
   reports: Reports,
+  changed?: ReadonlySet<string>,
 ): readonly MasterGroup[] {
   const clusters = Object.values(state.config.value.clusters).filter(
     ({ type }) => CLUSTER_TYPES[type].speaksResp,
   );
   const known = new Map(before.map((each) => [each.name, each]));
-  return clusters.flatMap(({ name }) => groupOf(state, name, known.get(name), reports) ?? []);
+  return clusters.flatMap(({ name }) => (changed?.has(name) === false ? known.get(name) : groupOf(state, name, known.get(name), reports)) ?? []);
 }
 
 function groupOf(

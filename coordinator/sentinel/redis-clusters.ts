@@ -13,13 +13,14 @@ import type { Replica } from "../replica/replica.js";
 import { clusterNodes } from "../state/state.js";
 import { masterGroups } from "./master-groups.js";
 import { sentinelsOf } from "./sentinel-peers.js";
-import { serverReport } from "./server-reports.js";
+import { serverReport, updateReport } from "./server-reports.js";
 import type { ServerReport } from "./server-reports.js";
+import { clustersChangedBy } from "../state/failover/changed-clusters.js";
 
 type Options = {
   readonly replica: Pick<Replica, "state" | "onApplied" | "onReplaced">;
   /** The source of health check results. Returns null until health checking has started. */
-  readonly checks: () => Pick<DecisionLoop, "factsOf" | "evidenceOf"> | null;
+  readonly checks: () => Pick<DecisionLoop, "repliesOf"> | null;
   readonly clock: Clock;
 };
 
@@ -50,37 +51,45 @@ export class RedisClusters {
   #start(): KnownClusters {
     const { replica, clock } = this.#options;
     const known = new KnownClusters(clock);
-    const update = (): void => known.update(masterGroups(replica.state, known.all, this.#reports));
-    const refresh = (): void => {
-      this.#reports = this.#collectReports();
-      update();
-    };
-    refresh();
-    const cancelRefresh = repeatEvery(clock, REFRESH_EVERY_MS, refresh);
-    this.#unsubscribe = [cancelRefresh, replica.onApplied(update), replica.onReplaced(update)];
+    const update = (changed?: ReadonlySet<string>): void =>
+      known.update(masterGroups(replica.state, known.all, this.#reports, changed));
+    this.#collectReports();
+    update();
+    this.#unsubscribe = [
+      repeatEvery(clock, REFRESH_EVERY_MS, () => {
+        const changed = this.#collectReports();
+        if (changed.size > 0) update(changed);
+      }),
+      replica.onApplied(({ command }) => {
+        const changed = command === null ? null : clustersChangedBy(replica.state, command);
+        update(changed === null ? undefined : new Set(changed));
+      }),
+      replica.onReplaced(() => update()),
+    ];
     return known;
   }
 
-  #collectReports(): ReadonlyMap<string, ServerReport> {
+  /** Returns the clusters in which more than the progress of a server has changed. */
+  #collectReports(): ReadonlySet<string> {
     const { replica, clock } = this.#options;
     const checks = this.#options.checks();
+    const changed = new Set<string>();
+    if (checks === null) return changed;
     const reports = new Map<string, ServerReport>();
-    if (checks === null) return reports;
     const nowMs = clock.monotonicMs();
     for (const { name, type } of Object.values(replica.state.config.value.clusters)) {
       if (!CLUSTER_TYPES[type].speaksResp) continue;
       for (const node of clusterNodes(replica.state, name)) {
-        const last = this.#reports.get(nodeKey(node));
-        const replies = checks.evidenceOf(node).filter(({ outcome }) => /^(passed|degraded)$/.test(outcome));
-        const repliedAtMs =
-          replies.length === 0
-            ? (last?.progress.repliedAtMs ?? nowMs)
-            : nowMs - Math.min(...replies.map(({ ageMs }) => ageMs));
-        const report = serverReport(node, checks.factsOf(node), repliedAtMs, last) ?? last;
-        if (report !== undefined) reports.set(nodeKey(node), report);
+        const key = nodeKey(node);
+        const last = this.#reports.get(key);
+        const { facts, repliedAtMs } = checks.repliesOf(node);
+        const report = updateReport(last, serverReport(node, facts, repliedAtMs ?? last?.progress.repliedAtMs ?? nowMs, last));
+        if (report !== undefined) reports.set(key, report);
+        if (report !== last) changed.add(name);
       }
     }
-    return reports;
+    this.#reports = reports;
+    return changed;
   }
 }
 

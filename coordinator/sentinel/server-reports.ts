@@ -44,6 +44,28 @@ export function serverReport(
   };
 }
 
+/** Keeps the last report if only the progress is new, and updates that in place: the master groups share it. */
+export function updateReport(last: ServerReport | undefined, report: ServerReport | null): ServerReport | undefined {
+  if (report === null || last === undefined) return report ?? last;
+  const [old, { info }] = [last.info, report];
+  const isSame =
+    last.detachedAtMs === report.detachedAtMs &&
+    old.runId === info.runId &&
+    old.isPrimary === info.isPrimary &&
+    old.isLinkUp === info.isLinkUp &&
+    old.priority === info.priority &&
+    old.isAnnounced === info.isAnnounced &&
+    isSameEndpoint(old.source, info.source) &&
+    isSameEndpoint(old.announcedAs, info.announcedAs);
+  if (!isSame) return report;
+  Object.assign(last.progress, report.progress);
+  return last;
+}
+
+function isSameEndpoint(left: HostAndPort | null, right: HostAndPort | null): boolean {
+  return left?.host === right?.host && left?.port === right?.port;
+}
+
 /** Not `parseAddress()`, because a fenced server replicates from port 0. */
 function sourceOf(addr: string): HostAndPort | null {
   const colon = addr.lastIndexOf(":");
@@ -54,8 +76,8 @@ function sourceOf(addr: string): HostAndPort | null {
 function announcedEndpoint(node: NodeRef, facts: Facts): HostAndPort | null {
   const host = facts["replica_announce_ip"];
   const port = portOf(facts["replica_announce_port"]);
-  const address = parseAddress(node.addr);
-  if (address.kind !== "tcp" || (host === undefined && port === 0)) return null;
+  const address = host === undefined && port === 0 ? null : parseAddress(node.addr);
+  if (address?.kind !== "tcp") return null;
   return { host: host ?? address.host, port: port === 0 ? address.port : port };
 }
 

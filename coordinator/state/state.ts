@@ -7,6 +7,7 @@ import { commaList } from "../../common/text/name-list.js";
 import type { NodeRecord, StateView } from "./model.js";
 import { NodeRecords } from "./nodes/node-records.js";
 import { RunRecords } from "./triggers/run-records.js";
+import { FailoverRecords } from "./failover/failover-records.js";
 
 /** The writable form of `StateView`, for applying commands. Records are replaced, never changed. */
 export type State = {
@@ -37,7 +38,7 @@ export function emptyState(): State {
     runs: new RunRecords(),
     deliveries: new Map(),
     rollouts: new Map(),
-    failovers: new Map(),
+    failovers: new FailoverRecords(),
     predictions: [],
     incidents: new Map(),
     restarts: new Map(),

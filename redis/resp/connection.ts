@@ -125,6 +125,16 @@ export class RedisConnection {
     });
   }
 
+  /** Writes all commands that `send` sends with one system call, so that the server wakes up once. */
+  together<Result>(send: () => Result): Result {
+    this.#socket?.cork();
+    try {
+      return send();
+    } finally {
+      this.#socket?.uncork();
+    }
+  }
+
   /** Lets the caller write commands and parse replies itself. `onBytes` must copy what it keeps. */
   takeOver(onBytes: (bytes: Buffer) => void): Socket {
     if (this.#socket === null || !this.isOpen) throw this.#closeReason();

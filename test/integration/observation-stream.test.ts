@@ -5,7 +5,7 @@ import { fromBinary, toBinary } from "@bufbuild/protobuf";
 import { BatchEncoder } from "../../agent/stream/batch-encoder.js";
 import type { BufferedBatch } from "../../agent/stream/observation-buffer.js";
 import type { Observation, ObservationReport } from "../../common/model/observation.js";
-import { OBSERVATION_NUMBERS_MAX, ObservationReader } from "../../coordinator/fleet/agent-connection.js";
+import { OBSERVATION_NUMBERS_MAX, ObservationReader } from "../../coordinator/fleet/observation-reader.js";
 import { ObservationBatchSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { ObservationBatch } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { fc } from "../support/properties.js";

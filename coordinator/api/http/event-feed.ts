@@ -10,6 +10,7 @@ import type { ControlContext } from "../context.js";
 import { eventsAfter, firstEventBatch } from "../events/event-cursor.js";
 import { changeMessagesOf, toRedactedPlain } from "./change-message.js";
 import type { EventSubscription } from "./change-message.js";
+import { untilRoundMs } from "../../../common/async/repeat.js";
 
 /** The part of an HTTP response that the feed writes to. */
 export type EventSubscriber = {
@@ -264,7 +265,7 @@ export class EventFeed {
   }
 
   #heartbeat(): void {
-    this.#cancelHeartbeat = this.#clock.after(HEARTBEAT_MS, () => this.#heartbeat());
+    this.#cancelHeartbeat = this.#clock.after(untilRoundMs(this.#clock, HEARTBEAT_MS), () => this.#heartbeat());
     if (this.#channels.size === 0) return;
     const text = this.#heartbeatText();
     // Send it in one write with the pending messages, because writes are the expensive part.

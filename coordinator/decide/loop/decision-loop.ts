@@ -23,6 +23,7 @@ import { definitionOf } from "../../state/commands.js";
 import { AgentAbsences } from "./agent-absences.js";
 import { CheckDispatcher } from "./check-dispatcher.js";
 import { ChoreRunner } from "./chore-runner.js";
+import { hasResponded } from "../report-store.js";
 
 export type DecisionLoopOptions = {
   readonly coordinatorId: string;
@@ -136,6 +137,14 @@ export class DecisionLoop {
     return factsOf(this.#evidence(node));
   }
 
+  /** Like `factsOf`, with the monotonic time of the node's last reply to any observer. */
+  repliesOf(node: NodeRef): { readonly facts: Facts; readonly repliedAtMs: number | null } {
+    const evidence = this.#evidence(node);
+    const replies = evidence.map(({ history }) => history.report).filter(hasResponded);
+    const repliedAtMs = replies.length === 0 ? null : Math.max(...replies.map(({ takenAtMs }) => takenAtMs));
+    return { facts: factsOf(evidence), repliedAtMs };
+  }
+
   warningsOf(node: NodeRef): readonly string[] {
     return warningsOf(this.#evidence(node));
   }
@@ -216,7 +225,7 @@ export class DecisionLoop {
     if (this.#closing.signal.aborted || atMs >= this.#wakeAtMs) return;
     this.#cancelWake();
     this.#wakeAtMs = atMs;
-    this.#cancelWake = this.#options.clock.after(Math.max(0, atMs - this.#nowMs()), () => {
+    this.#cancelWake = this.#options.clock.after(Math.max(0, Math.ceil(atMs - this.#nowMs())), () => {
       this.#wakeAtMs = Infinity;
       this.#tick();
     });

@@ -19,8 +19,9 @@ import type { ByteChunks } from "../replicated-log.js";
 import { IncomingSnapshots, SnapshotSender } from "./snapshots.js";
 import { isDiskFull } from "../storage/disk.js";
 import type { LogStorage, PendingSnapshot } from "../storage/log-storage.js";
-import { Ticker } from "./timing.js";
+import { MAX_CATCH_UP_TICKS, Ticker } from "./timing.js";
 import type { PeerTransport, TransportHandler } from "../transport/peer-transport.js";
+import { RAFT_DEFAULTS } from "../raft/config.js";
 
 /** The components that `openRaftLog` creates for one member. */
 export type RaftParts = {
@@ -87,6 +88,7 @@ export class RaftRunner implements TransportHandler {
       clock,
       tickMs: () =>
         this.#isSingleMemberLeader ? SINGLE_MEMBER_TICK_FACTOR * options.tickMs : options.tickMs,
+      batchTicks: () => (options.core.role === "leader" && !this.#isSingleMemberLeader ? RAFT_DEFAULTS.heartbeatTicks : 1),
       onTicks: (count) => this.#onTicks(count),
     });
     this.wake();
@@ -113,6 +115,9 @@ export class RaftRunner implements TransportHandler {
   }
 
   onMessages(messages: readonly RaftMessage[]): void {
+    // A follower's ticks matter only once heartbeats stop, so its timer need not wake the process between them.
+    if (this.#options.core.role === "follower" && messages.some(({ kind }) => kind === "heartbeat"))
+      this.#ticker.restart(MAX_CATCH_UP_TICKS);
     this.#runOrFail(() => {
       for (const message of messages) this.#step(message);
     });
@@ -154,6 +159,7 @@ export class RaftRunner implements TransportHandler {
   }
 
   onDisconnected(peer: string): void {
+    this.#ticker.restart(1);
     this.#options.activity.onDisconnected(peer);
     this.#runOrFail(() => this.#options.core.reportDisconnected(peer));
     this.wake();
@@ -233,6 +239,7 @@ export class RaftRunner implements TransportHandler {
     const level = view.leaderId === this.#loggedLeaderId ? "debug" : "info";
     logger[level]("raft.leadership", { role: view.role, term: view.term, leader: view.leaderId });
     this.#loggedLeaderId = view.leaderId;
+    this.#ticker.reschedule();
     // Also without a leader, so that the queued proposals share the first write of the next one.
     proposals.resume();
     reads.resume();

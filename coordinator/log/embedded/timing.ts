@@ -57,6 +57,8 @@ type TickerOptions = {
   readonly clock: Clock;
   /** Returns the duration of the next tick. */
   readonly tickMs: () => number;
+  /** How many ticks are delivered together, because only the last of them can matter. Default: 1. */
+  readonly batchTicks?: () => number;
   /** Called with the number of elapsed ticks. */
   readonly onTicks: (count: number) => void;
 };
@@ -65,7 +67,7 @@ type TickerOptions = {
  * The most ticks delivered after a stall (a busy host, a paused process). Messages from peers are still unread at that
  * point, so counting all of the lost time would make the peers appear dead.
  */
-const MAX_CATCH_UP_TICKS = 3;
+export const MAX_CATCH_UP_TICKS = 3;
 
 /** Generates ticks from the monotonic clock. A late timer does not delay the following ticks. */
 export class Ticker {
@@ -77,7 +79,7 @@ export class Ticker {
   constructor(options: TickerOptions) {
     this.#options = options;
     this.#nextTickAtMs = options.clock.monotonicMs() + options.tickMs();
-    this.#schedule();
+    this.reschedule();
   }
 
   stop(): void {
@@ -85,12 +87,25 @@ export class Ticker {
     this.#cancel();
   }
 
-  #schedule(): void {
-    const waitMs = Math.max(0, this.#nextTickAtMs - this.#options.clock.monotonicMs());
-    this.#cancel = this.#options.clock.after(waitMs, () => this.#onTimer());
+  /** Delivers the ticks that have elapsed now, and the next `ticks` together. */
+  restart(ticks: number): void {
+    if (this.#options.clock.monotonicMs() >= this.#nextTickAtMs) this.#deliver();
+    this.reschedule(ticks);
   }
 
-  #onTimer(): void {
+  /** Like `restart`, but leaves the elapsed ticks to the timer. */
+  reschedule(ticks = this.#options.batchTicks?.() ?? 1): void {
+    const { clock, tickMs } = this.#options;
+    this.#cancel();
+    if (this.#isStopped) return;
+    const atMs = this.#nextTickAtMs + (ticks - 1) * tickMs();
+    this.#cancel = clock.after(Math.max(0, Math.ceil(atMs - clock.monotonicMs())), () => {
+      this.#deliver();
+      this.reschedule();
+    });
+  }
+
+  #deliver(): void {
     const { clock, onTicks } = this.#options;
     const tickMs = this.#options.tickMs();
     const lateMs = clock.monotonicMs() - this.#nextTickAtMs;
@@ -99,6 +114,5 @@ export class Ticker {
     const isStall = count > MAX_CATCH_UP_TICKS;
     this.#nextTickAtMs = isStall ? clock.monotonicMs() + tickMs : this.#nextTickAtMs + count * tickMs;
     onTicks(Math.min(count, MAX_CATCH_UP_TICKS));
-    if (!this.#isStopped) this.#schedule();
   }
 }

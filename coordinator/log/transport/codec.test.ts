@@ -17,7 +17,7 @@ import type { Member, Membership } from "../raft/membership.js";
 import type { RaftMessage, MessageBody } from "../raft/message.js";
 import { decodeEnvelopeBytes, encodeEnvelopeBytes } from "../../../test/support/raft/envelope-bytes.js";
 import { decodeEnvelope, encodeEnvelope } from "./codec.js";
-import { directCodec } from "./direct-codec.js";
+import { directCodec } from "../../../common/grpc/direct-codec.js";
 
 const index = fc.oneof(fc.nat(5), fc.nat(), fc.constant(Number.MAX_SAFE_INTEGER - 10));
 const positiveIndex = index.map((value) => value + 1);

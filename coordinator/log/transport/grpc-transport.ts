@@ -1,5 +1,5 @@
 import type { Clock } from "../../../common/async/clock.js";
-import { registerCodec } from "../../../common/grpc/message-codec.js";
+import { useDirectCodec } from "../../../common/grpc/direct-codec.js";
 import { RefusalLog } from "../../../common/grpc/refusal-log.js";
 import { bindService } from "../../../common/grpc/service.js";
 import type { BoundService, CallContext } from "../../../common/grpc/service.js";
@@ -18,7 +18,6 @@ import type { RaftMessage, MessageOf } from "../raft/message.js";
 import { IncarnationMismatch, RefusedPeers } from "./peer-auth.js";
 import type { LocalIdentity, MemberRoster } from "./peer-auth.js";
 import { NO_PROOF } from "./codec.js";
-import { directCodec } from "./direct-codec.js";
 import { InboundStream } from "./inbound-stream.js";
 import { PeerConnection } from "./peer-connection.js";
 import type { PeerConnectionOptions } from "./peer-connection.js";
@@ -57,8 +56,7 @@ const LINGER_MS = 10_000;
  * stream while that is responsive, and otherwise on the stream that the peer opened.
  */
 export function createGrpcTransport(options: GrpcTransportOptions): GrpcTransport {
-  for (const frame of [ExchangeRequestSchema, ExchangeResponseSchema])
-    registerCodec(frame, directCodec(frame));
+  useDirectCodec(ExchangeRequestSchema, ExchangeResponseSchema);
   return new Transport(options);
 }
 

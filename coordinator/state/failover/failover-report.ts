@@ -3,6 +3,7 @@ import { BY_ADOPTION, BY_INITIAL_PRIMARY, BY_OBSERVATION } from "../../../common
 import type { FailoverKind, FailoverReport } from "../../../common/model/failover.js";
 import type { FailoverRecord } from "./model.js";
 import type { StateView } from "../model.js";
+import { clusterFailovers } from "./failover-records.js";
 
 type History = Pick<StateView, "failovers">;
 
@@ -35,9 +36,9 @@ export function previousPrimary(state: History, record: FailoverRecord): string 
   const recorded = record.from ?? record.replaced;
   if (recorded !== undefined) return recorded;
   let previous: string | null = null;
-  for (const { id, cluster, to, end, isExpired } of state.failovers.values()) {
+  for (const { id, to, end, isExpired } of clusterFailovers(state, record.cluster)) {
     if (id === record.id) return previous;
-    if (cluster === record.cluster && end?.isDone === true) previous = isExpired === true ? null : to;
+    if (end?.isDone === true) previous = isExpired === true ? null : to;
   }
   return null;
 }

@@ -20,12 +20,14 @@ import type { CommandResult, NodeRecord, StateView } from "../model.js";
 import { endPredictions } from "./predictions.js";
 import { currentPrimary, primaryClaimants, primaryRecord } from "./primary.js";
 import { clusterConfig } from "../state.js";
+import { clusterFailovers } from "./failover-records.js";
 
 export function failoverInProgress(
   state: Pick<StateView, "failovers">,
   cluster: string,
 ): FailoverRecord | undefined {
-  return [...state.failovers.values()].find((each) => each.cluster === cluster && each.end === null);
+  for (const record of clusterFailovers(state, cluster)) if (record.end === null) return record;
+  return undefined;
 }
 
 /** Whether the node has never joined its cluster's replication. If it is a primary, its data is unrelated. */

@@ -15,6 +15,7 @@ import { isNotifiedChange } from "./failover-events.js";
 import { failoverReport } from "./failover-report.js";
 import type { PrimaryRecord } from "./primary.js";
 import { isOpenFence } from "./primary.js";
+import { clusterFailovers } from "./failover-records.js";
 
 /** An agent's report. `sinceMs` is on the leader's clock. */
 type NoteFenceCommand = { readonly type: "noteFence"; readonly fence: LoggedFence };
@@ -133,8 +134,8 @@ function endFence(
 
 /** The completed changes of a cluster's primary, oldest first. */
 export function primariesOf(state: Pick<StateView, "failovers">, cluster: string): readonly PrimaryRecord[] {
-  return [...state.failovers.values()].filter(
-    (record): record is PrimaryRecord => record.cluster === cluster && record.end?.isDone === true,
+  return [...clusterFailovers(state, cluster)].filter(
+    (record): record is PrimaryRecord => record.end?.isDone === true,
   );
 }
 

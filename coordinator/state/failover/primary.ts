@@ -6,6 +6,7 @@ import { nodeKey } from "../../../common/model/node.js";
 import type { FailoverEnd, FailoverRecord, FenceRecord } from "./model.js";
 import type { NodeRecord, StateView } from "../model.js";
 import { clusterConfig, clusterNodes, heldStateOf } from "../state.js";
+import { clusterFailovers } from "./failover-records.js";
 
 /** The newest completed change of a cluster's primary. Its `to` is the committed primary. */
 export type PrimaryRecord = FailoverRecord & { readonly end: FailoverEnd };
@@ -21,8 +22,8 @@ export function primaryRecord(
 /** Like `primaryRecord`, but the record may have expired. */
 export function lastChange(state: Pick<StateView, "failovers">, cluster: string): PrimaryRecord | undefined {
   let newest: FailoverRecord | undefined;
-  for (const record of state.failovers.values())
-    if (record.cluster === cluster && record.end?.isDone === true) newest = record;
+  for (const record of clusterFailovers(state, cluster))
+    if (record.end?.isDone === true) newest = record;
   return newest as PrimaryRecord | undefined;
 }
 

@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import type { Logger } from "../../../common/logging/logger.js";
 import type { CheckConfig } from "../../../common/config/checks/index.js";
-import { decodeLeaseRequest, encodeLease } from "../../../common/wire/lease.js";
+import { decodeLeaseRequest, encodeLease, encodeLeaseRequest } from "../../../common/wire/lease.js";
 import type { FenceChange } from "../../../agent/fencing/fencer-runner.js";
 import { Fencers } from "../../../agent/fencing/fencers.js";
 import type { LeaseRequest, LeaseResponse } from "../../../common/model/lease.js";
@@ -159,7 +159,7 @@ export class SimulatedAgent {
       const request = this.request();
       if (request === null) return;
       this.#timeOriginMs = (request.askedAtMs ?? 0) - process.monotonicMs();
-      this.#options.requestLeases(this, decodeLeaseRequest(create(LeaseRequestSchema, request)));
+      this.#options.requestLeases(this, decodeLeaseRequest(create(LeaseRequestSchema, encodeLeaseRequest(request))));
     });
   }
 }

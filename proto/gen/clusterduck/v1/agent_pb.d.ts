@@ -785,6 +785,23 @@ export declare type Repeats = Message<"clusterduck.v1.Repeats"> & {
    * @generated from field: repeated uint32 consecutive = 4;
    */
   consecutive: number[];
+
+  /**
+   * The attributes that have another value from this repeat on. These three lists are parallel among themselves.
+   *
+   * @generated from field: repeated uint32 changed_numbers = 5;
+   */
+  changedNumbers: number[];
+
+  /**
+   * @generated from field: repeated string changed_names = 6;
+   */
+  changedNames: string[];
+
+  /**
+   * @generated from field: repeated string changed_values = 7;
+   */
+  changedValues: string[];
 };
 
 /**
@@ -1060,6 +1077,13 @@ export declare type Welcome = Message<"clusterduck.v1.Welcome"> & {
    * @generated from field: bool accepts_switchovers = 8;
    */
   acceptsSwitchovers: boolean;
+
+  /**
+   * False from older coordinators, which ignore `LeaseRequest.changes` and the changed attributes in Repeats.
+   *
+   * @generated from field: bool accepts_changes = 9;
+   */
+  acceptsChanges: boolean;
 };
 
 /**
@@ -2158,6 +2182,13 @@ export declare type LeaseRequest = Message<"clusterduck.v1.LeaseRequest"> & {
    * @generated from field: bool needs_relay = 3;
    */
   needsRelay: boolean;
+
+  /**
+   * If set, the servers are those of the previous request on this stream, and `nodes` has only the changed reports.
+   *
+   * @generated from field: clusterduck.v1.LeaseChanges changes = 4;
+   */
+  changes?: LeaseChanges | undefined;
 };
 
 /**
@@ -2165,6 +2196,40 @@ export declare type LeaseRequest = Message<"clusterduck.v1.LeaseRequest"> & {
  * Use `create(LeaseRequestSchema)` to create a new message.
  */
 export declare const LeaseRequestSchema: GenMessage<LeaseRequest>;
+
+/**
+ * Updates the reports of the previous LeaseRequest. A server is identified by its position in the last full request.
+ *
+ * @generated from message clusterduck.v1.LeaseChanges
+ */
+export declare type LeaseChanges = Message<"clusterduck.v1.LeaseChanges"> & {
+  /**
+   * The position of each entry of `LeaseRequest.nodes`.
+   *
+   * @generated from field: repeated uint32 positions = 1;
+   */
+  positions: number[];
+
+  /**
+   * For each other server in turn: `silent_ms`, or -1 if that is unset, and `upstream_silent_ms`.
+   *
+   * @generated from field: repeated float silences_ms = 2;
+   */
+  silencesMs: number[];
+
+  /**
+   * For each server whose sample has new figures: its position, `offset`, `keys` and `aof_bytes`.
+   *
+   * @generated from field: repeated double figures = 3;
+   */
+  figures: number[];
+};
+
+/**
+ * Describes the message clusterduck.v1.LeaseChanges.
+ * Use `create(LeaseChangesSchema)` to create a new message.
+ */
+export declare const LeaseChangesSchema: GenMessage<LeaseChanges>;
 
 /**
  * The fences of the agent's Redis primaries that are not recorded yet. The agent repeats them until they are.
@@ -2377,6 +2442,13 @@ export declare type GuardedNode = Message<"clusterduck.v1.GuardedNode"> & {
    * @generated from field: bool is_stopping = 12;
    */
   isStopping: boolean;
+
+  /**
+   * What the server last replied, `silent_ms` ago. Unset if it does not respond, and from older agents.
+   *
+   * @generated from field: clusterduck.v1.ServerSample sample = 13;
+   */
+  sample?: ServerSample | undefined;
 };
 
 /**
@@ -2384,6 +2456,41 @@ export declare type GuardedNode = Message<"clusterduck.v1.GuardedNode"> & {
  * Use `create(GuardedNodeSchema)` to create a new message.
  */
 export declare const GuardedNodeSchema: GenMessage<GuardedNode>;
+
+/**
+ * Lets the leader follow a server without querying it.
+ *
+ * @generated from message clusterduck.v1.ServerSample
+ */
+export declare type ServerSample = Message<"clusterduck.v1.ServerSample"> & {
+  /**
+   * Stands for the role, the replication ID, the replicas and everything else that only an event changes.
+   *
+   * @generated from field: string outline = 1;
+   */
+  outline: string;
+
+  /**
+   * @generated from field: double offset = 2;
+   */
+  offset: number;
+
+  /**
+   * @generated from field: double keys = 3;
+   */
+  keys: number;
+
+  /**
+   * @generated from field: double aof_bytes = 4;
+   */
+  aofBytes: number;
+};
+
+/**
+ * Describes the message clusterduck.v1.ServerSample.
+ * Use `create(ServerSampleSchema)` to create a new message.
+ */
+export declare const ServerSampleSchema: GenMessage<ServerSample>;
 
 /**
  * @generated from message clusterduck.v1.Lease
@@ -2442,6 +2549,13 @@ export declare type Lease = Message<"clusterduck.v1.Lease"> & {
    * @generated from field: bool is_relayed = 8;
    */
   isRelayed: boolean;
+
+  /**
+   * Only `asked_at_ms` differs from the previous Lease on this stream. Sent only after a request with `changes`.
+   *
+   * @generated from field: bool is_repeat = 9;
+   */
+  isRepeat: boolean;
 };
 
 /**

@@ -1,0 +1,85 @@
+/**
+ * Lets the loop of a healthy cluster sleep. The agents' reports then keep the evidence current, but never cause an action:
+ * any report that does not confirm the last view ends the rest, and the loop queries the servers itself.
+ */
+import type { Clock } from "../../common/async/clock.js";
+import { TIMING } from "../../common/model/failover-timing.js";
+import type { ClusterObserver } from "./observer.js";
+import type { ClusterView, FailoverWait, ServerView } from "./view.js";
+
+export type RestOptions = {
+  readonly observer: Pick<ClusterObserver, "followReports">;
+  readonly clock: Clock;
+  /** Wakes the loop. */
+  readonly onChange: () => void;
+};
+
+export class Rest {
+  readonly #options: RestOptions;
+  /** When the loop checks passwords and settings again. Null while it does not rest. */
+  #untilMs: number | null = null;
+  #confirmedUntilMs = 0;
+  #cancel: () => void = () => undefined;
+
+  constructor(options: RestOptions) {
+    this.#options = options;
+  }
+
+  get isActive(): boolean {
+    return this.#untilMs !== null;
+  }
+
+  /** Returns whether the cluster may rest after this view. If so, `onChange` is called when the rest is over. */
+  begin(view: ClusterView, action: FailoverWait): boolean {
+    if (!isSteady(view, action) || !this.#follow()) return false;
+    // Clusters that are due within the same second share a wake-up.
+    this.#untilMs = Math.ceil((view.nowMs + TIMING.restartMs) / TIMING.secondMs) * TIMING.secondMs;
+    this.#watch();
+    return true;
+  }
+
+  /** Call it whenever an agent has reported on a server of the cluster. */
+  onReport(): void {
+    if (this.isActive && !this.#follow()) this.#wake();
+  }
+
+  end(): void {
+    this.#untilMs = null;
+    this.#cancel();
+  }
+
+  #follow(): boolean {
+    this.#confirmedUntilMs = this.#options.observer.followReports();
+    return this.#confirmedUntilMs > this.#options.clock.monotonicMs();
+  }
+
+  /** One timer for many reports: when it fires, later ones have usually postponed the end. */
+  #watch(): void {
+    const { clock } = this.#options;
+    const leftMs = Math.min(this.#confirmedUntilMs, this.#untilMs ?? 0) - clock.monotonicMs();
+    if (leftMs <= 0) return this.#wake();
+    this.#cancel = clock.after(Math.ceil(leftMs), () => this.#watch());
+  }
+
+  #wake(): void {
+    this.end();
+    this.#options.onChange();
+  }
+}
+
+/** Whether time alone cannot change the plan or the evidence. */
+function isSteady(view: ClusterView, action: FailoverWait): boolean {
+  const { primary, record, evidence, servers } = view;
+  const isSettled = action.reason === "settled" && action.problems.length === 0 && action.untilMs === undefined;
+  if (view.mode !== "auto" || !isSettled || primary?.status == null || record === undefined) return false;
+  // What a new primary's AOF guarantees, and when a primary that cannot save is replaced, depend on the time.
+  if (view.wallMs - record.end.atMs < TIMING.absentMs || primary.status.hasFailedToPersist) return false;
+  const { replicationId } = primary.status;
+  const isSteadyReplica = ({ addr, status, failure }: ServerView): boolean => {
+    const entry = evidence?.replicas[addr];
+    if (status === null) return failure?.kind === "refused" && entry?.exclusion !== null;
+    const isInSync = entry?.exclusion === null && entry.behindSinceMs === null;
+    return isInSync && status.isLinkUp && status.replicationId === replicationId;
+  };
+  return servers.every((server) => server === primary || isSteadyReplica(server));
+}
