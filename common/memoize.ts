@@ -9,3 +9,12 @@ export function memoizeByObject<Key extends object, Value>(
     return value;
   };
 }
+
+/** Computes a value at most once per turn of the event loop. */
+export function memoizeForTurn<Value extends object>(compute: () => Value): () => Value {
+  let value: Value | null = null;
+  return () => {
+    if (value === null) setImmediate(() => (value = null));
+    return (value ??= compute());
+  };
+}

@@ -6,6 +6,7 @@ import { parseAddress } from "../common/model/address.js";
 import type { Address } from "../common/model/address.js";
 import { loadClientTls, readOptionFile } from "../common/tls/client-options.js";
 import type { RedisEndpoint } from "./resp/connection.js";
+import { memoizeByObject } from "../common/memoize.js";
 
 /** The connection options that the `basic` and `info` checks share. */
 export type RedisOptions = Pick<InfoOptions, "username" | "password" | "password_file" | "tls" | "database">;
@@ -34,16 +35,20 @@ export function endpointLoader(
   addr: string,
   reach = addr,
 ): () => Promise<RedisEndpoint> {
-  const options = checks.find(({ type }) => type === "info" || type === "basic")?.options ?? {};
-  const { username, password, password_file, tls, database } = options;
-  const picked = { username, password, password_file, tls, database };
-  const defined = Object.fromEntries(Object.entries(picked).filter(([, value]) => value !== undefined));
   const address = parseAddress(addr);
   return async () => ({
-    ...(await loadEndpoint({ address, reach: parseAddress(reach) }, infoOptions.parse(defined))),
+    ...(await loadEndpoint({ address, reach: parseAddress(reach) }, connectionOptionsOf(checks))),
     isBrief: false,
   });
 }
+
+/** An agent connects to a dead server many times per second. */
+const connectionOptionsOf = memoizeByObject((checks: readonly CheckConfig[]): RedisOptions => {
+  const options = checks.find(({ type }) => type === "info" || type === "basic")?.options ?? {};
+  const { username, password, password_file, tls, database } = options;
+  const picked = { username, password, password_file, tls, database };
+  return infoOptions.parse(Object.fromEntries(Object.entries(picked).filter(([, value]) => value !== undefined)));
+});
 
 /** An empty or absent name means Redis's default user. */
 export function isSameRedisUser(one: string | undefined, other: string | undefined): boolean {

@@ -78,11 +78,14 @@ export class KnownClusters {
   readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #listeners = new Listeners<readonly SentinelEvent[]>();
   readonly onChange = this.#listeners.add;
+  /** Brings the `progress` of a cluster's instances up to date, in place. */
+  readonly refreshProgress: (cluster: string) => void;
   #all: readonly MasterGroup[] = [];
   /** By cluster, and then by `instanceName`. */
   #tracked = new Map<string, ReadonlyMap<string, TrackedInstance>>();
 
-  constructor(clock: Pick<Clock, "monotonicMs">, all: readonly MasterGroup[] = []) {
+  constructor(clock: Pick<Clock, "monotonicMs">, all: readonly MasterGroup[] = [], refreshProgress: (cluster: string) => void = () => undefined) {
+    this.refreshProgress = refreshProgress;
     this.#clock = clock;
     this.update(all);
   }

@@ -31,7 +31,7 @@ export type SentinelTier = {
 
 /** Everything that a reply is made from. `nowMs` is monotonic. */
 export type SentinelView = SentinelTier & {
-  readonly clusters: Pick<KnownClusters, "all" | "since">;
+  readonly clusters: Pick<KnownClusters, "all" | "since" | "refreshProgress">;
   readonly nowMs: number;
 };
 
@@ -43,6 +43,7 @@ const UNUSED_SETTINGS = { "failover-timeout": 180_000, "parallel-syncs": 1 };
 export const DEFAULT_PRIORITY = 100;
 
 export function masterRecord(cluster: MasterGroup, view: SentinelView): InstanceRecord {
+  view.clusters.refreshProgress(cluster.name);
   return toRecord({
     ...serverFields(cluster.primary, cluster, view),
     "config-epoch": cluster.epoch,
@@ -54,6 +55,7 @@ export function masterRecord(cluster: MasterGroup, view: SentinelView): Instance
 }
 
 export function replicaRecords(cluster: MasterGroup, view: SentinelView): readonly InstanceRecord[] {
+  view.clusters.refreshProgress(cluster.name);
   const announced = cluster.replicas.filter(
     ({ info, isForeign }) => info?.isAnnounced !== false && isForeign !== true,
   );

@@ -20,6 +20,7 @@ import type { KnownClusters, SentinelEvent } from "./known-clusters.js";
 import { createListener } from "./listener.js";
 import type { SentinelTier } from "./records.js";
 import { createRequestReader } from "./request-reader.js";
+import { memoizeForTurn } from "../common/memoize.js";
 
 export type SentinelOptions = {
   readonly config: SentinelConfig;
@@ -41,7 +42,9 @@ const UNREAD_BYTES_MAX = 1024 * 1024;
  * @throws ClusterduckError LISTEN_FAILED, or an error about the password file or the certificate.
  */
 export async function startSentinel(options: SentinelOptions): Promise<SentinelServer> {
-  const { config, clusters, tier, operations, clock } = options;
+  const { config, clusters, operations, clock } = options;
+  // After a mass failure, hundreds of clients ask at once.
+  const tier = memoizeForTurn(options.tier);
   const { listen } = config;
   const auth = await SentinelAuth.open(config);
   const clients = new Map<Socket, SentinelClient>();

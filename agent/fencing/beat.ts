@@ -2,7 +2,7 @@ import type { Clock } from "../../common/async/clock.js";
 import { TIMING } from "../../common/model/failover-timing.js";
 
 /** One server may be polled without a pause. Each further one lengthens the pause of all by this much. */
-const SPIN_SHARE_MS = 2 * TIMING.spinMs;
+const SPIN_SHARE_MS = 4 * TIMING.spinMs;
 
 /** Paces the fencers of one agent. They share a timer, because waking the process costs more than checking a server. */
 export class Beat {

@@ -18,6 +18,7 @@ import type { FenceChange } from "./fencer-runner.js";
 import { DryRunRedis, LocalRedis } from "./local-redis.js";
 import type { LocalRedisOptions } from "./local-redis.js";
 import type { FencingMemory, FencingMemoryStore } from "./memory.js";
+import { RequestPacer } from "./request-pacer.js";
 import { UpstreamWatch } from "./upstream-watch.js";
 import { groupBy } from "../../common/group-by.js";
 
@@ -48,6 +49,8 @@ type FencerEntry = {
 export class Fencers {
   readonly #options: FencersOptions;
   readonly #beat: Beat;
+  readonly #pacer: RequestPacer;
+  readonly #requestLeases = (): void => this.#pacer.request(this.#entries.size);
   readonly #entries = new Map<NodeKey, FencerEntry>();
   /** The nodes that another agent with this ID fences. */
   readonly #ceded = new Set<NodeKey>();
@@ -69,6 +72,7 @@ export class Fencers {
   constructor(options: FencersOptions) {
     this.#options = options;
     this.#beat = new Beat(options.clock);
+    this.#pacer = new RequestPacer(options.clock, options.requestLeases);
     this.#memories = new Map(options.memories);
     this.#saved = new Map(options.memories);
     this.#leaderRespondedMs = options.clock.monotonicMs();
@@ -154,7 +158,7 @@ export class Fencers {
     const runId = this.#entries.get(nodeKey(node))?.fencer.runId;
     if (runId === undefined) return;
     this.#stops.set(nodeKey(node), { runId, untilMs: this.#options.clock.monotonicMs() + durationMs });
-    this.#options.requestLeases();
+    this.#requestLeases();
   }
 
   isStopping(node: NodeRef): boolean {
@@ -198,7 +202,7 @@ export class Fencers {
       for (const fencer of fencers) fencer.handle({ kind: "refused", askedMs });
     }
     // The leader waits for the next request as the acknowledgement of an unsolicited message.
-    if (lease.askedAtMs === 0) this.#options.requestLeases();
+    if (lease.askedAtMs === 0) this.#requestLeases();
   }
 
   /**
@@ -227,9 +231,9 @@ export class Fencers {
   }
 
   async #renew(signal: AbortSignal): Promise<void> {
-    const { clock, requestLeases } = this.#options;
+    const { clock } = this.#options;
     while (!signal.aborted) {
-      if (this.#entries.size > 0) requestLeases();
+      if (this.#entries.size > 0) this.#pacer.sendNow();
       if (clock.monotonicMs() >= this.#saveRetryAtMs) void this.#save();
       if (this.#entries.size === 0 && this.#saveRetryAtMs === Infinity) await this.#work.wait(signal);
       // The request follows the beat, so that it carries the servers' replies.
@@ -238,7 +242,7 @@ export class Fencers {
   }
 
   #start(key: NodeKey, node: ScheduledNode, previous?: FencerRunner): FencerEntry {
-    const { clock, logger, requestLeases, connect, findProcess } = this.#options;
+    const { clock, logger, connect, findProcess } = this.#options;
     const { addr } = node.node;
     const { checks } = node;
     const isObserved = node.guard === undefined;
@@ -281,7 +285,7 @@ export class Fencers {
         },
       }),
       failsafe: new Failsafe(clock, driverFor),
-      onChange: requestLeases,
+      onChange: this.#requestLeases,
       previous,
       firstLeaseMs: node.guard?.firstLeaseMs,
       onFenceChange: (change) => this.#options.onFenceChange?.(node.node, change, isObserved),
@@ -290,7 +294,7 @@ export class Fencers {
     this.#entries.set(key, entry);
     this.#work.wake();
     void fencer.run(entry.stopping.signal);
-    requestLeases();
+    this.#requestLeases();
     return entry;
   }
 
@@ -310,7 +314,7 @@ export class Fencers {
   }
 
   async #save(): Promise<void> {
-    const { clock, onMemoryChange, requestLeases } = this.#options;
+    const { clock, onMemoryChange } = this.#options;
     const memories = new Map(this.#memories);
     this.#saveRetryAtMs = Infinity;
     if ((await onMemoryChange()) === false) {
@@ -319,7 +323,7 @@ export class Fencers {
       return;
     }
     this.#saved = memories;
-    requestLeases();
+    this.#requestLeases();
   }
 }
 

@@ -209,7 +209,7 @@ export class LocalRedis {
     const isRefused = isConnectionRefused(driverCause(thrown));
     this.#isResponding = false;
     // An error reply comes from a running server, which may be a new process.
-    this.#hasExited = replyErrorOf(thrown) === "" && (this.#process?.hasExited?.() ?? isRefused);
+    this.#hasExited = replyErrorOf(thrown) === "" && ((this.#hasExited && isRefused) || (this.#process?.hasExited?.() ?? isRefused));
     // A TLS server that has reached maxclients closes new connections, and a firewall refuses them.
     const isLockedOut = !this.#hasExited && (isRefused || isHangUp(driverCause(thrown)));
     this.#lockedOutSinceMs = isLockedOut ? Math.min(this.#lockedOutSinceMs, nowMs) : Infinity;

@@ -33,6 +33,7 @@ export class CheckReporter {
   /** Updated in place, like a watch's cadence. */
   readonly #streak: Streak = { ...NO_STREAK };
   #last: ObservationReport | null = null;
+  #exit: ProcessEvidence | null = null;
   #hasReportedOverdue = false;
   #cancelExitPoll: (() => void) | null = null;
 
@@ -62,7 +63,11 @@ export class CheckReporter {
       if (this.#streak.outcome !== "passing") this.#host.onAlive(this.#node.addr);
     }
     Object.assign(this.#streak, extendStreak(this.#streak, observation, nowMs));
-    const evidence = mayBeExit(observation) ? this.#host.evidence(this.#node.addr) : null;
+    // A refusal shows that still nothing listens, so the socket list need not be read again.
+    const isRefused = observation.outcome === "failed" && observation.reason === "refused";
+    const knownExit = isRefused && previous?.hasProcessExited === true ? this.#exit : null;
+    const evidence = knownExit ?? (mayBeExit(observation) ? this.#host.evidence(this.#node.addr) : null);
+    this.#exit = evidence?.state === "exited" ? evidence : null;
     if (evidence?.state === "running" && isSuspicious(this.#streak, config)) this.#pollForExit(0);
     const hasProcessExited = evidence?.state === "exited";
     const reported = hasProcessExited ? withExit(observation, evidence.detail) : observation;

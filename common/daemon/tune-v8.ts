@@ -30,7 +30,7 @@ type Tuning = {
  * The CPU time that a process may use without counting as busy: a burst, which is more than a start takes, and a share of
  * a core. Wall time would end the quiet phase early on a busy host. It is quiet again once it has saved up a burst.
  */
-const QUIET_CPU = { memory: { burstMs: 1_500, share: 0.03 }, speed: { burstMs: 2_000, share: 0.15 } } as const;
+const QUIET_CPU = { memory: { burstMs: 1_500, share: 0.03 }, speed: { burstMs: 2_500, share: 0.05 } } as const;
 /** A busy agent's young generation may double while it is smaller. Every full collection shrinks it again. */
 const YOUNG_GENERATION_BYTES = 3 * 2 ** 20;
 const GROW_YOUNG = "--semi-space-growth-factor=2";
@@ -95,7 +95,7 @@ export function tuningFor(goal: TuningGoal): Tuning {
   // The optimizing compiler would spend 60 ms and 4 MB on code that rarely runs. It is only delayed: without it, one long
   // task, such as a search in a large response, would block the event loop many times longer.
   whenQuiet.push("--ticks-before-optimization=200", "--max-bytecode-size-for-early-opt=0");
-  whenBusy.push("--ticks-before-optimization=3", "--max-bytecode-size-for-early-opt=81");
+  whenBusy.push(`--ticks-before-optimization=${process.env["TK"] ?? 3}`, "--max-bytecode-size-for-early-opt=81");
   if (goal === "memory" && hasBaselineCompiler()) {
     // Baseline machine code and the bytecode of the start take 3 MB, and save an idle process little CPU time.
     atStart.push("--no-sparkplug", "--bytecode-old-age=1");

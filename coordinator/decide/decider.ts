@@ -17,6 +17,7 @@ import { clusterNodes } from "../state/state.js";
 import { checkedRoleOf, isRoleChecked } from "./checked-role.js";
 import { DecisionQueue, isSameChange } from "./decision-queue.js";
 import type { NodeStateChange } from "./decision-queue.js";
+import { overdueMs } from "./evidence.js";
 import type { Evidence } from "./evidence.js";
 import { readVerdictOf } from "./read-verdict.js";
 import { ReportStore } from "./report-store.js";
@@ -77,6 +78,11 @@ export class Decider {
   readonly #dirty = new Set<NodeKey>();
   /** The time of each other coordinator's last heartbeat, which renews its votes. */
   readonly #heartbeatAtMs = new Map<string, number>();
+  /** Counts the reports with news and the commits. A routine report on a settled node matters only after one of them. */
+  #changes = 0;
+  /** That count at the last commit, and at the last news in each cluster since. */
+  #committedAt = 0;
+  readonly #changedAt = new Map<string, number>();
   #isLeader = false;
   #term = 0;
   #leaderSinceMs: number;
@@ -92,14 +98,21 @@ export class Decider {
     this.#store.onConnected(coordinatorObserverId(context.coordinatorId), context.coordinatorId, nowMs);
   }
 
-  onReports(observer: string, reports: readonly ObservationReport[], nowMs: number): void {
+  /** Returns whether a `tick` is due. */
+  onReports(observer: string, reports: readonly ObservationReport[], nowMs: number): boolean {
     for (const report of reports) {
       const key = nodeKey(report.node);
       const record = this.#context.state.nodes.get(key);
       if (record === undefined) continue;
-      this.#tracker.track(key, record, nowMs);
-      if (this.#store.receive(observer, report)) this.#dirty.add(key);
+      const { settledAt } = this.#tracker.track(key, record, nowMs);
+      const isRoutine = this.#store.isRoutine(observer, key, report);
+      if (!this.#store.receive(observer, report)) continue;
+      // A replica's verdict also depends on its primary's reports, and on the state.
+      if (!isRoutine) this.#changedAt.set(record.cluster, ++this.#changes);
+      const changedAt = Math.max(this.#committedAt, this.#changedAt.get(record.cluster) ?? 0);
+      if (settledAt === null || settledAt < changedAt) this.#dirty.add(key);
     }
+    return this.#dirty.size > 0;
   }
 
   onHeartbeat(observer: string, overload: Pick<ObserverOverload, "level">): void {
@@ -151,6 +164,8 @@ export class Decider {
 
   /** Call for every applied log entry, including those that another coordinator proposed. */
   onCommitted(command: Command | null): void {
+    this.#committedAt = ++this.#changes;
+    this.#changedAt.clear();
     if (command === null) return;
     if (command.type === "cut") this.#settle(command.transitions);
     else if (command.type === "applyConfig") this.markAllDirty();
@@ -276,9 +291,18 @@ export class Decider {
     this.#queue.setChange(key, this.#isLeader && isWanted ? change : null, nowMs);
     this.#queue.setSuspect(key, verdict.isSuspect && to === record.state && to !== verdict.state, nowMs);
 
-    this.#tracker.reschedule(tracked, record, verdict, nowMs);
+    const isPending = isWanted || isHeld || tracked.missingSinceMs !== null || change.readObjection !== undefined;
+    const isSettled = !isPending && counted.kind === "decided" && !hasRoleCheck(cluster) && isPlainlyHealthy(record, evaluated);
+    tracked.settledAt = isSettled ? this.#changes : null;
+    this.#tracker.reschedule(tracked, record, verdict, nowMs, isSettled ? this.#overdueInMs(evidence) : 0);
     if (!this.#probes.claim(key, tracked, verdict, nowMs)) return null;
     return { node: scheduledNode(record, cluster), durationMs: PROBE_MS };
+  }
+
+  #overdueInMs(evidence: readonly Evidence[]): number {
+    const leftMs = ({ check, observer, ageMs }: Evidence): number =>
+      overdueMs(check, this.#store.observer(observer).overloadLevel) - ageMs;
+    return Math.min(...evidence.filter(({ isOverdue }) => !isOverdue).map(leftMs));
   }
 
   /** The votes that count: fresh ones, from current coordinators, for the current configuration revision. */
@@ -348,4 +372,17 @@ export class Decider {
   markAllDirty(): void {
     for (const key of this.#context.state.nodes.keys()) this.#dirty.add(key);
   }
+}
+
+/** More passes cannot change the verdict. */
+function isPlainlyHealthy(record: NodeRecord, { verdict, evidence }: EvaluatedNode): boolean {
+  const current = evidence.filter(({ isOverdue }) => !isOverdue);
+  return (
+    record.state === "healthy" &&
+    verdict.state === "healthy" &&
+    !verdict.isSuspect &&
+    !verdict.isProbeWanted &&
+    current.length > 0 &&
+    current.every(({ history, check }) => history.report.observation.outcome === "passed" && history.sameOutcome >= check.rise)
+  );
 }

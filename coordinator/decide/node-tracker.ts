@@ -22,6 +22,8 @@ export type TrackedNode = {
   /** See `ReadVerdict`. */
   missingSinceMs: number | null;
   probedUntilMs: number;
+  /** Set while the node is healthy and nothing is pending: the decider's count of changes at its last evaluation. */
+  settledAt: number | null;
   /** When the sweep next selects the node. */
   dueMs: number;
 };
@@ -30,6 +32,8 @@ export type TrackedNode = {
 const SWEEP_MS = 250;
 /** How often a stable node, whose verdict and state agree, is evaluated. */
 export const STABLE_SWEEP_MS = 1_500;
+/** A settled node is evaluated when a report could become overdue, but at least this often, to repeat its vote. */
+const SETTLED_SWEEP_MS = 4_000;
 /** The most nodes per millisecond that are evaluated while they are stable or lack evidence. */
 const SWEPT_PER_MS = 5;
 /** How long votes include the last report of an observer that left or probed only once. */
@@ -71,6 +75,7 @@ export class NodeTracker {
       roleCheckedAtMs: nowMs,
       missingSinceMs: null,
       probedUntilMs: -Infinity,
+      settledAt: null,
       dueMs: nowMs,
     };
     this.#nodes.set(key, tracked);
@@ -99,10 +104,13 @@ export class NodeTracker {
     }
   }
 
-  reschedule(tracked: TrackedNode, record: NodeRecord, verdict: Verdict, nowMs: number): void {
+  /** @param overdueInMs For a settled node: when its first report becomes overdue, unless another one follows. */
+  reschedule(tracked: TrackedNode, record: NodeRecord, verdict: Verdict, nowMs: number, overdueInMs = 0): void {
     const isStable = verdict.state === record.state;
     const spreadMs = !isStable && verdict.isInformed ? 0 : this.#nodes.size / SWEPT_PER_MS;
-    tracked.dueMs = nowMs + Math.max(isStable ? STABLE_SWEEP_MS : SWEEP_MS, spreadMs);
+    // Settled nodes are evaluated together, on whole seconds: the first evaluation after a pause costs as much as ten.
+    const settledMs = Math.floor((nowMs + Math.min(overdueInMs, SETTLED_SWEEP_MS)) / 1_000) * 1_000 - nowMs;
+    tracked.dueMs = nowMs + Math.max(isStable ? STABLE_SWEEP_MS : SWEEP_MS, spreadMs, settledMs);
   }
 
   /** Records whether too few coordinators have evidence. A node becomes unknown after a long such silence. */

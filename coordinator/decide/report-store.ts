@@ -71,6 +71,14 @@ export class ReportStore {
     return true;
   }
 
+  /** Whether a report only continues the stored passes, with at most new figures. Ask before `receive`. */
+  isRoutine(observer: string, key: NodeKey, report: ObservationReport): boolean {
+    const before = this.#nodes.get(key)?.get(observer)?.get(report.check);
+    if (before?.isVerified !== true || report.isDoubt || report.consecutive <= before.report.consecutive) return false;
+    const [old, current] = [before.report.observation, report.observation];
+    return old.outcome === "passed" && current.outcome === "passed" && differsOnlyInFigures(old.facts, current.facts);
+  }
+
   /** A new boot ID means that the observer restarted, which makes its earlier reports unverified. */
   onConnected(observer: string, bootId: string, nowMs: number): void {
     const before = this.observer(observer);
@@ -154,6 +162,30 @@ const NO_REPORTS: ReadonlyMap<string, ReadonlyMap<string, CheckHistory>> = new M
 
 export function hasResponded(report: ObservationReport): boolean {
   return report.observation.outcome === "passed" || report.observation.outcome === "degraded";
+}
+
+/** The facts of a Redis server that change all the time, and that no verdict on a healthy node depends on. */
+const FIGURES: ReadonlySet<string> = new Set([
+  "uptime_in_seconds",
+  "round_trip_p99_ms",
+  "keys",
+  "evicted_keys",
+  "used_memory",
+  "connected_clients",
+  "blocked_clients",
+  "master_repl_offset",
+  "slave_repl_offset",
+  "slave_read_repl_offset",
+  "master_last_io_seconds_ago",
+  "lag_seconds",
+  "lag_bytes",
+  "replica_lag_bytes",
+]);
+
+function differsOnlyInFigures(old: Facts | undefined, current: Facts | undefined): boolean {
+  if (old === current || old === undefined || current === undefined) return old === current;
+  const names = Object.keys(current);
+  return names.length === Object.keys(old).length && names.every((name) => old[name] === current[name] || FIGURES.has(name));
 }
 
 function updateHistory(before: CheckHistory | undefined, report: ObservationReport): CheckHistory {

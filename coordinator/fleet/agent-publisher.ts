@@ -63,6 +63,10 @@ const RECONNECT_WITHIN_MIN_MS = 1_000;
  * and sending every change would delay heartbeats until agents are dropped.
  */
 const STORM_PAUSE_PER_AGENT_MS = 1;
+/** An agent with this many nodes gets its next assignment only after a pause. */
+const PAUSED_FROM_NODES = 20;
+const ASSIGNMENT_PAUSE_PER_NODE_MS = 4;
+const ASSIGNMENT_PAUSE_MAX_MS = 1_000;
 
 /** Keeps agents up to date: flags a changed topic for sending on their connections, and builds its message. */
 export class AgentPublisher {
@@ -76,6 +80,8 @@ export class AgentPublisher {
   readonly #closing = new AbortController();
   /** New connections that wait for their first list of services. */
   readonly #awaitingServices = new Map<AgentConnection, AgentHello>();
+  /** By agent ID. Each function asks for another assignment at the end of the pause. */
+  readonly #assignmentPauses = new Map<string, () => void>();
   /** Null until the first agent needs the topic. */
   #unsubscribePrimaries: (() => void) | null = null;
   #unsubscribeServices: (() => void) | null = null;
@@ -174,7 +180,22 @@ export class AgentPublisher {
 
   sendAssignments(agentIds: ReadonlySet<string> | readonly string[] | "all"): void {
     if (agentIds === "all") this.#broadcasts.assignment.send();
-    else for (const id of agentIds) this.#agents.get(id)?.connection?.sendAssignment();
+    else for (const id of new Set(agentIds)) this.#sendAssignment(id);
+  }
+
+  /** Both sides visit all of an agent's nodes for any change, so the changes of a mass failover share their messages. */
+  #sendAssignment(id: string): void {
+    const agent = this.#agents.get(id);
+    if (agent === undefined || this.#assignmentPauses.has(id)) return void this.#assignmentPauses.get(id)?.();
+    agent.connection?.sendAssignment();
+    if (agent.assignedCount < PAUSED_FROM_NODES) return;
+    let isDue = false;
+    this.#assignmentPauses.set(id, () => (isDue = true));
+    const pauseMs = Math.min(agent.assignedCount * ASSIGNMENT_PAUSE_PER_NODE_MS, ASSIGNMENT_PAUSE_MAX_MS);
+    void this.#options.clock.sleep(pauseMs, this.#closing.signal).then(() => {
+      this.#assignmentPauses.delete(id);
+      if (isDue && !this.#closing.signal.aborted) this.#sendAssignment(id);
+    });
   }
 
   /** Sends the members and the pool orders if `applied` changed them. It is null if a snapshot replaced the state. */

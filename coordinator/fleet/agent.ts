@@ -185,6 +185,10 @@ export class FleetAgent {
     };
   }
 
+  get assignedCount(): number {
+    return this.#sentAssignment.size;
+  }
+
   /** Whether the agent's assignment includes a node of this cluster. */
   checksNodeIn(cluster: string): boolean {
     for (const { node } of this.#sentAssignment.values()) if (node.cluster === cluster) return true;

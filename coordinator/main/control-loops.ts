@@ -102,7 +102,10 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers) {
     },
   });
   closers.own(schedule);
-  const onVoted = (nodes: readonly NodeRef[]): void => tier()?.voted(nodes);
+  const onVoted = (nodes: readonly NodeRef[]): void => {
+    tier()?.voted(nodes);
+    redisClusters.refresh(nodes);
+  };
   const loop = closers.own(
     new DecisionLoop({ ...base("health"), fleet, schedule, clock: logClock, onVoted }),
   );

@@ -21,6 +21,10 @@ export type MonitorOptions = ChecklistSources & {
   readonly logger: Logger;
   /** Aborting it closes the connections to Redis. */
   readonly signal: AbortSignal;
+  /** Reserves the next free time for an inspection in the background, and returns the wait until then. */
+  readonly reserveInspectionMs?: () => number;
+  /** How many clusters are monitored. */
+  readonly clusterCount?: () => number;
   /** Replaced in tests. */
   readonly inspect?: typeof inspectCluster;
 };
@@ -29,8 +33,8 @@ export type MonitorOptions = ChecklistSources & {
 const AFTER_CHANGE_MS = 1_000;
 /** The interval between evaluations. Each one assesses replication and agents; only some inspect the servers. */
 const EVALUATE_MS = { healthy: 5_000, withProblem: 1_000 };
-/** The interval between inspections, which connect to the servers and read their settings. */
-const INSPECT_MS = { healthy: 30_000, withProblem: 10_000 };
+/** The interval between inspections, which connect to the servers and read their settings. With many clusters it is longer, so that their total cost stays the same. */
+const INSPECT_MS = { healthy: 30_000, withProblem: 10_000, perCluster: 1_000 };
 /** How often denied commands are probed again, unless status reports a server problem. Each probe adds to ACL LOG. */
 const RETRY_DENIED_MS = 600_000;
 /** A problem that also occurs in normal operation, such as during a first sync, must last this long to be reported. */
@@ -42,7 +46,7 @@ export class ClusterMonitor {
   readonly #cluster: string;
   readonly #options: MonitorOptions;
   #isRunning = false;
-  #timer: { readonly dueMs: number; readonly cancel: () => void } | null = null;
+  #timer: { readonly dueMs: number; readonly isReserved: boolean; readonly cancel: () => void } | null = null;
   /** Evaluations run one at a time. */
   readonly #enqueue = serialQueue();
   #inspection: Inspection | undefined;
@@ -92,20 +96,23 @@ export class ClusterMonitor {
     return this.#enqueue(() => this.#evaluate(true));
   }
 
-  #schedule(delayMs: number): void {
-    const { clock, logger } = this.#options;
+  #schedule(delayMs: number, isReserved = false): void {
+    const { clock, logger, reserveInspectionMs } = this.#options;
     const dueMs = clock.monotonicMs() + delayMs;
-    if (!this.#isRunning || (this.#timer !== null && this.#timer.dueMs <= dueMs)) return;
+    if (!this.#isRunning || (this.#timer !== null && (this.#timer.isReserved || this.#timer.dueMs <= dueMs))) return;
     this.#timer?.cancel();
     const cancel = clock.after(delayMs, () => {
       this.#timer = null;
+      const isInspectionDue = clock.monotonicMs() >= this.#inspectAtMs;
+      const waitMs = isInspectionDue && !isReserved ? (reserveInspectionMs?.() ?? 0) : 0;
+      if (waitMs > 0) return this.#schedule(waitMs, true);
       this.#enqueue(() => this.#evaluate(false)).catch((thrown: unknown) => {
         if (this.#isRunning)
           logger.warn("readiness.check_failed", { cluster: this.#cluster, message: messageOf(thrown) });
         this.#schedule(INSPECT_MS.healthy);
       });
     });
-    this.#timer = { dueMs, cancel };
+    this.#timer = { dueMs, isReserved, cancel };
   }
 
   async #evaluate(isForced: boolean): Promise<Checklist> {
@@ -127,7 +134,7 @@ export class ClusterMonitor {
       const runIds = new Map(
         nodes.filter(({ addr }) => addr in routes).map(({ addr, runId }) => [addr, runId]),
       );
-      this.#inspectAtMs = startMs + INSPECT_MS.healthy;
+      this.#inspectAtMs = startMs + Math.max(INSPECT_MS.healthy, INSPECT_MS.perCluster * (this.#options.clusterCount?.() ?? 1));
       const isReadOnly = cluster.failover === "observe";
       const earlier = retriesDenied ? undefined : inspection;
       [inspection, this.#coordinatorItems] = await Promise.all([

@@ -12,11 +12,15 @@ import { ClusterMonitor } from "./cluster-monitor.js";
 import type { MonitorOptions } from "./cluster-monitor.js";
 import { blocker } from "./item.js";
 import type { ReadinessItem } from "./item.js";
+import { TokenBucket } from "../../common/async/rate-limit.js";
 
 export type ReadinessOptions = Omit<MonitorOptions, "replica" | "signal"> & {
   readonly replica: Pick<Replica, "state" | "onApplied">;
   readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership">;
 };
+
+/** An inspection opens connections from every coordinator, so those after a mass failure must not compete with it. */
+const INSPECTION_RATE = { perSecond: 10, burst: 5 };
 
 /**
  * Checks whether automatic failover would work: on request for any cluster, and continuously for the clusters with
@@ -32,7 +36,9 @@ export class Readiness {
     const { signal } = this.#closing;
     // Every open connection listens to it.
     setMaxListeners(0, signal);
-    this.#options = { ...options, signal };
+    const inspections = new TokenBucket(INSPECTION_RATE);
+    const reserveInspectionMs = (): number => inspections.reserve(options.clock.monotonicMs(), Infinity) ?? 0;
+    this.#options = { ...options, signal, reserveInspectionMs, clusterCount: () => this.#monitors.size };
     this.#unsubscribe = [
       options.log.onLeadership(() => this.#syncMonitors()),
       options.replica.onApplied(({ command, result }) => {

@@ -10,12 +10,13 @@ import type { PrimariesSource } from "../fleet/agent-publisher.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { OwnIdentity } from "../members/identity.js";
 import type { Replica } from "../replica/replica.js";
-import { clusterNodes } from "../state/state.js";
+import { clusterConfig, clusterNodes } from "../state/state.js";
 import { masterGroups } from "./master-groups.js";
 import { sentinelsOf } from "./sentinel-peers.js";
 import { serverReport, updateReport } from "./server-reports.js";
 import type { ServerReport } from "./server-reports.js";
 import { clustersChangedBy } from "../state/failover/changed-clusters.js";
+import type { NodeRef } from "../../common/model/node.js";
 
 type Options = {
   readonly replica: Pick<Replica, "state" | "onApplied" | "onReplaced">;
@@ -24,8 +25,6 @@ type Options = {
   readonly clock: Clock;
 };
 
-const REFRESH_EVERY_MS = 500;
-
 /**
  * Combines the committed state, which names the primary, with this coordinator's latest health check results, which
  * stay out of the log. It does no work until `known` is first used.
@@ -33,7 +32,7 @@ const REFRESH_EVERY_MS = 500;
 export class RedisClusters {
   readonly #options: Options;
   #known: KnownClusters | null = null;
-  #reports: ReadonlyMap<string, ServerReport> = new Map();
+  readonly #reports = new Map<string, ServerReport>();
   #unsubscribe: readonly (() => void)[] = [];
 
   constructor(options: Options) {
@@ -44,51 +43,57 @@ export class RedisClusters {
     return (this.#known ??= this.#start());
   }
 
+  /** Reads the latest results of these nodes. Call it when they were evaluated, as they are after any news. */
+  refresh(nodes: Iterable<NodeRef>): void {
+    const changed = this.#known === null ? null : this.#collectReports(nodes);
+    if (changed !== null && changed.size > 0) this.#update(changed);
+  }
+
   close(): void {
     for (const unsubscribe of this.#unsubscribe) unsubscribe();
   }
 
   #start(): KnownClusters {
     const { replica, clock } = this.#options;
-    const known = new KnownClusters(clock);
-    const update = (changed?: ReadonlySet<string>): void =>
-      known.update(masterGroups(replica.state, known.all, this.#reports, changed));
-    this.#collectReports();
-    update();
+    const { state } = replica;
+    const updateAll = (): void => {
+      for (const key of this.#reports.keys()) if (!state.nodes.has(key)) this.#reports.delete(key);
+      this.#update();
+    };
+    this.#known = new KnownClusters(clock, [], (cluster) => this.#collectReports(clusterNodes(state, cluster), true));
+    this.#collectReports(state.nodes.values());
+    updateAll();
     this.#unsubscribe = [
-      repeatEvery(clock, REFRESH_EVERY_MS, () => {
-        const changed = this.#collectReports();
-        if (changed.size > 0) update(changed);
-      }),
       replica.onApplied(({ command }) => {
-        const changed = command === null ? null : clustersChangedBy(replica.state, command);
-        update(changed === null ? undefined : new Set(changed));
+        const changed = command === null ? null : clustersChangedBy(state, command);
+        if (changed === null) updateAll();
+        else this.#update(new Set(changed));
       }),
-      replica.onReplaced(() => update()),
+      replica.onReplaced(updateAll),
     ];
-    return known;
+    return this.#known;
+  }
+
+  #update(changed?: ReadonlySet<string>): void {
+    this.#known?.update(masterGroups(this.#options.replica.state, this.#known.all, this.#reports, changed));
   }
 
   /** Returns the clusters in which more than the progress of a server has changed. */
-  #collectReports(): ReadonlySet<string> {
+  #collectReports(nodes: Iterable<NodeRef>, isOnlyProgress = false): ReadonlySet<string> {
     const { replica, clock } = this.#options;
     const checks = this.#options.checks();
     const changed = new Set<string>();
-    if (checks === null) return changed;
-    const reports = new Map<string, ServerReport>();
     const nowMs = clock.monotonicMs();
-    for (const { name, type } of Object.values(replica.state.config.value.clusters)) {
-      if (!CLUSTER_TYPES[type].speaksResp) continue;
-      for (const node of clusterNodes(replica.state, name)) {
-        const key = nodeKey(node);
-        const last = this.#reports.get(key);
-        const { facts, repliedAtMs } = checks.repliesOf(node);
-        const report = updateReport(last, serverReport(node, facts, repliedAtMs ?? last?.progress.repliedAtMs ?? nowMs, last));
-        if (report !== undefined) reports.set(key, report);
-        if (report !== last) changed.add(name);
-      }
+    for (const node of nodes) {
+      const type = clusterConfig(replica.state, node.cluster)?.type;
+      if (checks === null || type === undefined || !CLUSTER_TYPES[type].speaksResp) continue;
+      const last = this.#reports.get(nodeKey(node));
+      const { facts, repliedAtMs } = checks.repliesOf(node);
+      const report = updateReport(last, serverReport(node, facts, repliedAtMs ?? last?.progress.repliedAtMs ?? nowMs, last));
+      if (report === last || report === undefined || isOnlyProgress) continue;
+      this.#reports.set(nodeKey(node), report);
+      changed.add(node.cluster);
     }
-    this.#reports = reports;
     return changed;
   }
 }
@@ -119,7 +124,10 @@ export function primariesSource(options: {
       ),
     onChange: (listener) => {
       const cleanups = [
-        repeatEvery(clock, PROGRESS_EVERY_MS, listener),
+        repeatEvery(clock, PROGRESS_EVERY_MS, () => {
+          clusters.refresh(state.nodes.values());
+          listener();
+        }),
         clusters.known.onChange(listener),
         log.onLeadership(listener),
         replica.onApplied(({ command }) => {

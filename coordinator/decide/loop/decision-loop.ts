@@ -210,8 +210,7 @@ export class DecisionLoop {
   }
 
   #onReports(observer: string, reports: readonly ObservationReport[]): void {
-    this.#decider.onReports(observer, reports, this.#nowMs());
-    this.#wakeAt(this.#nowMs());
+    if (this.#decider.onReports(observer, reports, this.#nowMs())) this.#wakeAt(this.#nowMs());
   }
 
   #invalidate(): void {
