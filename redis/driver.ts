@@ -142,8 +142,11 @@ export class RedisDriver {
       if (!connection.isOpen) await connection.open();
       for (;;) {
         const sentMs = clock.monotonicMs();
-        if (isCounted) this.countQuery();
-        const reply = await connection.send("INFO", []);
+        const send = (): Promise<RedisReply> => {
+          if (isCounted) this.countQuery();
+          return connection.send("INFO", []);
+        };
+        const reply = await (isCounted && connection.together !== undefined ? connection.together(send) : send());
         // A reply that was buffered while this process was stalled is too old to act on.
         if (isCounted || timeoutMs === null || clock.monotonicMs() - sentMs <= timeoutMs) return reply;
       }

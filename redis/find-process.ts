@@ -7,6 +7,8 @@ import { numberOf } from "./info-text.js";
 import type { InfoFields } from "./info-text.js";
 import { readMainThread, watchRedisProcess } from "./process-activity.js";
 import type { RedisProcess } from "./process-activity.js";
+import { groupBy } from "../common/group-by.js";
+import { memoizeForTurn } from "../common/memoize.js";
 
 /** USER_HZ, the unit of times in /proc. It is 100 on every architecture that Node supports. */
 const TICKS_PER_SECOND = 100;
@@ -48,7 +50,7 @@ export async function findRedisProcess(
   if (direct?.hasSameAge === true && (direct.title?.port ?? port) === port) return direct.process;
 
   // A server in a container reports its PID in that container's namespace.
-  const visible = candidatesAmong(numberedEntries("/proc"));
+  const visible = candidatesAmong(pidsByInnermostPid().get(reportedPid) ?? []);
   const titled = visible.filter(({ title }) => (title?.port ?? port) === port);
   const listening = port === 0 ? titled : await owning(titled, { local: port, remote: 0 });
   if (listening.length === 0) return null;
@@ -68,12 +70,14 @@ export async function findRedisProcess(
  * a guess, so its exit proves nothing. Never rejects.
  */
 export async function guessRedisProcess(port: number): Promise<RedisProcess | null> {
-  const titled = numberedEntries("/proc")
-    .flatMap((pid) => readCandidate(pid, 0))
-    .filter(({ pid, title }) => title?.port === port && isRedis(pid));
+  const titled = (pidsByTitlePort().get(port) ?? []).filter(isRedis).flatMap((pid) => readCandidate(pid, 0));
   const likely = onlyOne(await owning(titled, { local: port, remote: 0, network: "self" }));
   return likely === undefined ? null : { activity: () => likely.process.activity() };
 }
+
+/** The searches for many servers share these scans, whose total cost would otherwise grow with the square of their number. */
+const pidsByInnermostPid = memoizeForTurn(() => groupBy(numberedEntries("/proc"), innermostPid));
+const pidsByTitlePort = memoizeForTurn(() => groupBy(numberedEntries("/proc"), (pid) => readTitle(pid)?.port));
 
 /** CLIENT INFO describes the connection as the server sees it, so this works behind NAT and a container's port proxy. */
 async function withConnection(
@@ -109,8 +113,12 @@ function readCandidate(pid: number, startSeconds: number): Candidate | [] {
     pid,
     process: watchRedisProcess(pid, thread.startTicks),
     hasSameAge: Math.abs(thread.startTicks / TICKS_PER_SECOND - startSeconds) <= UPTIME_TOLERANCE_SECONDS,
-    title: splitHostPort(readProcFile(`${pid}/cmdline`).split("\0")[0]?.split(" ")[1]),
+    title: readTitle(pid),
   };
+}
+
+function readTitle(pid: number): Candidate["title"] {
+  return splitHostPort(readProcFile(`${pid}/cmdline`).split("\0")[0]?.split(" ")[1]);
 }
 
 function splitHostPort(text = ""): Candidate["title"] {

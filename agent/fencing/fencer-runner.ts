@@ -31,6 +31,11 @@ import type { UpstreamWatch } from "./upstream-watch.js";
 /** A restarted server accepts writes until the agent reaches it, and most servers are restarted immediately. */
 const RETRY_BACKOFF = { firstMs: TIMING.spinMs, maxMs: TIMING.instantMs, factor: 1.05 };
 
+/** The failsafe queries of an agent with many servers are spaced by this much per server, or they would overload it. */
+const QUERY_GAP_PER_SERVER_MS = 3;
+/** However many servers there are, a lease lasts for this many queries. */
+const QUERIES_PER_LEASE_MIN = 4;
+
 const REASONS: Readonly<Record<FenceReason, string>> = {
   restarted: "the server restarted, and may hold less data than its replicas",
   replaced: "another node is the primary",
@@ -69,6 +74,8 @@ export type FencerOptions = {
   /** The stopped runner whose connection settings have changed. Its permit continues, and expires on time. */
   readonly previous?: FencerRunner | undefined;
   readonly firstLeaseMs?: number | undefined;
+  /** How many servers the agent fences. Default: 1. */
+  readonly serverCount?: () => number;
 };
 
 export class FencerRunner {
@@ -290,11 +297,13 @@ export class FencerRunner {
   }
 
   #queryPeers(): void {
-    const { clock, failsafe, redis } = this.#options;
+    const { clock, failsafe, redis, serverCount = () => 1 } = this.#options;
     const { phase, permit, others } = this.#state;
     const nowMs = clock.monotonicMs();
     const isLate = phase.kind === "primary" && nowMs - permit.renewedMs >= TIMING.lateMs;
-    if (others.length > 0 && !redis.hasExited && (isLate || isResumable(this.#state))) {
+    const gapMs = Math.min((serverCount() - 1) * QUERY_GAP_PER_SERVER_MS, (permit.terms?.leaseMs ?? 0) / QUERIES_PER_LEASE_MIN);
+    const isDue = nowMs - Math.max(this.#queriedMs, permit.renewedMs) >= gapMs;
+    if (isDue && others.length > 0 && !redis.hasExited && (isLate || isResumable(this.#state))) {
       this.#queriedMs = nowMs;
       failsafe.query(allPeers(permit, others), (reply) => this.handle({ kind: "peer", ...reply }));
     }

@@ -236,8 +236,9 @@ export class Fencers {
       if (this.#entries.size > 0) this.#pacer.sendNow();
       if (clock.monotonicMs() >= this.#saveRetryAtMs) void this.#save();
       if (this.#entries.size === 0 && this.#saveRetryAtMs === Infinity) await this.#work.wait(signal);
-      // The request follows the beat, so that it carries the servers' replies.
-      await clock.sleep(this.#beat.nextAtMs + TIMING.instantMs - clock.monotonicMs(), signal);
+      await clock.sleep(this.#beat.nextAtMs - clock.monotonicMs(), signal);
+      // The request follows the beat, so that it carries the servers' replies, even if they are read late.
+      if (!signal.aborted) await new Promise<void>((resolve) => void clock.deadline(TIMING.instantMs, resolve));
     }
   }
 
@@ -285,6 +286,7 @@ export class Fencers {
         },
       }),
       failsafe: new Failsafe(clock, driverFor),
+      serverCount: () => this.#entries.size,
       onChange: this.#requestLeases,
       previous,
       firstLeaseMs: node.guard?.firstLeaseMs,

@@ -100,8 +100,6 @@ export class StreamSession {
     const request = this.#options.leaseRequest();
     if (request === null) return null;
     this.#isFencing = true;
-    // Waiting reports follow it, so that the coordinator wakes up only once.
-    this.#flush();
     return { message: { case: "leaseRequest", value: this.leases.encode(request) } };
   });
   readonly switchovers = new SwitchoverRequests(

@@ -6,6 +6,7 @@ import type { RedisConnection } from "../../redis/resp/connection.js";
 import type { ProbeFinding } from "../check.js";
 import { addressHostOf, isLocalHost, readLocalHosts } from "../schedule/local-hosts.js";
 import { findingOfError } from "./replies.js";
+import { memoizeForTurn } from "../../common/memoize.js";
 
 const TEMPORARY_REASONS: ReadonlySet<string> = new Set(["timedOut", "busy", "loading"]);
 
@@ -14,6 +15,8 @@ const BUSY: ProbeFinding = {
   reason: "busy",
   detail: "timed out while the Redis process was running, probably a slow script or command",
 };
+
+const localHosts = memoizeForTurn(readLocalHosts);
 
 /** Inspects a local Redis process to distinguish busy from hung. The coordinators limit the busy time. */
 export class LocalProcess {
@@ -30,7 +33,7 @@ export class LocalProcess {
   identify(connection: RedisConnection, readInfo: () => Promise<InfoFields>, info?: InfoFields): void {
     if (this.#identified.has(connection)) return;
     this.#identified.add(connection);
-    if (!isLocalHost(addressHostOf(this.#address), readLocalHosts())) return;
+    if (!isLocalHost(addressHostOf(this.#address), localHosts())) return;
     // Other checks may use a proxy that disconnects on CLIENT INFO, or have a transaction open.
     const readClientInfo = info === undefined ? undefined : () => connection.send("CLIENT", ["INFO"]);
     Promise.resolve(info ?? readInfo()).then(

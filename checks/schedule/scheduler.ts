@@ -49,6 +49,8 @@ export type ScheduleOptions = {
 const LOOP_SAMPLE_MS = 100;
 /** A timer that fires this late counts as a stall in the statistics. */
 const STALL_MS = 75;
+/** Probes slow down, at most to the regular interval, to stay within this rate. A mass failure starts hundreds. */
+const PROBE_RUNS_PER_SECOND = 200;
 /** How often the overload level is updated. */
 const OVERLOAD_UPDATE_MS = 1_000;
 
@@ -73,6 +75,7 @@ class WheelSchedule implements Schedule {
   readonly #batch: ReportBatch;
   readonly #host: WatchHost;
   readonly #watches = new Map<string, Watch>();
+  readonly #probed = new Set<Watch>();
   readonly #massLoss = new MassLossDetector();
   readonly #lateness = new RecentHistogram();
   readonly #loopDelay = new RecentHistogram();
@@ -110,6 +113,7 @@ class WheelSchedule implements Schedule {
       random,
       wheel: this.#wheel,
       groupMs: () => this.#groupMs,
+      probeIntervalMinMs: () => (this.#probed.size * 1_000) / PROBE_RUNS_PER_SECOND,
       stretch: () => 1 + this.#overload.level,
       afterReads,
       emit: (key, report, isUrgent, nowMs) => {
@@ -150,8 +154,9 @@ class WheelSchedule implements Schedule {
     if (this.#isClosed) return;
     for (const check of node.checks) {
       const key = watchKey(node, check);
-      const existing = this.#watches.get(key);
-      (existing ?? this.#addWatch(key, node, check)).probe(durationMs);
+      const watch = this.#watches.get(key) ?? this.#addWatch(key, node, check);
+      this.#probed.add(watch);
+      watch.probe(durationMs);
     }
     this.#startSampling();
   }
@@ -207,6 +212,7 @@ class WheelSchedule implements Schedule {
 
   #remove(watch: Watch): void {
     this.#watches.delete(watchKey(watch.target, watch.target.config));
+    this.#probed.delete(watch);
     watch.close();
   }
 
@@ -258,6 +264,7 @@ class WheelSchedule implements Schedule {
     const nowMs = this.#clock.monotonicMs();
     this.#loopDelay.add(nowMs - this.#loopSampleDueMs, nowMs);
     if (this.#watches.size > 0) this.#scheduleLoopSample(nowMs);
+    for (const watch of this.#probed) if (watch.probeUntilMs <= nowMs) this.#probed.delete(watch);
     this.#processes?.poll();
   }
 

@@ -4,7 +4,7 @@ import { isRoleCheck } from "../../common/config/cluster-types.js";
 import type { CheckConfig } from "../../common/config/checks/index.js";
 import type { Observation, CheckReason } from "../../common/model/observation.js";
 import { outcomeClass, type Streak } from "./streak.js";
-import { isSameAttributes } from "../../common/model/node.js";
+import { differsOnlyInFigures } from "../../common/model/observation.js";
 
 /** The fast interval is FAST_SHARE of the timeout, clamped to FAST_MIN_MS and FAST_MAX_MS. */
 const FAST_MAX_MS = 250;
@@ -86,8 +86,6 @@ export function isUrgent(
  */
 export function patienceMs(before: Observation | null, after: Observation, streak: Streak, config: CheckConfig): number {
   if (before?.outcome !== "passed" || after.outcome !== "passed" || streak.count <= config.rise) return 0;
-  const isSame = isSameAttributes(before.facts ?? NO_FACTS, after.facts ?? NO_FACTS) && before.warnings === after.warnings;
+  const isSame = differsOnlyInFigures(before.facts, after.facts) && before.warnings === after.warnings;
   return isSame ? (config.everyMs + config.timeoutMs) / 2 : 0;
 }
-
-const NO_FACTS = {};

@@ -18,6 +18,8 @@ export interface WatchHost extends RunnerHost, ReporterHost {
   onExit(addr: string, listener: () => void): () => void;
   /** See `groupMsFor`. */
   groupMs(): number;
+  /** The shortest interval of a probe, given how many are in progress. */
+  probeIntervalMinMs(): number;
   onRun(): void;
   onLateness(lateMs: number, nowMs: number): void;
   onFinished(watch: Watch): void;
@@ -70,6 +72,10 @@ export class Watch implements RunListener, ReporterOwner {
 
   get last(): ObservationReport | null {
     return this.#reporter.last;
+  }
+
+  get probeUntilMs(): number {
+    return this.#probeUntilMs;
   }
 
   get isAssigned(): boolean {
@@ -272,8 +278,9 @@ export class Watch implements RunListener, ReporterOwner {
   }
 
   #probeIntervalMs(): number {
-    if (this.#runsWithoutPass < rules.failedProbeRunsMax(this.config)) return this.#fastMs();
-    return Math.max(this.#fastMs(), this.#regularIntervalMs());
+    const isUndecided = this.#runsWithoutPass < rules.failedProbeRunsMax(this.config);
+    const limitMs = isUndecided ? this.#host.probeIntervalMinMs() : Infinity;
+    return Math.max(this.#fastMs(), Math.min(limitMs, this.#regularIntervalMs()));
   }
 
   #hasCapacity(): boolean {

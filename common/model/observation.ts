@@ -80,3 +80,27 @@ export type ObservationReport = {
   /** Within the observer only: the report has no news, and may wait this long for another message to leave with. */
   readonly mayWaitMs?: number;
 };
+
+/** The facts of a Redis server that change all the time, and that no verdict on a healthy node depends on. */
+const FIGURES: ReadonlySet<string> = new Set([
+  "uptime_in_seconds",
+  "round_trip_p99_ms",
+  "keys",
+  "evicted_keys",
+  "used_memory",
+  "connected_clients",
+  "blocked_clients",
+  "master_repl_offset",
+  "slave_repl_offset",
+  "slave_read_repl_offset",
+  "master_last_io_seconds_ago",
+  "lag_seconds",
+  "lag_bytes",
+  "replica_lag_bytes",
+]);
+
+export function differsOnlyInFigures(old: Facts | undefined, current: Facts | undefined): boolean {
+  if (old === current || old === undefined || current === undefined) return old === current;
+  const names = Object.keys(current);
+  return names.length === Object.keys(old).length && names.every((name) => old[name] === current[name] || FIGURES.has(name));
+}

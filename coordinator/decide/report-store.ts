@@ -3,6 +3,7 @@ import { GroupedMap } from "../state/grouped-map.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey } from "../../common/model/node.js";
 import type { Facts, ObservationReport } from "../../common/model/observation.js";
+import { differsOnlyInFigures } from "../../common/model/observation.js";
 
 /** The state of an observer: an agent or this coordinator. */
 export type ObserverState = {
@@ -162,30 +163,6 @@ const NO_REPORTS: ReadonlyMap<string, ReadonlyMap<string, CheckHistory>> = new M
 
 export function hasResponded(report: ObservationReport): boolean {
   return report.observation.outcome === "passed" || report.observation.outcome === "degraded";
-}
-
-/** The facts of a Redis server that change all the time, and that no verdict on a healthy node depends on. */
-const FIGURES: ReadonlySet<string> = new Set([
-  "uptime_in_seconds",
-  "round_trip_p99_ms",
-  "keys",
-  "evicted_keys",
-  "used_memory",
-  "connected_clients",
-  "blocked_clients",
-  "master_repl_offset",
-  "slave_repl_offset",
-  "slave_read_repl_offset",
-  "master_last_io_seconds_ago",
-  "lag_seconds",
-  "lag_bytes",
-  "replica_lag_bytes",
-]);
-
-function differsOnlyInFigures(old: Facts | undefined, current: Facts | undefined): boolean {
-  if (old === current || old === undefined || current === undefined) return old === current;
-  const names = Object.keys(current);
-  return names.length === Object.keys(old).length && names.every((name) => old[name] === current[name] || FIGURES.has(name));
 }
 
 function updateHistory(before: CheckHistory | undefined, report: ObservationReport): CheckHistory {

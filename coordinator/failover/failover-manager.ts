@@ -28,8 +28,9 @@ import { summarizeCheckedRoles, summarizeReplication } from "./replication-summa
 import type { ReplicationSummary } from "./replication-summary.js";
 import { serverAt } from "./view.js";
 import type { FailoverAction, ClusterView, FailoverProblem, OperatorRequest } from "./view.js";
+import { CyclePacer } from "./cycle-pacer.js";
 
-export type FailoverOptions = Omit<ReconcilerOptions, "cluster" | "leases" | "log" | "handover"> &
+export type FailoverOptions = Omit<ReconcilerOptions, "cluster" | "leases" | "log" | "handover" | "pacer"> &
   Pick<LeaseRelayOptions, "relayLease"> & {
     readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership" | "transferLeadership">;
     readonly fleet: Pick<Fleet, "lease" | "listen">;
@@ -41,6 +42,7 @@ export class FailoverManager {
   readonly #options: FailoverOptions;
   readonly #leases: Leases;
   readonly #handover: LeaderHandover;
+  readonly #pacer: CyclePacer;
   readonly #drainedPrimaries: DrainedPrimaries;
   readonly #reconcilers = new Map<string, Reconciler>();
   readonly #stopping = new Set<Promise<void>>();
@@ -55,6 +57,7 @@ export class FailoverManager {
       onReport: (cluster) => this.#reconcilers.get(cluster)?.onReport(),
     });
     this.#handover = new LeaderHandover(log, options.logger);
+    this.#pacer = new CyclePacer(options.clock);
     this.#unsubscribe = [
       relayLeases(options),
       log.onLeadership(({ isLeader }) => this.#syncReconcilers(isLeader)),
@@ -190,7 +193,7 @@ export class FailoverManager {
     for (const cluster of wanted)
       this.#reconcilers.set(
         cluster,
-        new Reconciler({ ...this.#options, cluster, leases: this.#leases, handover: this.#handover }),
+        new Reconciler({ ...this.#options, cluster, leases: this.#leases, handover: this.#handover, pacer: this.#pacer }),
       );
   }
 

@@ -13,6 +13,7 @@ import { ClusterBackups } from "./cluster-backups.js";
 import type { ClusterBackupsOptions } from "./cluster-backups.js";
 import { Comparisons } from "./comparisons.js";
 import { strangerProblems } from "./confirmed-text.js";
+import type { CyclePacer, Urgency } from "./cycle-pacer.js";
 import { LossReporter } from "./data-loss.js";
 import { Executor } from "./executor.js";
 import type { ExecutableAction, ExecutorOptions } from "./executor.js";
@@ -38,7 +39,7 @@ export type ReconcilerOptions = Omit<
 > &
   Pick<ClusterBackupsOptions, "saveDataset"> &
   Pick<ObserverOptions, "cluster" | "connect"> &
-  Pick<ObservationOptions, "listenToSentinels"> & { readonly handover: LeaderHandover };
+  Pick<ObservationOptions, "listenToSentinels"> & { readonly handover: LeaderHandover; readonly pacer: CyclePacer };
 
 type Confirmation = { readonly steps: readonly string[]; readonly atMs: number };
 
@@ -163,10 +164,7 @@ export class Reconciler {
         await clock.sleep(TIMING.retryMs, signal);
         return 0;
       });
-      if (sleepMs <= 0) continue;
-      const cancel = sleepMs === Infinity ? undefined : clock.after(sleepMs, () => this.wake());
-      await this.#wakeup.wait(signal);
-      cancel?.();
+      if (sleepMs > 0) await this.#sleep(sleepMs);
       this.#rest.end();
     }
     this.#observer.disconnect();
@@ -179,6 +177,36 @@ export class Reconciler {
     for (const { reject } of [...this.#requests.splice(0), ...this.#inspections.splice(0)]) reject(error);
   }
 
+  /** Resolves early on `wake`. */
+  async #sleep(durationMs: number): Promise<void> {
+    const cancel = durationMs === Infinity ? undefined : this.#options.clock.after(durationMs, () => this.wake());
+    await this.#wakeup.wait(this.#stopping.signal);
+    cancel?.();
+  }
+
+  /** Waits for the cycle's turn among those of all clusters. */
+  async #awaitTurn(): Promise<void> {
+    const { clock, pacer } = this.#options;
+    let urgency = this.#urgency();
+    let atMs = pacer.reserve(urgency);
+    while (atMs - clock.monotonicMs() >= TIMING.spinMs && !this.#stopping.signal.aborted) {
+      await this.#sleep(Math.ceil(atMs - clock.monotonicMs()));
+      if (urgency === "routine" && (urgency = this.#urgency()) === "urgent") atMs = pacer.reserve(urgency);
+    }
+  }
+
+  /** A cycle is urgent if an operator waits for it, or if the cluster has lost its primary. */
+  #urgency(): Urgency {
+    const { cluster, replica, leases } = this.#options;
+    const [view, record] = [this.#lastView, primaryRecord(replica.state, cluster)];
+    const report = record && leases.reportOf({ cluster, addr: record.to });
+    const isLost =
+      (view?.primary !== undefined && !isServing(view, view.primary)) ||
+      (report !== undefined && (report.state === "fenced" || report.liveness?.activity === "gone"));
+    const isChanging = record !== undefined && failoverInProgress(replica.state, cluster) !== undefined;
+    return isLost || isChanging || this.#requests.length > 0 ? "urgent" : "routine";
+  }
+
   /** Resolves to how long the loop may sleep, in milliseconds. */
   async #cycle(): Promise<number> {
     if (!isObserved(this.#options.replica.state, this.#options.cluster)) this.#observation.pause();
@@ -187,6 +215,8 @@ export class Reconciler {
       this.#problems = [];
       return Infinity;
     }
+    await this.#awaitTurn();
+    if (this.#stopping.signal.aborted) return 0;
     const confirmed = this.#confirmed;
     this.#confirmed = null;
     const inspections = this.#inspections.splice(0);

@@ -25,7 +25,7 @@ export type RedisSocket = Pick<
   RedisConnection,
   "isOpen" | "isEnded" | "password" | "open" | "send" | "destroy" | "abort"
 > &
-  Partial<Pick<RedisConnection, "isConnected" | "peer" | "remoteIp">>;
+  Partial<Pick<RedisConnection, "isConnected" | "peer" | "remoteIp" | "together">>;
 
 /** Identifies our connections in CLIENT LIST. */
 export const CLIENT_NAME = "clusterduck-check";
