@@ -155,13 +155,9 @@ async function mayOwnSocket(
   pid: number,
   ports: { readonly local: number; readonly remote: number; readonly network?: "self" },
 ): Promise<boolean> {
-  const tables = await Promise.all(
-    ["tcp", "tcp6"].map((name) =>
-      readFile(`/proc/${ports.network ?? pid}/net/${name}`, "latin1").catch(() => ""),
-    ),
-  );
+  const tables = await socketTablesOf(String(ports.network ?? pid));
   const row = new RegExp(`:${hex(ports.local)} \\w+:${hex(ports.remote)} (?:01|0A) (.*)`, "g");
-  const sockets = [...tables.join("").matchAll(row)].map(
+  const sockets = [...tables.matchAll(row)].map(
     ([, rest = ""]) => `socket:[${rest.split(/ +/)[5]}]`,
   );
   if (sockets.length === 0) return false;
@@ -174,6 +170,20 @@ async function mayOwnSocket(
     if (target !== "") isHidden = false;
   }
   return isHidden;
+}
+
+/** The reads in progress. A table can have megabytes, and hundreds of searches may begin together. */
+const tableReads = new Map<string, Promise<string>>();
+
+function socketTablesOf(owner: string): Promise<string> {
+  const read = (name: string): Promise<string> => readFile(`/proc/${owner}/net/${name}`, "latin1").catch(() => "");
+  const tables =
+    tableReads.get(owner) ??
+    Promise.all(["tcp", "tcp6"].map(read))
+      .then((texts) => texts.join(""))
+      .finally(() => tableReads.delete(owner));
+  tableReads.set(owner, tables);
+  return tables;
 }
 
 function hex(port: number): string {

@@ -4,14 +4,22 @@ import { TIMING } from "../../common/model/failover-timing.js";
 /** One server may be polled without a pause. Each further one lengthens the pause of all by this much. */
 const SPIN_SHARE_MS = 4 * TIMING.spinMs;
 
+/** The checks that start in one turn of the event loop. More would delay lease renewals and health checks. */
+const CHECKS_PER_TURN = 25;
+
 /** Paces the fencers of one agent. They share a timer, because waking the process costs more than checking a server. */
 export class Beat {
   readonly #clock: Clock;
   #waiting = new Set<() => void>();
   #isArmed = false;
+  #count = 0;
+  #places = 0;
   /** The time of the pending beat, or else of the last one. */
   #atMs = -Infinity;
   #cancel: () => void = () => undefined;
+  /** The checks that are due, oldest first. */
+  readonly #checks = new Set<() => void>();
+  #isStartingChecks = false;
   readonly #spinning = new Set<object>();
 
   constructor(clock: Clock) {
@@ -25,6 +33,11 @@ export class Beat {
     return (Math.floor(afterMs / TIMING.heartbeatMs) + 1) * TIMING.heartbeatMs;
   }
 
+  /** A number for `onNextTurn`. */
+  takePlace(): number {
+    return this.#places++;
+  }
+
   /** Calls back once, at `nextAtMs`. The returned function cancels. */
   onNext(callback: () => void): () => void {
     if (!this.#isArmed) this.#arm();
@@ -35,6 +48,22 @@ export class Beat {
       this.#cancel();
       if (this.#isArmed) this.#atMs -= TIMING.heartbeatMs;
       this.#isArmed = false;
+    };
+  }
+
+  /**
+   * Like `onNext`, for a check of a server. It may start later, because the checks of many servers take turns.
+   * @param place The server's number, which decides in which of every `beats` beats it is checked.
+   */
+  onNextTurn(start: () => void, place: number, beats: number): () => void {
+    const onBeat = (): void => {
+      if ((this.#count + place) % beats === 0) this.#checks.add(start);
+      else cancel = this.onNext(onBeat);
+    };
+    let cancel = this.onNext(onBeat);
+    return () => {
+      cancel();
+      this.#checks.delete(start);
     };
   }
 
@@ -56,7 +85,20 @@ export class Beat {
       const due = this.#waiting;
       this.#waiting = new Set();
       this.#isArmed = false;
+      this.#count++;
       for (const callback of due) callback();
+      if (!this.#isStartingChecks) this.#startChecks();
     });
+  }
+
+  #startChecks(): void {
+    let count = 0;
+    for (const start of this.#checks) {
+      if (count++ === CHECKS_PER_TURN) break;
+      this.#checks.delete(start);
+      start();
+    }
+    this.#isStartingChecks = this.#checks.size > 0;
+    if (this.#isStartingChecks) this.#clock.after(TIMING.spinMs, () => this.#startChecks());
   }
 }

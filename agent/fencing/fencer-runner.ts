@@ -33,8 +33,11 @@ const RETRY_BACKOFF = { firstMs: TIMING.spinMs, maxMs: TIMING.instantMs, factor:
 
 /** The failsafe queries of an agent with many servers are spaced by this much per server, or they would overload it. */
 const QUERY_GAP_PER_SERVER_MS = 3;
-/** However many servers there are, a lease lasts for this many queries. */
-const QUERIES_PER_LEASE_MIN = 4;
+/** An agent with more servers than this checks each of them only in every second or third beat. */
+const CHECKS_PER_BEAT = 100;
+const BEATS_PER_CHECK_MAX = 3;
+/** However many servers there are, a lease lasts for this many checks, and for as many queries. */
+const CHECKS_PER_LEASE_MIN = 4;
 
 const REASONS: Readonly<Record<FenceReason, string>> = {
   restarted: "the server restarted, and may hold less data than its replicas",
@@ -88,6 +91,7 @@ export class FencerRunner {
   /** The main facts of the report when `onChange` was last called. */
   #reported: readonly unknown[] = [];
   #queriedMs = -Infinity;
+  readonly #place: number;
   /** Something has happened since the last check began, so the next one is due now, and is no routine. */
   #isWoken = true;
   #resume = (): void => undefined;
@@ -95,6 +99,7 @@ export class FencerRunner {
 
   constructor({ previous, ...options }: FencerOptions) {
     this.#options = options;
+    this.#place = options.beat.takePlace();
     this.#state =
       previous === undefined
         ? startFencer(options.addr, options.memory.read(), options.clock.monotonicMs(), options.firstLeaseMs)
@@ -227,12 +232,24 @@ export class FencerRunner {
   #pause(pauseMs: number | null): Promise<void> {
     const { clock, beat } = this.#options;
     return new Promise((resolve) => {
-      const cancel = pauseMs === null ? beat.onNext(resolve) : clock.after(pauseMs, resolve);
+      const cancel = pauseMs === null ? beat.onNextTurn(resolve, this.#place, this.#beatsPerCheck()) : clock.after(pauseMs, resolve);
       this.#resume = () => {
         cancel();
         resolve();
       };
     });
+  }
+
+  /** More than 1 only for a server that just works, on a host with very many. */
+  #beatsPerCheck(): number {
+    const { redis, serverCount = () => 1 } = this.#options;
+    const { phase, decision, permit, status } = this.#state;
+    const isWorking =
+      phase.kind === "primary" ? decision.kind === "granted" : status?.isLinkUp === true && decision.kind === "refused";
+    if (!isWorking || !redis.isResponding) return 1;
+    const leaseMs = phase.kind === "primary" ? (permit.terms?.leaseMs ?? 0) : Infinity;
+    const beatsMax = Math.min(BEATS_PER_CHECK_MAX, Math.floor(leaseMs / CHECKS_PER_LEASE_MIN / TIMING.heartbeatMs));
+    return Math.max(1, Math.min(Math.ceil(serverCount() / CHECKS_PER_BEAT), beatsMax));
   }
 
   async #check(isRoutine: boolean): Promise<void> {
@@ -301,7 +318,7 @@ export class FencerRunner {
     const { phase, permit, others } = this.#state;
     const nowMs = clock.monotonicMs();
     const isLate = phase.kind === "primary" && nowMs - permit.renewedMs >= TIMING.lateMs;
-    const gapMs = Math.min((serverCount() - 1) * QUERY_GAP_PER_SERVER_MS, (permit.terms?.leaseMs ?? 0) / QUERIES_PER_LEASE_MIN);
+    const gapMs = Math.min((serverCount() - 1) * QUERY_GAP_PER_SERVER_MS, (permit.terms?.leaseMs ?? 0) / CHECKS_PER_LEASE_MIN);
     const isDue = nowMs - Math.max(this.#queriedMs, permit.renewedMs) >= gapMs;
     if (isDue && others.length > 0 && !redis.hasExited && (isLate || isResumable(this.#state))) {
       this.#queriedMs = nowMs;

@@ -277,7 +277,9 @@ export class LocalRedis {
     if (this.#pendingSinceMs === null || nowMs - this.#pendingSinceMs < TIMING.overdueMs) return "responsive";
     // A child process or a vanished network can keep the connection open after the exit.
     if (this.#isResponding && this.#process?.hasExited?.() === true) return "gone";
-    if (this.#lastInspection.runId === "" && this.#driver.peer === "local" && !this.#hasGuessed)
+    // A guess is expensive, and the first reply is often late only because the agent is starting.
+    const isStalled = this.#lastInspection.runId === "" && nowMs - this.#pendingSinceMs >= TIMING.secondMs;
+    if (isStalled && this.#driver.peer === "local" && !this.#hasGuessed)
       void this.#guessProcess();
     const activity = this.#process?.activity() ?? "unknown";
     if (activity === "stopped") return activity;

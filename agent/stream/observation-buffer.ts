@@ -10,14 +10,14 @@ export type BufferedBatch = {
 export type BufferOptions = {
   /** Reports buffered for a disconnected or slow coordinator. Beyond this, only each check's newest is kept. */
   readonly reportsMax: number;
-  /** Limits of one batch, in reports and approximate characters. Far below a coordinator's limit of 4 MiB. */
+  /** Limits of one batch, in reports and approximate characters. A lease request may have to wait for one batch. */
   readonly batchReportsMax: number;
   readonly batchCharsMax: number;
 };
 export const BUFFER_DEFAULTS: BufferOptions = {
   reportsMax: 8_192,
   batchReportsMax: 512,
-  batchCharsMax: 1_000_000,
+  batchCharsMax: 100_000,
 };
 
 /**

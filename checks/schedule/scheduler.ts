@@ -50,7 +50,7 @@ const LOOP_SAMPLE_MS = 100;
 /** A timer that fires this late counts as a stall in the statistics. */
 const STALL_MS = 75;
 /** Probes slow down, at most to the regular interval, to stay within this rate. A mass failure starts hundreds. */
-const PROBE_RUNS_PER_SECOND = 200;
+const PROBE_RUNS_PER_SECOND = 100;
 /** How often the overload level is updated. */
 const OVERLOAD_UPDATE_MS = 1_000;
 

@@ -22,8 +22,10 @@ export function describeHold({ record, verdict, tally, hold }: NodeEvaluation): 
 
 /** The node's metadata (`facts`) from all checks. If observers disagree, the one nearest to the node wins. */
 export function factsOf(evidence: readonly Evidence[]): Facts {
-  const all = nearestFirst(currentEvidence(evidence)).map(({ history }) => history.facts);
-  return all.length === 1 ? (all[0] as Facts) : (Object.assign({}, ...all.reverse()) as Facts);
+  return Object.assign(
+    {},
+    ...[...nearestFirst(currentEvidence(evidence))].reverse().map((each) => each.history.facts),
+  ) as Facts;
 }
 
 export function warningsOf(evidence: readonly Evidence[]): readonly string[] {

@@ -20,7 +20,7 @@ export type ReadinessOptions = Omit<MonitorOptions, "replica" | "signal"> & {
 };
 
 /** An inspection opens connections from every coordinator, so those after a mass failure must not compete with it. */
-const INSPECTION_RATE = { perSecond: 10, burst: 5 };
+const INSPECTION_RATE = { perSecond: 4, burst: 8 };
 
 /**
  * Checks whether automatic failover would work: on request for any cluster, and continuously for the clusters with

@@ -11,7 +11,7 @@ import type { NodeRef } from "../../../common/model/node.js";
 import type { Facts, ObservationReport } from "../../../common/model/observation.js";
 import type { Fleet } from "../../fleet/fleet.js";
 import { Decider } from "../decider.js";
-import { nearestFirst, toBallotEvidence, type Evidence } from "../evidence.js";
+import { currentEvidence, nearestFirst, toBallotEvidence, type Evidence } from "../evidence.js";
 import { certificatesOf } from "../certificates.js";
 import type { NodeCertificates } from "../certificates.js";
 import { describeHold, factsOf, warningsOf } from "../explain.js";
@@ -137,12 +137,13 @@ export class DecisionLoop {
     return factsOf(this.#evidence(node));
   }
 
-  /** Like `factsOf`, with the monotonic time of the node's last reply to any observer. */
+  /** The facts of the nearest `info` check of a Redis server, and the monotonic time of its last reply to any observer. */
   repliesOf(node: NodeRef): { readonly facts: Facts; readonly repliedAtMs: number | null } {
     const evidence = this.#evidence(node);
     const replies = evidence.map(({ history }) => history.report).filter(hasResponded);
     const repliedAtMs = replies.length === 0 ? null : Math.max(...replies.map(({ takenAtMs }) => takenAtMs));
-    return { facts: factsOf(evidence), repliedAtMs };
+    const nearest = nearestFirst(currentEvidence(evidence)).find(({ history }) => "run_id" in history.facts);
+    return { facts: nearest?.history.facts ?? {}, repliedAtMs };
   }
 
   warningsOf(node: NodeRef): readonly string[] {
