@@ -123,8 +123,10 @@ export function tuningFor(goal: TuningGoal): Tuning {
   if (major > 11 || minor > 3) return { atStart, memory, optimizer };
   // The optimizing compiler would spend 60 ms and 4 MB on code that rarely runs. It is only delayed: without it, one long
   // task, such as a search in a large response, would block the event loop many times longer.
-  optimizer.quiet.push("--ticks-before-optimization=200", "--max-bytecode-size-for-early-opt=0");
-  optimizer.busy.push("--ticks-before-optimization=3", "--max-bytecode-size-for-early-opt=81");
+  atStart.push("--max-bytecode-size-for-early-opt=0");
+  optimizer.quiet.push("--ticks-before-optimization=200");
+  // With V8's default of 3, it would compile hundreds of functions during a mass failure.
+  optimizer.busy.push("--ticks-before-optimization=30");
   if (goal === "memory" && hasBaselineCompiler()) {
     // Baseline machine code and the bytecode of the start take 3 MB, and save an idle process little CPU time.
     atStart.push("--no-sparkplug", "--bytecode-old-age=1");

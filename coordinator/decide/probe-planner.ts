@@ -34,6 +34,8 @@ export class ProbePlanner {
   /** Returns whether to start or renew a probe of the node now, and if so records it. */
   claim(key: NodeKey, tracked: TrackedNode, verdict: Verdict, nowMs: number): boolean {
     if (tracked.probedUntilMs - nowMs > RENEW_MS) return false;
+    // No probe can add to the proof of an exit.
+    if (verdict.isConclusive && !verdict.isProbeWanted) return false;
     const isSuspected = verdict.isSuspect || nowMs - this.#reports.overdueAtMs(key) < RENEW_MS;
     const isGranted = isSuspected || (verdict.isProbeWanted && this.#takeSilentSlot(key, tracked, nowMs));
     if (isGranted) tracked.probedUntilMs = nowMs + PROBE_MS;

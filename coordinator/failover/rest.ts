@@ -4,11 +4,13 @@
  */
 import type { Clock } from "../../common/async/clock.js";
 import { TIMING } from "../../common/model/failover-timing.js";
+import type { CyclePacer } from "./cycle-pacer.js";
 import type { ClusterObserver } from "./observer.js";
 import type { ClusterView, FailoverWait, ServerView } from "./view.js";
 
 export type RestOptions = {
   readonly observer: Pick<ClusterObserver, "followReports">;
+  readonly pacer: Pick<CyclePacer, "reserveRestEnd">;
   readonly clock: Clock;
   /** Wakes the loop. */
   readonly onChange: () => void;
@@ -17,7 +19,7 @@ export type RestOptions = {
 export class Rest {
   readonly #options: RestOptions;
   /** When the loop checks passwords and settings again. Null while it does not rest. */
-  #untilMs: number | null = null;
+  #end: ReturnType<CyclePacer["reserveRestEnd"]> | null = null;
   #confirmedUntilMs = 0;
   #cancel: () => void = () => undefined;
 
@@ -26,14 +28,13 @@ export class Rest {
   }
 
   get isActive(): boolean {
-    return this.#untilMs !== null;
+    return this.#end !== null;
   }
 
   /** Returns whether the cluster may rest after this view. If so, `onChange` is called when the rest is over. */
   begin(view: ClusterView, action: FailoverWait): boolean {
     if (!isSteady(view, action) || !this.#follow()) return false;
-    // Clusters that are due within the same second share a wake-up.
-    this.#untilMs = Math.ceil((view.nowMs + TIMING.restartMs) / TIMING.secondMs) * TIMING.secondMs;
+    this.#end = this.#options.pacer.reserveRestEnd(view.nowMs + TIMING.restartMs);
     this.#watch();
     return true;
   }
@@ -44,7 +45,8 @@ export class Rest {
   }
 
   end(): void {
-    this.#untilMs = null;
+    this.#end?.release();
+    this.#end = null;
     this.#cancel();
   }
 
@@ -56,7 +58,7 @@ export class Rest {
   /** One timer for many reports: when it fires, later ones have usually postponed the end. */
   #watch(): void {
     const { clock } = this.#options;
-    const leftMs = Math.min(this.#confirmedUntilMs, this.#untilMs ?? 0) - clock.monotonicMs();
+    const leftMs = Math.min(this.#confirmedUntilMs, this.#end?.atMs ?? 0) - clock.monotonicMs();
     if (leftMs <= 0) return this.#wake();
     this.#cancel = clock.after(Math.ceil(leftMs), () => this.#watch());
   }

@@ -48,7 +48,7 @@ export class AgentConnection {
   readonly leases = new LeaseResponder();
   readonly #sources: MessageSources;
   readonly #ended = new AbortController();
-  readonly #leases: LeaseResponse[] = [];
+  #leases: LeaseResponse[] = [];
   #sequenceToAcknowledge = 0;
   #lastAcknowledgement: Acknowledgement | null = null;
 
@@ -123,6 +123,8 @@ export class AgentConnection {
   }
 
   lease(lease: LeaseResponse): void {
+    // The response to a later request is worth more, and must not queue behind the earlier ones.
+    this.#leases = this.#leases.filter(({ askedAtMs }) => askedAtMs === 0 || askedAtMs > lease.askedAtMs);
     this.#leases.push(lease);
     if (this.#leases.length > LEASES_MAX) this.#leases.shift();
     this.#sendLeases();

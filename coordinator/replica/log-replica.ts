@@ -35,6 +35,7 @@ type ReplicaOptions = {
 
 /** A backlog of entries is applied in slices of this length, so that it does not block the event loop. */
 const APPLY_SLICE_MS = 10;
+const APPLY_SLICE_MAX_MS = 100;
 /** Limit on the results kept for pending proposals. Far more than are ever in flight. */
 const MAX_RESULTS = 65_536;
 
@@ -172,14 +173,17 @@ class LogReplica implements OpenReplica {
     const { signal } = this.#abort;
     while (!signal.aborted) {
       try {
-        let busyMs = 0;
+        let [busyMs, sliceMs] = [0, APPLY_SLICE_MS];
         for await (const entry of this.#options.log.entries(this.state.index, signal)) {
           const startedAtMs = this.#options.clock.monotonicMs();
           this.#publish(this.#apply(entry), entry.payload.length);
           busyMs += this.#options.clock.monotonicMs() - startedAtMs;
-          if (busyMs < APPLY_SLICE_MS) continue;
+          if (busyMs < sliceMs) continue;
+          const yieldedAtMs = this.#options.clock.monotonicMs();
           await nextTurn();
-          busyMs = 0;
+          // Leases wait for the entries, so these get as much time as all other work together.
+          const otherWorkMs = this.#options.clock.monotonicMs() - yieldedAtMs;
+          [busyMs, sliceMs] = [0, Math.max(APPLY_SLICE_MS, Math.min(otherWorkMs, APPLY_SLICE_MAX_MS))];
         }
         // The log or this replica has been closed.
         return;
