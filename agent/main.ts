@@ -52,8 +52,15 @@ export async function runAgent(options: AgentOptions): Promise<void> {
   try {
     await run({
       createSchedule: (onReports) =>
-        createSchedule({ clock, random, createCheck: createHealthCheck,
- isReceiverBatching: true, execChecks, extensions, onReports }),
+        createSchedule({
+          clock,
+          random,
+          createCheck: createHealthCheck,
+          isReceiverBatching: true,
+          execChecks,
+          extensions,
+          onReports,
+        }),
       createApplier: createAppliers({ stateDir, clock }),
       connect: connectGrpc(tls, follow),
       ...options,

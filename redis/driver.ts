@@ -146,7 +146,9 @@ export class RedisDriver {
           if (isCounted) this.countQuery();
           return connection.send("INFO", []);
         };
-        const reply = await (isCounted && connection.together !== undefined ? connection.together(send) : send());
+        const reply = await (isCounted && connection.together !== undefined
+          ? connection.together(send)
+          : send());
         // A reply that was buffered while this process was stalled is too old to act on.
         if (isCounted || timeoutMs === null || clock.monotonicMs() - sentMs <= timeoutMs) return reply;
       }

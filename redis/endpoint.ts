@@ -47,7 +47,9 @@ const connectionOptionsOf = memoizeByObject((checks: readonly CheckConfig[]): Re
   const options = checks.find(({ type }) => type === "info" || type === "basic")?.options ?? {};
   const { username, password, password_file, tls, database } = options;
   const picked = { username, password, password_file, tls, database };
-  return infoOptions.parse(Object.fromEntries(Object.entries(picked).filter(([, value]) => value !== undefined)));
+  return infoOptions.parse(
+    Object.fromEntries(Object.entries(picked).filter(([, value]) => value !== undefined)),
+  );
 });
 
 /** An empty or absent name means Redis's default user. */

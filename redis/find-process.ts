@@ -77,7 +77,9 @@ export async function guessRedisProcess(port: number): Promise<RedisProcess | nu
 
 /** The searches for many servers share these scans, whose total cost would otherwise grow with the square of their number. */
 const pidsByInnermostPid = memoizeForTurn(() => groupBy(numberedEntries("/proc"), innermostPid));
-const pidsByTitlePort = memoizeForTurn(() => groupBy(numberedEntries("/proc"), (pid) => readTitle(pid)?.port));
+const pidsByTitlePort = memoizeForTurn(() =>
+  groupBy(numberedEntries("/proc"), (pid) => readTitle(pid)?.port),
+);
 
 /** CLIENT INFO describes the connection as the server sees it, so this works behind NAT and a container's port proxy. */
 async function withConnection(
@@ -157,9 +159,7 @@ async function mayOwnSocket(
 ): Promise<boolean> {
   const tables = await socketTablesOf(String(ports.network ?? pid));
   const row = new RegExp(`:${hex(ports.local)} \\w+:${hex(ports.remote)} (?:01|0A) (.*)`, "g");
-  const sockets = [...tables.matchAll(row)].map(
-    ([, rest = ""]) => `socket:[${rest.split(/ +/)[5]}]`,
-  );
+  const sockets = [...tables.matchAll(row)].map(([, rest = ""]) => `socket:[${rest.split(/ +/)[5]}]`);
   if (sockets.length === 0) return false;
   const descriptors = await readdir(`/proc/${pid}/fd`).catch(() => []);
   let isHidden = true;
@@ -176,7 +176,8 @@ async function mayOwnSocket(
 const tableReads = new Map<string, Promise<string>>();
 
 function socketTablesOf(owner: string): Promise<string> {
-  const read = (name: string): Promise<string> => readFile(`/proc/${owner}/net/${name}`, "latin1").catch(() => "");
+  const read = (name: string): Promise<string> =>
+    readFile(`/proc/${owner}/net/${name}`, "latin1").catch(() => "");
   const tables =
     tableReads.get(owner) ??
     Promise.all(["tcp", "tcp6"].map(read))

@@ -28,7 +28,8 @@ export function numberOf(fields: InfoLookup, name: string): number | undefined {
 export function countKeys(fields: InfoFields): number {
   let sum = 0;
   for (const name of fields.keys())
-    if (name.startsWith("db") && /^db\d+$/.test(name)) sum += Number(/(?:^|,)keys=(\d+)/.exec(fields.get(name) ?? "")?.[1] ?? 0);
+    if (name.startsWith("db") && /^db\d+$/.test(name))
+      sum += Number(/(?:^|,)keys=(\d+)/.exec(fields.get(name) ?? "")?.[1] ?? 0);
   return sum;
 }
 

@@ -84,7 +84,11 @@ export class KnownClusters {
   /** By cluster, and then by `instanceName`. */
   #tracked = new Map<string, ReadonlyMap<string, TrackedInstance>>();
 
-  constructor(clock: Pick<Clock, "monotonicMs">, all: readonly MasterGroup[] = [], refreshProgress: (cluster: string) => void = () => undefined) {
+  constructor(
+    clock: Pick<Clock, "monotonicMs">,
+    all: readonly MasterGroup[] = [],
+    refreshProgress: (cluster: string) => void = () => undefined,
+  ) {
     this.refreshProgress = refreshProgress;
     this.#clock = clock;
     this.update(all);
@@ -115,7 +119,8 @@ export class KnownClusters {
       return cluster;
     });
     const changed = this.#all.filter((each) => !isSameGroup(byName.get(each.name), each));
-    const isSameList = before.length === this.#all.length && before.every(({ name }, at) => name === this.#all[at]?.name);
+    const isSameList =
+      before.length === this.#all.length && before.every(({ name }, at) => name === this.#all[at]?.name);
     if (changed.length > 0 || !isSameList)
       this.#listeners.notify(changed.flatMap((each) => eventsOf(byName.get(each.name), each)));
   }
@@ -150,7 +155,10 @@ export function withoutProgress(clusters: readonly MasterGroup[]): readonly Mast
 }
 
 function isSameGroup(last: MasterGroup | undefined, current: MasterGroup): boolean {
-  return last === current || (last !== undefined && isDeepStrictEqual(withoutProgress([last]), withoutProgress([current])));
+  return (
+    last === current ||
+    (last !== undefined && isDeepStrictEqual(withoutProgress([last]), withoutProgress([current])))
+  );
 }
 
 function mapInstances(cluster: MasterGroup, map: (instance: Instance) => Instance): MasterGroup {

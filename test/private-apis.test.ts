@@ -204,7 +204,10 @@ describe("options that are ignored when unknown", () => {
       .filter((text) => text.includes("setFlagsFromString"))
       .join("");
     const permanent = [...source.matchAll(/setFlagsFromString\(["`]--(?:no-)?([a-z-]+)/g)];
-    const tuning = [tuningFor("memory"), tuningFor("speed")].flatMap(({ atStart, ...stages }) => [...atStart, ...Object.values(stages).flatMap(Object.values).flat()]);
+    const tuning = [tuningFor("memory"), tuningFor("speed")].flatMap(({ atStart, ...stages }) => [
+      ...atStart,
+      ...Object.values(stages).flatMap(Object.values).flat(),
+    ]);
     const applied = [...tuning.join(" ").matchAll(/--(?:no-)?([a-z-]+)/g)];
     const known = execFileSync(process.execPath, ["--v8-options"], { encoding: "utf8" });
 

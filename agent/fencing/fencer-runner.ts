@@ -232,7 +232,10 @@ export class FencerRunner {
   #pause(pauseMs: number | null): Promise<void> {
     const { clock, beat } = this.#options;
     return new Promise((resolve) => {
-      const cancel = pauseMs === null ? beat.onNextTurn(resolve, this.#place, this.#beatsPerCheck()) : clock.after(pauseMs, resolve);
+      const cancel =
+        pauseMs === null
+          ? beat.onNextTurn(resolve, this.#place, this.#beatsPerCheck())
+          : clock.after(pauseMs, resolve);
       this.#resume = () => {
         cancel();
         resolve();
@@ -245,10 +248,15 @@ export class FencerRunner {
     const { redis, serverCount = () => 1 } = this.#options;
     const { phase, decision, permit, status } = this.#state;
     const isWorking =
-      phase.kind === "primary" ? decision.kind === "granted" : status?.isLinkUp === true && decision.kind === "refused";
+      phase.kind === "primary"
+        ? decision.kind === "granted"
+        : status?.isLinkUp === true && decision.kind === "refused";
     if (!isWorking || !redis.isResponding) return 1;
     const leaseMs = phase.kind === "primary" ? (permit.terms?.leaseMs ?? 0) : Infinity;
-    const beatsMax = Math.min(BEATS_PER_CHECK_MAX, Math.floor(leaseMs / CHECKS_PER_LEASE_MIN / TIMING.heartbeatMs));
+    const beatsMax = Math.min(
+      BEATS_PER_CHECK_MAX,
+      Math.floor(leaseMs / CHECKS_PER_LEASE_MIN / TIMING.heartbeatMs),
+    );
     return Math.max(1, Math.min(Math.ceil(serverCount() / CHECKS_PER_BEAT), beatsMax));
   }
 
@@ -310,7 +318,10 @@ export class FencerRunner {
       this.handle({ kind: "tick", lateMs: clock.monotonicMs() - atMs });
       this.#queryPeers();
     };
-    this.#tick = { atMs, cancel: atMs === nextAtMs ? beat.onNext(onDue) : clock.after(Math.ceil(atMs - nowMs), onDue) };
+    this.#tick = {
+      atMs,
+      cancel: atMs === nextAtMs ? beat.onNext(onDue) : clock.after(Math.ceil(atMs - nowMs), onDue),
+    };
   }
 
   #queryPeers(): void {
@@ -318,7 +329,10 @@ export class FencerRunner {
     const { phase, permit, others } = this.#state;
     const nowMs = clock.monotonicMs();
     const isLate = phase.kind === "primary" && nowMs - permit.renewedMs >= TIMING.lateMs;
-    const gapMs = Math.min((serverCount() - 1) * QUERY_GAP_PER_SERVER_MS, (permit.terms?.leaseMs ?? 0) / CHECKS_PER_LEASE_MIN);
+    const gapMs = Math.min(
+      (serverCount() - 1) * QUERY_GAP_PER_SERVER_MS,
+      (permit.terms?.leaseMs ?? 0) / CHECKS_PER_LEASE_MIN,
+    );
     const isDue = nowMs - Math.max(this.#queriedMs, permit.renewedMs) >= gapMs;
     if (isDue && others.length > 0 && !redis.hasExited && (isLate || isResumable(this.#state))) {
       this.#queriedMs = nowMs;

@@ -192,7 +192,8 @@ export class Fencers {
     const livingRunIds = new Set(lease.livingRunIds);
     for (const { fencer } of this.#entries.values()) fencer.onLiving(livingRunIds);
     const byCluster = groupBy(this.#entries.values(), ({ node }) => node.node.cluster);
-    const fencersOf = ({ cluster, addr }: NodeRef): readonly FencerRunner[] => sameProcessAs(addr, byCluster.get(cluster) ?? []);
+    const fencersOf = ({ cluster, addr }: NodeRef): readonly FencerRunner[] =>
+      sameProcessAs(addr, byCluster.get(cluster) ?? []);
     for (const { node, ...terms } of lease.terms)
       for (const fencer of fencersOf(node)) fencer.handle({ kind: "granted", askedMs, terms });
     const refusedFencers = new Set(refused.map((node) => this.#entries.get(nodeKey(node))?.fencer));
@@ -238,7 +239,8 @@ export class Fencers {
       if (this.#entries.size === 0 && this.#saveRetryAtMs === Infinity) await this.#work.wait(signal);
       await clock.sleep(this.#beat.nextAtMs - clock.monotonicMs(), signal);
       // The request follows the beat, so that it carries the servers' replies, even if they are read late.
-      if (!signal.aborted) await new Promise<void>((resolve) => void clock.deadline(TIMING.instantMs, resolve));
+      if (!signal.aborted)
+        await new Promise<void>((resolve) => void clock.deadline(TIMING.instantMs, resolve));
     }
   }
 

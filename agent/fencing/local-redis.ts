@@ -209,7 +209,9 @@ export class LocalRedis {
     const isRefused = isConnectionRefused(driverCause(thrown));
     this.#isResponding = false;
     // An error reply comes from a running server, which may be a new process.
-    this.#hasExited = replyErrorOf(thrown) === "" && ((this.#hasExited && isRefused) || (this.#process?.hasExited?.() ?? isRefused));
+    this.#hasExited =
+      replyErrorOf(thrown) === "" &&
+      ((this.#hasExited && isRefused) || (this.#process?.hasExited?.() ?? isRefused));
     // A TLS server that has reached maxclients closes new connections, and a firewall refuses them.
     const isLockedOut = !this.#hasExited && (isRefused || isHangUp(driverCause(thrown)));
     this.#lockedOutSinceMs = isLockedOut ? Math.min(this.#lockedOutSinceMs, nowMs) : Infinity;
@@ -279,8 +281,7 @@ export class LocalRedis {
     if (this.#isResponding && this.#process?.hasExited?.() === true) return "gone";
     // A guess is expensive, and the first reply is often late only because the agent is starting.
     const isStalled = this.#lastInspection.runId === "" && nowMs - this.#pendingSinceMs >= TIMING.secondMs;
-    if (isStalled && this.#driver.peer === "local" && !this.#hasGuessed)
-      void this.#guessProcess();
+    if (isStalled && this.#driver.peer === "local" && !this.#hasGuessed) void this.#guessProcess();
     const activity = this.#process?.activity() ?? "unknown";
     if (activity === "stopped") return activity;
     if (activity === "busy") this.#busyAtMs = nowMs;

@@ -76,7 +76,8 @@ export class UpstreamWatch {
     if (this.#hasFailed && silentMs >= TIMING.restartMs) void this.#detach({ keepsLink: false });
     // The connection shows an exit at once, and the primary's own agent notices a stall or a restart first.
     const isConfirmed = replica.isLinkUp && !this.#hasFailed && nowMs - this.#livingMs < TIMING.lateMs;
-    if (!isConfirmed || nowMs - this.#polledMs > CONFIRMED_POLL_MS - TIMING.overdueMs) void this.#poll(isConfirmed);
+    if (!isConfirmed || nowMs - this.#polledMs > CONFIRMED_POLL_MS - TIMING.overdueMs)
+      void this.#poll(isConfirmed);
   }
 
   onLiving(runIds: ReadonlySet<string>): void {
@@ -103,7 +104,8 @@ export class UpstreamWatch {
     this.#isPolling = true;
     const sentMs = this.#options.clock.monotonicMs();
     this.#polledMs = sentMs;
-    const read = async (): Promise<ServerStatus> => (isRoutine ? await driver.sample() : null) ?? driver.status();
+    const read = async (): Promise<ServerStatus> =>
+      (isRoutine ? await driver.sample() : null) ?? driver.status();
     const result = await read().then(
       (status) => ({ status }),
       (thrown: unknown) => ({ cause: driverCause(thrown) }),

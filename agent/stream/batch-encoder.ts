@@ -53,13 +53,25 @@ export class BatchEncoder {
   /** @param nowMs the moment of sending, on the same monotonic clock as the reports. */
   encode(batch: BufferedBatch, dropped: number, nowMs: number): ObservationBatch {
     const observations: (ReturnType<typeof encodeObservationReport> & { readonly number: number })[] = [];
-    const repeats: Repeats = { numbers: [], latencyMs: [], ageMs: [], consecutive: [], changedNumbers: [], changedNames: [], changedValues: [] };
+    const repeats: Repeats = {
+      numbers: [],
+      latencyMs: [],
+      ageMs: [],
+      consecutive: [],
+      changedNumbers: [],
+      changedNames: [],
+      changedValues: [],
+    };
     this.#evictIdle(nowMs);
     for (const report of batch.reports) {
       const slot = this.#touchSlot(report, nowMs);
-      const changed = slot.sequence < batch.sequence && slot.report !== null ? changedFacts(slot.report, report) : null;
+      const changed =
+        slot.sequence < batch.sequence && slot.report !== null ? changedFacts(slot.report, report) : null;
       // The receiver applies changes before it reads any repeat, so only a check's first report in a batch may have them.
-      if (changed !== null && (changed.length === 0 || (this.sendsChanges && slot.repeatedIn < batch.sequence))) {
+      if (
+        changed !== null &&
+        (changed.length === 0 || (this.sendsChanges && slot.repeatedIn < batch.sequence))
+      ) {
         addRepeat(repeats, slot.number, report, nowMs, changed);
         slot.report = report;
         slot.repeatedIn = batch.sequence;
@@ -109,7 +121,13 @@ export class BatchEncoder {
   }
 }
 
-function addRepeat(repeats: Repeats, number: number, report: ObservationReport, nowMs: number, changed: readonly string[]): void {
+function addRepeat(
+  repeats: Repeats,
+  number: number,
+  report: ObservationReport,
+  nowMs: number,
+  changed: readonly string[],
+): void {
   repeats.numbers.push(number);
   repeats.latencyMs.push(report.observation.latencyMs);
   repeats.ageMs.push(Math.max(0, nowMs - report.takenAtMs));
@@ -132,7 +150,9 @@ function changedFacts(before: ObservationReport, report: ObservationReport): rea
     isSameReason(old, current) &&
     warningsOf(old) === warningsOf(current);
   if (!isSame || old.facts === current.facts) return isSame ? [] : null;
-  return old.facts === undefined || current.facts === undefined ? null : changesBetween(old.facts, current.facts);
+  return old.facts === undefined || current.facts === undefined
+    ? null
+    : changesBetween(old.facts, current.facts);
 }
 
 function isSameReason(before: Observation, current: Observation): boolean {
@@ -141,12 +161,15 @@ function isSameReason(before: Observation, current: Observation): boolean {
 }
 
 function warningsOf(observation: Observation): string {
-  return "warnings" in observation && observation.warnings !== undefined ? JSON.stringify(observation.warnings) : "";
+  return "warnings" in observation && observation.warnings !== undefined
+    ? JSON.stringify(observation.warnings)
+    : "";
 }
 
 function changesBetween(known: Facts, facts: Facts): readonly string[] | null {
   const names = Object.keys(facts);
   const changed = names.filter((name) => known[name] !== facts[name]);
-  const isFit = (name: string): boolean => Object.hasOwn(known, name) && fitsOnWire(name, facts[name] ?? "", names.length);
+  const isFit = (name: string): boolean =>
+    Object.hasOwn(known, name) && fitsOnWire(name, facts[name] ?? "", names.length);
   return names.length === Object.keys(known).length && changed.every(isFit) ? changed : null;
 }

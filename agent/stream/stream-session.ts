@@ -6,10 +6,7 @@ import type { RefusedWrites } from "../../common/model/refused-writes.js";
 import { encodeRefusedWrites } from "../../common/wire/refused-writes.js";
 import { encodeFileTrouble } from "../../common/wire/file-trouble.js";
 import type { FileTrouble } from "../../common/config/files/file-trouble.js";
-import type {
-  ConnectRequestSchema,
-  HelloSchema,
-} from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import type { ConnectRequestSchema, HelloSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { ObserverOverload } from "../../checks/schedule.js";
 import type { Clock } from "../../common/async/clock.js";
 import { formatDuration } from "../../common/text/duration.js";

@@ -205,7 +205,10 @@ export class CoordinatorStream {
 
   report(reports: readonly ObservationReport[], isUrgent: boolean): void {
     this.#buffer.add(reports);
-    const mayWaitMs = reports.reduce((shortest, report) => Math.min(shortest, report.mayWaitMs ?? 0), Infinity);
+    const mayWaitMs = reports.reduce(
+      (shortest, report) => Math.min(shortest, report.mayWaitMs ?? 0),
+      Infinity,
+    );
     if (reports.length > 0) this.#session?.scheduleFlush(isUrgent ? null : mayWaitMs);
   }
 

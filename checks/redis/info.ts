@@ -28,10 +28,9 @@ export function createInfoCheck(context: CheckContext, clock: Clock = systemCloc
   const announced = new AnnouncedAddress(clock);
   const probe = async (connection: RedisConnection): Promise<ProbeFinding> => {
     const startedAtMs = clock.monotonicMs();
-    const [finding, address] = await connection.together(() => Promise.all([
-      queryServer(connection, options, session),
-      announced.facts(connection),
-    ]));
+    const [finding, address] = await connection.together(() =>
+      Promise.all([queryServer(connection, options, session), announced.facts(connection)]),
+    );
     roundTrips.add(clock.monotonicMs() - startedAtMs);
     // The finding's facts are new, and so many that a copy would cost as much as reading them.
     const facts = Object.assign(finding.facts ?? {}, address, { round_trip_p99_ms: roundTrips.p99Text() });

@@ -49,7 +49,13 @@ export function groupMsFor(runsPerSecond: number): number {
 }
 
 /** Advances to the next run. Grid points missed during a stall are skipped. */
-export function nextCadence(cadence: Cadence, intervalMs: number, nowMs: number, random: Random, groupMs = GROUP_MS.small): Cadence {
+export function nextCadence(
+  cadence: Cadence,
+  intervalMs: number,
+  nowMs: number,
+  random: Random,
+  groupMs = GROUP_MS.small,
+): Cadence {
   const behindMs = nowMs - (cadence.gridMs + intervalMs);
   const skipped = behindMs > 0 ? Math.ceil(behindMs / intervalMs - JITTER) : 0;
   const gridMs = cadence.gridMs + intervalMs * (1 + Math.max(0, skipped));
@@ -61,7 +67,9 @@ function withJitter(gridMs: number, jitterMs: number, random: Random, wantedGrou
   const groupMs = jitterMs < wantedGroupMs ? GROUP_MS.small : wantedGroupMs;
   if (jitterMs < groupMs) return dueMs;
   const groupedMs = Math.round(dueMs / groupMs) * groupMs;
-  return Math.abs(groupedMs - gridMs) <= jitterMs ? groupedMs : groupedMs - Math.sign(groupedMs - gridMs) * groupMs;
+  return Math.abs(groupedMs - gridMs) <= jitterMs
+    ? groupedMs
+    : groupedMs - Math.sign(groupedMs - gridMs) * groupMs;
 }
 
 /** Adapts to a changed interval: restarts the grid if the next run is more than one interval away. */

@@ -75,7 +75,12 @@ export class CheckReporter {
     const isNewExit = hasProcessExited && previous?.hasProcessExited !== true;
     const isChange = isUrgent(previous?.observation ?? null, observation, this.#streak, config);
     const mayWaitMs = patienceMs(previous?.observation ?? null, observation, this.#streak, config);
-    this.#host.emit(this.#nodeKey, mayWaitMs === 0 ? this.#last : { mayWaitMs, ...this.#last }, isNewExit || isChange, nowMs);
+    this.#host.emit(
+      this.#nodeKey,
+      mayWaitMs === 0 ? this.#last : { mayWaitMs, ...this.#last },
+      isNewExit || isChange,
+      nowMs,
+    );
   }
 
   /** Warns that a response is late, at most once until the next pass or failure. The streak is unchanged. */

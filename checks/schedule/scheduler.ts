@@ -104,8 +104,10 @@ class WheelSchedule implements Schedule {
       this.#stalls.onWake(lateMs, nowMs);
       if (lateMs > STALL_MS) this.#stallCount += 1;
     });
-    this.#batch = new ReportBatch(this.#wheel, onReports, (flush) =>
-      isReal ? setImmediate(flush) : queueMicrotask(flush),
+    this.#batch = new ReportBatch(
+      this.#wheel,
+      onReports,
+      (flush) => (isReal ? setImmediate(flush) : queueMicrotask(flush)),
       options.isReceiverBatching !== true,
     );
     this.#host = {
@@ -141,7 +143,9 @@ class WheelSchedule implements Schedule {
         if (watch.isAssigned) watch.unassign();
       } else if (!isSameCheck(watch.target, entry.node, entry.check)) this.#remove(watch);
     }
-    this.#groupMs = groupMsFor([...desired.values()].reduce((sum, { check }) => sum + 1_000 / check.everyMs, 0));
+    this.#groupMs = groupMsFor(
+      [...desired.values()].reduce((sum, { check }) => sum + 1_000 / check.everyMs, 0),
+    );
     const newCount = [...desired.keys()].filter((key) => this.#watches.get(key)?.isAssigned !== true).length;
     for (const [key, { node, check }] of desired) {
       (this.#watches.get(key) ?? this.#addWatch(key, node, check)).assign(check, spreadMs(newCount));
@@ -252,7 +256,8 @@ class WheelSchedule implements Schedule {
     if (this.#loopSample.tick !== -1 || this.#watches.size === 0) return;
     const nowMs = this.#clock.monotonicMs();
     this.#scheduleLoopSample(nowMs);
-    if (this.#overloadUpdate.tick === -1) this.#wheel.set(this.#overloadUpdate, nextRoundMs(nowMs, OVERLOAD_UPDATE_MS));
+    if (this.#overloadUpdate.tick === -1)
+      this.#wheel.set(this.#overloadUpdate, nextRoundMs(nowMs, OVERLOAD_UPDATE_MS));
   }
 
   #scheduleLoopSample(nowMs: number): void {

@@ -84,7 +84,12 @@ export function isUrgent(
  * How long a report may wait because it only repeats a settled pass, or 0. The coordinators expect the next one within two
  * intervals and a timeout.
  */
-export function patienceMs(before: Observation | null, after: Observation, streak: Streak, config: CheckConfig): number {
+export function patienceMs(
+  before: Observation | null,
+  after: Observation,
+  streak: Streak,
+  config: CheckConfig,
+): number {
   if (before?.outcome !== "passed" || after.outcome !== "passed" || streak.count <= config.rise) return 0;
   const isSame = differsOnlyInFigures(before.facts, after.facts) && before.warnings === after.warnings;
   return isSame ? (config.everyMs + config.timeoutMs) / 2 : 0;

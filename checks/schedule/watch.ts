@@ -194,7 +194,9 @@ export class Watch implements RunListener, ReporterOwner {
     const nowMs = this.#host.clock.monotonicMs();
     if (this.#cadence === null) return;
     this.#host.onLateness(nowMs - this.#regularDueMs, nowMs);
-    this.#setCadence(nextCadence(this.#cadence, this.#regularIntervalMs(), nowMs, this.#host.random, this.#host.groupMs()));
+    this.#setCadence(
+      nextCadence(this.#cadence, this.#regularIntervalMs(), nowMs, this.#host.random, this.#host.groupMs()),
+    );
     if (this.#runner.pendingCount === 0) this.startRun(nowMs);
     else this.#hasSkippedRun = true;
   }

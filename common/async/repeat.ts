@@ -18,7 +18,11 @@ export function untilRoundMs(clock: Pick<Clock, "monotonicMs">, intervalMs: numb
 }
 
 /** The pause of a loop that polls; see `untilRoundMs`. Resolves early when `signal` aborts. */
-export function pollPause(clock: Pick<Clock, "monotonicMs" | "sleep">, intervalMs: number, signal?: AbortSignal): Promise<void> {
+export function pollPause(
+  clock: Pick<Clock, "monotonicMs" | "sleep">,
+  intervalMs: number,
+  signal?: AbortSignal,
+): Promise<void> {
   return clock.sleep(untilRoundMs(clock, intervalMs), signal);
 }
 

@@ -73,7 +73,10 @@ export function tuneV8(goal: TuningGoal): void {
 }
 
 /** Returns a function that takes the CPU time of the last poll interval, sets the flags, and says whether it is busy. */
-function followLoad(stage: Stage, { burstMs, share }: { readonly burstMs: number; readonly share: number }): (usedMs: number) => boolean {
+function followLoad(
+  stage: Stage,
+  { burstMs, share }: { readonly burstMs: number; readonly share: number },
+): (usedMs: number) => boolean {
   let spareMs = burstMs;
   let isBusy = false;
   return (usedMs) => {
@@ -91,7 +94,9 @@ function followLoad(stage: Stage, { burstMs, share }: { readonly burstMs: number
  * agent is not limited, because it would spend a third of its time on garbage, and never catch up.
  */
 function limitHeap({ busy }: Stage, isSaturated: boolean): void {
-  setFlagsFromString(`--heap-growing-percent=${isSaturated ? GARBAGE_PERCENT.saturated : GARBAGE_PERCENT.memory}`);
+  setFlagsFromString(
+    `--heap-growing-percent=${isSaturated ? GARBAGE_PERCENT.saturated : GARBAGE_PERCENT.memory}`,
+  );
   if (!busy.includes(GROW_YOUNG)) return;
   const bytes =
     getHeapSpaceStatistics().find(({ space_name }) => space_name === "new_space")?.space_size ?? 0;

@@ -73,11 +73,14 @@ export class BufferLimiter {
   #scheduleCheck(): void {
     if (this.#isCheckScheduled) return;
     this.#isCheckScheduled = true;
-    setTimeout(() => {
-      this.#isCheckScheduled = false;
-      this.#enforce();
-      if (this.#calls.size > 0) this.#scheduleCheck();
-    }, untilRoundMs(systemClock, CHECK_INTERVAL_MS)).unref();
+    setTimeout(
+      () => {
+        this.#isCheckScheduled = false;
+        this.#enforce();
+        if (this.#calls.size > 0) this.#scheduleCheck();
+      },
+      untilRoundMs(systemClock, CHECK_INTERVAL_MS),
+    ).unref();
   }
 
   #enforce(): void {

@@ -75,7 +75,11 @@ function fieldOf(field: DescField): Field {
   const scalar = field.scalar ?? INT32;
   const wireType = field.message === undefined ? WIRE_TYPES.get(scalar) : LengthDelimited;
   const isPacked = field.fieldKind === "list" && field.packed;
-  const shape = isPacked ? "packed" : field.fieldKind === "list" || field.fieldKind === "map" ? field.fieldKind : "single";
+  const shape = isPacked
+    ? "packed"
+    : field.fieldKind === "list" || field.fieldKind === "map"
+      ? field.fieldKind
+      : "single";
   const isSupported =
     field.fieldKind === "map"
       ? field.mapKey === STRING && scalar === STRING
@@ -108,7 +112,8 @@ function writeField(writer: ByteWriter, { tag, type, shape, hasPresence }: Field
     const isEmpty = type === BYTES ? (value as Uint8Array).length === 0 : isZero(value);
     return (isEmpty && !hasPresence) || writeValue(writer.varint(tag), type, value);
   }
-  if (shape === "list") return (value as unknown[]).every((item) => writeValue(writer.varint(tag), type, item));
+  if (shape === "list")
+    return (value as unknown[]).every((item) => writeValue(writer.varint(tag), type, item));
   if (shape === "packed") {
     if ((value as unknown[]).length === 0) return true;
     const start = writer.varint(tag).beginLength();
@@ -134,7 +139,8 @@ function writeValue(writer: ByteWriter, type: ScalarType | DescMessage, value: u
   }
   if (type === STRING) return typeof value === "string" && writer.text(value);
   if (type === BYTES) return value instanceof Uint8Array && writer.bytes(value);
-  if (type === DOUBLE || type === FLOAT) return typeof value === "number" && writer.real(value, type === FLOAT ? 4 : 8);
+  if (type === DOUBLE || type === FLOAT)
+    return typeof value === "number" && writer.real(value, type === FLOAT ? 4 : 8);
   const number = Number(value);
   const limit = type === UINT64 ? 2 ** 53 : type === UINT32 ? 2 ** 32 : 2 ** 31;
   if (!Number.isInteger(number) || number < 0 || number >= limit) return false;

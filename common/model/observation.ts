@@ -102,5 +102,8 @@ const FIGURES: ReadonlySet<string> = new Set([
 export function differsOnlyInFigures(old: Facts | undefined, current: Facts | undefined): boolean {
   if (old === current || old === undefined || current === undefined) return old === current;
   const names = Object.keys(current);
-  return names.length === Object.keys(old).length && names.every((name) => old[name] === current[name] || FIGURES.has(name));
+  return (
+    names.length === Object.keys(old).length &&
+    names.every((name) => old[name] === current[name] || FIGURES.has(name))
+  );
 }

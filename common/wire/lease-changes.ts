@@ -86,9 +86,15 @@ function applyChanges(
       report.liveness = { activity, silentMs: checkedMs, isProcessVisible };
     }
     if (old.upstream !== undefined)
-      report.upstream = { runId: old.upstream.runId, silentMs: fromDuration(upstreamMs, "a primary's silence") };
+      report.upstream = {
+        runId: old.upstream.runId,
+        silentMs: fromDuration(upstreamMs, "a primary's silence"),
+      };
     if (old.sample !== undefined && figures[next.figure] === at) {
-      const [offset = 0, keys = 0, aofBytes = 0] = figures.slice(next.figure + 1, next.figure + FIGURES_PER_SERVER);
+      const [offset = 0, keys = 0, aofBytes = 0] = figures.slice(
+        next.figure + 1,
+        next.figure + FIGURES_PER_SERVER,
+      );
       report.sample = decodeFigures({ outline: old.sample.outline, offset, keys, aofBytes });
       next.figure += FIGURES_PER_SERVER;
     }
@@ -100,7 +106,9 @@ function applyChanges(
     next.silence === silencesMs.length &&
     next.figure === figures.length;
   if (isComplete) return reports;
-  throw invalidMessage(`the changes in a lease request do not fit the ${before.length} servers of the previous one`);
+  throw invalidMessage(
+    `the changes in a lease request do not fit the ${before.length} servers of the previous one`,
+  );
 }
 
 /** Whether two reports on a server differ only in their silences and figures. */
@@ -147,7 +155,10 @@ function isSameNode(left: NodeRef, right: NodeRef): boolean {
   return left.addr === right.addr && left.cluster === right.cluster;
 }
 
-function isSameTexts(left: Readonly<Record<string, string>>, right: Readonly<Record<string, string>>): boolean {
+function isSameTexts(
+  left: Readonly<Record<string, string>>,
+  right: Readonly<Record<string, string>>,
+): boolean {
   if (left === right) return true;
   const names = Object.keys(right);
   return names.length === Object.keys(left).length && names.every((name) => left[name] === right[name]);

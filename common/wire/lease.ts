@@ -125,7 +125,9 @@ function decodeNode(wire: pb.GuardedNode): GuardedNode {
 /** @throws ClusterduckError INVALID_ARGUMENT */
 export function decodeFigures({ outline, offset, keys, aofBytes }: ServerSample): ServerSample {
   if (isCount(offset) && isCount(keys) && isCount(aofBytes)) return { outline, offset, keys, aofBytes };
-  throw invalidMessage(`a server's sample has the figures ${offset}, ${keys} and ${aofBytes}, expected at least 0`);
+  throw invalidMessage(
+    `a server's sample has the figures ${offset}, ${keys} and ${aofBytes}, expected at least 0`,
+  );
 }
 
 function isCount(value: number): boolean {

@@ -17,7 +17,7 @@ import { clusterNodes } from "../state/state.js";
 import { checkedRoleOf, isRoleChecked } from "./checked-role.js";
 import { DecisionQueue, isSameChange } from "./decision-queue.js";
 import type { NodeStateChange } from "./decision-queue.js";
-import { overdueMs } from "./evidence.js";
+import { nearestFirst, overdueMs } from "./evidence.js";
 import type { Evidence } from "./evidence.js";
 import { readVerdictOf } from "./read-verdict.js";
 import { ReportStore } from "./report-store.js";
@@ -177,6 +177,14 @@ export class Decider {
     else if ("node" in command) this.#dirty.add(nodeKey(command.node));
   }
 
+  /** Call when a failover has made the node the primary. */
+  onPromoted(node: NodeRef, nowMs: number): void {
+    const record = this.#context.state.nodes.get(nodeKey(node));
+    if (record === undefined) return;
+    this.#tracker.track(nodeKey(node), record, nowMs).promotedAtMs = nowMs;
+    this.#dirty.add(nodeKey(node));
+  }
+
   /** Call when a decision was not committed. Its nodes are evaluated again. */
   onRejected(transitions: readonly Transition[]): void {
     this.#settle(transitions);
@@ -287,12 +295,24 @@ export class Decider {
       tracked.missingSinceMs = missingSinceMs;
       change = { ...change, readObjection: objection };
     }
+    const isOutdated =
+      nowMs - tracked.promotedAtMs < VOTE_FRESH_MS && predatesPromotion(change, own, evidence, tracked);
+    if (isOutdated) change = committed;
     const isWanted = !isSameChange(change, committed);
     this.#queue.setChange(key, this.#isLeader && isWanted ? change : null, nowMs);
     this.#queue.setSuspect(key, verdict.isSuspect && to === record.state && to !== verdict.state, nowMs);
 
-    const isPending = isWanted || isHeld || tracked.missingSinceMs !== null || change.readObjection !== undefined;
-    const isSettled = !isPending && counted.kind === "decided" && !hasRoleCheck(cluster) && isPlainlyHealthy(record, evaluated);
+    const isPending =
+      isWanted ||
+      isHeld ||
+      isOutdated ||
+      tracked.missingSinceMs !== null ||
+      change.readObjection !== undefined;
+    const isSettled =
+      !isPending &&
+      counted.kind === "decided" &&
+      !hasRoleCheck(cluster) &&
+      isPlainlyHealthy(record, evaluated);
     tracked.settledAt = isSettled ? this.#changes : null;
     this.#tracker.reschedule(tracked, record, verdict, nowMs, isSettled ? this.#overdueInMs(evidence) : 0);
     if (!this.#probes.claim(key, tracked, verdict, nowMs)) return null;
@@ -374,6 +394,23 @@ export class Decider {
   }
 }
 
+/**
+ * Whether a change rests on reports or votes from before the node's promotion, which are late under load. They describe
+ * a detached replica, so the change would take the new primary from its clients.
+ */
+function predatesPromotion(
+  change: NodeStateChange,
+  own: MemberVote,
+  evidence: readonly Evidence[],
+  { promotedAtMs }: TrackedNode,
+): boolean {
+  const isServing = change.to === "healthy" && change.role === "primary";
+  if (isServing || change.isConclusive) return false;
+  const [nearest] = nearestFirst(evidence.filter(({ isOverdue }) => !isOverdue));
+  const isReportOld = nearest !== undefined && nearest.history.report.takenAtMs < promotedAtMs;
+  return isReportOld || (own.verdict === "healthy" && own.reportedRole === "primary");
+}
+
 /** More passes cannot change the verdict. */
 function isPlainlyHealthy(record: NodeRecord, { verdict, evidence }: EvaluatedNode): boolean {
   const current = evidence.filter(({ isOverdue }) => !isOverdue);
@@ -383,6 +420,9 @@ function isPlainlyHealthy(record: NodeRecord, { verdict, evidence }: EvaluatedNo
     !verdict.isSuspect &&
     !verdict.isProbeWanted &&
     current.length > 0 &&
-    current.every(({ history, check }) => history.report.observation.outcome === "passed" && history.sameOutcome >= check.rise)
+    current.every(
+      ({ history, check }) =>
+        history.report.observation.outcome === "passed" && history.sameOutcome >= check.rise,
+    )
   );
 }

@@ -21,6 +21,8 @@ export type TrackedNode = {
   roleCheckedAtMs: number;
   /** See `ReadVerdict`. */
   missingSinceMs: number | null;
+  /** When this coordinator learned that a failover has made the node the primary. */
+  promotedAtMs: number;
   probedUntilMs: number;
   /** Set while the node is healthy and nothing is pending: the decider's count of changes at its last evaluation. */
   settledAt: number | null;
@@ -74,6 +76,7 @@ export class NodeTracker {
       isSilent: false,
       roleCheckedAtMs: nowMs,
       missingSinceMs: null,
+      promotedAtMs: -Infinity,
       probedUntilMs: -Infinity,
       settledAt: null,
       dueMs: nowMs,
@@ -105,7 +108,13 @@ export class NodeTracker {
   }
 
   /** @param overdueInMs For a settled node: when its first report becomes overdue, unless another one follows. */
-  reschedule(tracked: TrackedNode, record: NodeRecord, verdict: Verdict, nowMs: number, overdueInMs = 0): void {
+  reschedule(
+    tracked: TrackedNode,
+    record: NodeRecord,
+    verdict: Verdict,
+    nowMs: number,
+    overdueInMs = 0,
+  ): void {
     const isStable = verdict.state === record.state;
     const spreadMs = !isStable && verdict.isInformed ? 0 : this.#nodes.size / SWEPT_PER_MS;
     // Settled nodes are evaluated together, on whole seconds: the first evaluation after a pause costs as much as ten.

@@ -128,7 +128,11 @@ function latestInfo(evidence: readonly Evidence[]): Info | null {
 function statusOf(facts: Facts): ServerStatus {
   const keys = Number(facts["keys"] ?? 0);
   const [, host = "", port = ""] = /^\[?([^\]]*)\]?:(\d+)$/.exec(facts["primary"] ?? "") ?? [];
-  const replaced: Facts = { role: facts["role"] === "replica" ? "slave" : "master", master_host: host, master_port: port };
+  const replaced: Facts = {
+    role: facts["role"] === "replica" ? "slave" : "master",
+    master_host: host,
+    master_port: port,
+  };
   const get = (name: string): string | undefined => replaced[name] ?? facts[name];
   const fields = { get, has: (name: string) => get(name) !== undefined };
   // Older agents do not report the backlog.

@@ -75,9 +75,14 @@ export class ReportStore {
   /** Whether a report only continues the stored passes, with at most new figures. Ask before `receive`. */
   isRoutine(observer: string, key: NodeKey, report: ObservationReport): boolean {
     const before = this.#nodes.get(key)?.get(observer)?.get(report.check);
-    if (before?.isVerified !== true || report.isDoubt || report.consecutive <= before.report.consecutive) return false;
+    if (before?.isVerified !== true || report.isDoubt || report.consecutive <= before.report.consecutive)
+      return false;
     const [old, current] = [before.report.observation, report.observation];
-    return old.outcome === "passed" && current.outcome === "passed" && differsOnlyInFigures(old.facts, current.facts);
+    return (
+      old.outcome === "passed" &&
+      current.outcome === "passed" &&
+      differsOnlyInFigures(old.facts, current.facts)
+    );
   }
 
   /** A new boot ID means that the observer restarted, which makes its earlier reports unverified. */

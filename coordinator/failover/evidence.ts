@@ -79,7 +79,8 @@ export class EvidenceTracker {
    * false, and changes nothing, if a replica may have fallen behind.
    */
   extend(primary: Sampled, replicas: readonly Sampled[], policy: FailoverPolicy, wallMs: number): boolean {
-    const isBehind = ({ status, probedMs }: Sampled): boolean => status.offset < (this.#offsetAt(probedMs - SETTLE_MS) ?? 0);
+    const isBehind = ({ status, probedMs }: Sampled): boolean =>
+      status.offset < (this.#offsetAt(probedMs - SETTLE_MS) ?? 0);
     if (this.#evidence === undefined || replicas.some(isBehind)) return false;
     for (const { addr, status } of replicas) this.#replicaOffsets.set(addr, status.offset);
     if (primary.probedMs <= (this.#samples.at(-1)?.atMs ?? Infinity)) return true;
@@ -148,7 +149,11 @@ export class EvidenceTracker {
   }
 
   #addSample(primary: ServerStatus, { maxLagMs }: FailoverPolicy, atMs: number, wallMs: number): void {
-    this.#samples.push({ atMs, offset: primary.offset, aofBytes: primary.isAofPending ? 0 : primary.aofBytes });
+    this.#samples.push({
+      atMs,
+      offset: primary.offset,
+      aofBytes: primary.isAofPending ? 0 : primary.aofBytes,
+    });
     while ((this.#samples[1]?.atMs ?? atMs) <= atMs - maxLagMs) this.#samples.shift();
     this.#seenWallMs = wallMs;
   }

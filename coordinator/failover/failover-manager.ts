@@ -193,7 +193,13 @@ export class FailoverManager {
     for (const cluster of wanted)
       this.#reconcilers.set(
         cluster,
-        new Reconciler({ ...this.#options, cluster, leases: this.#leases, handover: this.#handover, pacer: this.#pacer }),
+        new Reconciler({
+          ...this.#options,
+          cluster,
+          leases: this.#leases,
+          handover: this.#handover,
+          pacer: this.#pacer,
+        }),
       );
   }
 

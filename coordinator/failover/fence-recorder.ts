@@ -77,8 +77,15 @@ export class FenceRecorder {
       const { id, node, outcome, sinceMs, durationMs } = logged;
       // A report on a removed node, or on another agent's, is confirmed too, so that the agent stops sending it.
       if (fleet.localAgentOf(node) === agentId) {
-        const fence = { ...logged, sinceMs: Math.round(sinceMs + offsetMs), durationMs: Math.round(durationMs) };
-        await replica.propose({ type: fence.isObserved === true ? "predictFence" : "noteFence", fence }, "leader");
+        const fence = {
+          ...logged,
+          sinceMs: Math.round(sinceMs + offsetMs),
+          durationMs: Math.round(durationMs),
+        };
+        await replica.propose(
+          { type: fence.isObserved === true ? "predictFence" : "noteFence", fence },
+          "leader",
+        );
         checkNow([node]);
       }
       recorded.push({ id, outcome });

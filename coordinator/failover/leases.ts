@@ -208,7 +208,9 @@ export class Leases {
     }
     for (const { node, leaseMs } of terms) this.#extend(node, leaseMs);
     const livingRunIds = clusters
-      .map((cluster) => this.#reports.received({ cluster, addr: primaryRecord(replica.state, cluster)?.to ?? "" }))
+      .map((cluster) =>
+        this.#reports.received({ cluster, addr: primaryRecord(replica.state, cluster)?.to ?? "" }),
+      )
       .map((report) => (isFresh(report) && report.liveness?.activity !== "gone" && report.runId) || "")
       .filter((runId) => runId !== "");
     return { askedAtMs, granted: terms.map(({ node }) => node), refused, terms, objections, livingRunIds };

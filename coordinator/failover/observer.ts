@@ -163,7 +163,8 @@ export class ClusterObserver {
     }
     if (primary === undefined || tracker === null) return -Infinity;
     const nowMs = clock.monotonicMs();
-    if (!tracker.extend(primary, replicas, policy, clock.wallMs() - (nowMs - primary.probedMs))) return -Infinity;
+    if (!tracker.extend(primary, replicas, policy, clock.wallMs() - (nowMs - primary.probedMs)))
+      return -Infinity;
     if (tracker.isKeyCountWorthCommitting(record.replication, nowMs)) return -Infinity;
     // The leader's own probes must have timed out by `down_after`.
     return oldestMs + Math.min(TIMING.freshMs, policy.downAfterMs / 2);
@@ -381,7 +382,13 @@ export class ClusterObserver {
 /** All that a view takes from the committed state. Records are replaced, never changed, so identity suffices. */
 function basisOf(state: Replica["state"], cluster: string): readonly unknown[] {
   const nodes = clusterNodes(state, cluster).flatMap((node) => [node, isOutOfService(state, nodeKey(node))]);
-  return [state.term, state.featureLevel, clusterConfig(state, cluster), ...recordsOf(state, cluster), ...nodes];
+  return [
+    state.term,
+    state.featureLevel,
+    clusterConfig(state, cluster),
+    ...recordsOf(state, cluster),
+    ...nodes,
+  ];
 }
 
 /** Whether a report shows the server as the probe has last found it. If so, the probe gets its figures. */

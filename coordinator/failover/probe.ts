@@ -76,7 +76,11 @@ export class Probe {
   }
 
   /** Takes an agent's sample of this process for a probe at `atMs`. Returns false if more than figures have changed. */
-  follow(runId: string | undefined, { outline, offset, keys, aofBytes }: ServerSample, atMs: number): boolean {
+  follow(
+    runId: string | undefined,
+    { outline, offset, keys, aofBytes }: ServerSample,
+    atMs: number,
+  ): boolean {
     const before = this.#result;
     const { status } = before;
     if (status === null || status.runId !== runId || outline !== this.#outline) return false;

@@ -39,7 +39,10 @@ export type ReconcilerOptions = Omit<
 > &
   Pick<ClusterBackupsOptions, "saveDataset"> &
   Pick<ObserverOptions, "cluster" | "connect"> &
-  Pick<ObservationOptions, "listenToSentinels"> & { readonly handover: LeaderHandover; readonly pacer: CyclePacer };
+  Pick<ObservationOptions, "listenToSentinels"> & {
+    readonly handover: LeaderHandover;
+    readonly pacer: CyclePacer;
+  };
 
 type Confirmation = { readonly steps: readonly string[]; readonly atMs: number };
 
@@ -179,7 +182,8 @@ export class Reconciler {
 
   /** Resolves early on `wake`. */
   async #sleep(durationMs: number): Promise<void> {
-    const cancel = durationMs === Infinity ? undefined : this.#options.clock.after(durationMs, () => this.wake());
+    const cancel =
+      durationMs === Infinity ? undefined : this.#options.clock.after(durationMs, () => this.wake());
     await this.#wakeup.wait(this.#stopping.signal);
     cancel?.();
   }

@@ -7,10 +7,7 @@ import type { PrimaryRecord } from "../state/failover/primary.js";
 import { clusterFailovers } from "../state/failover/failover-records.js";
 
 /** A cluster's failover records since another tool last managed its roles, oldest first. */
-export function recordsOf(
-  state: Pick<StateView, "failovers">,
-  cluster: string,
-): readonly FailoverRecord[] {
+export function recordsOf(state: Pick<StateView, "failovers">, cluster: string): readonly FailoverRecord[] {
   const records = [...clusterFailovers(state, cluster)];
   return records.slice(records.findLastIndex(({ isExpired }) => isExpired === true) + 1);
 }

@@ -72,7 +72,8 @@ export class Rest {
 /** Whether time alone cannot change the plan or the evidence. */
 function isSteady(view: ClusterView, action: FailoverWait): boolean {
   const { primary, record, evidence, servers } = view;
-  const isSettled = action.reason === "settled" && action.problems.length === 0 && action.untilMs === undefined;
+  const isSettled =
+    action.reason === "settled" && action.problems.length === 0 && action.untilMs === undefined;
   if (view.mode !== "auto" || !isSettled || primary?.status == null || record === undefined) return false;
   // What a new primary's AOF guarantees, and when a primary that cannot save is replaced, depend on the time.
   if (view.wallMs - record.end.atMs < TIMING.absentMs || primary.status.hasFailedToPersist) return false;

@@ -57,7 +57,12 @@ export async function readAgentMessages(
   }
 }
 
-function handleMessage(agent: FleetAgent, connection: AgentConnection, { message }: ConnectRequest, options: ReaderOptions): void {
+function handleMessage(
+  agent: FleetAgent,
+  connection: AgentConnection,
+  { message }: ConnectRequest,
+  options: ReaderOptions,
+): void {
   const { plan, listeners, tuning, clock, logger } = options;
   const { id } = agent.hello;
   agent.lastMessageAtMs = clock.monotonicMs();

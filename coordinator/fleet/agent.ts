@@ -253,7 +253,9 @@ export class FleetAgent {
 
 /** The Redis servers that an agent can fence. */
 const fencedKeysOf = memoizeByObject((reports: readonly GuardedNode[]): readonly NodeKey[] =>
-  reports.filter(({ state, isObserved }) => state !== "unable" && isObserved !== true).map(({ node }) => nodeKey(node)),
+  reports
+    .filter(({ state, isObserved }) => state !== "unable" && isObserved !== true)
+    .map(({ node }) => nodeKey(node)),
 );
 
 /** The fields of a hello that listeners see. If one of them changes, `onFound` is called again. */

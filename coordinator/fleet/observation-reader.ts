@@ -25,7 +25,8 @@ export class ObservationReader {
         throw invalidMessage(
           `an observation has the number ${wire.number}, expected at most ${OBSERVATION_NUMBERS_MAX}`,
         );
-      if (wire.number !== 0) this.#cacheReport(wire.number, report, sizeOf(report) - sizeOf(this.#cache.get(wire.number)));
+      if (wire.number !== 0)
+        this.#cacheReport(wire.number, report, sizeOf(report) - sizeOf(this.#cache.get(wire.number)));
       reports.push(report);
     }
     return reports;
@@ -34,14 +35,18 @@ export class ObservationReader {
   #applyChanges({ changedNumbers, changedNames, changedValues }: Repeats): void {
     const lengths = [changedNumbers, changedNames, changedValues].map(({ length }) => length);
     if (new Set(lengths).size !== 1)
-      throw invalidMessage(`the lists of changed attributes have ${lengths.join(", ")} entries, expected equal lengths`);
+      throw invalidMessage(
+        `the lists of changed attributes have ${lengths.join(", ")} entries, expected equal lengths`,
+      );
     // Earlier reports keep their facts, so each check gets one copy.
     const copies = new Map<number, Record<string, string>>();
     changedNumbers.forEach((number, at) => {
       const facts = copies.get(number) ?? { ...this.#cached(number).observation.facts };
       const name = changedNames[at] as string;
       if (!Object.hasOwn(facts, name))
-        throw invalidMessage(`attribute "${fromText(name, 100)}" of observation ${number} is changed, but was never sent`);
+        throw invalidMessage(
+          `attribute "${fromText(name, 100)}" of observation ${number} is changed, but was never sent`,
+        );
       const value = fromText(changedValues[at] as string);
       this.#cacheChars += value.length - (facts[name] as string).length;
       facts[name] = value;

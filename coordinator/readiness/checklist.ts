@@ -55,9 +55,16 @@ export async function buildChecklist(
 }
 
 /** An inspection serves several checklists. */
-const serverItems = new WeakMap<Inspection, { readonly cluster: ClusterConfig; readonly items: readonly ReadinessItem[] }>();
+const serverItems = new WeakMap<
+  Inspection,
+  { readonly cluster: ClusterConfig; readonly items: readonly ReadinessItem[] }
+>();
 
-function checkServers(cluster: ClusterConfig, policy: FailoverPolicy, inspection: Inspection): readonly ReadinessItem[] {
+function checkServers(
+  cluster: ClusterConfig,
+  policy: FailoverPolicy,
+  inspection: Inspection,
+): readonly ReadinessItem[] {
   const known = serverItems.get(inspection);
   if (known?.cluster === cluster) return known.items;
   const items = serverChecks(cluster, policy, inspection);

@@ -99,7 +99,8 @@ export class ClusterMonitor {
   #schedule(delayMs: number, isReserved = false): void {
     const { clock, logger, reserveInspectionMs } = this.#options;
     const dueMs = clock.monotonicMs() + delayMs;
-    if (!this.#isRunning || (this.#timer !== null && (this.#timer.isReserved || this.#timer.dueMs <= dueMs))) return;
+    if (!this.#isRunning || (this.#timer !== null && (this.#timer.isReserved || this.#timer.dueMs <= dueMs)))
+      return;
     this.#timer?.cancel();
     const cancel = clock.after(delayMs, () => {
       this.#timer = null;
@@ -134,7 +135,8 @@ export class ClusterMonitor {
       const runIds = new Map(
         nodes.filter(({ addr }) => addr in routes).map(({ addr, runId }) => [addr, runId]),
       );
-      this.#inspectAtMs = startMs + Math.max(INSPECT_MS.healthy, INSPECT_MS.perCluster * (this.#options.clusterCount?.() ?? 1));
+      this.#inspectAtMs =
+        startMs + Math.max(INSPECT_MS.healthy, INSPECT_MS.perCluster * (this.#options.clusterCount?.() ?? 1));
       const isReadOnly = cluster.failover === "observe";
       const earlier = retriesDenied ? undefined : inspection;
       [inspection, this.#coordinatorItems] = await Promise.all([
@@ -158,7 +160,9 @@ export class ClusterMonitor {
     const isUnsettled = inspection.uninspected.length > 0 || this.#syncLoops.hasSuspects;
     if (this.#hasServerProblem() || hasCoordinatorProblem || isUnsettled)
       this.#inspectAtMs = Math.min(this.#inspectAtMs, startMs + INSPECT_MS.withProblem);
-    this.#schedule(this.#foundAtMs.size > 0 ? EVALUATE_MS.withProblem : untilRoundMs(clock, EVALUATE_MS.healthy));
+    this.#schedule(
+      this.#foundAtMs.size > 0 ? EVALUATE_MS.withProblem : untilRoundMs(clock, EVALUATE_MS.healthy),
+    );
     return checklist;
   }
 

@@ -29,7 +29,10 @@ export function masterGroups(
     ({ type }) => CLUSTER_TYPES[type].speaksResp,
   );
   const known = new Map(before.map((each) => [each.name, each]));
-  return clusters.flatMap(({ name }) => (changed?.has(name) === false ? known.get(name) : groupOf(state, name, known.get(name), reports)) ?? []);
+  return clusters.flatMap(
+    ({ name }) =>
+      (changed?.has(name) === false ? known.get(name) : groupOf(state, name, known.get(name), reports)) ?? [],
+  );
 }
 
 function groupOf(

@@ -60,7 +60,9 @@ export class RedisClusters {
       for (const key of this.#reports.keys()) if (!state.nodes.has(key)) this.#reports.delete(key);
       this.#update();
     };
-    this.#known = new KnownClusters(clock, [], (cluster) => this.#collectReports(clusterNodes(state, cluster), true));
+    this.#known = new KnownClusters(clock, [], (cluster) =>
+      this.#collectReports(clusterNodes(state, cluster), true),
+    );
     this.#collectReports(state.nodes.values());
     updateAll();
     this.#unsubscribe = [
@@ -89,7 +91,10 @@ export class RedisClusters {
       if (checks === null || type === undefined || !CLUSTER_TYPES[type].speaksResp) continue;
       const last = this.#reports.get(nodeKey(node));
       const { facts, repliedAtMs } = checks.repliesOf(node);
-      const report = updateReport(last, serverReport(node, facts, repliedAtMs ?? last?.progress.repliedAtMs ?? nowMs, last));
+      const report = updateReport(
+        last,
+        serverReport(node, facts, repliedAtMs ?? last?.progress.repliedAtMs ?? nowMs, last),
+      );
       if (report === last || report === undefined || isOnlyProgress) continue;
       this.#reports.set(nodeKey(node), report);
       changed.add(node.cluster);

@@ -45,7 +45,10 @@ export function serverReport(
 }
 
 /** Keeps the last report if only the progress is new, and updates that in place: the master groups share it. */
-export function updateReport(last: ServerReport | undefined, report: ServerReport | null): ServerReport | undefined {
+export function updateReport(
+  last: ServerReport | undefined,
+  report: ServerReport | null,
+): ServerReport | undefined {
   if (report === null || last === undefined) return report ?? last;
   const [old, { info }] = [last.info, report];
   const isSame =

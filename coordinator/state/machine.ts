@@ -104,7 +104,11 @@ export function captureSnapshot(state: StateView): Iterable<Uint8Array> {
 /** A dry run: returns the state that a command would produce, and leaves `state` unchanged. */
 export function previewCommand(state: StateView, command: Command): StateView {
   const machine = new StateMachine();
-  const indexed = { nodes: NodeRecords.from(state.nodes), runs: new RunRecords(state.runs), failovers: FailoverRecords.from(state.failovers) };
+  const indexed = {
+    nodes: NodeRecords.from(state.nodes),
+    runs: new RunRecords(state.runs),
+    failovers: FailoverRecords.from(state.failovers),
+  };
   Object.assign(machine.view, copyOf(state), indexed);
   const { index, term, atMs } = state;
   machine.apply({ index: index + 1, term, payload: encodeCommand({ atMs, by: "preview", command }) });

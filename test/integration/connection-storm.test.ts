@@ -38,7 +38,9 @@ function startFleet(t: TestContext, count: number) {
   });
   const [lost, beats, muted] = [[] as string[], [] as string[], new Set<string>()];
   fleet.listen({ onLost: ({ id }) => lost.push(id), onHeartbeat: (id) => beats.push(id) });
-  const leaseRequest = { nodes: [{ node: { cluster: "cache", addr: "127.0.0.1:6379" }, state: "leading", liveness: null }] };
+  const leaseRequest = {
+    nodes: [{ node: { cluster: "cache", addr: "127.0.0.1:6379" }, state: "leading", liveness: null }],
+  };
   const streams = Array.from({ length: count }, (_, at) => {
     const id = `a${at}`;
     const stream = new CoordinatorStream({

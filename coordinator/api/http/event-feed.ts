@@ -265,7 +265,9 @@ export class EventFeed {
   }
 
   #heartbeat(): void {
-    this.#cancelHeartbeat = this.#clock.after(untilRoundMs(this.#clock, HEARTBEAT_MS), () => this.#heartbeat());
+    this.#cancelHeartbeat = this.#clock.after(untilRoundMs(this.#clock, HEARTBEAT_MS), () =>
+      this.#heartbeat(),
+    );
     if (this.#channels.size === 0) return;
     const text = this.#heartbeatText();
     // Send it in one write with the pending messages, because writes are the expensive part.

@@ -203,6 +203,9 @@ export class DecisionLoop {
       replica.onApplied(({ command, result }) => {
         if (command !== null && !definitionOf(command).updates.includes("decider")) return;
         if (result.isAccepted) this.#decider.onCommitted(command);
+        const ended = command?.type === "endFailover" ? replica.state.failovers.get(command.id) : undefined;
+        if (result.isAccepted && ended?.end?.run !== undefined)
+          this.#decider.onPromoted({ cluster: ended.cluster, addr: ended.to }, this.#nowMs());
         if (command?.type === "removeAgent" && result.isAccepted)
           this.#absences.lostAtMs.delete(command.agentId);
         this.#invalidate();

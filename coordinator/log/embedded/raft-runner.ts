@@ -88,7 +88,8 @@ export class RaftRunner implements TransportHandler {
       clock,
       tickMs: () =>
         this.#isSingleMemberLeader ? SINGLE_MEMBER_TICK_FACTOR * options.tickMs : options.tickMs,
-      batchTicks: () => (options.core.role === "leader" && !this.#isSingleMemberLeader ? RAFT_DEFAULTS.heartbeatTicks : 1),
+      batchTicks: () =>
+        options.core.role === "leader" && !this.#isSingleMemberLeader ? RAFT_DEFAULTS.heartbeatTicks : 1,
       onTicks: (count) => this.#onTicks(count),
     });
     this.wake();

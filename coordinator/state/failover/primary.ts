@@ -22,8 +22,7 @@ export function primaryRecord(
 /** Like `primaryRecord`, but the record may have expired. */
 export function lastChange(state: Pick<StateView, "failovers">, cluster: string): PrimaryRecord | undefined {
   let newest: FailoverRecord | undefined;
-  for (const record of clusterFailovers(state, cluster))
-    if (record.end?.isDone === true) newest = record;
+  for (const record of clusterFailovers(state, cluster)) if (record.end?.isDone === true) newest = record;
   return newest as PrimaryRecord | undefined;
 }
 

@@ -159,7 +159,10 @@ export class SimulatedAgent {
       const request = this.request();
       if (request === null) return;
       this.#timeOriginMs = (request.askedAtMs ?? 0) - process.monotonicMs();
-      this.#options.requestLeases(this, decodeLeaseRequest(create(LeaseRequestSchema, encodeLeaseRequest(request))));
+      this.#options.requestLeases(
+        this,
+        decodeLeaseRequest(create(LeaseRequestSchema, encodeLeaseRequest(request))),
+      );
     });
   }
 }
