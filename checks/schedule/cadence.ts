@@ -3,7 +3,7 @@ import type { Random } from "../../common/async/random.js";
 /** Maximum jitter in either direction, as a fraction of the interval. */
 const JITTER = 0.1;
 /** See `groupMsFor`. */
-const GROUP_MS = { small: 30, large: 100 };
+const GROUP_MS = { small: 32, large: 100 };
 /** A larger group would delay the responses to its first checks by more than a few milliseconds. */
 const GROUP_RUNS_MAX = 50;
 /** A new check first runs within this time, however long its interval is. */

@@ -1,8 +1,8 @@
 import type { Clock } from "../../common/async/clock.js";
 
 /** A timer may fire this much late, so that one wake-up serves many timers. */
-const SLOT_MS = 10;
-/** A power of two. One revolution takes SLOTS * SLOT_MS = 2.6 s; later entries wait for a later revolution. */
+const SLOT_MS = 8;
+/** A power of two. One revolution takes SLOTS * SLOT_MS = 2 s; later entries wait for a later revolution. */
 const SLOTS = 256;
 
 /** Tolerance for floating-point error, in slots: a few nanoseconds. */
@@ -24,7 +24,7 @@ export function wheelEntry(run: () => void): WheelEntry {
 /**
  * A timing wheel (Varghese and Lauck, 1987): thousands of timers on one system timer. 10,000 one-second timers use 6%
  * of a core, against 10% with `setTimeout`. Empty slots cause no wake-up, so an agent with ten checks wakes 10 times
- * per second, not 100.
+ * per second, not 125.
  */
 export class TimingWheel {
   readonly #clock: Clock;

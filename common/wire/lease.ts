@@ -4,7 +4,6 @@ import type * as pb from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { TIMING } from "../model/failover-timing.js";
 import type {
   Activity,
-  FencingReport,
   FencingState,
   GuardedNode,
   LeaseRequest,

@@ -17,7 +17,7 @@ import { clusterNodes } from "../state/state.js";
 import { checkedRoleOf, isRoleChecked } from "./checked-role.js";
 import { DecisionQueue, isSameChange } from "./decision-queue.js";
 import type { NodeStateChange } from "./decision-queue.js";
-import { nearestFirst, overdueMs } from "./evidence.js";
+import { overdueMs } from "./evidence.js";
 import type { Evidence } from "./evidence.js";
 import { readVerdictOf } from "./read-verdict.js";
 import { ReportStore } from "./report-store.js";
@@ -28,7 +28,14 @@ import type { TrackedNode } from "./node-tracker.js";
 import { PROBE_MS, ProbePlanner, scheduledNode } from "./probe-planner.js";
 import { SILENCE_MS, tally } from "./tally.js";
 import type { Tally } from "./tally.js";
-import { committedOf, desiredChange, desiredState, isConclusivelyDown, transitionOf } from "./transitions.js";
+import {
+  committedOf,
+  desiredChange,
+  desiredState,
+  isConclusivelyDown,
+  transitionOf,
+  predatesPromotion,
+} from "./transitions.js";
 import { coordinatorObserverId } from "./context.js";
 import type { DeciderContext, MemberVote, DeciderTime } from "./context.js";
 
@@ -177,7 +184,7 @@ export class Decider {
     else if ("node" in command) this.#dirty.add(nodeKey(command.node));
   }
 
-  /** Call when a failover has made the node the primary. */
+  /** Call when a failover to the node has begun, and again when it has made the node the primary. */
   onPromoted(node: NodeRef, nowMs: number): void {
     const record = this.#context.state.nodes.get(nodeKey(node));
     if (record === undefined) return;
@@ -296,7 +303,8 @@ export class Decider {
       change = { ...change, readObjection: objection };
     }
     const isOutdated =
-      nowMs - tracked.promotedAtMs < VOTE_FRESH_MS && predatesPromotion(change, own, evidence, tracked);
+      nowMs - tracked.promotedAtMs < VOTE_FRESH_MS &&
+      predatesPromotion(this.#context.state, record, change, evaluated, tracked);
     if (isOutdated) change = committed;
     const isWanted = !isSameChange(change, committed);
     this.#queue.setChange(key, this.#isLeader && isWanted ? change : null, nowMs);
@@ -392,23 +400,6 @@ export class Decider {
   markAllDirty(): void {
     for (const key of this.#context.state.nodes.keys()) this.#dirty.add(key);
   }
-}
-
-/**
- * Whether a change rests on reports or votes from before the node's promotion, which are late under load. They describe
- * a detached replica, so the change would take the new primary from its clients.
- */
-function predatesPromotion(
-  change: NodeStateChange,
-  own: MemberVote,
-  evidence: readonly Evidence[],
-  { promotedAtMs }: TrackedNode,
-): boolean {
-  const isServing = change.to === "healthy" && change.role === "primary";
-  if (isServing || change.isConclusive) return false;
-  const [nearest] = nearestFirst(evidence.filter(({ isOverdue }) => !isOverdue));
-  const isReportOld = nearest !== undefined && nearest.history.report.takenAtMs < promotedAtMs;
-  return isReportOld || (own.verdict === "healthy" && own.reportedRole === "primary");
 }
 
 /** More passes cannot change the verdict. */

@@ -2,12 +2,13 @@
 import { hasInfoCheck, mayReportRoles } from "../../common/config/cluster-types.js";
 import type { Transition } from "../../common/model/decision.js";
 import type { NodeState, NodeSymptom } from "../../common/model/node.js";
-import { isForeignNode } from "../state/failover/failovers.js";
+import { failoverInProgress, isForeignNode } from "../state/failover/failovers.js";
+import { primaryRecord } from "../state/failover/primary.js";
 import { allows } from "../state/features.js";
 import type { NodeRecord } from "../state/model.js";
 import { clusterConfig } from "../state/state.js";
 import type { NodeStateChange } from "./decision-queue.js";
-import { chooseNodeIp, isCounted, isUnanswered, roleOf } from "./evidence.js";
+import { chooseNodeIp, isCounted, isUnanswered, nearestFirst, roleOf } from "./evidence.js";
 import type { Evidence } from "./evidence.js";
 import type { EvaluatedNode } from "./node-evaluator.js";
 import { agentReportedIp } from "./process-identity.js";
@@ -58,6 +59,26 @@ export function desiredChange(
     return { to, isConclusive, role: null, standby, ip, runId, symptom };
   // A Redis server keeps its last known role.
   return { to, isConclusive, role: role ?? record.role, standby, ip, runId, symptom };
+}
+
+/**
+ * Whether a change to a node that has just been promoted rests on reports or votes from before, which are late under load.
+ * They describe a detached replica, so the change would take the new primary from its clients.
+ */
+export function predatesPromotion(
+  state: DeciderContext["state"],
+  { cluster, addr }: NodeRecord,
+  change: NodeStateChange,
+  { evidence, verdict }: EvaluatedNode,
+  { promotedAtMs }: { readonly promotedAtMs: number },
+): boolean {
+  if (change.isConclusive || (change.to === "healthy" && change.role === "primary")) return false;
+  // The decision could be committed after the end of the failover.
+  if (failoverInProgress(state, cluster)?.to === addr) return true;
+  if (primaryRecord(state, cluster)?.to !== addr) return false;
+  const [nearest] = nearestFirst(evidence.filter(({ isOverdue }) => !isOverdue));
+  const isReportOld = nearest !== undefined && nearest.history.report.takenAtMs < promotedAtMs;
+  return isReportOld || (verdict.state === "healthy" && roleOf(evidence).role === "primary");
 }
 
 export function isConclusivelyDown(to: NodeState, votes: readonly MemberVote[]): boolean {

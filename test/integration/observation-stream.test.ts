@@ -172,7 +172,15 @@ function reportOf(addr: string, takenAtMs: number): ObservationReport {
 test("a repeat of an unknown observation, or with lists of unequal length, is refused with the reason", () => {
   const reader = new ObservationReader();
   const read = (numbers: number[], ageMs: number[]) => {
-    const repeats = { numbers, latencyMs: [1], ageMs, consecutive: [1] };
+    const repeats = {
+      numbers,
+      latencyMs: [1],
+      ageMs,
+      consecutive: [1],
+      changedNumbers: [],
+      changedNames: [],
+      changedValues: [],
+    };
     const batch = { sequence: 1n, observations: [], dropped: 0n, repeats } as unknown as ObservationBatch;
     return reader.read(batch, NOW_MS);
   };

@@ -9,6 +9,7 @@ import { FEATURE_LEVEL } from "../../coordinator/state/features.js";
 import { runQuery } from "../../sentinel/queries.js";
 import { REFUSED, aReport } from "./decision-fixtures.js";
 import { ScriptedState } from "./scripted-state.js";
+import { KnownClusters } from "../../sentinel/known-clusters.js";
 
 export const [A, B, C] = ["a:1", "b:1", "c:1"] as const;
 export const OWN = "coordinator:c1";
@@ -100,7 +101,7 @@ export function routingScene({
       );
     },
     sentinel(query: "get-master-addr-by-name" | "master" | "replicas"): string {
-      const clusters = { all: masterGroups(state, [], new Map()), since: () => ({ stateMs: 0, roleMs: 0 }) };
+      const clusters = new KnownClusters({ monotonicMs: () => 0 }, masterGroups(state, [], new Map()));
       const view = { id: "c1", others: [], quorum: 1, usable: 1, clusters, nowMs };
       return JSON.stringify(runQuery(`sentinel|${query}`, ["cache"], view));
     },

@@ -24,6 +24,7 @@ import { AgentAbsences } from "./agent-absences.js";
 import { CheckDispatcher } from "./check-dispatcher.js";
 import { ChoreRunner } from "./chore-runner.js";
 import { hasResponded } from "../report-store.js";
+import type { Command } from "../../state/commands.js";
 
 export type DecisionLoopOptions = {
   readonly coordinatorId: string;
@@ -203,9 +204,8 @@ export class DecisionLoop {
       replica.onApplied(({ command, result }) => {
         if (command !== null && !definitionOf(command).updates.includes("decider")) return;
         if (result.isAccepted) this.#decider.onCommitted(command);
-        const ended = command?.type === "endFailover" ? replica.state.failovers.get(command.id) : undefined;
-        if (result.isAccepted && ended?.end?.run !== undefined)
-          this.#decider.onPromoted({ cluster: ended.cluster, addr: ended.to }, this.#nowMs());
+        const target = result.isAccepted ? promotedNodeOf(replica.state, command) : null;
+        if (target !== null) this.#decider.onPromoted(target, this.#nowMs());
         if (command?.type === "removeAgent" && result.isAccepted)
           this.#absences.lostAtMs.delete(command.agentId);
         this.#invalidate();
@@ -289,6 +289,12 @@ export class DecisionLoop {
   #nowMs(): number {
     return this.#options.clock.monotonicMs();
   }
+}
+
+function promotedNodeOf(state: Replica["state"], command: Command | null): NodeRef | null {
+  if (command?.type === "beginFailover") return { cluster: command.cluster, addr: command.to };
+  const record = command?.type === "endFailover" ? state.failovers.get(command.id) : undefined;
+  return record?.end?.run === undefined ? null : { cluster: record.cluster, addr: record.to };
 }
 
 /** The log fields of a decision. */

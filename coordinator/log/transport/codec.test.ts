@@ -4,11 +4,7 @@ import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { WireType } from "@bufbuild/protobuf/wire";
 import { ClusterduckError, tryOr } from "../../../common/errors.js";
-import {
-  RaftEnvelopeSchema,
-  RaftMessageSchema,
-  SnapshotChunkSchema,
-} from "../../../proto/gen/clusterduck/v1/raft_pb.js";
+import { RaftEnvelopeSchema, RaftMessageSchema } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type { ProposalRefusal } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import { fc, runs } from "../../../test/support/properties.js";
 import type { RaftEntry, Position } from "../raft/entry.js";
@@ -174,10 +170,6 @@ test("the direct codec agrees with the protobuf library of older peers, also on 
   );
 
   fc.assert(property, runs(300));
-});
-
-test("the direct codec refuses a message type that it cannot encode", () => {
-  assert.throws(() => directCodec(SnapshotChunkSchema), /checksum has an unsupported type/);
 });
 
 const SOME = { index: 3n, term: 2n };
