@@ -216,7 +216,8 @@ test("a refused connection is rechecked after 100 ms, then at the fast interval 
   await clock.advanceUntil(() => results().some((report) => report.refusals === 2), 1_000);
   assert.ok(clock.monotonicMs() - firstMs <= 115, `${clock.monotonicMs() - firstMs} ms`);
 
-  await clock.advance(1_000);
+  // Ends before the next regular run can be due.
+  await clock.advance(650);
   const offsets = service.startedMs.filter((start) => start >= firstMs).map((start) => start - firstMs);
   assert.ok((offsets[2] ?? NaN) >= 225 && (offsets[2] ?? NaN) <= 245, offsets.join(" "));
   assert.deepEqual(

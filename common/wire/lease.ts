@@ -11,7 +11,6 @@ import type {
   ServerSample,
 } from "../model/lease.js";
 import { nodeKey } from "../model/node.js";
-import type { NodeRef } from "../model/node.js";
 import { fromDuration, fromNodeRef, invalidMessage } from "./values.js";
 
 /** In order: primary, replica, replica that awaits promotion, fenced, and cannot be fenced. */

@@ -12,7 +12,13 @@ import { fc } from "../support/properties.js";
 
 const NOW_MS = 1_000_000;
 
-const facts = fc.constantFrom({}, { facts: { status: "200" } }, { facts: { role: "primary", lag: "1" } });
+const facts = fc.constantFrom(
+  {},
+  { facts: { status: "200" } },
+  { facts: { role: "primary", lag: "1" } },
+  { facts: { role: "primary", lag: "2" } },
+  { facts: { role: "primary", link: "1" } },
+);
 const warnings = fc.constantFrom({}, { warnings: ["slow: answered after 20 ms"] });
 const complaint = fc.constantFrom(
   { reason: "refused" as const, detail: "connect ECONNREFUSED" },
@@ -78,6 +84,52 @@ test("any observations, in any batches, arrive in order for each check", () => {
       }
     }),
   );
+});
+
+test("facts that change arrive with the report that has them, and leave earlier reports as they were", () => {
+  const passing = fc
+    .tuple(fc.constantFrom("10.0.0.1:80", "10.0.0.2:80"), facts, warnings)
+    .map(([addr, seen, remarks]) => ({
+      ...reportOf(addr, NOW_MS),
+      observation: { outcome: "passed" as const, latencyMs: 1, ...seen, ...remarks },
+    }));
+  fc.assert(
+    fc.property(
+      fc.array(fc.array(passing, { maxLength: 4 }), { minLength: 10, maxLength: 30 }),
+      (batches) => {
+        const encoder = Object.assign(new BatchEncoder(), { sendsChanges: true });
+        const reader = new ObservationReader();
+
+        const received = batches.flatMap((reports, at) =>
+          reader.read(send(encoder, { sequence: at + 1, reports }), NOW_MS),
+        );
+
+        assert.deepEqual(byCheck(received), byCheck(batches.flat()));
+      },
+    ),
+  );
+});
+
+test("a new value of one fact is sent alone, unless the coordinator is too old", () => {
+  for (const sendsChanges of [true, false]) {
+    const encoder = Object.assign(new BatchEncoder(), { sendsChanges });
+    const batchAt = (sequence: number) => {
+      const observation = {
+        outcome: "passed",
+        latencyMs: 1,
+        facts: { role: "primary", uptime: `${sequence}` },
+      };
+      return send(encoder, { sequence, reports: [{ ...reportOf("10.0.0.1:80", NOW_MS), observation }] });
+    };
+    batchAt(1);
+
+    const { observations, repeats } = batchAt(2);
+
+    assert.deepEqual(
+      [observations.length, repeats?.changedNames],
+      sendsChanges ? [0, ["uptime"]] : [1, undefined],
+    );
+  }
 });
 
 test("a repeated observation costs at most sixteen bytes, and keeps its own times", () => {

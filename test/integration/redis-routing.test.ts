@@ -34,6 +34,20 @@ test("refusals on other hosts prove no exit of a node that has or had an agent",
   assert.deepEqual(outcome(scene({ settings: "failover: manual" })), ["down", true]);
 });
 
+test("late reports from before a promotion do not take the new primary from its clients, but later ones do", () => {
+  const it = scene().see(A, REFUSED).see(B, null).run(1_000).failOver(B, "begin").failOver(B, "end");
+
+  for (const count of [100, 101, 102, 103]) it.seeLate(B, unlinked(B), 700, count);
+  assert.deepEqual(it.run(1_000).routed("primary"), [B]);
+
+  assert.deepEqual(it.see(B, unlinked(B)).run(2_000).routed("primary"), []);
+});
+
+test("a settled node is judged again as soon as its reports have news, or stop", () => {
+  assert.equal(scene().see(B, passing("primary", B)).run(1_000).node(B).role, "primary");
+  assert.equal(scene().see(B, null).run(25_000).node(B).state, "unknown");
+});
+
 test("a primary that refuses connections on its own host leaves rotation immediately", () => {
   const it = scene().see(A, REFUSED).run(1_000);
 

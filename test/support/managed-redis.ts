@@ -25,11 +25,13 @@ type Options = {
   readonly more?: string;
   /** More keys of the agent. */
   readonly agent?: string;
+  /** The check's interval. */
+  readonly every?: string;
 };
 
 export async function startManagedRedis(
   t: Pick<TestContext, "after">,
-  { config = {}, policy = "{}", check = "", more = "", agent: agentKeys = "" }: Options = {},
+  { config = {}, policy = "{}", check = "", more = "", agent: agentKeys = "", every = "300ms" }: Options = {},
 ) {
   const folder = await mkdtemp(join(DATA_PARENT, "duck-managed-"));
   atEnd(t, () => rm(folder, { recursive: true, force: true, maxRetries: 20 }));
@@ -48,7 +50,7 @@ export async function startManagedRedis(
     failover: auto
     failover_policy: ${policy}
     nodes: ["${primary.addr}", "${replica.addr}"]
-    health_checks: [{type: info, require_role: primary, every: 300ms, ${check}}]
+    health_checks: [{type: info, require_role: primary, every: ${every}, ${check}}]
     ${more}
 coordinator: {id: c1, data_dir: coordinator, listen: "${listen}", http: "127.0.0.1:0"}
 agent: {id: a1, state_dir: agent, coordinators: ["${listen}"], dns: false, http: false, ${agentKeys}}

@@ -77,6 +77,23 @@ export function routingScene({
       }
       return it;
     },
+    /** Commits a step of a failover to `addr`, while the observers keep repeating their results. */
+    failOver(addr: string, step: "begin" | "end") {
+      if (step === "begin") script.beginFailover("cache", null, addr);
+      else script.endFailover(null, addr);
+      decider.onPromoted({ cluster: "cache", addr }, nowMs);
+      return it;
+    },
+    /** Delivers a report that was taken `ageMs` ago. */
+    seeLate(addr: string, observation: Observation, ageMs: number, consecutive: number) {
+      const streak = { check: "info", consecutive };
+      decider.onReports(
+        addr,
+        [aReport({ cluster: "cache", addr }, observation, nowMs - ageMs, streak)],
+        nowMs,
+      );
+      return it;
+    },
     stopAgent(addr: string) {
       script.apply({ type: "agentLost", agentId: addr, bootId: "boot", cause: "", hasEnded: true });
       agents.delete(addr);

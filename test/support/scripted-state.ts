@@ -66,9 +66,9 @@ export class ScriptedState {
   }
 
   /** Completes the newest failover. */
-  endFailover(pauseMs: number | null = null): this {
+  endFailover(pauseMs: number | null = null, run = "r"): this {
     const id = [...this.state.failovers.keys()].at(-1) ?? "";
-    return this.apply({ type: "endFailover", id, isDone: true, note: "", pauseMs, run: "r" });
+    return this.apply({ type: "endFailover", id, isDone: true, note: "", pauseMs, run });
   }
 
   /** Records that there are no data from `fromMs` until now. */

@@ -1,0 +1,47 @@
+/** A leader that only follows the agents' reports knows as much as one that polls the servers. */
+import assert from "node:assert/strict";
+
+import { primaryRecord } from "../../../../coordinator/state/failover/primary.js";
+import { partition, stallAgent } from "../host-faults.js";
+import { quickScenario } from "../scenario.js";
+import { runUntil, start } from "../scene.js";
+import type { FailoverWorld } from "../world.js";
+
+/** Clients have been writing to a healthy cluster for a while. */
+async function startResting() {
+  const scene = await start({ maxLagMs: 2_000 });
+  await scene.world.run(8_000);
+  return scene;
+}
+
+function evidenceOf({ state }: FailoverWorld) {
+  return primaryRecord(state, "cache")?.replication ?? assert.fail("no evidence");
+}
+
+quickScenario("the last offset of a primary that dies after a quiet time is recent", async () => {
+  for (const quietMs of [0, 3_000, 6_000]) {
+    const { world, servers } = await startResting();
+    await world.run(quietMs);
+    const offsetBefore = servers[0].replication.offset;
+    await world.run(1_000);
+
+    partition(world, servers[0].host);
+    await runUntil(world, 50, () => evidenceOf(world).lastSeen !== undefined);
+
+    assert.ok((evidenceOf(world).lastSeen?.offset ?? 0) > offsetBefore);
+  }
+});
+
+quickScenario("a replica that falls behind during a quiet time is excluded soon after max_lag", async () => {
+  for (const isAgentSilent of [false, true]) {
+    const { world, servers } = await startResting();
+
+    if (isAgentSilent) stallAgent(world, servers[2]);
+    partition(world, servers[2].host, [servers[0].host]);
+    await world.run(4_500);
+
+    const exclusions = servers.slice(1).map(({ addr }) => evidenceOf(world).replicas[addr]?.exclusion);
+    assert.equal(exclusions[0], null);
+    assert.match(String(exclusions[1]), /lagging|disconnected/);
+  }
+});
