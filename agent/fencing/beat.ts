@@ -7,8 +7,19 @@ const SPIN_SHARE_MS = 4 * TIMING.spinMs;
 /** The checks that start in one turn of the event loop. More would delay lease renewals and health checks. */
 const CHECKS_PER_TURN = 25;
 
+/** However many servers there are, a lease lasts for this many polls of each. */
+const POLLS_PER_LEASE_MIN = 4;
+const BEATS_PER_POLL_MAX = 3;
+
+/** The most beats that may pass between two polls that a lease depends on. */
+export function beatsWithin(leaseMs: number): number {
+  return Math.max(1, Math.floor(leaseMs / POLLS_PER_LEASE_MIN / TIMING.heartbeatMs));
+}
+
 /** Paces the fencers of one agent. They share a timer, because waking the process costs more than checking a server. */
 export class Beat {
+  /** The shortest lease among the agent's clusters, as the leader last stated it. */
+  shortestLeaseMs = 0;
   readonly #clock: Clock;
   #waiting = new Set<() => void>();
   #isArmed = false;
@@ -31,6 +42,11 @@ export class Beat {
     // A timer may fire a moment early.
     const afterMs = Math.max(this.#clock.monotonicMs(), this.#atMs);
     return (Math.floor(afterMs / TIMING.heartbeatMs) + 1) * TIMING.heartbeatMs;
+  }
+
+  /** The most beats between two polls of a server that just works. */
+  get beatsPerPollMax(): number {
+    return Math.min(BEATS_PER_POLL_MAX, beatsWithin(this.shortestLeaseMs));
   }
 
   /** A number for `onNextTurn`. */

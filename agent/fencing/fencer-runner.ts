@@ -6,6 +6,7 @@ import type { Logger } from "../../common/logging/logger.js";
 import { TIMING } from "../../common/model/failover-timing.js";
 import type { FencingReport, FencingState } from "../../common/model/lease.js";
 import { ACL_HINT, replyErrorOf } from "../../redis/driver.js";
+import { beatsWithin } from "./beat.js";
 import type { Beat } from "./beat.js";
 import type { Failsafe } from "./failsafe.js";
 import {
@@ -35,9 +36,6 @@ const RETRY_BACKOFF = { firstMs: TIMING.spinMs, maxMs: TIMING.instantMs, factor:
 const QUERY_GAP_PER_SERVER_MS = 3;
 /** An agent with more servers than this checks each of them only in every second or third beat. */
 const CHECKS_PER_BEAT = 100;
-const BEATS_PER_CHECK_MAX = 3;
-/** However many servers there are, a lease lasts for this many checks, and for as many queries. */
-const CHECKS_PER_LEASE_MIN = 4;
 
 const REASONS: Readonly<Record<FenceReason, string>> = {
   restarted: "the server restarted, and may hold less data than its replicas",
@@ -245,19 +243,14 @@ export class FencerRunner {
 
   /** More than 1 only for a server that just works, on a host with very many. */
   #beatsPerCheck(): number {
-    const { redis, serverCount = () => 1 } = this.#options;
-    const { phase, decision, permit, status } = this.#state;
+    const { redis, beat, serverCount = () => 1 } = this.#options;
+    const { phase, decision, status } = this.#state;
     const isWorking =
       phase.kind === "primary"
         ? decision.kind === "granted"
         : status?.isLinkUp === true && decision.kind === "refused";
     if (!isWorking || !redis.isResponding) return 1;
-    const leaseMs = phase.kind === "primary" ? (permit.terms?.leaseMs ?? 0) : Infinity;
-    const beatsMax = Math.min(
-      BEATS_PER_CHECK_MAX,
-      Math.floor(leaseMs / CHECKS_PER_LEASE_MIN / TIMING.heartbeatMs),
-    );
-    return Math.max(1, Math.min(Math.ceil(serverCount() / CHECKS_PER_BEAT), beatsMax));
+    return Math.max(1, Math.min(Math.ceil(serverCount() / CHECKS_PER_BEAT), beat.beatsPerPollMax));
   }
 
   async #check(isRoutine: boolean): Promise<void> {
@@ -331,7 +324,7 @@ export class FencerRunner {
     const isLate = phase.kind === "primary" && nowMs - permit.renewedMs >= TIMING.lateMs;
     const gapMs = Math.min(
       (serverCount() - 1) * QUERY_GAP_PER_SERVER_MS,
-      (permit.terms?.leaseMs ?? 0) / CHECKS_PER_LEASE_MIN,
+      beatsWithin(permit.terms?.leaseMs ?? 0) * TIMING.heartbeatMs - TIMING.overdueMs,
     );
     const isDue = nowMs - Math.max(this.#queriedMs, permit.renewedMs) >= gapMs;
     if (isDue && others.length > 0 && !redis.hasExited && (isLate || isResumable(this.#state))) {

@@ -189,6 +189,7 @@ export class Fencers {
     this.#leaderRespondedMs = nowMs;
     if (!lease.isRelayed) this.#directResponseMs = nowMs;
     if (askedMs !== null) this.#objections = lease.objections;
+    if (askedMs !== null) this.#beat.shortestLeaseMs = lease.shortestLeaseMs;
     const livingRunIds = new Set(lease.livingRunIds);
     for (const { fencer } of this.#entries.values()) fencer.onLiving(livingRunIds);
     const byCluster = groupBy(this.#entries.values(), ({ node }) => node.node.cluster);
@@ -281,6 +282,7 @@ export class Fencers {
         memory,
         connect: driverFor,
         clock,
+        beat: this.#beat,
         detach: (primary, options) => fencer.detachFrom(primary, options),
         onReturn: (primary) => {
           // A leader reconfigures replicas itself, and may rely on one staying detached.

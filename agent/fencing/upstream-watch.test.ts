@@ -21,6 +21,7 @@ function startWatch(memory: FencingMemory = { runId: "" }, primaryData: Partial<
   const replica = { role: "replica", source: "a:1", isLinkUp: true, replicationId: "first" };
   const watch = new UpstreamWatch({
     clock,
+    beat: { beatsPerPollMax: 3 },
     memory: { read: () => memory, update: (change) => void (memory = { ...memory, ...change }) },
     detach: async (_addr, { keepsLink }) => {
       if (keepsLink && replica.isLinkUp) return false;

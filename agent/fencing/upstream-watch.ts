@@ -10,6 +10,7 @@ import type { RedisDriver } from "../../redis/driver.js";
 import { isHangUp, isConnectionRefused } from "../../redis/resp/connection-error.js";
 import { holdsAllOf } from "../../redis/safety/history.js";
 import type { ServerStatus } from "../../redis/status.js";
+import type { Beat } from "./beat.js";
 import type { FencingMemoryStore } from "./memory.js";
 
 type Upstream = Pick<RedisDriver, "addr" | "status" | "sample" | "isAccepted" | "close">;
@@ -17,6 +18,8 @@ type Upstream = Pick<RedisDriver, "addr" | "status" | "sample" | "isAccepted" | 
 export type UpstreamWatchOptions = {
   readonly connect: (addr: string, onLoss: () => void) => Upstream;
   readonly clock: Clock;
+  /** Limits the time between two polls while the leader confirms that the primary exists. */
+  readonly beat: Pick<Beat, "beatsPerPollMax">;
   /** Saved on disk, so that it survives a restart of the agent. */
   readonly memory: FencingMemoryStore;
   /** Detaches the replica, with `keepsLink` only if its link is down. Repeated at every check until it succeeds. */
@@ -24,9 +27,6 @@ export type UpstreamWatchOptions = {
   /** The process that this agent detached the replica from is back. Repeated at every check until it is attached. */
   readonly onReturn: (addr: string) => void;
 };
-
-/** The longest time between two polls while the leader confirms that the primary exists. Shorter than any lease. */
-const CONFIRMED_POLL_MS = 3 * TIMING.heartbeatMs;
 
 export class UpstreamWatch {
   readonly #options: UpstreamWatchOptions;
@@ -76,8 +76,9 @@ export class UpstreamWatch {
     if (this.#hasFailed && silentMs >= TIMING.restartMs) void this.#detach({ keepsLink: false });
     // The connection shows an exit at once, and the primary's own agent notices a stall or a restart first.
     const isConfirmed = replica.isLinkUp && !this.#hasFailed && nowMs - this.#livingMs < TIMING.lateMs;
-    if (!isConfirmed || nowMs - this.#polledMs > CONFIRMED_POLL_MS - TIMING.overdueMs)
-      void this.#poll(isConfirmed);
+    const { beatsPerPollMax } = this.#options.beat;
+    const gapMs = beatsPerPollMax * TIMING.heartbeatMs - TIMING.overdueMs;
+    if (!isConfirmed || beatsPerPollMax === 1 || nowMs - this.#polledMs > gapMs) void this.#poll(isConfirmed);
   }
 
   onLiving(runIds: ReadonlySet<string>): void {

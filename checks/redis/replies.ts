@@ -61,8 +61,7 @@ export function isClusterRedirect(thrown: unknown): boolean {
   return thrown instanceof ReplyError && /^(MOVED|ASK|TRYAGAIN) /.test(thrown.message);
 }
 
-/** A passing finding for a server whose role keeps it out of rotation. `reason` is shown to operators. */
-/** Adds the reason to `facts` itself. */
+/** A passing finding for a server whose role keeps it out of rotation. `reason` is shown to operators, and added to `facts` itself. */
 export function standbyFinding(facts: Facts, reason: string): ProbeFinding {
   return { outcome: "passed", facts: Object.assign(facts, { standby: reason }) };
 }

@@ -93,6 +93,8 @@ export type LeaseResponse = {
   readonly objections?: Readonly<Record<string, string>>;
   /** The run IDs of the primaries whose agents have just reported them to exist. */
   readonly livingRunIds?: readonly string[];
+  /** The shortest lease among the request's clusters. 0 if unknown. */
+  readonly shortestLeaseMs?: number;
   /** Another coordinator has passed the request on to the leader. */
   readonly isRelayed?: boolean;
 };

@@ -51,6 +51,7 @@ const LEASES = [
   { objections: { "r0/b:1": "is behind" } },
   { livingRunIds: ["run"] },
   { isRelayed: true },
+  { shortestLeaseMs: 5_000 },
   ...[
     { id: "2" },
     { leaseMs: 1_200 },

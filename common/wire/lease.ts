@@ -25,6 +25,7 @@ export function encodeLease(lease: LeaseResponse): Init<typeof pb.LeaseSchema> {
     terms = [],
     objections = {},
     livingRunIds = [],
+    shortestLeaseMs = 0,
     isRelayed = false,
   } = lease;
   return {
@@ -35,6 +36,7 @@ export function encodeLease(lease: LeaseResponse): Init<typeof pb.LeaseSchema> {
     terms: [...terms],
     objections,
     livingRunIds: [...livingRunIds],
+    shortestLeaseMs,
     isRelayed,
   };
 }
@@ -60,6 +62,7 @@ export function decodeLease(lease: pb.Lease): Required<LeaseResponse> {
     terms,
     objections,
     livingRunIds,
+    shortestLeaseMs: fromDuration(lease.shortestLeaseMs, "the shortest lease"),
     isRelayed,
   };
 }

@@ -15,7 +15,7 @@ import type { Fleet } from "../fleet/fleet.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Replica } from "../replica/replica.js";
 import { failoverInProgress } from "../state/failover/failovers.js";
-import { isObserved, primaryRecord } from "../state/failover/primary.js";
+import { failoverPolicyOf, isObserved, primaryRecord } from "../state/failover/primary.js";
 import { allows } from "../state/features.js";
 import { AgentReports, isFreshAt } from "./agent-reports.js";
 import type { AgentReport } from "./agent-reports.js";
@@ -213,7 +213,10 @@ export class Leases {
       )
       .map((report) => (isFresh(report) && report.liveness?.activity !== "gone" && report.runId) || "")
       .filter((runId) => runId !== "");
-    return { askedAtMs, granted: terms.map(({ node }) => node), refused, terms, objections, livingRunIds };
+    const leasesMs = clusters.map((cluster) => failoverPolicyOf(replica.state, cluster).downAfterMs);
+    const shortestLeaseMs = leasesMs.length === 0 ? 0 : Math.max(TIMING.leaseMinMs, Math.min(...leasesMs));
+    const granted = terms.map(({ node }) => node);
+    return { askedAtMs, granted, refused, terms, objections, livingRunIds, shortestLeaseMs };
   }
 
   /** The longest lease that the primary's agent may hold from any leader. */

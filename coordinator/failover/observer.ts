@@ -82,17 +82,19 @@ export class ClusterObserver {
     this.#options = options;
   }
 
-  /** Probes all servers concurrently. */
-  async refresh(): Promise<void> {
+  /** Probes all servers concurrently. @param deferredMs For how long the cycle has waited for its turn. */
+  async refresh(deferredMs = 0): Promise<void> {
     this.#syncServers();
     const { cluster, leases, clock } = this.#options;
     // A leader elected after the loss of a host already knows that the host's agent is silent.
     const isSuspect = (addr: string, { runId }: TrackedServer): boolean =>
       runId === "" &&
       clock.monotonicMs() - (leases.agentOf({ cluster, addr })?.respondedMs ?? Infinity) > TIMING.freshMs;
-    const probeAll = (): Promise<boolean[]> =>
-      Promise.all([...this.#servers].map(([addr, server]) => server.probe.refresh(isSuspect(addr, server))));
-    if ((await probeAll()).includes(true)) await probeAll();
+    const probeAll = (waitedMs: number): Promise<boolean[]> =>
+      Promise.all(
+        [...this.#servers].map(([addr, server]) => server.probe.refresh(isSuspect(addr, server), waitedMs)),
+      );
+    if ((await probeAll(deferredMs)).includes(true)) await probeAll(0);
     if (failoverPolicyOf(this.#options.replica.state, cluster).waitReplicas !== undefined)
       for (const { probe } of this.#servers.values()) probe.readFsyncPolicy();
   }

@@ -36,6 +36,8 @@ export class Probe {
   #result: ProbeResult;
   #lastStatus: ServerStatus | null = null;
   #outline = "";
+  /** The time since the last result for which the leader itself has put off the next probe. */
+  #deferredMs = 0;
   #pending: Promise<void> | null = null;
   #fsync: { readonly runId: string; readonly askedMs: number; readonly isAlways?: boolean } | null = null;
 
@@ -101,8 +103,10 @@ export class Probe {
    * Probes the server. Resolves to true if the wait timed out, which makes other servers' results stale.
    * A server that is silent delays no further cycle.
    * @param isSuspect The server's agent has gone silent, so its host is probably lost.
+   * @param deferredMs For how long this probe has waited for those of other clusters, which says nothing about the server.
    */
-  async refresh(isSuspect: boolean): Promise<boolean> {
+  async refresh(isSuspect: boolean, deferredMs = 0): Promise<boolean> {
+    this.#deferredMs += deferredMs;
     const wasSilent = this.#result.failure?.kind === "silent";
     this.#pending ??= this.#probe();
     if (wasSilent) return false;
@@ -184,8 +188,9 @@ export class Probe {
       queriedMs,
       unlinkedSinceMs: isUnlinked ? (previous?.unlinkedSinceMs ?? probedMs) : null,
       advancedMs: hasAdvanced ? before.probedMs : before.advancedMs,
-      respondingMs: gapMs < TIMING.commandMs ? before.respondingMs + gapMs : 0,
+      respondingMs: gapMs - this.#deferredMs < TIMING.commandMs ? before.respondingMs + gapMs : 0,
     };
+    this.#deferredMs = 0;
     if (before.failure?.kind === "silent") this.#onLateResult();
   }
 

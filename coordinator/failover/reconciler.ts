@@ -188,18 +188,20 @@ export class Reconciler {
     cancel?.();
   }
 
-  /** Waits for the cycle's turn among those of all clusters. */
-  async #awaitTurn(): Promise<void> {
+  /** Waits for the cycle's turn among those of all clusters. Resolves to the wait that was due, without any stall. */
+  async #awaitTurn(): Promise<number> {
     const { clock, pacer } = this.#options;
+    const startedMs = clock.monotonicMs();
     let urgency = this.#urgency();
     let atMs = pacer.reserve(urgency);
     while (atMs - clock.monotonicMs() >= TIMING.spinMs && !this.#stopping.signal.aborted) {
       await this.#sleep(Math.ceil(atMs - clock.monotonicMs()));
       if (urgency === "routine" && (urgency = this.#urgency()) === "urgent") atMs = pacer.reserve(urgency);
     }
+    return Math.max(0, atMs - startedMs);
   }
 
-  /** A cycle is urgent if an operator waits for it, or if the cluster has lost its primary. */
+  /** A cycle is urgent if the cluster has lost its primary, or if a request or a confirmed action waits for it. */
   #urgency(): Urgency {
     const { cluster, replica, leases } = this.#options;
     const [view, record] = [this.#lastView, primaryRecord(replica.state, cluster)];
@@ -208,7 +210,8 @@ export class Reconciler {
       (view?.primary !== undefined && !isServing(view, view.primary)) ||
       (report !== undefined && (report.state === "fenced" || report.liveness?.activity === "gone"));
     const isChanging = record !== undefined && failoverInProgress(replica.state, cluster) !== undefined;
-    return isLost || isChanging || this.#requests.length > 0 ? "urgent" : "routine";
+    const isAwaited = this.#requests.length > 0 || this.#confirmed !== null;
+    return isLost || isChanging || isAwaited ? "urgent" : "routine";
   }
 
   /** Resolves to how long the loop may sleep, in milliseconds. */
@@ -219,13 +222,13 @@ export class Reconciler {
       this.#problems = [];
       return Infinity;
     }
-    await this.#awaitTurn();
+    const deferredMs = await this.#awaitTurn();
     if (this.#stopping.signal.aborted) return 0;
     const confirmed = this.#confirmed;
     this.#confirmed = null;
     const inspections = this.#inspections.splice(0);
     const pending = this.#requests[0];
-    await this.#observer.refresh();
+    await this.#observer.refresh(deferredMs);
     const view = this.#observer.view(
       pending === undefined || this.#isCompleted(pending) ? null : pending.request,
     );

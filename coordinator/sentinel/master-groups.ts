@@ -16,7 +16,8 @@ type State = Pick<StateView, "config" | "nodes" | "failovers">;
 /** The latest health check data of each server, by `nodeKey()`. */
 type Reports = ReadonlyMap<string, ServerReport>;
 
-/** The Redis clusters as Sentinel clients see them. `before` is the previous result.
+/**
+ * The Redis clusters as Sentinel clients see them. `before` is the previous result.
  * @param changed If set, all other clusters keep their previous group.
  */
 export function masterGroups(

@@ -2556,6 +2556,13 @@ export declare type Lease = Message<"clusterduck.v1.Lease"> & {
    * @generated from field: bool is_repeat = 9;
    */
   isRepeat: boolean;
+
+  /**
+   * The shortest lease among the request's clusters, which limits how rarely the agent may poll. 0 from older coordinators.
+   *
+   * @generated from field: double shortest_lease_ms = 10;
+   */
+  shortestLeaseMs: number;
 };
 
 /**

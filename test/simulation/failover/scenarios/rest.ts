@@ -1,10 +1,12 @@
 /** A leader that only follows the agents' reports knows as much as one that polls the servers. */
 import assert from "node:assert/strict";
+import { mock } from "node:test";
 
+import { CyclePacer } from "../../../../coordinator/failover/cycle-pacer.js";
 import { primaryRecord } from "../../../../coordinator/state/failover/primary.js";
 import { partition, stallAgent } from "../host-faults.js";
 import { quickScenario } from "../scenario.js";
-import { runUntil, start } from "../scene.js";
+import { partitionFromCoordinators, runUntil, start } from "../scene.js";
 import type { FailoverWorld } from "../world.js";
 
 /** Clients have been writing to a healthy cluster for a while. */
@@ -45,3 +47,34 @@ quickScenario("a replica that falls behind during a quiet time is excluded soon 
     assert.match(String(exclusions[1]), /lagging|disconnected/);
   }
 });
+
+quickScenario(
+  "a hung agent is noticed although each round of queries waits for those of 300 other clusters",
+  async () => {
+    const { world, servers } = await startResting();
+    const reserve = mock.method(CyclePacer.prototype, "reserve", () => world.clock.monotonicMs() + 3_000);
+    stallAgent(world, servers[0]);
+    await world.run(15_000).finally(() => reserve.mock.restore());
+
+    partition(world, servers[0].host);
+    await world.run(15_000);
+
+    assert.equal(world.committedPrimary, servers[0]);
+  },
+);
+
+quickScenario(
+  "with a short down_after, replicas vouch in time for an idle primary that the coordinators lose",
+  async () => {
+    for (let offsetMs = 0; offsetMs < 900; offsetMs += 100) {
+      const { world, servers } = await start({ downAfterMs: 500 });
+      world.writeEveryMs = 60_000;
+      await world.run(5_000 + offsetMs);
+
+      partitionFromCoordinators(world, servers[0]);
+      await world.run(5_000);
+
+      assert.equal(world.committedPrimary, servers[0]);
+    }
+  },
+);
