@@ -88,9 +88,9 @@ longTest("random schedules violate no rule", async (t) => {
 
 for (const replicas of ["1", "2"])
   longTest(`wait_replicas: ${replicas} keeps the confirmed writes that are lost without it`, async (t) => {
-    const output = await simulate(t, thisTree, "5,11,18,21,36", "--wait-replicas", replicas);
+    const output = await simulate(t, thisTree, "1-10", "--wait-replicas", replicas);
 
-    assert.match(output, /^Schedules +5 +5$/m);
+    assert.match(output, /^Schedules +10 +10$/m);
     assert.deepEqual(violationsIn(output), [], output);
     assert.match(output, /^ {2}lost despite a survivor +0 +[1-9]/m);
   });
