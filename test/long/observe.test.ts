@@ -100,7 +100,7 @@ agent: {id: a1, state_dir: agent, coordinators: ["${listen}"], dns: false, http:
   // Only the agent can know of this fence, and it restarts before it can report it.
   await coordinator.kill();
   await replica.kill("SIGSTOP");
-  await agent.event(({ event }) => event === "guard.would_fence");
+  await agent.event(({ event, addr }) => event === "guard.would_fence" && addr === primary.addr);
   assert.equal(await call(primary, "SET", "key", "value"), "OK");
   await replica.kill("SIGCONT");
   await until(
