@@ -10,6 +10,7 @@ const WORKLOAD = `
   globalThis.setTimeout = (callback) => (timers.push(callback), { unref() {} });
   let user = 0;
   process.cpuUsage = () => ({ user: (user += 5e6), system: 0 });
+  performance.eventLoopUtilization = () => ({ utilization: Number(process.argv[2]) });
   tuneV8(process.argv[1]);
   timers.shift()();
   for (let round = 0; round < 1_000; round++) {
@@ -19,13 +20,22 @@ const WORKLOAD = `
   }
   console.log(getHeapSpaceStatistics().find((space) => space.space_name === "new_space").space_size);`;
 
-longTest("under load, an agent's young generation stays smaller than a coordinator's", () => {
-  const [agent = 0, coordinator = 0] = ["memory", "speed"].map((goal) => {
-    const args = ["--import", "tsx", "--input-type=module", "-e", WORKLOAD, goal];
-    const { status, stdout, stderr } = spawnSync(process.execPath, args, { encoding: "utf8" });
-    assert.equal(status, 0, stderr);
-    return Number(stdout);
-  });
+function youngBytes(goal: string, loopUtilization: number): number {
+  const args = ["--import", "tsx", "--input-type=module", "-e", WORKLOAD, goal, String(loopUtilization)];
+  const { status, stdout, stderr } = spawnSync(process.execPath, args, { encoding: "utf8" });
+  assert.equal(status, 0, stderr);
+  return Number(stdout);
+}
 
-  assert.ok(agent < coordinator, `${agent} and ${coordinator} bytes`);
-});
+longTest(
+  "under load, an agent's young generation stays smaller than a coordinator's, unless it is saturated",
+  () => {
+    const [agent, saturated, coordinator] = [
+      youngBytes("memory", 0.4),
+      youngBytes("memory", 1),
+      youngBytes("speed", 0.4),
+    ];
+
+    assert.ok(agent < coordinator && agent < saturated, `${agent}, ${saturated} and ${coordinator} bytes`);
+  },
+);
