@@ -115,3 +115,16 @@ test("the size of an AOF counts only if a power loss cannot have reduced it", ()
 
   assert.deepEqual([sizeAfter(1, false), sizeAfter(1, true), sizeAfter(5, false)], [undefined, 5_000, 5_000]);
 });
+
+test("a replica that has copied another dataset since the primary's loss no longer counts as in sync", () => {
+  const { tracker, watch } = leader();
+  watch(10, IN_SYNC);
+  const isInSyncAfter = (status: Partial<ServerStatus>): boolean => {
+    tracker.forgetOverwritten([{ addr: "b:1", status: aStatus(status) }]);
+    return tracker.evidence?.replicas["b:1"]?.exclusion === null;
+  };
+
+  assert.ok(isInSyncAfter({ isLinkUp: false }));
+  assert.ok(isInSyncAfter({ isLinkUp: true }));
+  assert.ok(!isInSyncAfter({ isLinkUp: true, replicationId: "of another application" }));
+});

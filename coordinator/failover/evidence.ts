@@ -5,7 +5,13 @@ import { TIMING } from "../../common/model/failover-timing.js";
 import type { Roster } from "../../common/model/roster.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { ReplicaEvidence, ReplicationEvidence } from "../state/failover/model.js";
-import { divergedBytes, epochsOf, hasEpoch, hasUnrecordedPromotion } from "../../redis/safety/history.js";
+import {
+  divergedBytes,
+  epochsOf,
+  hasEpoch,
+  hasUnrecordedPromotion,
+  reachedIn,
+} from "../../redis/safety/history.js";
 import type { Lineage } from "../../redis/safety/history.js";
 import type { LiveServer, ServerView } from "./view.js";
 
@@ -117,6 +123,23 @@ export class EvidenceTracker {
       ...aof,
     };
     this.#evidence = { ...this.#evidence, lastSeen };
+  }
+
+  /** Forgets that a replica was in sync once it has copied another dataset. After a restart, its AOF would not show that. */
+  forgetOverwritten(servers: ReplicationObservation["replicas"]): void {
+    const evidence = this.#evidence;
+    if (evidence === undefined) return;
+    const isOverwritten = ([addr, { runId, exclusion }]: [string, ReplicaEvidence]): boolean => {
+      const status = servers.find((server) => server.addr === addr)?.status;
+      const isSameReplica = exclusion === null && status?.runId === runId && status.role === "replica";
+      return isSameReplica && status.isLinkUp && reachedIn(evidence, status) === null;
+    };
+    const entries = Object.entries(evidence.replicas);
+    if (entries.some(isOverwritten))
+      this.#evidence = {
+        ...evidence,
+        replicas: Object.fromEntries(entries.filter((each) => !isOverwritten(each))),
+      };
   }
 
   /** Records that the leader points a server at the primary, whose sync may now overwrite its dataset. */

@@ -243,6 +243,7 @@ export class ClusterObserver {
       return { ...view, evidence: tracker.evidence, strangers };
     }
     tracker.recordPrimaryLoss(policy);
+    tracker.forgetOverwritten(servers);
     return { ...view, evidence: tracker.evidence };
   }
 
