@@ -22,6 +22,7 @@ function leasesOf(
   const listeners: FleetListener[] = [];
   const state = {
     featureLevel: { level: FEATURE_LEVEL, version: "" },
+    config: { value: { clusters: {} } },
     failovers: new Map(),
     nodes: new Map(nodes.map((node) => [nodeKey(node), {}])),
     agents: new Map(Object.entries(agents).map(([id, node]) => [id, { id, guards: [nodeKey(node)] }])),
