@@ -12,6 +12,7 @@ const TRANSIENT_REFUSALS: ReadonlySet<MembershipRefusal> = new Set([
   "transferring",
   "termNotCommitted",
   "changeInProgress",
+  "quorumUnheard",
 ]);
 /** How long a transfer waits for the new leader's first commit, as a fraction of the election timeout. */
 const FIRST_COMMIT_WAIT = 1 / 10;
@@ -89,17 +90,9 @@ export class MembershipChanges {
       const remainingMs = deadlineMs - clock.monotonicMs();
       if (!TRANSIENT_REFUSALS.has(result.reason) || remainingMs <= 0)
         throw changeError(action, result.reason, core.leaderId);
-      await runner.until(() => this.#mayChange, remainingMs);
+      await runner.nextIteration(remainingMs);
       throwIfStopped(action);
     }
-  }
-
-  /** Whether none of the `TRANSIENT_REFUSALS` applies. */
-  get #mayChange(): boolean {
-    const { core } = this.#options;
-    const { membershipIndex, commit, transferringTo } = core.status();
-    const isSettled = core.termAt(commit) === core.term && membershipIndex <= commit;
-    return core.role !== "leader" || (isSettled && transferringTo === null);
   }
 
   async #waitForNewLeader(timeoutMs: number): Promise<boolean> {
@@ -129,6 +122,7 @@ const MEMBERSHIP_REFUSALS: Readonly<Record<Exclude<MembershipRefusal, "notLeader
   notVoter: ["it is not a voter"],
   lastVoter: ["it is the only voter", "Add another coordinator first"],
   learnerLags: ["it has not caught up with the leader yet", "Try again when it has caught up"],
+  quorumUnheard: ["the leader has not heard from enough voters yet", "Try again in a moment"],
   quorumAway: [
     "too few voters would be reachable for a quorum",
     "Start the coordinators that are down, or remove one of them first",

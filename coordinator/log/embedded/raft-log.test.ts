@@ -294,6 +294,25 @@ test("invalid membership changes are rejected with a reason", async (context) =>
   await assert.rejects(follower.transferLeadership(null), { code: "NOT_LEADER" });
 });
 
+for (const isBack of [true, false]) {
+  test(`a removal just after an election waits for a voter that is ${isBack ? "late" : "down"}`, async (context) => {
+    const { tier, clock, run, leader } = await openVirtualTier(context);
+    const old = await leader();
+    const [next, late] = tier.followers();
+    await run(old.propose(bytes("before")));
+    tier.network.cutOff(tier.idOf(late!));
+    await run(old.transferLeadership(tier.idOf(next!)));
+    await run(next!.propose(bytes("after")));
+
+    const removal = next!.changeMembership({ kind: "remove", id: tier.idOf(old) });
+    if (isBack) clock.after(10, () => tier.network.heal(tier.idOf(late!)));
+
+    if (isBack) await run(removal);
+    else await assert.rejects(run(removal), /too few voters would be reachable/);
+    assert.equal(next!.members().includes(tier.idOf(old)), !isBack);
+  });
+}
+
 test("an acknowledged entry survives a crash of all members", async (context) => {
   const tier = await openTier(context, 3);
   const leader = await tier.leader();

@@ -115,6 +115,12 @@ export class RaftRunner implements TransportHandler {
     return this.#stateChange.until(isTrue, timeoutMs);
   }
 
+  /** Resolves after the next iteration, after `timeoutMs`, or when the loop stops. */
+  async nextIteration(timeoutMs: number): Promise<void> {
+    let checks = 0;
+    await this.until(() => checks++ > 0, timeoutMs);
+  }
+
   onMessages(messages: readonly RaftMessage[]): void {
     // A follower's ticks matter only once heartbeats stop, so its timer need not wake the process between them.
     if (this.#options.core.role === "follower" && messages.some(({ kind }) => kind === "heartbeat"))

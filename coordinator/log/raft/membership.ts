@@ -42,6 +42,8 @@ export type MembershipRefusal =
   | "lastVoter"
   /** The learner has not caught up. Retry later. */
   | "learnerLags"
+  /** A new leader has not heard from enough voters yet. Within an election timeout, they respond or count as away. */
+  | "quorumUnheard"
   /** Too few voters of the new membership are reachable to form a quorum. */
   | "quorumAway";
 

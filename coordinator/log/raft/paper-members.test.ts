@@ -335,6 +335,8 @@ describe("availability during membership changes", () => {
     assert.equal(tier.core("b").role, "leader");
 
     // d and e have not timed out yet, but have not responded in this term either.
+    assert.equal(change(tier, "b", { kind: "remove", id: "c" }), "quorumUnheard");
+    tier.pass(10);
     assert.equal(change(tier, "b", { kind: "remove", id: "c" }), "quorumAway");
   });
 

@@ -44,7 +44,9 @@ function checkQuorum(
   replication: Replication,
   nextVoters: readonly string[],
 ): MembershipRefusal | null {
+  const isInContact = (voter: string): boolean => voter === id || replication.isInContact(voter);
+  if (!hasQuorum(nextVoters, isInContact)) return "quorumAway";
   const isReachable = (voter: string): boolean =>
-    voter === id || (replication.isInContact(voter) && replication.peers.get(voter)?.hasResponded === true);
-  return hasQuorum(nextVoters, isReachable) ? null : "quorumAway";
+    voter === id || (isInContact(voter) && replication.peers.get(voter)?.hasResponded === true);
+  return hasQuorum(nextVoters, isReachable) ? null : "quorumUnheard";
 }
