@@ -172,7 +172,10 @@ async function mayOwnSocket(
   return isHidden;
 }
 
-/** The reads in progress. A table can have megabytes, and hundreds of searches may begin together. */
+/**
+ * The reads in progress. A table can have megabytes, and hundreds of searches may begin together. A search looks for its
+ * connection only after a read for the listening socket has ended, so it never joins a read that is older than the connection.
+ */
 const tableReads = new Map<string, Promise<string>>();
 
 function socketTablesOf(owner: string): Promise<string> {

@@ -1,4 +1,5 @@
 import type { Clock } from "../../common/async/clock.js";
+import { nextRoundMs } from "../../common/async/repeat.js";
 import { TIMING } from "../../common/model/failover-timing.js";
 
 /** One server may be polled without a pause. Each further one lengthens the pause of all by this much. */
@@ -41,7 +42,7 @@ export class Beat {
     if (this.#isArmed) return this.#atMs;
     // A timer may fire a moment early.
     const afterMs = Math.max(this.#clock.monotonicMs(), this.#atMs);
-    return (Math.floor(afterMs / TIMING.heartbeatMs) + 1) * TIMING.heartbeatMs;
+    return nextRoundMs(afterMs, TIMING.heartbeatMs);
   }
 
   /** The most beats between two polls of a server that just works. */

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { systemClock, type Clock } from "../../common/async/clock.js";
+import { nextRoundMs } from "../../common/async/repeat.js";
 import type { CheckConfig } from "../../common/config/checks/index.js";
 import type { ExecCommandConfig } from "../../common/config/schema/agent-commands.js";
 import { afterPendingInput } from "../../common/async/deadline.js";
@@ -283,11 +284,6 @@ class WheelSchedule implements Schedule {
     if (this.#watches.size > 0 || this.#overload.level > 0)
       this.#wheel.set(this.#overloadUpdate, nextRoundMs(nowMs, OVERLOAD_UPDATE_MS));
   }
-}
-
-/** On a round time, the timer shares its wake-up with the checks and with other periodic tasks. */
-function nextRoundMs(nowMs: number, intervalMs: number): number {
-  return (Math.floor(nowMs / intervalMs) + 1) * intervalMs;
 }
 
 /** Identifies one check of one node. None of the parts can contain a line break. */

@@ -17,6 +17,11 @@ export function untilRoundMs(clock: Pick<Clock, "monotonicMs">, intervalMs: numb
   return Math.ceil(Math.floor((nowMs + intervalMs + EARLY_MS) / roundMs) * roundMs - nowMs);
 }
 
+/** The first multiple of `intervalMs` after `nowMs`. Timers that are set to such times share their wake-ups. */
+export function nextRoundMs(nowMs: number, intervalMs: number): number {
+  return (Math.floor(nowMs / intervalMs) + 1) * intervalMs;
+}
+
 /** The pause of a loop that polls; see `untilRoundMs`. Resolves early when `signal` aborts. */
 export function pollPause(
   clock: Pick<Clock, "monotonicMs" | "sleep">,

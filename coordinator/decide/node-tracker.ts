@@ -1,4 +1,5 @@
 /** The decider's record of each node, and the sweep that re-evaluates nodes for the changes that only time causes. */
+import { nextRoundMs } from "../../common/async/repeat.js";
 import { ABSTAIN_LEVEL, freshnessMs } from "../../common/model/assignment.js";
 import type { NodeKey } from "../../common/model/node.js";
 import type { NodeRecord } from "../state/model.js";
@@ -88,7 +89,7 @@ export class NodeTracker {
   /** Adds the nodes that need evaluation to `dirty`, and drops removed nodes and old reports. */
   sweep(dirty: Set<NodeKey>, nowMs: number): void {
     // On a round time, so that every second sweep shares a wake-up with other periodic tasks.
-    this.#nextSweepMs = (Math.floor(nowMs / SWEEP_MS) + 1) * SWEEP_MS;
+    this.#nextSweepMs = nextRoundMs(nowMs, SWEEP_MS);
     const { nodes } = this.#context.state;
     if (this.#nodes.size !== nodes.size) {
       for (const [key, record] of nodes) this.track(key, record, nowMs);

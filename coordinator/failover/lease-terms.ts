@@ -88,7 +88,11 @@ function wantedTerms(
   const watched = servers
     .filter((server) => server.addr !== primary && isWatched(server))
     .map(({ addr, status }) => [addr, status?.runId ?? known?.[addr] ?? ""] as const);
-  return { leaseMs: Math.max(policy.downAfterMs, TIMING.leaseMinMs), watched: Object.fromEntries(watched) };
+  return { leaseMs: leaseMsOf(policy), watched: Object.fromEntries(watched) };
+}
+
+export function leaseMsOf(policy: { readonly downAfterMs: number }): number {
+  return Math.max(policy.downAfterMs, TIMING.leaseMinMs);
 }
 
 /** For an agent's readiness probe: why a replica could not take over now, as a phrase after its address, or null. */

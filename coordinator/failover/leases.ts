@@ -19,7 +19,7 @@ import { failoverPolicyOf, isObserved, primaryRecord } from "../state/failover/p
 import { allows } from "../state/features.js";
 import { AgentReports, isFreshAt } from "./agent-reports.js";
 import type { AgentReport } from "./agent-reports.js";
-import { takeoverObjection } from "./lease-terms.js";
+import { leaseMsOf, takeoverObjection } from "./lease-terms.js";
 import { mayPredateRestore } from "./records.js";
 import type { AgentView } from "./view.js";
 
@@ -213,8 +213,8 @@ export class Leases {
       )
       .map((report) => (isFresh(report) && report.liveness?.activity !== "gone" && report.runId) || "")
       .filter((runId) => runId !== "");
-    const leasesMs = clusters.map((cluster) => failoverPolicyOf(replica.state, cluster).downAfterMs);
-    const shortestLeaseMs = leasesMs.length === 0 ? 0 : Math.max(TIMING.leaseMinMs, Math.min(...leasesMs));
+    const leasesMs = clusters.map((cluster) => leaseMsOf(failoverPolicyOf(replica.state, cluster)));
+    const shortestLeaseMs = leasesMs.length === 0 ? 0 : Math.min(...leasesMs);
     const granted = terms.map(({ node }) => node);
     return { askedAtMs, granted, refused, terms, objections, livingRunIds, shortestLeaseMs };
   }
