@@ -24,12 +24,12 @@ type Tuning = { readonly atStart: readonly string[]; readonly memory: Stage; rea
 
 /**
  * The CPU time that a process may use before a stage becomes busy: a burst, which is more than a start takes, and a share
- * of a core. Wall time would end the quiet phase early on a busy host. The optimizer waits longest, because in a short
- * peak it takes a core from the work that it is meant to speed up.
+ * of a core, which is more than an idle leader takes. Wall time would end the quiet phase early on a busy host. The optimizer
+ * waits longest, because in a short peak it takes a core from the work that it is meant to speed up.
  */
 const QUIET_CPU = {
   memory: { burstMs: 1_500, share: 0.03 },
-  speed: { burstMs: 2_500, share: 0.05 },
+  speed: { burstMs: 2_500, share: 0.12 },
   optimizer: { burstMs: 3_000, share: 0.12 },
 } as const;
 /** A busy agent's young generation may double while it is smaller. Every full collection shrinks it again. */
