@@ -31,7 +31,7 @@ export function connectTcp(
   const server = { host: options.server, boot: null, isClosed: false, onReset: options.onServerReset };
   return {
     up: new Pipe(network, client, server, options.port === "redis"),
-    down: new Pipe(network, server, client, false),
+    down: new Pipe(network, server, client, false, options.port === "redis"),
   };
 }
 
@@ -43,8 +43,11 @@ export class Pipe {
   readonly #isToRedis: boolean;
   readonly #queue: (() => void)[] = [];
   #tries = 0;
+  /** The next message is the SYN-ACK. If the client's firewall rejects it, the client sends its SYN again. */
+  #isAccepting: boolean;
 
-  constructor(network: FailoverNetwork, from: Socket, to: Socket, isToRedis: boolean) {
+  constructor(network: FailoverNetwork, from: Socket, to: Socket, isToRedis: boolean, isAccepting = false) {
+    this.#isAccepting = isAccepting;
     this.#network = network;
     this.#from = from;
     this.#to = to;
@@ -69,7 +72,8 @@ export class Pipe {
     const packet = !this.#isToRedis ? "other" : to.boot === null ? "redisConnect" : "redisData";
     const isReset = this.#isGone(to) || network.rejects(from.host, to.host, packet);
     const isResetLost = isReset && !network.isOpen(to.host, from.host, "other");
-    if (!network.carries(from.host, to.host) || isResetLost || network.losesPacket(from.host, to.host)) {
+    const isRetried = isResetLost || (isReset && this.#isAccepting && !this.#isGone(to));
+    if (!network.carries(from.host, to.host) || isRetried || network.losesPacket(from.host, to.host)) {
       network.clock.after(Math.min(RETRANSMIT_MAX_MS, RETRANSMIT_MS * 2 ** this.#tries++), this.#flush);
     } else if (isReset) {
       from.isClosed = true;
@@ -77,6 +81,7 @@ export class Pipe {
     } else {
       to.boot ??= network.bootOf(to.host);
       this.#tries = 0;
+      this.#isAccepting = false;
       for (const deliver of this.#queue.splice(0)) deliver();
     }
   };
