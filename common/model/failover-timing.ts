@@ -33,6 +33,8 @@ export const TIMING = {
   commandMs: 2_000,
   /** A program that has been silent for this long is absent, not slow. */
   absentMs: 3_000,
+  /** A server's settings are read again after this long. A rest ends on a whole second, so at most 10 s pass. */
+  settingsMs: 9_000,
   /** The time that a program needs to restart, or to reconnect to one that has. */
   restartMs: 10_000,
   /** How long a fact that rarely changes is relied on. */

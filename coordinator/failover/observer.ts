@@ -274,6 +274,7 @@ export class ClusterObserver {
     return {
       ...result,
       syncsEveryWrite: server.probe.syncsEveryWrite,
+      fsyncAskedMs: server.probe.fsyncAskedMs,
       addr: node.addr,
       node,
       respondedMs:

@@ -37,7 +37,7 @@ function planServer(view: ClusterView, server: LiveServer, primary: LiveServer):
     (status.source !== primary.addr || status.replicationId === primary.status.replicationId);
   if (isAttached && (isInSync || !needsBackup(view, server) || wasFoundSyncing(view, server))) {
     // A changed password shows only when a replica reconnects, so `masterauth` is also checked while the link is up.
-    const everyMs = status.isLinkUp ? TIMING.restartMs : TIMING.commandMs;
+    const everyMs = status.isLinkUp ? TIMING.settingsMs : TIMING.commandMs;
     const isDue = view.nowMs - attempts.authenticatedMs >= everyMs;
     return isDue ? { kind: "authenticate", addrs: [addr] } : wait("settled");
   }

@@ -42,7 +42,7 @@ export class Probe {
   #fsync: { readonly runId: string; readonly askedMs: number; readonly isAlways?: boolean } | null = null;
 
   /**
-   * @param onLateResult Called when a server that was silent responds.
+   * @param onLateResult Called when a server that was silent responds, or when `syncsEveryWrite` changes.
    * @param identify Returns a failure for a process that is not this node.
    */
   constructor(
@@ -75,6 +75,10 @@ export class Probe {
 
   get syncsEveryWrite(): boolean | undefined {
     return this.#fsync?.runId === this.#result.status?.runId ? this.#fsync?.isAlways : undefined;
+  }
+
+  get fsyncAskedMs(): number | undefined {
+    return this.#fsync?.askedMs;
   }
 
   /** Takes an agent's sample of this process for a probe at `atMs`. Returns false if more than figures have changed. */
@@ -128,10 +132,12 @@ export class Probe {
     const { status } = this.#result;
     const askedMs = this.#clock.monotonicMs();
     const known = this.#fsync?.runId === status?.runId ? this.#fsync : null;
-    if (status?.hasAof !== true || askedMs - (known?.askedMs ?? -Infinity) < TIMING.restartMs) return;
+    if (status?.hasAof !== true || askedMs - (known?.askedMs ?? -Infinity) < TIMING.settingsMs) return;
     const request = { ...known, runId: status.runId, askedMs };
     const settle = (change: { readonly isAlways: boolean } | { readonly askedMs: number }): void => {
-      if (this.#fsync === request) this.#fsync = { ...request, ...change };
+      if (this.#fsync !== request) return;
+      this.#fsync = { ...request, ...change };
+      if (this.#fsync.isAlways !== known?.isAlways) this.#onLateResult();
     };
     this.#fsync = request;
     Promise.all(["appendfsync", "no-appendfsync-on-rewrite"].map((name) => this.driver.getConfig(name))).then(

@@ -6,6 +6,7 @@ import type { Clock } from "../../common/async/clock.js";
 import { TIMING } from "../../common/model/failover-timing.js";
 import type { CyclePacer } from "./cycle-pacer.js";
 import type { ClusterObserver } from "./observer.js";
+import { isLive } from "./view.js";
 import type { ClusterView, FailoverWait, ServerView } from "./view.js";
 
 export type RestOptions = {
@@ -33,8 +34,9 @@ export class Rest {
 
   /** Returns whether the cluster may rest after this view. If so, `onChange` is called when the rest is over. */
   begin(view: ClusterView, action: FailoverWait): boolean {
-    if (!isSteady(view, action) || !this.#follow()) return false;
-    this.#end = this.#options.pacer.reserveRestEnd(view.nowMs + TIMING.restartMs);
+    const dueMs = settingsReadMs(view) + TIMING.settingsMs;
+    if (dueMs <= view.nowMs || !isSteady(view, action) || !this.#follow()) return false;
+    this.#end = this.#options.pacer.reserveRestEnd(dueMs);
     this.#watch();
     return true;
   }
@@ -67,6 +69,17 @@ export class Rest {
     this.end();
     this.#options.onChange();
   }
+}
+
+/** The oldest reading of a setting that the agents do not report. A cycle in between does not renew it. */
+function settingsReadMs({ servers, primary, policy, nowMs }: ClusterView): number {
+  const readMs = servers
+    .filter(isLive)
+    .flatMap((server) => [
+      server === primary ? nowMs : server.attempts.authenticatedMs,
+      policy.waitReplicas !== undefined && server.status.hasAof ? (server.fsyncAskedMs ?? -Infinity) : nowMs,
+    ]);
+  return Math.min(nowMs, ...readMs);
 }
 
 /** Whether time alone cannot change the plan or the evidence. */

@@ -54,6 +54,8 @@ export type ServerView = {
   readonly isRejectingWrites: boolean;
   /** With `wait_replicas`: it syncs its AOF before it acknowledges a write. Absent until the process has been asked. */
   readonly syncsEveryWrite?: boolean | undefined;
+  /** When the server was last asked for `syncsEveryWrite`. */
+  readonly fsyncAskedMs?: number | undefined;
   /** When the server last responded to the leader or to any agent; at the earliest, when the leader began to watch it. */
   readonly respondedMs: number;
   /** The same, counting only responses to the leader, and the samples that it follows while it rests. */

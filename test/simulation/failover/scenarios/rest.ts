@@ -4,7 +4,9 @@ import { mock } from "node:test";
 
 import { CyclePacer } from "../../../../coordinator/failover/cycle-pacer.js";
 import { primaryRecord } from "../../../../coordinator/state/failover/primary.js";
+import { RedisDriver } from "../../../../redis/driver.js";
 import { partition, stallAgent } from "../host-faults.js";
+import type { SimulatedRedis } from "../redis.js";
 import { quickScenario } from "../scenario.js";
 import { partitionFromCoordinators, runUntil, start } from "../scene.js";
 import type { FailoverWorld } from "../world.js";
@@ -14,6 +16,13 @@ async function startResting() {
   const scene = await start({ maxLagMs: 2_000 });
   await scene.world.run(8_000);
   return scene;
+}
+
+/** Takes a second, and makes the leader query the servers itself. */
+async function skipReports(world: FailoverWorld, server: SimulatedRedis): Promise<void> {
+  const resume = stallAgent(world, server);
+  await world.run(1_000);
+  resume();
 }
 
 function evidenceOf({ state }: FailoverWorld) {
@@ -46,6 +55,43 @@ quickScenario("a replica that falls behind during a quiet time is excluded soon 
     assert.equal(exclusions[0], null);
     assert.match(String(exclusions[1]), /lagging|disconnected/);
   }
+});
+
+quickScenario("a changed appendfsync is noticed within 10 s, whenever the leader last woke up", async () => {
+  for (let quietMs = 0; quietMs <= 12_000; quietMs += 1_500) {
+    const { world, servers } = await start({ waitReplicas: 1 });
+    const isDurable = () => evidenceOf(world).roster?.durable !== undefined;
+    await runUntil(world, 50, isDurable);
+    await world.run(quietMs);
+
+    servers[0].config.set("appendfsync", "no");
+    await world.run(5_000);
+    await skipReports(world, servers[1]);
+    await world.run(4_300);
+
+    assert.equal(isDurable(), false, `changed after ${quietMs} ms`);
+  }
+});
+
+quickScenario("masterauth is checked every 10 s, whenever the leader last woke up", async () => {
+  const { world, servers } = await startResting();
+  const checkedMs = [world.clock.monotonicMs()];
+  const check = mock.method(RedisDriver.prototype, "setMasterAuth", async () => {
+    checkedMs.push(world.clock.monotonicMs());
+    return false;
+  });
+
+  try {
+    for (const quietMs of [7_000, 7_000, 7_000, 25_000]) {
+      await world.run(quietMs);
+      await skipReports(world, servers[1]);
+    }
+  } finally {
+    check.mock.restore();
+  }
+
+  const gapsMs = [...checkedMs.slice(1), world.clock.monotonicMs()].map((atMs, at) => atMs - checkedMs[at]);
+  assert.ok(Math.max(...gapsMs) < 10_100, String(gapsMs));
 });
 
 quickScenario(
