@@ -8,6 +8,7 @@ import {
   isFlushed,
   positionIn,
 } from "../../redis/safety/history.js";
+import type { Lineage } from "../../redis/safety/history.js";
 import type { ServerStatus } from "../../redis/status.js";
 import { isLive } from "./view.js";
 import type { ClusterView, LiveServer, ServerView } from "./view.js";
@@ -145,6 +146,24 @@ export function wasPromotedByUs(
     evidence?.replicas[addr]?.runId === status.runId ||
     evidence === undefined
   );
+}
+
+/**
+ * The recorded lineage, and the replication IDs that the same primary process has taken since, as when the failsafe resumed
+ * it. A replica shows such an ID if its link has been up, which a promotion by hand resets, and its agent saw that process.
+ */
+export function lineageOf({ evidence, servers }: ClusterView): Lineage | undefined {
+  if (evidence === undefined) return undefined;
+  const later = servers
+    .filter(isLive)
+    .filter(({ agent }) => agent?.upstream?.runId === evidence.runId)
+    .filter(({ status }) => status.role !== "primary" && status.linkDownMs !== null)
+    .filter(
+      ({ status }) =>
+        hasUnrecordedPromotion(evidence.history, status) && hasEpoch(evidence.history, status.previous?.id),
+    )
+    .map(({ status }) => ({ id: status.replicationId, endOffset: null }));
+  return { keys: evidence.keys, history: [...later, ...evidence.history] };
 }
 
 /** The bytes of writes that the primary is known to have accepted and a server lacks. */

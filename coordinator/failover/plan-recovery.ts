@@ -10,6 +10,7 @@ import {
   isKnownBehind,
   isRestartedReplica,
   isUpToDate,
+  lineageOf,
   wasPromotedByUs,
 } from "./candidates.js";
 import { doubtAbout } from "./confirmed-writes.js";
@@ -166,7 +167,8 @@ function patienceMs(view: ClusterView, primary: ServerView, replica: LiveServer)
 function objectionAfterRestart(view: ClusterView, primary: LiveServer, best: LiveServer): string | null {
   const { evidence } = view;
   const { status } = primary;
-  const [own, bests] = [positionIn(evidence, status), positionIn(evidence, best.status)];
+  const lineage = lineageOf(view);
+  const [own, bests] = [positionIn(lineage, status), positionIn(lineage, best.status)];
   const eligible = eligibleReplicas(view);
   // Writes since the restart hide how many keys the primary came back with.
   const hasOwnWrites =
@@ -188,7 +190,11 @@ function objectionAfterRestart(view: ClusterView, primary: LiveServer, best: Liv
     return `and may have lost data that ${missing.map(({ addr }) => addr).join(" or ")} still holds`;
   // Without an AOF, a server that is empty and has no offset has loaded nothing that it held as the primary.
   const isComparable = own !== null || (status.keys === 0 && !status.hasAof);
-  const isProvenNewer = isComparable && bests !== null && best.status.priority > 0;
+  // The record may lack the primary's last replication ID. The servers' own IDs then still prove their order.
+  const holdsAll = view.servers.every(
+    (each) => each.status?.isLoading === false && holdsAllOf(best.status, each.status),
+  );
+  const isProvenNewer = ((isComparable && bests !== null) || holdsAll) && best.status.priority > 0;
   return best === primary || isProvenNewer
     ? null
     : `with less data than ${best.addr}, which is not eligible for automatic failover`;

@@ -13,6 +13,7 @@ import {
   isProvenByLink,
   isUpToDate,
   lastWriteWallMs,
+  lineageOf,
   staleness,
 } from "./candidates.js";
 import { doubtAbout } from "./confirmed-writes.js";
@@ -71,7 +72,7 @@ export function datasetOf(view: ClusterView, server: LiveServer): Dataset {
       ? (status.offset > 0 || (status.hasBacklog && status.role !== "primary")) &&
         !isFlushed(evidence, status)
       : isProvenByLink(view, addr, status);
-  const position = positionIn(evidence, status) ?? (hasOffset ? status.offset : null);
+  const position = positionIn(lineageOf(view), status) ?? (hasOffset ? status.offset : null);
   const dataset = { position, offset: status.offset, keys: status.keys };
   if (server !== primary) {
     const standing = position === null ? "close" : standingOfPosition(view, server);

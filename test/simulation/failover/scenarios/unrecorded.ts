@@ -1,0 +1,132 @@
+/** A primary takes a new replication ID while no coordinator runs, so the record cannot place the datasets. */
+import assert from "node:assert/strict";
+
+import { stopCoordinators } from "../harmless-faults.js";
+import { partition, stallAgent } from "../host-faults.js";
+import { quickScenario } from "../scenario.js";
+import { assertHasWrite, runUntil, start } from "../scene.js";
+import type { FailoverWorld } from "../world.js";
+
+function saveOnlySnapshots(world: FailoverWorld): void {
+  for (const each of world.servers) {
+    each.disk.persistence = "rdb";
+    each.saveEveryMs = Infinity;
+    world.asStranger(each, "CONFIG", "REWRITE");
+  }
+}
+
+/** The failsafe has fenced the primary and resumed it, and both replicas have followed. */
+async function startResumed() {
+  const { world, servers } = await start();
+  const [primary, replica] = servers;
+  saveOnlySnapshots(world);
+  const startCoordinators = stopCoordinators(world.coordinators);
+  const heal = partition(world, replica.host, [primary.host]);
+  await runUntil(world, 50, () => primary.primary !== null);
+  heal();
+  await runUntil(world, 50, () => primary.takesWrites);
+  await world.run(3_000);
+  return { world, servers, startCoordinators };
+}
+
+quickScenario(
+  "after all servers restart, the one that has the writes of all others is promoted",
+  async () => {
+    const { world, servers, startCoordinators } = await startResumed();
+    for (const each of servers) {
+      each.saveRdb();
+      await world.run(500);
+    }
+    for (const each of servers) each.crash();
+    const newest = servers[2].entries.at(-1)?.write ?? assert.fail("no write");
+
+    for (const each of servers) each.startsDetached = true;
+    for (const each of servers) each.start();
+    startCoordinators();
+    await runUntil(world, 50, () => servers.every((each) => each.takesWrites || each.link === "connected"));
+
+    assertHasWrite(newest, servers);
+  },
+);
+
+quickScenario(
+  "after all servers restart, a dataset with writes of its own leaves the choice to the operator",
+  async () => {
+    const { world, servers, startCoordinators } = await startResumed();
+    servers[0].saveRdb();
+    await world.run(500);
+    servers[1].saveRdb();
+    world.agentOf(servers[2]).kill();
+    world.asStranger(servers[2], "REPLICAOF", "NO", "ONE");
+    await world.run(500);
+    servers[2].saveRdb();
+    for (const each of servers) each.crash();
+
+    for (const each of servers) each.startsDetached = true;
+    for (const each of servers) each.start();
+    world.agentOf(servers[2]).start();
+    startCoordinators();
+    await world.run(20_000);
+
+    assert.ok(!servers.some((each) => each.takesWrites));
+  },
+);
+
+for (const isPrimaryBack of [false, true])
+  quickScenario(
+    `a replica that followed a resumed primary outranks one that was ahead before, ${isPrimaryBack ? "with" : "without"} the primary`,
+    async () => {
+      const { world, servers } = await start();
+      const [primary, follower, left] = servers;
+      saveOnlySnapshots(world);
+      follower.saveRdb();
+      const startCoordinators = stopCoordinators(world.coordinators);
+      follower.crash();
+      await runUntil(world, 50, () => primary.primary !== null);
+      follower.start();
+      await runUntil(world, 1, () => primary.takesWrites);
+      const heal = partition(world, left.host, [primary.host]);
+      await world.run(2_000);
+      primary.saveRdb();
+      await world.run(500);
+      primary.crash();
+      const newest = follower.entries.at(-1)?.write ?? assert.fail("no write");
+
+      heal();
+      primary.startsDetached = true;
+      if (isPrimaryBack) primary.start();
+      startCoordinators();
+      await runUntil(world, 50, () => servers.some((each) => each.takesWrites));
+
+      assertHasWrite(
+        newest,
+        servers.filter((each) => each.takesWrites),
+      );
+    },
+  );
+
+quickScenario(
+  "a replica that was promoted by hand does not outrank one with more of the primary's writes",
+  async () => {
+    const { world, servers } = await start();
+    const [primary, promoted, faithful] = servers;
+    const startCoordinators = stopCoordinators(world.coordinators);
+    const resume = stallAgent(world, promoted);
+    world.asStranger(promoted, "REPLICAOF", "NO", "ONE");
+    await world.run(1_000);
+    primary.crash();
+    const newest = faithful.entries.at(-1)?.write ?? assert.fail("no write");
+    await world.run(2_000);
+    resume();
+    await runUntil(world, 50, () => !promoted.takesWrites);
+    assert.ok(promoted.replication.offset > faithful.replication.offset);
+
+    startCoordinators();
+    await runUntil(world, 50, () => servers.some((each) => each.takesWrites));
+
+    assertHasWrite(
+      newest,
+      servers.filter((each) => each.takesWrites),
+    );
+  },
+);
