@@ -191,9 +191,9 @@ function objectionAfterRestart(view: ClusterView, primary: LiveServer, best: Liv
   // Without an AOF, a server that is empty and has no offset has loaded nothing that it held as the primary.
   const isComparable = own !== null || (status.keys === 0 && !status.hasAof);
   // The record may lack the primary's last replication ID. The servers' own IDs then still prove their order.
-  const holdsAll = view.servers.every(
-    (each) => each.status?.isLoading === false && holdsAllOf(best.status, each.status),
-  );
+  const holdsAll =
+    best.status.offset > 0 &&
+    view.servers.every((each) => each.status?.isLoading === false && holdsAllOf(best.status, each.status));
   const isProvenNewer = ((isComparable && bests !== null) || holdsAll) && best.status.priority > 0;
   return best === primary || isProvenNewer
     ? null
