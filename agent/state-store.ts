@@ -134,6 +134,7 @@ const stateSchema = z.object({
         upstream: z
           .object({ addr: z.string(), runId: z.string(), detachedRunId: z.string().optional() })
           .optional(),
+        followed: z.object({ runId: z.string(), replicationIds: z.array(z.string()) }).optional(),
         isOnThisHost: z.boolean().optional(),
         terms: z
           .object({

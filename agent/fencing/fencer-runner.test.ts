@@ -39,6 +39,7 @@ function start(
     upstream: {
       follow: () => undefined,
       sighting: () => undefined,
+      followed: () => undefined,
       onLiving: () => undefined,
       close: () => undefined,
     },

@@ -61,7 +61,7 @@ export type FenceChange =
 export type FencerOptions = {
   readonly addr: string;
   readonly redis: Pick<LocalRedis, keyof LocalRedis>;
-  readonly upstream: Pick<UpstreamWatch, "follow" | "sighting" | "onLiving" | "close">;
+  readonly upstream: Pick<UpstreamWatch, "follow" | "sighting" | "followed" | "onLiving" | "close">;
   readonly failsafe: Pick<Failsafe, "query" | "close">;
   readonly memory: FencingMemoryStore;
   readonly clock: Clock;
@@ -118,6 +118,7 @@ export class FencerRunner {
       runId: this.runId,
       termsId: memory.savedTermsId(),
       upstream: upstream.sighting(),
+      followed: upstream.followed(),
       isObserved: isObserved === true || undefined,
       sample: redis.lastSample,
     };

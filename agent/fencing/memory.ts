@@ -1,3 +1,4 @@
+import type { FollowedPrimary } from "../../common/model/lease.js";
 import type { StoredTerms } from "../../redis/safety/permit.js";
 
 /** What the agent stores about one local Redis server, so that fencing survives an agent restart. */
@@ -6,6 +7,8 @@ export type FencingMemory = {
   readonly runId: string;
   /** The primary process that the server replicates from. */
   readonly upstream?: UpstreamPrimary | undefined;
+  /** The last such process. It outlives `upstream`, because a restarted server still has that primary's data. */
+  readonly followed?: FollowedPrimary | undefined;
   /** The agent has set `replica-read-only yes` to fence the server, and must set it back. */
   readonly wasWritableReplica?: boolean | undefined;
   /** The server was reached at an address of this host, so a server on another host cannot be its successor. */

@@ -4,6 +4,7 @@
  */
 import type { Clock } from "../../common/async/clock.js";
 import { TIMING } from "../../common/model/failover-timing.js";
+import { FOLLOWED_IDS_MAX } from "../../common/model/lease.js";
 import type { FencingReport } from "../../common/model/lease.js";
 import { driverCause } from "../../redis/driver.js";
 import type { RedisDriver } from "../../redis/driver.js";
@@ -52,6 +53,11 @@ export class UpstreamWatch {
     const { upstream } = memory.read();
     const isOurDetach = replica.role === "fenced" && upstream?.detachedRunId === replica.runId;
     const source = isOurDetach ? upstream.addr : replica.source;
+    // The primary may have exited before a poll saw its last ID. A partial sync, unlike a restart or a promotion,
+    // continues a known ID and leaves a trace of the link.
+    if (upstream?.addr === source && replica.linkDownMs !== null && replica.previous !== null)
+      if (this.#idsOf(upstream.runId).includes(replica.previous.id))
+        this.#rememberId(upstream.runId, replica.replicationId);
     // Once the replica is attached again, its primary may be a new process that the leader has chosen.
     const isAttachedAgain = upstream?.detachedRunId === replica.runId && !isOurDetach;
     if (upstream !== undefined && (upstream.addr !== source || isAttachedAgain)) {
@@ -89,6 +95,12 @@ export class UpstreamWatch {
   sighting(): FencingReport["upstream"] {
     if (this.#sighting === null) return undefined;
     return { runId: this.#sighting.runId, silentMs: this.#options.clock.monotonicMs() - this.#sighting.atMs };
+  }
+
+  /** A single ID tells the leader nothing that it has not recorded. */
+  followed(): FencingReport["followed"] {
+    const { followed } = this.#options.memory.read();
+    return (followed?.replicationIds.length ?? 0) > 1 ? followed : undefined;
   }
 
   close(): void {
@@ -133,6 +145,21 @@ export class UpstreamWatch {
         memory.update({ upstream: { addr, runId: primary.runId } });
       else void this.#detach({ keepsLink: false });
     }
+    if (primary.role === "primary" && primary.runId === memory.read().upstream?.runId)
+      this.#rememberId(primary.runId, primary.replicationId);
+  }
+
+  /** A primary takes a new replication ID when the failsafe resumes it, and no leader may be there to record that. */
+  #rememberId(runId: string, id: string): void {
+    const ids = this.#idsOf(runId);
+    if (ids.includes(id)) return;
+    const replicationIds = [id, ...ids].slice(0, FOLLOWED_IDS_MAX);
+    this.#options.memory.update({ followed: { runId, replicationIds } });
+  }
+
+  #idsOf(runId: string): readonly string[] {
+    const { followed } = this.#options.memory.read();
+    return followed?.runId === runId ? followed.replicationIds : [];
   }
 
   /** A refused or closed connection proves no exit: a firewall or a full server does the same while the link works. */

@@ -31,6 +31,10 @@ export type ServerSample = {
   readonly aofBytes: number;
 };
 
+/** A primary process, and the replication IDs that a replica's agent has seen it take, newest first. */
+export type FollowedPrimary = { readonly runId: string; readonly replicationIds: readonly string[] };
+export const FOLLOWED_IDS_MAX = 32;
+
 export type FencingReport = {
   readonly state: FencingState;
   /** The server is fenced, but may accept writes again without a lease, by the failsafe. */
@@ -43,6 +47,8 @@ export type FencingReport = {
   readonly termsId?: string | undefined;
   /** The process that this replica replicates from, and the time since the agent last saw it as a primary. */
   readonly upstream?: { readonly runId: string; readonly silentMs: number } | undefined;
+  /** The last primary of this replica, if that process has changed its replication ID. Absent from older agents. */
+  readonly followed?: FollowedPrimary | undefined;
   /** The agent only observes the server, so "fenced" means that it would be. */
   readonly isObserved?: true | undefined;
   /** The process is about to stop, so no switchover may choose it. */

@@ -36,6 +36,10 @@ const REPORTS = [
   ...[undefined, { runId: "new", silentMs: 7 }, { runId: "other", silentMs: 0 }].map((upstream) => ({
     upstream,
   })),
+  ...[
+    ["b", "a"],
+    ["c", "b", "a"],
+  ].map((replicationIds) => ({ followed: { runId: "other", replicationIds } })),
   { sample: undefined },
   ...[{ outline: "replica" }, { offset: 2 ** 40 + 1 }, { keys: 0 }, { aofBytes: 9 }].map((change) => ({
     sample: { ...USUAL.sample, ...change },

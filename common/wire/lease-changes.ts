@@ -123,6 +123,7 @@ function isRepeat(before: GuardedNode, report: GuardedNode): boolean {
     before.liveness?.activity === report.liveness?.activity &&
     before.liveness?.isProcessVisible === report.liveness?.isProcessVisible &&
     before.upstream?.runId === report.upstream?.runId &&
+    before.followed === report.followed &&
     before.sample?.outline === report.sample?.outline
   );
 }

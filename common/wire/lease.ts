@@ -2,6 +2,7 @@
 import type { MessageInitShape as Init } from "@bufbuild/protobuf";
 import type * as pb from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { TIMING } from "../model/failover-timing.js";
+import { FOLLOWED_IDS_MAX } from "../model/lease.js";
 import type {
   Activity,
   FencingState,
@@ -75,13 +76,14 @@ export function encodeLeaseRequest(
 }
 
 function encodeNode(report: GuardedNode): Init<typeof pb.GuardedNodeSchema> {
-  const { node, state, isResumable, runId, liveness, upstream, sample } = report;
+  const { node, state, isResumable, runId, liveness, upstream, sample, followed } = report;
   return {
     node,
     state,
     isResumable,
     runId,
     sample,
+    followed: followed && { runId: followed.runId, replicationIds: [...followed.replicationIds] },
     termsId: report.termsId ?? "",
     isObserved: report.isObserved === true,
     isStopping: report.isStopping === true,
@@ -103,7 +105,7 @@ export function decodeLeaseRequest({ askedAtMs, nodes, needsRelay }: pb.LeaseReq
 }
 
 function decodeNode(wire: pb.GuardedNode): GuardedNode {
-  const { state, runId, termsId, upstreamRunId, upstreamSilentMs } = wire;
+  const { state, runId, termsId, upstreamRunId, upstreamSilentMs, followed } = wire;
   return {
     node: fromNodeRef(wire.node),
     // An unknown value from a newer agent guarantees nothing.
@@ -117,6 +119,9 @@ function decodeNode(wire: pb.GuardedNode): GuardedNode {
         runId: upstreamRunId,
         silentMs: fromDuration(upstreamSilentMs, "the time since a primary responded"),
       },
+    }),
+    ...(followed !== undefined && {
+      followed: { runId: followed.runId, replicationIds: followed.replicationIds.slice(0, FOLLOWED_IDS_MAX) },
     }),
     ...(wire.sample !== undefined && { sample: decodeFigures(wire.sample) }),
     liveness: wire.activity === "" ? null : decodeLiveness(wire),

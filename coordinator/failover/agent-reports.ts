@@ -105,6 +105,7 @@ export class AgentReports {
       runId: report.runId,
       termsId: report.termsId,
       upstream: report.upstream,
+      followed: report.followed,
       isObserved: report.isObserved,
       isStopping: report.isStopping,
       sample: report.sample,

@@ -1,15 +1,9 @@
 /** Which replicas are recent enough for an automatic failover, given the `ReplicationEvidence`. */
 import { TIMING } from "../../common/model/failover-timing.js";
 import { formatDuration } from "../../common/text/duration.js";
-import {
-  NO_BACKLOG_ID,
-  hasEpoch,
-  hasUnrecordedPromotion,
-  isFlushed,
-  positionIn,
-} from "../../redis/safety/history.js";
-import type { Lineage } from "../../redis/safety/history.js";
+import { NO_BACKLOG_ID, hasEpoch, hasUnrecordedPromotion, isFlushed } from "../../redis/safety/history.js";
 import type { ServerStatus } from "../../redis/status.js";
+import { hasCurrentId, positionOf } from "./lineage.js";
 import { isLive } from "./view.js";
 import type { ClusterView, LiveServer, ServerView } from "./view.js";
 
@@ -32,7 +26,7 @@ export function staleness(view: ClusterView, addr: string, status: ServerStatus)
   if (isFlushed(evidence, status)) return "is empty, probably after a full sync that did not complete";
   const wasConnected = (disconnectedMs(view, status) ?? 0) <= policy.maxDisconnectMs + TIMING.secondMs;
   // A position is a proof, whatever the leader thought of the replica before.
-  if (wasConnected && (positionIn(evidence, status) ?? -1) >= requiredPosition(view, status)) return null;
+  if (wasConnected && (positionOf(view, status) ?? -1) >= requiredPosition(view, status)) return null;
   // Without coordinators the primary may have accepted writes for any length of time after losing such a replica.
   const isUnwatched = view.mode === "auto" && view.record?.replication?.terms?.watched[addr] === undefined;
   const isUnobserved =
@@ -70,7 +64,7 @@ function recordedStaleness(view: ClusterView, addr: string, status: ServerStatus
   if (entry.exclusion === "lagging")
     return `lagged by more than ${formatDuration(policy.maxLagMs)} (max_lag)`;
   if (entry.exclusion === "disconnected") return disconnected;
-  const position = positionIn(evidence, status);
+  const position = positionOf(view, status);
   if (status.runId === entry.runId) {
     if (position === null)
       return status.role === "replica" && status.source !== view.primary?.addr
@@ -101,7 +95,7 @@ export function isProvenByLink(view: ClusterView, addr: string, status: ServerSt
   // A primary takes a new ID when its first replica connects, which the leader may not have seen yet.
   const hasSynced =
     id === undefined ||
-    id === status.replicationId ||
+    hasCurrentId(view, status) ||
     (id === NO_BACKLOG_ID && releasedId !== status.replicationId);
   const sinceLossMs = view.nowMs - (view.primary?.respondedMs ?? view.nowMs);
   return (
@@ -134,11 +128,10 @@ export function eligibleReplicas(view: ClusterView): readonly LiveServer[] {
 }
 
 /** Whether the target of the failover in progress is already promoted. It may have accepted writes since. */
-export function wasPromotedByUs(
-  { inProgress, evidence }: ClusterView,
-  { addr, status }: ServerView,
-): boolean {
+export function wasPromotedByUs(view: ClusterView, { addr, status }: ServerView): boolean {
+  const { inProgress, evidence } = view;
   if (inProgress?.to !== addr || status === null || status.role === "replica") return false;
+  if (status.runId !== evidence?.runId && hasCurrentId(view, status)) return false;
   const history = evidence?.history ?? [];
   if (!hasUnrecordedPromotion(history, status)) return false;
   return (
@@ -148,28 +141,10 @@ export function wasPromotedByUs(
   );
 }
 
-/**
- * The recorded lineage, and the replication IDs that the same primary process has taken since, as when the failsafe resumed
- * it. A replica shows such an ID if its link has been up, which a promotion by hand resets, and its agent saw that process.
- */
-export function lineageOf({ evidence, servers }: ClusterView): Lineage | undefined {
-  if (evidence === undefined) return undefined;
-  const later = servers
-    .filter(isLive)
-    .filter(({ agent }) => agent?.upstream?.runId === evidence.runId)
-    .filter(({ status }) => status.role !== "primary" && status.linkDownMs !== null)
-    .filter(
-      ({ status }) =>
-        hasUnrecordedPromotion(evidence.history, status) && hasEpoch(evidence.history, status.previous?.id),
-    )
-    .map(({ status }) => ({ id: status.replicationId, endOffset: null }));
-  return { keys: evidence.keys, history: [...later, ...evidence.history] };
-}
-
 /** The bytes of writes that the primary is known to have accepted and a server lacks. */
-export function knownLossBytes({ evidence }: ClusterView, status: ServerStatus): number {
-  const position = positionIn(evidence, status);
-  const lastSeen = evidence?.lastSeen;
+export function knownLossBytes(view: ClusterView, status: ServerStatus): number {
+  const position = positionOf(view, status);
+  const lastSeen = view.evidence?.lastSeen;
   if (position === null || lastSeen === undefined) return 0;
   return position < lastSeen.settledOffset ? lastSeen.offset - position : 0;
 }

@@ -25,6 +25,7 @@ import type { Sampled } from "./evidence.js";
 import { identityFailure, unguardedIdentityFailure, withoutDuplicates } from "./identity.js";
 import { nextTerms } from "./lease-terms.js";
 import type { Leases } from "./leases.js";
+import { hasCurrentId } from "./lineage.js";
 import { isServing } from "./primary-health.js";
 import { Probe } from "./probe.js";
 import { cooldownUntilMs, formerPrimary, mayPredateRestore, recordsOf } from "./records.js";
@@ -419,7 +420,7 @@ function withSightings(
         agent?.upstream !== undefined && agent.upstream.runId === evidence?.runId
           ? dateOf(agent) - agent.upstream.silentMs
           : -Infinity,
-        !isWitnessed && status?.source === server.addr && status.replicationId === evidence?.history[0]?.id
+        !isWitnessed && status?.source === server.addr && hasCurrentId({ evidence, servers }, status)
           ? advancedMs
           : -Infinity,
       ]),

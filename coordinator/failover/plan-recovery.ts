@@ -2,7 +2,7 @@
 import { TIMING } from "../../common/model/failover-timing.js";
 import { BY_AUTO_FAILOVER } from "../../common/model/failover.js";
 import { formatUtcTime } from "../../common/text/time-format.js";
-import { holdsAllOf, positionIn } from "../../redis/safety/history.js";
+import { holdsAllOf } from "../../redis/safety/history.js";
 import {
   defersToPrimary,
   eligibleReplicas,
@@ -10,10 +10,10 @@ import {
   isKnownBehind,
   isRestartedReplica,
   isUpToDate,
-  lineageOf,
   wasPromotedByUs,
 } from "./candidates.js";
 import { doubtAbout } from "./confirmed-writes.js";
+import { hasCurrentId, positionOf } from "./lineage.js";
 import { planPromotion, planSwitchover } from "./plan-promotion.js";
 import { planProof } from "./plan-proof.js";
 import {
@@ -80,11 +80,11 @@ function planForSilentPrimary(view: ClusterView, primary: ServerView): FailoverA
 
 /** Returns a replica that was detached as a precaution to a primary that only the leader cannot reach. */
 function planReattach(view: ClusterView, primary: ServerView): FailoverAction | null {
-  const { evidence, nowMs } = view;
+  const { nowMs } = view;
   if (view.withheldSinceMs !== null || mayBeSlow(view, primary) || !isSeenServing(view, primary)) return null;
   const detached = view.servers
     .filter(isLive)
-    .filter(({ status }) => status.role === "fenced" && status.replicationId === evidence?.history[0]?.id)
+    .filter(({ status }) => status.role === "fenced" && hasCurrentId(view, status))
     .filter(({ detachedSinceMs }) => (detachedSinceMs ?? Infinity) < primary.respondedMs)
     .find((server) => nowMs >= Math.max(server.attempts.retryAtMs, nextRoleChangeMs(view, server)));
   return detached === undefined ? null : { kind: "attach", addrs: [detached.addr], isConfirmed: false };
@@ -167,8 +167,7 @@ function patienceMs(view: ClusterView, primary: ServerView, replica: LiveServer)
 function objectionAfterRestart(view: ClusterView, primary: LiveServer, best: LiveServer): string | null {
   const { evidence } = view;
   const { status } = primary;
-  const lineage = lineageOf(view);
-  const [own, bests] = [positionIn(lineage, status), positionIn(lineage, best.status)];
+  const [own, bests] = [positionOf(view, status), positionOf(view, best.status)];
   const eligible = eligibleReplicas(view);
   // Writes since the restart hide how many keys the primary came back with.
   const hasOwnWrites =
@@ -190,11 +189,7 @@ function objectionAfterRestart(view: ClusterView, primary: LiveServer, best: Liv
     return `and may have lost data that ${missing.map(({ addr }) => addr).join(" or ")} still holds`;
   // Without an AOF, a server that is empty and has no offset has loaded nothing that it held as the primary.
   const isComparable = own !== null || (status.keys === 0 && !status.hasAof);
-  // The record may lack the primary's last replication ID. The servers' own IDs then still prove their order.
-  const holdsAll =
-    best.status.offset > 0 &&
-    view.servers.every((each) => each.status?.isLoading === false && holdsAllOf(best.status, each.status));
-  const isProvenNewer = ((isComparable && bests !== null) || holdsAll) && best.status.priority > 0;
+  const isProvenNewer = isComparable && bests !== null && best.status.priority > 0;
   return best === primary || isProvenNewer
     ? null
     : `with less data than ${best.addr}, which is not eligible for automatic failover`;

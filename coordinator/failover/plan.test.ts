@@ -577,6 +577,18 @@ test("refused connections prove no exit while a replica is still connected", () 
   );
 });
 
+test("a replica that is connected under a replication ID that only its agent knows disproves an exit too", () => {
+  const linkedWith = (runId: string, replicationIds: readonly string[]) => {
+    const agent = anAgent({ state: "following", followed: { runId, replicationIds } });
+    const status = { isLinkUp: true, replicationId: "other" };
+    return planned([exited(), aServer("b:1", status, { agent }), aServer("c:1", {})]);
+  };
+
+  assert.equal(linkedWith("run", ["other", "id"]), "wait");
+  assert.equal(linkedWith("restarted", ["other", "id"]), "begin c:1");
+  assert.equal(linkedWith("run", ["id", "other"]), "begin c:1");
+});
+
 test("a server whose agent does not report is the last choice, and is replaced if that agent fences it again", () => {
   const agent = anAgent({ state: "unable", reportedMs: 0 });
   const primary = { ...fenced("a:1", {}), agent, detachedSinceMs: NOW_MS };

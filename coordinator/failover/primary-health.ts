@@ -5,6 +5,7 @@ import { formatDuration } from "../../common/text/duration.js";
 import { TIMING } from "../../common/model/failover-timing.js";
 import type { ServerStatus } from "../../redis/status.js";
 import { isFreshAt } from "./agent-reports.js";
+import { hasCurrentId } from "./lineage.js";
 import type { ClusterView, LiveServer, ServerView } from "./view.js";
 
 export function isServing(view: ClusterView, primary: ServerView): primary is LiveServer {
@@ -86,9 +87,8 @@ export function hasProcessExited(view: ClusterView, server: ServerView): boolean
   const isReported = hasExitReport(view, server);
   if (isReported && agent?.liveness?.isProcessVisible === true) return true;
   // Any other proof may rest on refused connections, and a firewall can refuse new ones while the old ones work.
-  const id = view.evidence?.history[0]?.id;
   const isLinked = ({ status: other }: ServerView): boolean =>
-    other?.isLinkUp === true && other.source === server.addr && other.replicationId === id;
+    other?.isLinkUp === true && other.source === server.addr && hasCurrentId(view, other);
   if (view.servers.some(isLinked)) return false;
   if (isReported) return true;
   // An agent that reports run IDs also reports an exit immediately, so refused connections have another cause.

@@ -5,8 +5,9 @@ import { counted } from "../../common/text/plural.js";
 import { formatUtcTime } from "../../common/text/time-format.js";
 import type { BackupProgress } from "../../common/model/backup.js";
 import { formatBytes } from "../../common/text/format-bytes.js";
-import { divergedBytes, positionIn } from "../../redis/safety/history.js";
+import { divergedBytes } from "../../redis/safety/history.js";
 import { ineligibility } from "./candidates.js";
+import { positionOf } from "./lineage.js";
 import { isServing } from "./primary-health.js";
 import { rankCandidates } from "./succession.js";
 import { isLive, wait } from "./view.js";
@@ -27,12 +28,13 @@ export function waitForOperator(view: ClusterView, situation: string): FailoverW
   return wait("blocked", { message: [situation, ...described].join(". "), hint });
 }
 
-function describeLoss({ evidence }: ClusterView, { status }: LiveServer): string {
+function describeLoss(view: ClusterView, { status }: LiveServer): string {
+  const { evidence } = view;
   const has = `has ${counted(status.keys, "key")}`;
   if (evidence === undefined) return has;
   const { lastSeen } = evidence;
   const keys = `${has} (the primary had ${lastSeen === undefined ? "about " : ""}${evidence.keys})`;
-  const position = positionIn(evidence, status);
+  const position = positionOf(view, status);
   if (position === null || lastSeen === undefined)
     return `${keys}; the data loss from promoting it is unknown`;
   if (position >= lastSeen.offset) return keys;

@@ -3,7 +3,7 @@ import { TIMING } from "../../common/model/failover-timing.js";
 import { compareText } from "../../common/text/compare-text.js";
 import { newestOf } from "../../redis/safety/datasets.js";
 import type { Dataset } from "../../redis/safety/datasets.js";
-import { isFlushed, positionIn } from "../../redis/safety/history.js";
+import { isFlushed } from "../../redis/safety/history.js";
 import type { ServerStatus } from "../../redis/status.js";
 import {
   defersToPrimary,
@@ -13,11 +13,11 @@ import {
   isProvenByLink,
   isUpToDate,
   lastWriteWallMs,
-  lineageOf,
   staleness,
 } from "./candidates.js";
 import { doubtAbout } from "./confirmed-writes.js";
 import { isPromotable } from "./lease-terms.js";
+import { awaitsWitness, positionOf } from "./lineage.js";
 import { hasProcessExited, isAgentLate } from "./primary-health.js";
 import { isLive } from "./view.js";
 import type { ClusterView, LiveServer, ServerView } from "./view.js";
@@ -26,7 +26,7 @@ import type { ClusterView, LiveServer, ServerView } from "./view.js";
 export function successorOf(view: ClusterView): LiveServer | undefined {
   // A node that was just added may have been detached before its first sync was recorded.
   const isRelated = (status: ServerStatus): boolean =>
-    status.role === "replica" || (status.role === "fenced" && positionIn(view.evidence, status) !== null);
+    status.role === "replica" || (status.role === "fenced" && positionOf(view, status) !== null);
   const contenders = view.servers
     .filter(isLive)
     .filter(
@@ -72,7 +72,7 @@ export function datasetOf(view: ClusterView, server: LiveServer): Dataset {
       ? (status.offset > 0 || (status.hasBacklog && status.role !== "primary")) &&
         !isFlushed(evidence, status)
       : isProvenByLink(view, addr, status);
-  const position = positionIn(lineageOf(view), status) ?? (hasOffset ? status.offset : null);
+  const position = positionOf(view, status) ?? (hasOffset ? status.offset : null);
   const dataset = { position, offset: status.offset, keys: status.keys };
   if (server !== primary) {
     const standing = position === null ? "close" : standingOfPosition(view, server);
@@ -135,15 +135,15 @@ function fitnessOrder(view: ClusterView): (left: LiveServer, right: LiveServer) 
  * one that has confirmed the last writes. A record that it was behind is no proof: it may have caught up since.
  */
 export function isAwaited(view: ClusterView, server: ServerView): boolean {
-  const { evidence, primary, policy, nowMs } = view;
+  const { primary, policy, nowMs } = view;
   const { status, failure } = server;
   if (server === primary || server.isForeign || failure?.kind === "duplicate") return false;
-  if (status !== null)
-    return status.isLoading && nowMs - (primary?.writableMs ?? -Infinity) < policy.downAfterMs;
+  if (status?.isLoading === true) return nowMs - (primary?.writableMs ?? -Infinity) < policy.downAfterMs;
+  if (status !== null) return awaitsWitness(view, server);
   const limit = positionLimitOf(view, server);
   const isOvertaken = view.servers
     .filter(isLive)
-    .some((each) => (positionIn(evidence, each.status) ?? -1) >= limit);
+    .some((each) => (positionOf(view, each.status) ?? -1) >= limit);
   return !isOvertaken && nowMs - Math.min(server.respondedMs, server.probedMs) < policy.downAfterMs;
 }
 

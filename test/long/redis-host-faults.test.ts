@@ -66,6 +66,28 @@ describe("Redis on three hosts", { concurrency: 4, skip }, () => {
     for (const replica of [second, third]) assert.ok(await replica.replicatesFrom(primary));
   });
 
+  test("a primary that was resumed twice without a coordinator is replaced, although all agents restart", async (t) => {
+    const { primary, second, third, newPrimary } = await start(t, { policy: { down_after: "3s" } });
+    await second.stop("SIGKILL", "coordinator");
+    for (const key of ["first", "second"]) {
+      third.signal("SIGSTOP", "redis");
+      await until(async () => !(await primary.isWritable()), "the primary is fenced");
+      third.signal("SIGCONT", "redis");
+      await until(() => primary.isWritable(), "the primary is resumed", 90_000);
+      await primary.call("SET", key, "written without a coordinator");
+      for (const replica of [second, third])
+        await until(async () => (await replica.call("EXISTS", key)) === 1, `${replica.name} has ${key}`);
+      // Unless the agent has seen all replicas connected, it waits a minute before the next attempt.
+      await delay(2_000);
+    }
+
+    await primary.stop("SIGKILL", "redis");
+    for (const host of [primary, second, third]) await host.restart("agent");
+    second.start("coordinator");
+
+    await newPrimary([second, third], 102);
+  });
+
   test("a broken link between the primary and the leader refuses no write, and failover still works", async (t) => {
     const lab = await start(t, { coordinatorsOn: [0, 1, 2] });
     const { primary, second, third } = lab;

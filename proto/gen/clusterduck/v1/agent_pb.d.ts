@@ -2449,6 +2449,13 @@ export declare type GuardedNode = Message<"clusterduck.v1.GuardedNode"> & {
    * @generated from field: clusterduck.v1.ServerSample sample = 13;
    */
   sample?: ServerSample | undefined;
+
+  /**
+   * The last primary of this replica, if that process has changed its replication ID. Unset from older agents.
+   *
+   * @generated from field: clusterduck.v1.FollowedPrimary followed = 14;
+   */
+  followed?: FollowedPrimary | undefined;
 };
 
 /**
@@ -2456,6 +2463,29 @@ export declare type GuardedNode = Message<"clusterduck.v1.GuardedNode"> & {
  * Use `create(GuardedNodeSchema)` to create a new message.
  */
 export declare const GuardedNodeSchema: GenMessage<GuardedNode>;
+
+/**
+ * @generated from message clusterduck.v1.FollowedPrimary
+ */
+export declare type FollowedPrimary = Message<"clusterduck.v1.FollowedPrimary"> & {
+  /**
+   * @generated from field: string run_id = 1;
+   */
+  runId: string;
+
+  /**
+   * The replication IDs that the agent has seen this process take, newest first.
+   *
+   * @generated from field: repeated string replication_ids = 2;
+   */
+  replicationIds: string[];
+};
+
+/**
+ * Describes the message clusterduck.v1.FollowedPrimary.
+ * Use `create(FollowedPrimarySchema)` to create a new message.
+ */
+export declare const FollowedPrimarySchema: GenMessage<FollowedPrimary>;
 
 /**
  * Lets the leader follow a server without querying it.

@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 
 import { stopCoordinators } from "../harmless-faults.js";
-import { partition, stallAgent } from "../host-faults.js";
+import { partition, powerOff, stallAgent } from "../host-faults.js";
+import type { SimulatedRedis } from "../redis.js";
 import { quickScenario } from "../scenario.js";
 import { assertHasWrite, runUntil, start } from "../scene.js";
 import type { FailoverWorld } from "../world.js";
@@ -16,16 +17,18 @@ function saveOnlySnapshots(world: FailoverWorld): void {
 }
 
 /** The failsafe has fenced the primary and resumed it, and both replicas have followed. */
-async function startResumed() {
+async function startResumed(times = 1) {
   const { world, servers } = await start();
   const [primary, replica] = servers;
   saveOnlySnapshots(world);
   const startCoordinators = stopCoordinators(world.coordinators);
-  const heal = partition(world, replica.host, [primary.host]);
-  await runUntil(world, 50, () => primary.primary !== null);
-  heal();
-  await runUntil(world, 50, () => primary.takesWrites);
-  await world.run(3_000);
+  for (let count = 0; count < times; count++) {
+    const heal = partition(world, replica.host, [primary.host]);
+    await runUntil(world, 50, () => primary.primary !== null);
+    heal();
+    await runUntil(world, 50, () => primary.takesWrites);
+    await world.run(3_000);
+  }
   return { world, servers, startCoordinators };
 }
 
@@ -72,38 +75,104 @@ quickScenario(
   },
 );
 
-for (const isPrimaryBack of [false, true])
-  quickScenario(
-    `a replica that followed a resumed primary outranks one that was ahead before, ${isPrimaryBack ? "with" : "without"} the primary`,
-    async () => {
-      const { world, servers } = await start();
-      const [primary, follower, left] = servers;
-      saveOnlySnapshots(world);
-      follower.saveRdb();
-      const startCoordinators = stopCoordinators(world.coordinators);
-      follower.crash();
-      await runUntil(world, 50, () => primary.primary !== null);
-      follower.start();
-      await runUntil(world, 1, () => primary.takesWrites);
-      const heal = partition(world, left.host, [primary.host]);
-      await world.run(2_000);
-      primary.saveRdb();
-      await world.run(500);
-      primary.crash();
-      const newest = follower.entries.at(-1)?.write ?? assert.fail("no write");
+/** Each keeps a replica from receiving the primary's last writes before the fence. */
+function crashed(_world: FailoverWorld, replica: SimulatedRedis) {
+  replica.crash();
+  return async () => replica.start();
+}
+function partitioned(world: FailoverWorld, replica: SimulatedRedis) {
+  const heal = partition(world, replica.host, [world.servers[0].host]);
+  // Redis drops a silent link after a minute, and with it the writes in transit.
+  return () => world.run(70_000).then(heal);
+}
 
-      heal();
-      primary.startsDetached = true;
-      if (isPrimaryBack) primary.start();
-      startCoordinators();
-      await runUntil(world, 50, () => servers.some((each) => each.takesWrites));
-
-      assertHasWrite(
-        newest,
-        servers.filter((each) => each.takesWrites),
-      );
+/** What else happens to the only replica that has followed. The returned function runs once the primary is lost. */
+const FOLLOWER_FAULTS = [
+  ["nothing else fails", crashed, () => () => undefined],
+  [
+    "its agent is down meanwhile",
+    crashed,
+    (world, follower) => {
+      world.agentOf(follower).kill();
+      return () => world.agentOf(follower).start();
     },
-  );
+  ],
+  [
+    "its agent is the last to reach the coordinators",
+    partitioned,
+    (world, follower) => () => world.clock.after(3_000, stallAgent(world, follower)),
+  ],
+  [
+    "its agent restarts",
+    partitioned,
+    (world, follower) => () => {
+      world.agentOf(follower).kill();
+      world.agentOf(follower).start();
+    },
+  ],
+  [
+    "its host restarts",
+    crashed,
+    (world, follower) => () => {
+      follower.saveRdb();
+      follower.startsDetached = true;
+      powerOff(world, follower)();
+    },
+  ],
+] as const;
+
+for (const [fault, causeFence, startFault] of FOLLOWER_FAULTS)
+  for (const isPrimaryBack of [false, true])
+    quickScenario(
+      `a replica that followed a resumed primary outranks one that was ahead before, ${isPrimaryBack ? "with" : "without"} the primary, if ${fault}`,
+      async () => {
+        const { world, servers } = await start();
+        const [primary, follower, left] = servers;
+        saveOnlySnapshots(world);
+        follower.saveRdb();
+        const startCoordinators = stopCoordinators(world.coordinators);
+        const endCause = causeFence(world, follower);
+        await runUntil(world, 50, () => primary.primary !== null);
+        await endCause();
+        await runUntil(world, 1, () => primary.takesWrites);
+        const heal = partition(world, left.host, [primary.host]);
+        const afterLoss = startFault(world, follower);
+        await world.run(2_000);
+        primary.saveRdb();
+        await world.run(500);
+        primary.crash();
+        const newest = follower.entries.at(-1)?.write ?? assert.fail("no write");
+
+        afterLoss();
+        heal();
+        primary.startsDetached = true;
+        if (isPrimaryBack) primary.start();
+        startCoordinators();
+        await runUntil(world, 50, () => servers.some((each) => each.takesWrites));
+
+        assertHasWrite(
+          newest,
+          servers.filter((each) => each.takesWrites),
+        );
+      },
+    );
+
+for (const resumes of [2, 6])
+  quickScenario(`a primary that was resumed ${resumes} times is replaced without an operator`, async () => {
+    const { world, servers, startCoordinators } = await startResumed(resumes);
+    const [primary, ...replicas] = servers;
+    primary.crash();
+    await world.run(100);
+    const newest = replicas[0].entries.at(-1)?.write ?? assert.fail("no write");
+
+    startCoordinators();
+    await runUntil(world, 50, () => replicas.some((each) => each.takesWrites));
+
+    assertHasWrite(
+      newest,
+      replicas.filter((each) => each.takesWrites),
+    );
+  });
 
 quickScenario(
   "a replica that was promoted by hand does not outrank one with more of the primary's writes",
