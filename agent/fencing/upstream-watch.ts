@@ -53,8 +53,8 @@ export class UpstreamWatch {
     const { upstream } = memory.read();
     const isOurDetach = replica.role === "fenced" && upstream?.detachedRunId === replica.runId;
     const source = isOurDetach ? upstream.addr : replica.source;
-    // The primary may have exited before a poll saw its last ID. A partial sync, unlike a restart or a promotion,
-    // continues a known ID and leaves a trace of the link.
+    // The primary may have exited before a poll saw its last ID. A partial sync continues a known ID. So does a restart
+    // or a promotion of this server, but those reset `linkDownMs`.
     if (upstream?.addr === source && replica.linkDownMs !== null && replica.previous !== null)
       if (this.#idsOf(upstream.runId).includes(replica.previous.id))
         this.#rememberId(upstream.runId, replica.replicationId);

@@ -128,10 +128,11 @@ export function eligibleReplicas(view: ClusterView): readonly LiveServer[] {
 }
 
 /** Whether the target of the failover in progress is already promoted. It may have accepted writes since. */
-export function wasPromotedByUs(view: ClusterView, { addr, status }: ServerView): boolean {
-  const { inProgress, evidence } = view;
+export function wasPromotedByUs(
+  { inProgress, evidence }: ClusterView,
+  { addr, status }: ServerView,
+): boolean {
   if (inProgress?.to !== addr || status === null || status.role === "replica") return false;
-  if (status.runId !== evidence?.runId && hasCurrentId(view, status)) return false;
   const history = evidence?.history ?? [];
   if (!hasUnrecordedPromotion(history, status)) return false;
   return (

@@ -2,8 +2,9 @@
  * The primary's replication IDs, including those that no leader has recorded. A primary takes a new ID whenever the
  * failsafe resumes it, and the agents of its replicas remember those. Pure.
  *
- * An agent partly infers such an ID, so it only ranks datasets and shows that the primary works. Proofs about confirmed
- * writes, and the decision to skip a backup, use the record alone.
+ * An agent may infer such an ID from a partial sync, which could also have come from a switchover's target or from a
+ * primary that restarted unfenced. The ID therefore only ranks datasets and shows that the primary works. Proofs about
+ * confirmed writes, and the decision to skip a backup, use the record alone.
  */
 import { hasEpoch, hasUnrecordedPromotion, positionIn } from "../../redis/safety/history.js";
 import type { Lineage } from "../../redis/safety/history.js";

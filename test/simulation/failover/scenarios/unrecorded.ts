@@ -72,6 +72,7 @@ quickScenario(
     await world.run(20_000);
 
     assert.ok(!servers.some((each) => each.takesWrites));
+    assert.match(world.problems.join(), /with less data than/);
   },
 );
 
@@ -157,7 +158,7 @@ for (const [fault, causeFence, startFault] of FOLLOWER_FAULTS)
       },
     );
 
-for (const resumes of [2, 6])
+for (const resumes of [2, 31])
   quickScenario(`a primary that was resumed ${resumes} times is replaced without an operator`, async () => {
     const { world, servers, startCoordinators } = await startResumed(resumes);
     const [primary, ...replicas] = servers;
