@@ -2,6 +2,9 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { test } from "node:test";
 
 import { endProcessesOf, processesOf, RUN_VARIABLE } from "./processes.js";
@@ -27,3 +30,22 @@ function hasEnded(pid: number): boolean {
   if (!existsSync(`/proc/${pid}/stat`)) return true;
   return / Z /.test(readFileSync(`/proc/${pid}/stat`, "utf8"));
 }
+
+test("endProcessesOf() kills a process without the mark in the run's folder, and none beside that folder", async (t) => {
+  const folder = await mkdtemp(join(tmpdir(), "processes-"));
+  const folders = [folder, await mkdtemp(folder)];
+  const [inside, beside] = folders.map((cwd) => spawn("sleep", ["600"], { cwd }));
+  t.after(() => {
+    for (const each of [inside, beside]) each.kill();
+    return Promise.all(folders.map((each) => rm(each, { recursive: true })));
+  });
+  const exits = [inside, beside].map((each) => once(each, "exit"));
+
+  await endProcessesOf(folder, folder);
+  for (const each of [inside, beside]) each.kill("SIGTERM");
+
+  assert.deepEqual(await Promise.all(exits), [
+    [null, "SIGKILL"],
+    [null, "SIGTERM"],
+  ]);
+});

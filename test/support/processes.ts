@@ -1,5 +1,5 @@
 /** Finds and kills the processes that a test run left behind. */
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 
 /** The environment variable that marks every process of a test run, including daemons and their children. */
@@ -10,10 +10,13 @@ export function markOf(part: string): string {
   return `${process.env[RUN_VARIABLE] ?? ""}:${part}`;
 }
 
-/** Kills every process with this run's mark, by pid, and waits until none is left. */
-export async function endProcessesOf(run: string): Promise<void> {
+/**
+ * Kills every process with this run's mark, by pid, and waits until none is left.
+ * @param folder The run's own folder. A Redis daemon has neither the mark nor a parent, but it works there.
+ */
+export async function endProcessesOf(run: string, folder?: string): Promise<void> {
   for (;;) {
-    const pids = processesOf(run);
+    const pids = processesOf(run, folder);
     if (pids.length === 0) return;
     for (const pid of pids) {
       try {
@@ -27,13 +30,13 @@ export async function endProcessesOf(run: string): Promise<void> {
 }
 
 /** The processes with the mark, and their descendants, because Redis overwrites its environment with its title. */
-export function processesOf(run: string): readonly number[] {
+export function processesOf(run: string, folder?: string): readonly number[] {
   const all = readdirSync("/proc")
     .filter((name) => /^\d+$/.test(name) && Number(name) !== process.pid)
     .map((name) => ({ pid: Number(name), parent: parentOf(Number(name)) }));
-  const found = new Set(
-    all.filter(({ pid }) => markIn(environmentOf(pid))?.startsWith(run) === true).map(({ pid }) => pid),
-  );
+  const belongs = (pid: number): boolean =>
+    markIn(environmentOf(pid))?.startsWith(run) === true || (folder !== undefined && worksIn(pid, folder));
+  const found = new Set(all.map(({ pid }) => pid).filter(belongs));
   let size: number;
   do {
     size = found.size;
@@ -51,6 +54,14 @@ function parentOf(pid: number): number | null {
     return state === "Z" ? null : Number(parent);
   } catch {
     return null;
+  }
+}
+
+function worksIn(pid: number, folder: string): boolean {
+  try {
+    return `${readlinkSync(`/proc/${pid}/cwd`)}/`.startsWith(`${folder}/`);
+  } catch {
+    return false;
   }
 }
 

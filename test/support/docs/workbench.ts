@@ -76,7 +76,7 @@ export class Workbench {
   }
 
   async close(): Promise<void> {
-    await endProcessesOf(this.#run);
+    await endProcessesOf(this.#run, this.#directory);
     await Promise.all([this.first.close(), this.second.close()]);
     await rm(this.#directory, { recursive: true, force: true, maxRetries: 20 });
   }
