@@ -1,12 +1,12 @@
 /** Derives from the votes on a node what its committed record should be, and the transition that commits it. */
 import { hasInfoCheck, mayReportRoles } from "../../common/config/cluster-types.js";
 import type { Transition } from "../../common/model/decision.js";
-import type { NodeState, NodeSymptom } from "../../common/model/node.js";
+import type { NodeRole, NodeState, NodeSymptom } from "../../common/model/node.js";
 import { failoverInProgress, isForeignNode } from "../state/failover/failovers.js";
 import { primaryRecord } from "../state/failover/primary.js";
 import { allows } from "../state/features.js";
 import type { NodeRecord } from "../state/model.js";
-import { clusterConfig } from "../state/state.js";
+import { clusterConfig, clusterNodes } from "../state/state.js";
 import type { NodeStateChange } from "./decision-queue.js";
 import { chooseNodeIp, isCounted, isUnanswered, nearestFirst, roleOf } from "./evidence.js";
 import type { Evidence } from "./evidence.js";
@@ -15,12 +15,6 @@ import { agentReportedIp } from "./process-identity.js";
 import { SILENCE_MS } from "./tally.js";
 import type { Tally } from "./tally.js";
 import type { DeciderContext, MemberVote } from "./context.js";
-
-/** Replaces the role of a second primary. If it were committed as a primary, clients would write to it. */
-const ANOTHER_PRIMARY = {
-  role: null,
-  standby: "it reports the primary role but is not the cluster's primary",
-} as const;
 
 /** The state that the votes call for, else the committed one. `silentMs`: time since a majority had evidence. */
 export function desiredState(record: NodeRecord, tally: Tally, silentMs: number): NodeState {
@@ -41,9 +35,8 @@ export function desiredChange(
   // What the service reports about itself is incomplete until every check has passed on this coordinator.
   const isComplete = to === "healthy" && verdict.state === "healthy" && allows(state, "rotation");
   const reported = isComplete ? roleOf(evidence) : record;
-  const isAnotherPrimary =
-    reported.role === "primary" && record.role === null && isForeignNode(state, record);
-  const { role, standby } = isAnotherPrimary ? ANOTHER_PRIMARY : reported;
+  const objection = objectionToRole(state, record, { role: reported.role, runId: reportedRunId });
+  const { role, standby } = objection === null ? reported : { role: null, standby: objection };
   const updatesIp = (to === "healthy" || to === "degraded") && allows(state, "resolvedIps");
   const cluster = clusterConfig(state, record.cluster);
   const agentIp = cluster?.failoverPolicy?.connectBy === "ip" ? agentReportedIp(evidence) : undefined;
@@ -59,6 +52,23 @@ export function desiredChange(
     return { to, isConclusive, role: null, standby, ip, runId, symptom };
   // A Redis server keeps its last known role.
   return { to, isConclusive, role: role ?? record.role, standby, ip, runId, symptom };
+}
+
+/**
+ * Why a node that has not joined its cluster gets no role. Clients would write to a second primary. A second address of a
+ * member may be a proxy that follows the primary, and as a replica it would get an agent that fences whatever it reaches.
+ */
+function objectionToRole(
+  state: DeciderContext["state"],
+  record: NodeRecord,
+  { role, runId }: { readonly role: NodeRole | null; readonly runId: string | undefined },
+): string | null {
+  if (role === null || record.role !== null || !isForeignNode(state, record)) return null;
+  if (role === "primary") return "it reports the primary role but is not the cluster's primary";
+  const member = clusterNodes(state, record.cluster).find(
+    (other) => runId !== undefined && other.runId === runId && !isForeignNode(state, other),
+  );
+  return member === undefined ? null : `it is the same Redis server as ${member.addr}`;
 }
 
 /**

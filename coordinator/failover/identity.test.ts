@@ -39,3 +39,11 @@ test("the second address of a server is ignored and reported, and the primary ke
   );
   assert.match(identityProblems(aView(servers))[0].message, /name:1.*same Redis server as a:1/);
 });
+
+test("a second address that has not joined never displaces the node that has", () => {
+  const probed = [aServer("a:1", { runId: "x" }, { isForeign: true }), aServer("b:1", { runId: "x" })];
+
+  const [problem] = identityProblems(aView(withoutDuplicates(probed, [])));
+
+  assert.match(problem.hint, /nodes remove cache a:1/);
+});

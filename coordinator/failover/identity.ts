@@ -49,12 +49,15 @@ export function unguardedIdentityFailure(
   return isReported && runId !== status.runId ? UNIDENTIFIED : null;
 }
 
-/** Of nodes that are one process, only the first in `preferred`, or else in `servers`, keeps its status. */
+/** Of nodes that are one process, only one keeps its status: the first in `preferred`, else one that has joined. */
 export function withoutDuplicates(
   servers: readonly ServerView[],
   preferred: readonly (string | undefined)[],
 ): readonly ServerView[] {
-  const ordered = [...preferred.flatMap((addr) => servers.filter((each) => each.addr === addr)), ...servers];
+  const ordered = [
+    ...preferred.flatMap((addr) => servers.filter((each) => each.addr === addr)),
+    ...servers.toSorted((left, right) => Number(left.isForeign) - Number(right.isForeign)),
+  ];
   return servers.map((server) => {
     const runId = server.status?.runId ?? "";
     // One of the two connections may be closed or slow, so the last known run ID counts too.

@@ -74,6 +74,7 @@ agent: {id: a1, state_dir: agent, coordinators: ["${listen}"], dns: false, http:
 
   return {
     folder,
+    listen,
     primary,
     replica,
     duckctl,
