@@ -81,6 +81,24 @@ test("a primary waits for an election, but for coordinators that are down only w
   await assert.rejects(stopping, /the new leader has responded/);
 });
 
+test("a server that was demoted before the quorum went does not wait for a confirmation", async (t) => {
+  const server = await startRedis();
+  atEnd(t, () => server.stop());
+  await attachReplica(t, server);
+  const client = new Redis(server.port, "127.0.0.1");
+  atEnd(t, () => client.disconnect());
+  const coordinators: (Coordinator | null)[] = [follower, follower, null];
+  coordinators[0] = {
+    isSupported: true,
+    request: () => {
+      coordinators[0] = hung;
+      void client.replicaof("127.0.0.1", 1).then(() => (coordinators[0] = null));
+    },
+  };
+
+  assert.match(await stopOf(t, server, {}, coordinators, 0), /accepts no writes, and can be stopped/);
+});
+
 for (const [kind, config] of [
   ["is new and not attached yet", {}],
   ["rejects the agent's login", { requirepass: "another" }],

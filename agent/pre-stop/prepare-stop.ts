@@ -5,7 +5,7 @@ import { ClusterduckError } from "../../common/errors.js";
 import type { NodeRef } from "../../common/model/node.js";
 import type { SwitchoverResponse } from "../../common/model/switchover.js";
 import { formatDuration } from "../../common/text/duration.js";
-import { whyWaitIsFutile } from "./futile-wait.js";
+import { untilWaitIsFutile } from "./futile-wait.js";
 import { parsePreStopQuery } from "./query.js";
 import { observeRedis, selectServer } from "./select-server.js";
 import type { ObservedRedis } from "./select-server.js";
@@ -38,11 +38,8 @@ export async function prepareStop(query: URLSearchParams, context: StopContext):
     const ended = new AbortController();
     return withAnySignal([attempt.signal, ended.signal], (signal) => {
       const switching = switchOverFrom(servers, { ...attempt, signal });
-      const givingUp = whyWaitIsFutile(
-        servers[0].assigned,
-        { ...attempt, signal },
-        query.has("timeout"),
-      ).then((error) => (error === null ? switching : Promise.reject(error)));
+      const futile = untilWaitIsFutile(servers[0].assigned, { ...attempt, signal }, query.has("timeout"));
+      const givingUp = futile.then((message) => message ?? switching);
       return Promise.race([switching, givingUp]).finally(() => ended.abort());
     });
   });
