@@ -21,15 +21,11 @@ export async function prepareRemoval(file: string, io: DaemonIo): Promise<boolea
   const nodes = redisNodesOf(state?.nodes ?? []);
   const generations = await generationsOf(stateDir);
   const before = await Promise.all(nodes.map((node) => observeRedis(node, systemClock)));
-  const stopAll = (isPrimary: boolean): Promise<boolean[]> =>
-    Promise.all(
-      before
-        .filter(({ state }) => (state === "primary") === isPrimary)
-        .map((each) => switchOver(each, stateDir, io)),
-    );
+  const release = (servers: readonly ObservedRedis[]): Promise<boolean[]> =>
+    Promise.all(servers.map((each) => switchOver(each, stateDir, io)));
   // Replicas come first. One that is promoted meanwhile would otherwise switch over again.
-  await stopAll(false);
-  const hasSwitched = await stopAll(true);
+  await release(before.filter(({ state }) => state !== "primary"));
+  const hasSwitched = await release(before.filter(({ state }) => state === "primary"));
   // The local proxies keep their last configuration, so it must name the new primary.
   const endMs = systemClock.monotonicMs() + TIMING.absentMs;
   while (hasSwitched.includes(true) && generations !== "" && systemClock.monotonicMs() < endMs)

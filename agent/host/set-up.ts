@@ -1,11 +1,10 @@
 /** `duck-agent setup`: plans the changes that this host's Redis and HAProxy need, shows them, and applies them. */
 import { systemClock } from "../../common/async/clock.js";
 import { readConfigText } from "../../common/config/files/read-file.js";
-import { DEFAULT_CONFIG_PATH } from "../../common/config/defaults.js";
 import { parseConfigText } from "../../common/config/load.js";
 import type { AgentConfig } from "../../common/config/schema/agent.js";
 import type { DaemonCommands } from "../../common/daemon/command-line.js";
-import { canUseSystemd, runWithSystemd } from "../../common/daemon/run-with-systemd.js";
+import { canUseSystemd } from "../../common/daemon/run-with-systemd.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import { TransportError } from "../../common/grpc/transport-error.js";
@@ -14,13 +13,14 @@ import { formatAddress } from "../../common/model/address.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { sourceAddressFor } from "../../common/net/source-address.js";
-import { ask } from "../../common/process/ask.js";
+import { askToConfirm } from "../../common/process/ask.js";
 import { replaceFile } from "../../common/tls/files.js";
 import { readTlsOnce } from "../../common/tls/source.js";
 import { decodeScheduledNode } from "../../common/wire/assignment.js";
 import { AgentJoinService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { GetHostSetupResponse } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { withAgentEntries } from "../join/joined-config.js";
+import { startAgent } from "../join/start-agent.js";
 import { portHolders } from "../port-holders.js";
 import { StateStore } from "../state-store.js";
 import { DEBIAN_HAPROXY, assertHaproxyFits } from "./debian-haproxy.js";
@@ -88,7 +88,7 @@ export async function setUpHost(request: SetupRequest, { io, launch }: DaemonCom
   } finally {
     driver?.close();
   }
-  await (canUseSystemd() && file === DEFAULT_CONFIG_PATH ? runWithSystemd("duck-agent") : launch(file));
+  await startAgent(file, launch);
   io.out(`Agent "${agent.id}" is set up\n`);
 }
 
@@ -152,12 +152,8 @@ function planAgentEntries(
 }
 
 async function confirmChanges(): Promise<void> {
-  if (!process.stdin.isTTY)
-    throw new ClusterduckError(
-      "INVALID_ARGUMENT",
-      "Nothing was changed: this command needs confirmation, and standard input is not a terminal",
-      "If you accept the changes above, including any file that they replace, repeat the command with --yes",
-    );
-  if (!/^y(es)?$/i.test((await ask("Make these changes? [y/N] ")).trim()))
+  const hint =
+    "If you accept the changes above, including any file that they replace, repeat the command with --yes";
+  if (!/^y(es)?$/i.test(await askToConfirm("Make these changes? [y/N] ", hint)))
     throw new ClusterduckError("COMMAND_FAILED", "Nothing was changed");
 }

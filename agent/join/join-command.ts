@@ -5,14 +5,13 @@ import { InvalidArgumentError, Option } from "commander";
 import type { Command } from "commander";
 import { systemClock } from "../../common/async/clock.js";
 import { decodeJoinToken } from "../../common/auth/join-token.js";
-import { CONFIG_DEFAULTS, DEFAULT_CONFIG_PATH } from "../../common/config/defaults.js";
+import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import { parseConfigText } from "../../common/config/load.js";
 import type { CommonFlags, DaemonCommands } from "../../common/daemon/command-line.js";
 import { configPathOf } from "../../common/daemon/command-line.js";
 import { isSystemdService, startCommandOf } from "../../common/daemon/installed-service.js";
 import { readTokenOption, withJoinToken } from "../../common/daemon/join-token-options.js";
 import type { TokenFlags } from "../../common/daemon/join-token-options.js";
-import { canUseSystemd, runWithSystemd } from "../../common/daemon/run-with-systemd.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { canonicalAddress } from "../../common/model/address.js";
 import type { NodeRef } from "../../common/model/node.js";
@@ -24,6 +23,7 @@ import { requestAgentJoin, findMembership } from "./join-client.js";
 import { findFormerInstallation, setAsideState } from "./former-installation.js";
 import { withJoinSettings } from "./joined-config.js";
 import { joinedTlsFiles } from "./own-certificate.js";
+import { startAgent } from "./start-agent.js";
 
 type JoinFlags = CommonFlags &
   TokenFlags & {
@@ -98,10 +98,8 @@ export function addJoinCommand({ program, io, withCommonFlags, launch }: DaemonC
         const isService = isSystemdService("duck-agent", file);
         const start = isService ? "systemctl enable --now duck-agent" : startCommandOf("duck-agent", file);
         io.err(`Start the agent: ${start}\n`);
-      } else if (canUseSystemd() && file === DEFAULT_CONFIG_PATH) {
-        await runWithSystemd("duck-agent");
+      } else if ((await startAgent(file, launch)) === "service")
         io.err("The agent runs as a systemd service: systemctl status duck-agent\n");
-      } else await launch(file);
     });
 }
 

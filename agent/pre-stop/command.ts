@@ -33,9 +33,9 @@ export function addPreStopCommand({ program, io, withCommonFlags }: DaemonComman
     .action(async (server: string | undefined, { cluster, pid, timeout, stateDir, config }: PreStopFlags) => {
       // systemd also runs ExecStop after the main process has exited.
       if (pid === "") return io.out("The server is not running; no switchover is needed\n");
-      io.out(
-        `${await requestPreStop(stateDir ?? readRunningSettings(config, ({ agent }) => agent.stateDir).config.agent.stateDir, { server, cluster, pid, timeout })}\n`,
-      );
+      const dir =
+        stateDir ?? readRunningSettings(config, ({ agent }) => agent.stateDir).config.agent.stateDir;
+      io.out(`${await requestPreStop(dir, { server, cluster, pid, timeout })}\n`);
     });
 }
 

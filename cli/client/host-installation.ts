@@ -22,10 +22,8 @@ const PROGRAM = "duck-coordinator";
 const AS_ROOT =
   "sudo duckctl …, or connect with --cacert and an access token (sudo duckctl access create NAME)";
 
-export async function readHostInstallation(
-  env: CliIo["env"],
-  file: string = DEFAULT_CONFIG_PATH,
-): Promise<HostInstallation> {
+export async function readHostInstallation(env: CliIo["env"]): Promise<HostInstallation> {
+  const file = DEFAULT_CONFIG_PATH;
   if (!existsSync(file)) {
     const hint = `this host is not set up: run ${asRoot(`${PROGRAM} init`)}, or name a coordinator with --server HOST:PORT`;
     return isSystemdService(PROGRAM, file) ? { hint } : {};

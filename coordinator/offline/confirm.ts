@@ -1,5 +1,5 @@
 import { ClusterduckError } from "../../common/errors.js";
-import { ask } from "../../common/process/ask.js";
+import { askToConfirm } from "../../common/process/ask.js";
 
 /**
  * Makes the operator type a given text before an irreversible action.
@@ -16,13 +16,6 @@ export async function confirm(prompt: {
 }): Promise<void> {
   const { expectedInput, warning, isConfirmed, hint } = prompt;
   if (isConfirmed) return;
-  if (!process.stdin.isTTY)
-    throw new ClusterduckError(
-      "INVALID_ARGUMENT",
-      "Nothing was changed: this command needs confirmation, and standard input is not a terminal",
-      hint,
-    );
-  const input = await ask(`${warning}. Type ${expectedInput} to continue: `);
-  if (input.trim() === expectedInput) return;
+  if ((await askToConfirm(`${warning}. Type ${expectedInput} to continue: `, hint)) === expectedInput) return;
   throw new ClusterduckError("COMMAND_FAILED", `Nothing was changed: you did not type "${expectedInput}"`);
 }
