@@ -12,6 +12,7 @@ import type { Ballot, BallotEvidence } from "../../common/model/decision.js";
 import type { NodeRef } from "../../common/model/node.js";
 import type { Facts } from "../../common/model/observation.js";
 import type { TlsSource } from "../../common/tls/source.js";
+import type { Doubt } from "../decide/doubt.js";
 import type { RenderedHistory } from "../deliver/rendered-history.js";
 import type { BalancerSyncStatus } from "../deliver/sync-status.js";
 import type { FailoverManager } from "../failover/failover-manager.js";
@@ -25,6 +26,7 @@ import type { Replica } from "../replica/replica.js";
 import type { Readiness } from "../readiness/readiness.js";
 import type { RestartLoop } from "../restart/restart-loop.js";
 import type { JoinTokenRecord } from "../state/access/model.js";
+import type { NodeRecord } from "../state/model.js";
 import type { AlertResender } from "../triggers/alert-resender.js";
 import type { KnownSecrets } from "./access/known-secrets.js";
 import type { Sessions } from "./access/sessions.js";
@@ -125,6 +127,8 @@ export interface NodeKnowledge {
   ballotOf(node: NodeRef): Ballot | null;
   /** Explains why the committed state differs from the verdict. Empty if they agree. */
   holdReasonOf(node: NodeRef): string;
+  /** Why a healthy node's state cannot be trusted, after an election, a start or a stall. Null if it can. */
+  doubtOf(node: NodeRecord): Doubt | null;
   /** The latest observation of each observer for each of the node's checks. */
   evidenceOf(node: NodeRef): readonly BallotEvidence[];
   /** Like `evidenceOf`, without the observers that have disconnected or stopped checking. */

@@ -17,6 +17,8 @@ import { clusterNodes } from "../state/state.js";
 import { checkedRoleOf, isRoleChecked } from "./checked-role.js";
 import { DecisionQueue, isSameChange } from "./decision-queue.js";
 import type { NodeStateChange } from "./decision-queue.js";
+import { doubtOf } from "./doubt.js";
+import type { Doubt } from "./doubt.js";
 import { overdueMs } from "./evidence.js";
 import type { Evidence } from "./evidence.js";
 import { readVerdictOf } from "./read-verdict.js";
@@ -164,7 +166,10 @@ export class Decider {
     this.#leaderSinceMs = nowMs;
     this.#queue.clear();
     // Votes from an earlier term may rest on outdated evidence, so all coordinators vote again.
-    for (const { votes } of this.#tracker.nodes.values()) votes.clear();
+    for (const tracked of this.#tracker.nodes.values()) {
+      tracked.votes.clear();
+      tracked.isConfirmed = false;
+    }
     this.#tracker.restartSilence(nowMs);
     this.markAllDirty();
   }
@@ -239,6 +244,14 @@ export class Decider {
     return { evidence, verdict, record, cluster, tally: counted, votes, hold };
   }
 
+  /** Why a healthy node's state cannot be trusted. Null if it can, as while `fall` debounces a failure. */
+  doubtOf(record: NodeRecord, time: DeciderTime): Doubt | null {
+    if (record.state !== "healthy" || this.#tracker.nodes.get(nodeKey(record))?.isConfirmed === true)
+      return null;
+    const evaluation = this.evaluate(record, time);
+    return evaluation === null ? null : doubtOf(evaluation, evaluation.tally, evaluation.cluster);
+  }
+
   evidenceOf(node: NodeRef, { nowMs }: DeciderTime): readonly Evidence[] {
     const found = this.#find(nodeKey(node));
     return found === null ? [] : this.#evaluator.evidenceOf(found.record, found.cluster, nowMs);
@@ -281,6 +294,7 @@ export class Decider {
     const committed = committedOf(record);
     const isHeld =
       !isSameChange(desired, committed) && this.#warmUpHold(record, cluster, desired, nowMs) !== null;
+    if (isHeld || !tracked.isConfirmed) tracked.isConfirmed = doubtOf(evaluated, counted, cluster) === null;
     let change = isHeld ? committed : desired;
     // Writes to a demoted primary must stop even while a change of its state is held.
     if (hasRoleCheck(cluster)) {

@@ -18,6 +18,8 @@ export type TrackedNode = {
   informedAtMs: number;
   /** Too few voters had evidence at the last evaluation. */
   isSilent: boolean;
+  /** False after a start, an election or a change that the warm-up holds, until the node is observed to be healthy. */
+  isConfirmed: boolean;
   /** When an observer last ran the check that has `roles`. */
   roleCheckedAtMs: number;
   /** See `ReadVerdict`. */
@@ -75,6 +77,7 @@ export class NodeTracker {
       votes: new Map(),
       informedAtMs: nowMs,
       isSilent: false,
+      isConfirmed: false,
       roleCheckedAtMs: nowMs,
       missingSinceMs: null,
       promotedAtMs: -Infinity,

@@ -53,6 +53,7 @@ function fakeContext(): ControlContext {
     log: { leadership: () => ({ leaderId: "c1", term: 1, isLeader: true }) },
     tier: { members: () => [], knownAtMs: () => null },
     balancers: { balancers: () => configs.map(({ name }) => ({ name, proxies: [] })) },
+    knowledge: { doubtOf: () => null },
     declarations: {
       waitingOf: () => ["web", "shop"].map((cluster) => ({ cluster, addr: "a:1" })),
       sourceProblemsOf: () => ["web", "shop", ""].map((cluster) => ({ cluster })),

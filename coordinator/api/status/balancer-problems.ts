@@ -2,7 +2,7 @@
 import { balancerConflicts } from "../../../common/config/proxies/balancer-conflicts.js";
 import { formatDuration } from "../../../common/text/duration.js";
 import { counted } from "../../../common/text/plural.js";
-import { uniqueProxyName } from "../../deliver/sync-status.js";
+import { LOCAL_TARGET, committedStatus, uniqueProxyName } from "../../deliver/sync-status.js";
 import type { BalancerSyncStatus, ProxySyncStatus } from "../../deliver/sync-status.js";
 import { PROXY_EXPIRY_MS } from "../../state/proxies/deliveries.js";
 import { rolloutHoldOf } from "../../state/proxies/rollouts.js";
@@ -28,7 +28,7 @@ export function balancerProblems(status: BalancerSyncStatus, context: ControlCon
       consequence: "Its proxies keep their current configuration",
     });
   }
-  for (const proxy of proxies) {
+  for (const proxy of proxies.map((each) => lastResultOf(name, each, context))) {
     if (proxy.state === "converged" || proxy.state === "pending") continue;
     const consequence = consequenceOfLag(name, proxy, context);
     const since = sinceField(proxy.lagMs === 0 ? null : context.clock.wallMs() - proxy.lagMs);
@@ -74,6 +74,21 @@ export function balancerProblems(status: BalancerSyncStatus, context: ControlCon
     problems.push({ severity: "warning", subject, message: unclaimed, hint });
   }
   return problems;
+}
+
+/** A failed update stays a problem while it is repeated, which a new leader does first. */
+function lastResultOf(
+  balancer: string,
+  proxy: ProxySyncStatus,
+  { replica, clock }: ControlContext,
+): ProxySyncStatus {
+  // The record of a local proxy may be that of another coordinator.
+  if (proxy.state !== "pending" || proxy.target === LOCAL_TARGET) return proxy;
+  const committed = committedStatus(balancer, proxy, {
+    deliveries: replica.state.deliveries,
+    nowMs: clock.wallMs(),
+  });
+  return committed.state === "failed" ? committed : proxy;
 }
 
 function refusalHint(balancer: string, { replica: { state } }: ControlContext): string {

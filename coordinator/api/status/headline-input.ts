@@ -26,7 +26,7 @@ const CHANGE_EVENT_TYPES: ReadonlySet<EventType> = new Set([
 
 /** Collects the input of `headlineOf`. */
 export function headlineInputOf(context: ControlContext, problems: readonly Problem[]): HeadlineInput {
-  const { clock, log, replica, tier, balancers } = context;
+  const { clock, log, replica, tier, balancers, knowledge } = context;
   const nowMs = clock.wallMs();
   const { config, events } = replica.state;
   const members = tier.members();
@@ -52,7 +52,10 @@ export function headlineInputOf(context: ControlContext, problems: readonly Prob
       const isFenced = cluster.failover === "auto" && openFenceOf(replica.state, cluster.name) !== undefined;
       const lacksPrimary =
         isFenced || (health.lacksPrimary && !isInSwitchoverGap(replica.state, cluster.name, nowMs));
-      return { ...health, lacksPrimary, loss: lossOf(nodes, context) };
+      const unconfirmed = nodes.filter(
+        (node) => node.overlay === null && knowledge.doubtOf(node) !== null,
+      ).length;
+      return { ...health, lacksPrimary, unconfirmed, loss: lossOf(nodes, context) };
     }),
     lateProxies: balancers.balancers().flatMap(({ name, proxies }) =>
       proxies.filter(isProxyLagging).map((status) => ({

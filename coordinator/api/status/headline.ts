@@ -42,6 +42,8 @@ export type ClusterHealth = NodeCounts & {
   readonly assessed: number;
   /** The number of lost nodes: unhealthy or flap-damped. An unknown node counts by its last known state. */
   readonly lost: number;
+  /** Nodes whose state is healthy, although their checks fail or have no results yet. */
+  readonly unconfirmed?: number;
   /** The nodes have roles, and no primary is up. */
   readonly lacksPrimary: boolean;
   /** Details of the lost nodes. Null if there are none. */
@@ -90,6 +92,7 @@ export function headlineOf(input: HeadlineInput): string {
     input.misroutedService ??
     laggingProxyText(input) ??
     partialLossText(known, input) ??
+    unconfirmedText(input) ??
     startupText(input) ??
     healthyText(input)
   );
@@ -222,6 +225,12 @@ function sentence(text: string): string {
   return text === "" ? "" : ` ${text}.`;
 }
 
+function unconfirmedText({ clusters }: HeadlineInput): string | null {
+  const count = total(clusters, "unconfirmed");
+  if (count === 0) return null;
+  return `${count} of ${counted(total(clusters, "nodes"), "node")} ${count === 1 ? "is" : "are"} not confirmed as healthy.`;
+}
+
 function startupText({ clusters }: HeadlineInput): string | null {
   const nodes = total(clusters, "nodes");
   const checked = total(clusters, "assessed");
@@ -246,6 +255,9 @@ function healthyText({ clusters, missing, subjects, changedAtMs, nowMs }: Headli
   return stableMs < STABLE_AFTER_MS ? `${all}.` : `${all}. Nothing has changed for ${formatSpan(stableMs)}.`;
 }
 
-function total(clusters: readonly ClusterHealth[], term: keyof NodeCounts | "assessed"): number {
-  return clusters.reduce((sum, cluster) => sum + cluster[term], 0);
+function total(
+  clusters: readonly ClusterHealth[],
+  term: keyof NodeCounts | "assessed" | "unconfirmed",
+): number {
+  return clusters.reduce((sum, cluster) => sum + (cluster[term] ?? 0), 0);
 }

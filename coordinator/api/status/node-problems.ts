@@ -16,6 +16,7 @@ import type { ControlContext, Problem } from "../context.js";
 import { failoverProblems, fenceProblems, replicaProblems } from "./role-problems.js";
 import { listAddresses, outageProblemsOf, splitBrainProblems } from "./outage-problems.js";
 import { rotationReasonText } from "./rotation-text.js";
+import { unconfirmedNodeProblems } from "./unobserved-problems.js";
 import { currentCauseOf } from "../views/node.js";
 
 /**
@@ -49,6 +50,7 @@ export function nodeProblems(context: ControlContext): Problem[] {
       ...replicaProblems(inUse, context),
       ...heldProblems(nodes, context),
       ...stateProblems(inUse, context),
+      ...unconfirmedNodeProblems(inUse, context),
       ...inconclusiveProblems(inUse, context),
       ...warningProblems(nodes, context),
     ];

@@ -68,7 +68,7 @@ test("an empty cluster is a problem unless its load balancer may be empty", () =
     const context = {
       replica,
       clock: new VirtualClock(),
-      knowledge: { currentEvidenceOf: () => [], warningsOf: () => [] },
+      knowledge: { currentEvidenceOf: () => [], warningsOf: () => [], doubtOf: () => null },
     };
     return nodeProblems(context as unknown as ControlContext).map(({ hint }) => hint);
   };

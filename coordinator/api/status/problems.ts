@@ -14,6 +14,7 @@ import { nodeProblems } from "./node-problems.js";
 import { poolProblems } from "./pool-text.js";
 import { sinceField } from "./since-field.js";
 import { uncheckableNodeProblems } from "./uncheckable-nodes.js";
+import { unreportedProblems } from "./unobserved-problems.js";
 import { sourceProblems } from "./source-problems.js";
 import { agentProblems, consulProblems, pendingNodeProblems } from "./agent-problems.js";
 import { leadershipProblems, memberProblems, refusedPeerProblems } from "./coordinator-problems.js";
@@ -32,6 +33,7 @@ export function statusProblemsOf(context: ControlContext): Problem[] {
     ...conflictProblems(context),
     ...rollbackProblems(context),
     ...agentProblems(context),
+    ...unreportedProblems(context),
     ...movedHostProblems(context),
     ...drainProblems(context),
     ...restartProblems(context),

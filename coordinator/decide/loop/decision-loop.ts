@@ -10,7 +10,9 @@ import type { Ballot, BallotEvidence, Transition } from "../../../common/model/d
 import type { NodeRef } from "../../../common/model/node.js";
 import type { Facts, ObservationReport } from "../../../common/model/observation.js";
 import type { Fleet } from "../../fleet/fleet.js";
+import type { NodeRecord } from "../../state/model.js";
 import { Decider } from "../decider.js";
+import type { Doubt } from "../doubt.js";
 import {
   currentEvidence,
   isCurrentReport,
@@ -133,6 +135,10 @@ export class DecisionLoop {
   holdReasonOf(node: NodeRef): string {
     const evaluation = this.#decider.evaluate(node, this.#now());
     return evaluation === null ? "" : describeHold(evaluation);
+  }
+
+  doubtOf(node: NodeRecord): Doubt | null {
+    return this.#decider.doubtOf(node, this.#now());
   }
 
   /** Every observer's latest report on every check, nearest observer first. */

@@ -70,7 +70,7 @@ export function decodeSelfReport(heartbeat: ReportHeartbeat): SelfReport {
   return {
     ...(trouble && { trouble }),
     ...(warning && { warning }),
-    ...(observed.length > 0 && { observed }),
+    observed,
   };
 }
 
