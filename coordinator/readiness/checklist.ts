@@ -103,9 +103,11 @@ function findingOf({ failover }: ClusterConfig, { sentinels, servers }: Inspecti
       // Applications rarely subscribe on every server, but Sentinels always do.
       const isLikely =
         servers.length > 1 && servers.every(({ helloSubscribers }) => helloSubscribers === null);
+      const allow = `ACL SETUSER ${servers[0]?.user}`;
       return (failover === "auto" && isLikely ? warning : advice)(
         "A Sentinel may manage these servers: they have subscribers, and the ACL forbids checking who they are",
-        `ACL SETUSER ${servers[0]?.user} +subscribe &__sentinel__:hello`,
+        // Redis rejects the whole command if it adds a channel to a user that has all channels.
+        `On every node, run \`${allow} +subscribe\`. Unless the user has allchannels, also run \`${allow} &__sentinel__:hello\``,
       );
     }
     case "unknown":

@@ -41,7 +41,7 @@ for (const [name, leader, follower, expected] of [
     assert.match(lines.join(), expected);
   });
 
-test("status reports a coordinator whose version lacks the probe", async (t) => {
+test("status reports a coordinator whose version lacks the probe, until it is upgraded", async (t) => {
   const listen = { kind: "tcp", host: "127.0.0.1", port: 0 } as const;
   const server = await createGrpcServer({ listen, logger: silentLogger, services: [], tls: null });
   atEnd(t, () => server.close(0));
@@ -57,7 +57,11 @@ test("status reports a coordinator whose version lacks the probe", async (t) => 
     (await check({ c1: [{}], c2: [outcome] })).join(),
     /^warning in status: .*c2 .*older version$/,
   );
+  await assertResolves(outcome, /^Upgrade (\w+) to the version of the leader/);
 });
+
+test("a coordinator that does not respond to the probe is verified after its restart", () =>
+  assertResolves(new Error("No response"), /^Check the log of (\w+), and restart it/));
 
 test("a server that stops or restarts between two probes is not blamed on a coordinator", async () => {
   assert.match((await check({ c1: [{}, REFUSED], c2: [REFUSED] })).join(), /^ok: /);
@@ -68,9 +72,24 @@ test("the backup folder does not matter if backups are off", async () => {
   assert.match((await check({ c1: [{ backupError: "EACCES" }] }, 0)).join(), /^ok: /);
 });
 
-/** Each probe takes a coordinator's next outcome. The last one repeats. */
+/** Replaces the coordinator that the hint names with one that works. */
+async function assertResolves(outcome: Outcome, remedy: RegExp): Promise<void> {
+  const outcomes = { c1: [{}], c2: [outcome] };
+  const [item] = await itemsOf(outcomes, 3);
+  const [, id = ""] = remedy.exec(item?.hint ?? "") ?? assert.fail(item?.hint);
+
+  assert.match((await check({ ...outcomes, [id]: [{}] })).join(), /^ok: /);
+}
+
 async function check(outcomes: Record<string, Outcome[]>, backups = 3): Promise<string[]> {
-  const items = await checkCoordinators(
+  return (await itemsOf(outcomes, backups)).map(
+    ({ result, isInStatus, message }) => `${result}${isInStatus ? " in status" : ""}: ${message}`,
+  );
+}
+
+/** Each probe takes a coordinator's next outcome. The last one repeats. */
+function itemsOf(outcomes: Record<string, Outcome[]>, backups: number) {
+  return checkCoordinators(
     "cache",
     { backups },
     {
@@ -91,8 +110,5 @@ async function check(outcomes: Record<string, Outcome[]>, backups = 3): Promise<
         },
       },
     },
-  );
-  return items.map(
-    ({ result, isInStatus, message }) => `${result}${isInStatus ? " in status" : ""}: ${message}`,
   );
 }

@@ -23,15 +23,16 @@ export async function checkCoordinators(
   const round = async (): Promise<ReadinessItem[]> => {
     const results = await Promise.all(
       coordinators.members().map(async ({ id, state }) => {
-        if (state === "missing") return unchecked(id, "it is unavailable");
+        if (state === "missing")
+          return unchecked(id, "it is unavailable", `Start ${id}, or restore the connection to it`);
         try {
           return { ...(await coordinators.probe(id, cluster, signal)), id };
         } catch (thrown) {
           const { cause } = thrown as Error;
           const isOlder = cause instanceof ClusterduckError && isUnimplemented(cause);
           return isOlder
-            ? unchecked(id, "it runs an older version", warning)
-            : unchecked(id, messageOf(thrown));
+            ? unchecked(id, "it runs an older version", `Upgrade ${id} to the version of the leader`, warning)
+            : unchecked(id, messageOf(thrown), `Check the log of ${id}, and restart it if it hangs`);
         }
       }),
     );
@@ -94,7 +95,8 @@ function checkBackupFolder({ id, backupError }: Probed): ReadinessItem[] {
 }
 
 /** Only advice by default, because status reports an unavailable coordinator already. */
-function unchecked(id: string, reason: string, report = advice): ReadinessItem {
+function unchecked(id: string, reason: string, remedy: string, report = advice): ReadinessItem {
   const message = `Cannot verify that coordinator ${id} could fail over as the leader: ${reason}`;
-  return { ...report(message, "duckctl coordinators list"), check: "coordinators", nodes: [] };
+  const hint = `${remedy}. For its state: duckctl coordinators list`;
+  return { ...report(message, hint), check: "coordinators", nodes: [] };
 }

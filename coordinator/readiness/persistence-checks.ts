@@ -10,7 +10,12 @@ import type { CheckFinding, ReadinessItem } from "./item.js";
 export const ENABLE_AOF =
   "run `CONFIG SET appendonly yes` and `CONFIG REWRITE` on every node. Do not just edit the file and restart: Redis would start empty";
 
-const SAVE_STATUS_FIELDS = ["rdb_last_bgsave_status", "aof_last_write_status", "aof_last_bgrewrite_status"];
+/** Each status stays `err` until the next success. Redis retries only AOF writes by itself in every configuration. */
+const SAVE_STATUSES = [
+  { field: "rdb_last_bgsave_status", retry: "BGSAVE" },
+  { field: "aof_last_write_status", retry: null },
+  { field: "aof_last_bgrewrite_status", retry: "BGREWRITEAOF" },
+];
 
 export function checkPersistence(
   cluster: ClusterConfig,
@@ -20,11 +25,11 @@ export function checkPersistence(
   // The `info` health check reports failed writes itself.
   const reportFailing = hasInfoCheck(cluster) ? advice : warning;
   return checkEach("persistence", servers, okMessageOf(policy, servers), (server) => {
-    const failing = SAVE_STATUS_FIELDS.find((field) => server.info.get(field) === "err");
+    const failing = SAVE_STATUSES.find(({ field }) => server.info.get(field) === "err");
     if (failing !== undefined)
       return reportFailing(
-        `Saving to disk fails on ${AFFECTED} (${failing}:err): a restart loses recent writes`,
-        "Check the Redis log, the free disk space and the permissions of the data directory",
+        `Saving to disk fails on ${AFFECTED} (${failing.field}:err): a restart loses recent writes`,
+        `Check the Redis log, the free disk space and the permissions of the data directory${failing.retry === null ? "" : `. After the repair, run \`${failing.retry}\``}`,
       );
     return hasAof(server) ? checkFsync(server, policy) : withoutAof(server, policy, servers);
   });

@@ -159,7 +159,7 @@ test("the message for an agent that cannot see the Redis process says that failo
 
   const item = items.find(({ check }) => check === "busy-detection");
   assert.match(item?.message ?? "", /a hung primary is replaced only after busy_timeout \(30s\)$/);
-  assert.match(item?.hint ?? "", /lower failover_policy\.busy_timeout$/);
+  assert.match(item?.hint ?? "", /lower failover_policy\.busy_timeout to \d/);
 });
 
 async function setUp() {

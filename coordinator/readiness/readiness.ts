@@ -54,7 +54,7 @@ export class Readiness {
       return (this.#monitors.get(name) ?? new ClusterMonitor(name, this.#options)).checkNow();
     const finding = blocker(
       `The cluster has type ${type}: only Redis clusters fail over`,
-      "duckctl clusters list",
+      "Name a cluster of type redis. To list the clusters: duckctl clusters list",
     );
     return { primary: null, wouldPromote: null, items: [{ ...finding, check: "mode", nodes: [] }] };
   }

@@ -28,7 +28,7 @@ export function serverChecks(
     ...checkEach("duplicates", servers, "Every node is a different Redis server", (server) =>
       checkDuplicate(server, servers),
     ),
-    ...checkEach("mode", servers, "Redis Cluster mode is off", checkMode),
+    ...checkEach("mode", servers, "Redis Cluster mode is off", (server) => checkMode(server, cluster)),
     ...checkVersions(servers),
     ...checkSettings(servers),
     ...checkEach("commands", servers, "No command that a failover uses was denied", checkCommands),
@@ -62,9 +62,12 @@ function checkConnections({ name }: ClusterConfig, { servers, uninspected }: Ins
       : error === PROTECTED_MODE
         ? advice(
             `Protected mode is active on ${AFFECTED}: Redis refuses clients, replicas and coordinators from other hosts`,
-            "Set requirepass on that server to the password of the health check. On a trusted network, `protected-mode no` also works",
+            "Set requirepass on that server, and the same password in the health check. On a trusted network, `protected-mode no` also works",
           )
-        : advice(`Cannot inspect ${AFFECTED}: ${error}`, `duckctl explain ${name} ${addr}`),
+        : advice(
+            `Cannot inspect ${AFFECTED}: ${error}`,
+            `Start Redis on that node, or restore the connection to it. For details: duckctl explain ${name} ${addr}`,
+          ),
   );
 }
 
@@ -77,11 +80,11 @@ function checkDuplicate({ info }: InspectedServer, servers: readonly InspectedSe
   );
 }
 
-function checkMode({ info }: InspectedServer): CheckFinding | [] {
+function checkMode({ info }: InspectedServer, { failover }: ClusterConfig): CheckFinding | [] {
   if (info.get("cluster_enabled") !== "1") return [];
   return blocker(
     `Redis Cluster mode is enabled on ${AFFECTED}. Redis Cluster does its own failover and rejects REPLICAOF`,
-    "Set `failover: off` for this cluster",
+    `${failover === "off" ? "Keep" : "Set"} \`failover: off\` for this cluster`,
   );
 }
 
@@ -161,15 +164,27 @@ function checkReadOnly({ settings, info, rights, user }: InspectedServer): Check
   );
 }
 
-function checkReplicationAuth({ replicationLogin: login }: InspectedServer): CheckFinding | [] {
-  const hint =
-    "Set masterauth (and masteruser) on every node, the primary included, to a user with +psync +replconf +ping";
+function checkReplicationAuth({
+  replicationLogin: login,
+  settings,
+  user,
+}: InspectedServer): CheckFinding | [] {
+  if (login.kind === "accepted") return [];
   if (login.kind === "rejected")
     return blocker(
       `After a failover, replication would fail to authenticate from ${AFFECTED}: ${login.error}`,
-      hint,
+      "Set masterauth (and masteruser) on every node, the primary included, to a user with +psync +replconf +ping",
     );
-  return login.kind === "accepted" ? [] : advice(`Cannot verify masterauth on ${AFFECTED}`, hint);
+  const message = `Cannot verify masterauth on ${AFFECTED}`;
+  return Object.keys(settings).length === 0
+    ? advice(
+        `${message}, because CONFIG GET is denied`,
+        `Make sure that it is set on every node, the primary included. To have it verified: ACL SETUSER ${user} +config|get`,
+      )
+    : advice(
+        `${message}, because a test login to another node did not complete`,
+        "Check that the other nodes accept new connections (maxclients), and repeat this check",
+      );
 }
 
 function checkAnnouncedAddress({ addr, settings, announcesOtherHost }: InspectedServer): CheckFinding | [] {

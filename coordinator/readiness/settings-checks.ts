@@ -79,7 +79,7 @@ function checkDatabases(server: InspectedServer, others: readonly InspectedServe
   );
   return (isInUse ? blocker : advice)(
     `databases is ${own} on ${AFFECTED} but ${highest} on other nodes${isInUse ? ", which have keys in the additional ones" : ""}. A replica applies writes for a database that it lacks to another one, and exits in a full sync`,
-    `Set \`databases ${highest}\` on every node, and restart Redis`,
+    `Set \`databases ${highest}\` on these nodes, and restart them one at a time. If one of them is the primary, switch over first`,
   );
 }
 
@@ -91,7 +91,8 @@ function checkMaxMemory(server: InspectedServer, others: readonly InspectedServe
   const { info } = server;
   const used = (numberOf(info, "used_memory") ?? 0) - (numberOf(info, "mem_not_counted_for_evict") ?? 0);
   const effect = info.get("maxmemory_policy") === "noeviction" ? "rejects writes" : "evicts keys";
-  const hint = "Set the same maxmemory on every node";
+  const highest = Math.max(...larger.map(limitOf));
+  const hint = `Set \`maxmemory ${highest === Infinity ? 0 : highest}\` on every node, if its host has the memory. Lowering the limit of the primary instead can evict keys or stop writes`;
   const subject = `maxmemory is ${formatBytes(own)} on ${AFFECTED}`;
   return used > own && info.get("role") !== "master"
     ? warning(

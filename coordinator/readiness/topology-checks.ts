@@ -27,7 +27,7 @@ export function topologyChecks(
   const inUse = topology.nodes.filter(({ addr, isOut }) => !isOut || addr === topology.primary);
   const withAgent = inUse.filter(({ fencing, isOut }) => fencing === "agent" && !isOut);
   const items = [
-    ...checkReplicas(cluster, topology),
+    ...checkReplicas(cluster, topology, inspection),
     ...checkEach(
       "fencing",
       topology.nodes.length > 1 ? inUse : [],
@@ -36,36 +36,48 @@ export function topologyChecks(
     ),
     ...checkMinReplicas(topology, inspection),
     ...checkConfigRewrite(topology, inspection),
-    ...checkEach("busy-detection", withAgent, "Agents can distinguish a busy Redis from a hung one", (node) =>
-      checkBusyDetection(node, policy),
-    ),
+    ...checkBusyDetection(withAgent, policy),
   ];
   // Without a working primary, status reports the outage and what the failover is waiting for.
   const isServing = topology.nodes.some(({ addr, isOut }) => addr === topology.primary && !isOut);
   return isServing ? items : items.map((item) => ({ ...item, isInStatus: false }));
 }
 
-function checkReplicas({ name }: ClusterConfig, { primary, wouldPromote, nodes }: Topology): ReadinessItem[] {
+function checkReplicas(
+  { name }: ClusterConfig,
+  { primary, wouldPromote, nodes }: Topology,
+  { servers }: Inspection,
+): ReadinessItem[] {
   const replicas = nodes.filter(({ addr }) => addr !== primary);
   const ineligible = replicas.filter(({ isEligible }) => !isEligible);
-  const hint = `duckctl explain ${name}`;
+  const details = `For details: duckctl explain ${name}`;
+  const remedyFor = (addr: string): string =>
+    servers.some((server) => server.addr === addr && server.info.get("slave_priority") === "0")
+      ? "Set `replica-priority 100` on a replica that may become the primary"
+      : "Start the replica or repair its replication, and wait until it is in sync";
   if (wouldPromote !== null) {
     const count = `${replicas.length - ineligible.length} of ${replicas.length}`;
     return checkEach("replicas", replicas, `Replicas eligible for promotion: ${count}`, (node) =>
       node.isEligible
         ? []
-        : advice(`Not eligible for promotion: ${AFFECTED} (${node.ineligibleBecause})`, hint),
+        : advice(
+            `Not eligible for promotion: ${AFFECTED} (${node.ineligibleBecause})`,
+            `${remedyFor(node.addr)}. ${details}`,
+          ),
     );
   }
   const reasons = ineligible.map(({ addr, ineligibleBecause }) => `${addr} ${ineligibleBecause}`).join("; ");
   const finding =
     primary === null
-      ? blocker("The cluster has no primary", hint)
+      ? blocker(
+          "The cluster has no primary",
+          "Start the servers that are down. If all of them run, follow the hint in: duckctl status",
+        )
       : replicas.length === 0
         ? blocker(`No eligible replica: ${primary} is the only node`, `duckctl nodes add ${name} ADDR`)
         : blocker(
             `No eligible replica, so ${primary} would not be replaced automatically (${reasons})`,
-            `Start or enable a replica, and wait until it is in sync. For details: ${hint}`,
+            [...new Set(ineligible.map(({ addr }) => remedyFor(addr))), details].join(". "),
           );
   return [{ ...finding, check: "replicas", nodes: ineligible.map(({ addr }) => addr) }];
 }
@@ -136,12 +148,18 @@ function checkConfigRewrite({ nodes }: Topology, { servers }: Inspection): Readi
 }
 
 function checkBusyDetection(
-  { isProcessVisible }: TopologyNode,
-  { busyTimeoutMs }: FailoverPolicy,
-): CheckFinding | [] {
-  if (isProcessVisible) return [];
-  return advice(
-    `The agent cannot see the Redis process of ${AFFECTED}, so a hung primary is replaced only after busy_timeout (${formatDuration(busyTimeoutMs)})`,
-    "Run the agent in the PID namespace of Redis, with access to its /proc entry and the ACL right +client|info, or lower failover_policy.busy_timeout",
+  nodes: readonly TopologyNode[],
+  { busyTimeoutMs, downAfterMs }: FailoverPolicy,
+): ReadinessItem[] {
+  const okMessage = nodes.every(({ isProcessVisible }) => isProcessVisible)
+    ? "Agents can distinguish a busy Redis from a hung one"
+    : `A primary is replaced after busy_timeout (${formatDuration(busyTimeoutMs)}), whether it is busy or hung`;
+  return checkEach("busy-detection", nodes, okMessage, ({ isProcessVisible }) =>
+    isProcessVisible || busyTimeoutMs <= downAfterMs
+      ? []
+      : advice(
+          `The agent cannot see the Redis process of ${AFFECTED}, so a hung primary is replaced only after busy_timeout (${formatDuration(busyTimeoutMs)})`,
+          `Run the agent in the PID namespace of Redis, with access to its /proc entry and the ACL right +client|info. Or, if no command runs that long, lower failover_policy.busy_timeout to ${formatDuration(downAfterMs)}`,
+        ),
   );
 }

@@ -30,13 +30,16 @@ function checkPausing({ info }: InspectedServer): CheckFinding[] {
 
 /** One finding for each version from which `server` could not complete a full sync. */
 function checkFormats(server: InspectedServer, servers: readonly InspectedServer[]): CheckFinding[] {
+  const current = servers.find(({ info }) => info.get("role") === "master");
   return [...groupBy(servers, ({ info }) => versionText(info))].flatMap(([version, sources]) => {
     const primary = sources.find(({ info }) => info.get("role") === "master");
     const obstacle = formatObstacle(primary ?? sources[0], server);
     if (obstacle === null) return [];
     const { isCertain, reason } = obstacle;
     const subject = `${versionText(server.info)} on ${AFFECTED}`;
-    const hint = `Run ${version} on every node. See docs/how-to/redis-upgrade.md`;
+    // Redis and Valkey may be unable to load each other's data. Then only the primary's version keeps it.
+    const isDeadEnd = current !== undefined && formatObstacle(current, sources[0])?.isCertain === true;
+    const hint = `Run ${isDeadEnd ? versionText(current.info) : version} on every node. See docs/how-to/redis-upgrade.md`;
     const outcome = `${isCertain ? "would" : "may"} fail its next full sync`;
     if (primary === undefined) {
       // An operator excludes a newer server from failovers with replica-priority 0.

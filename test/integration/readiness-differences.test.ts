@@ -12,17 +12,11 @@ import { createAuthority } from "../support/certificates.js";
 import { clusterOf } from "../support/cluster-config.js";
 import { freePort } from "../support/free-port.js";
 import { needNonLoopbackAddress } from "../support/needs.js";
-import { check, only, send, start } from "../support/readiness.js";
+import { check, only, replicaOf, send, start, untilLinked } from "../support/readiness.js";
 import type { RedisServer } from "../support/redis-server.js";
 import { until } from "../support/until.js";
 
 const VALKEY = { program: "valkey-server" } as const;
-const replicaOf = ({ port }: RedisServer) => ({ replicaof: `127.0.0.1 ${port}` });
-const untilLinked = (replica: RedisServer) =>
-  until(
-    async () => (await send(replica, "INFO")).includes("master_link_status:up"),
-    "the replica is in sync",
-  );
 const configure = (server: RedisServer, settings: Record<string, string>) =>
   send(server, "CONFIG", "SET", ...Object.entries(settings).flat());
 

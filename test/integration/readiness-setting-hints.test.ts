@@ -37,12 +37,65 @@ function setSame(hint: string, { configs: [first, second] }: Setup): Setup {
   return { configs: [first, { ...second, [name]: first[name] ?? "" }] };
 }
 
+function removeWaitAof(hint: string, setup: Setup): Setup {
+  assert.match(hint, /remove failover_policy\.wait_aof/i);
+  return { ...setup, policy: { waitReplicas: 1 } };
+}
+
 const CONFIRMED = { program: "valkey-server", policy: { waitReplicas: 1, waitAof: true } } as const;
 const AOF = { appendonly: "yes" };
 
 const CASES: readonly Case[] = [
   { finding: /^databases is 4/, configs: [{}, { databases: "4" }], follow: setQuoted },
-  { finding: /^maxmemory is/, configs: [{ maxmemory: "90mb" }, { maxmemory: "50mb" }], follow: setSame },
+  { finding: /^maxmemory is/, configs: [{ maxmemory: "90mb" }, { maxmemory: "50mb" }], follow: setQuoted },
+  { finding: /^maxmemory is .* lower than/, configs: [{}, { maxmemory: "50mb" }], follow: setQuoted },
+  { finding: /^Only RDB snapshots/, configs: [AOF, { save: "60 1" }], follow: setQuoted },
+  { finding: /^Persistence is off .* enabled on other nodes/, configs: [AOF, {}], follow: setQuoted },
+  { finding: /^Persistence is off .* all data is lost/, configs: [{}, {}], follow: setQuoted },
+  {
+    finding: /^appendfsync is "no".*writes$/,
+    configs: [AOF, { ...AOF, appendfsync: "no" }],
+    follow: setQuoted,
+  },
+  {
+    finding: /^appendfsync is everysec/,
+    configs: [AOF, AOF],
+    policy: { waitReplicas: 1 },
+    follow: setQuoted,
+  },
+  {
+    finding: /^appendfsync is everysec.* confirmed ones/,
+    ...CONFIRMED,
+    configs: [AOF, AOF],
+    policy: { waitReplicas: 1 },
+    follow: (hint, setup) => {
+      assert.match(hint, /or confirm writes with WAITAOF and set failover_policy\.wait_aof$/);
+      return { ...setup, ...CONFIRMED };
+    },
+  },
+  {
+    finding: /has no WAITAOF/,
+    configs: [AOF, AOF],
+    policy: CONFIRMED.policy,
+    follow: (hint, setup) => {
+      assert.match(hint, /^Upgrade to .* Valkey/);
+      return { ...setup, program: "valkey-server" };
+    },
+  },
+  {
+    finding: /^wait_aof is set, but Redis/,
+    ...CONFIRMED,
+    program: "redis-server",
+    configs: [AOF, AOF],
+    follow: removeWaitAof,
+  },
+  { finding: /AOF is off .* WAITAOF cannot/, ...CONFIRMED, configs: [AOF, {}], follow: removeWaitAof },
+  {
+    finding: /WAITAOF times out/,
+    ...CONFIRMED,
+    configs: [AOF, { ...AOF, appendfsync: "no" }],
+    follow: removeWaitAof,
+  },
   {
     finding: /^maxmemory-policy is .* but not on/,
     configs: [{ maxmemory: "90mb", "maxmemory-policy": "allkeys-lru" }, { maxmemory: "90mb" }],
@@ -97,7 +150,8 @@ async function findingsOf(t: TestContext, { configs, policy = {}, program = "red
           .map(([name, value]) => `${name} ${value}\n`)
           .join(""),
       );
-      return start(t, config["appendonly"] === undefined ? {} : AOF, { dir, configFile, program });
+      // The test server's default would override `save` in the file.
+      return start(t, { save: config["save"] ?? "" }, { dir, configFile, program });
     }),
   );
   const { items } = await check(servers, {}, { policy });

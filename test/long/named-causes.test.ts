@@ -7,8 +7,9 @@ import type { TestContext } from "node:test";
 
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
+import { problemAppears } from "../support/follow-hint.js";
 import { needNonLoopbackAddress } from "../support/needs.js";
-import { send, start } from "../support/readiness.js";
+import { partsOf, send, start, untilLinked } from "../support/readiness.js";
 import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 
@@ -37,12 +38,16 @@ describe("named causes", { concurrency: true }, () => {
       masteruser: "copy",
       masterauth: "secret",
     });
-    const { shows, lacks } = await startCluster(t, "auto", [primary.addr, replica.addr]);
+    const { tier, lacks } = await startCluster(t, "auto", [primary.addr, replica.addr]);
 
-    await shows(STATUS, new RegExp(`keep failing, so ${replica.addr} cannot replicate`));
+    const { hint } = await problemAppears(
+      tier,
+      new RegExp(`keep failing, so ${replica.addr} cannot replicate`),
+    );
 
-    await send(primary, "ACL", "SETUSER", "copy", "+psync");
+    await send(primary, "ACL", "SETUSER", "copy", ...partsOf(hint, /a masteruser without (\S+)/));
     await lacks(STATUS, /keep failing/);
+    await untilLinked(replica);
   });
 
   test("a failed CONFIG REWRITE, until a retry has saved the role", async (t) => {
