@@ -17,12 +17,15 @@ const READ_TIMEOUT_MS = 5_000;
 const RETRY_AFTER_MAX_MS = 60_000;
 const REASON_LENGTH_MAX = 400;
 
+const REJECTED_HINT = "Correct the field, or the admission policy or webhook that the message names";
 const HINTS: Readonly<Record<number, string>> = {
-  401: "Check that the coordinators' ServiceAccount exists. If it was recreated, restart their pods",
-  403: "Restore the coordinators' Role and RoleBinding, for example with helm upgrade, and check the admission policies",
+  400: REJECTED_HINT,
+  401: "Check that the coordinators' ServiceAccount exists. If it was recreated, restart their pods. If you supply the token, replace the token in coordinator.kubernetes.token_file",
+  403: "Restore the coordinators' Role and RoleBinding, for example with helm upgrade, or correct the object's name in coordinator.kubernetes. Also check the admission policies",
   404: "Create the object, for example with helm upgrade, or correct its name in coordinator.kubernetes",
-  422: "Correct the field or the admission policy that the message names",
+  422: REJECTED_HINT,
   429: "Reduce the load on the API server, or give the coordinators a FlowSchema. The leader keeps retrying",
+  500: "Check the API server's log and its admission webhooks. The leader keeps retrying",
 };
 
 type Patch = { readonly type: "merge-patch+json" | "apply-patch+yaml"; readonly body: object };

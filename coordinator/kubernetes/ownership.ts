@@ -7,11 +7,15 @@ import { podOrdinal } from "./pods.js";
 
 const RELEASE_LABEL = "app.kubernetes.io/instance";
 
-/** @throws KubernetesError if the Service belongs to another release or application. */
+/**
+ * @param onRead Gets the Service whatever it belongs to.
+ * @throws KubernetesError if the Service belongs to another release or application.
+ */
 export async function readOwnService(
   { api, replica }: Pick<TaskContext, "api" | "replica">,
   { cluster, statefulSet, service: name }: ServiceTarget,
   signal: AbortSignal,
+  onRead?: (service: ServiceObject) => void,
 ): Promise<ServiceObject> {
   if (clusterConfig(replica.state, cluster) === undefined)
     throw new KubernetesError(
@@ -19,13 +23,14 @@ export async function readOwnService(
       "Add the cluster, or correct its name in coordinator.kubernetes.clusters",
     );
   const service = await api.get(SERVICE_RESOURCE, name, signal);
+  onRead?.(service);
   const owner = await otherOwner(service, statefulSet, async () =>
     (await api.get(SCALE_RESOURCE, statefulSet, signal)).status.selector.split(","),
   );
   if (owner === null) return service;
   throw new KubernetesError(
     `The Service belongs to ${owner}, so the leader does not change it`,
-    `Correct its name in coordinator.kubernetes, or assign it: kubectl annotate --overwrite -n ${service.metadata.namespace} service ${name} ${ANNOTATIONS.owner}=${statefulSet}`,
+    `Correct its name in coordinator.kubernetes. Or assign it to this cluster, so that its current owner loses its traffic: kubectl annotate --overwrite -n ${service.metadata.namespace} service ${name} ${ANNOTATIONS.owner}=${statefulSet}`,
   );
 }
 

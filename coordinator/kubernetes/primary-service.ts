@@ -41,10 +41,13 @@ export class PrimaryService implements ObjectTask {
 
   async reconcile(signal: AbortSignal): Promise<void> {
     const { api, confirmLeadership, logger } = this.#context;
-    const service = await readOwnService(this.#context, this.#target, signal).catch((thrown: unknown) => {
-      if (hasHttpStatus(thrown, 404)) this.#selected = "";
-      throw thrown;
-    });
+    const onRead = (read: ServiceObject): void => this.#noteSelected(read);
+    const service = await readOwnService(this.#context, this.#target, signal, onRead).catch(
+      (thrown: unknown) => {
+        if (hasHttpStatus(thrown, 404)) this.#selected = "";
+        throw thrown;
+      },
+    );
     this.#observe(service);
     if (this.#patchFor(service) === null) return;
     await confirmLeadership();
@@ -104,13 +107,10 @@ export class PrimaryService implements ObjectTask {
   }
 
   /** Moves are read from the object, so one whose response was lost counts too. */
-  #observe({ metadata: { namespace, annotations }, spec }: ServiceObject): void {
-    const { replica, clock } = this.#context;
-    const nodesOf = (pod: string | undefined): readonly NodeRecord[] =>
-      clusterNodes(replica.state, this.cluster).filter(
-        (node) => pod === ANY_POD || pod === podOfNode({ name: this.#target.statefulSet, namespace }, node),
-      );
-    this.#selected = nodesOf(spec.selector[POD_NAME_LABEL])[0]?.addr ?? "";
+  #observe(service: ServiceObject): void {
+    const { clock } = this.#context;
+    const { annotations } = service.metadata;
+    this.#noteSelected(service);
     const movedAt = annotations[ANNOTATIONS.movedAt] ?? "";
     const isNew =
       this.#movedAt === null
@@ -118,8 +118,18 @@ export class PrimaryService implements ObjectTask {
         : movedAt !== this.#movedAt;
     this.#movedAt = movedAt;
     if (!isNew) return;
-    for (const node of nodesOf(annotations[ANNOTATIONS.movedFrom]))
+    for (const node of this.#nodesOf(service, annotations[ANNOTATIONS.movedFrom]))
       void disconnectStrayClients(node, this.#context);
+  }
+
+  #noteSelected(service: ServiceObject): void {
+    this.#selected = this.#nodesOf(service, service.spec.selector[POD_NAME_LABEL])[0]?.addr ?? "";
+  }
+
+  #nodesOf({ metadata: { namespace } }: ServiceObject, pod: string | undefined): readonly NodeRecord[] {
+    return clusterNodes(this.#context.replica.state, this.cluster).filter(
+      (node) => pod === ANY_POD || pod === podOfNode({ name: this.#target.statefulSet, namespace }, node),
+    );
   }
 
   #primary(): NodeRecord | undefined {

@@ -9,6 +9,7 @@ import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { nextConditionCommand } from "../members/condition-watch.js";
 import { SINCE } from "../state/features.js";
 import { kubernetesConditions } from "../state/tier/conditions.js";
+import { KubernetesError } from "./api-error.js";
 import { problemReporter } from "./problem-reporter.js";
 import { TaskLoop } from "./task-loop.js";
 
@@ -54,6 +55,16 @@ test("a lasting failure is reported until it ends, and changing error texts do n
   task.reconcile = failing(0);
   await clock.advance(3_000);
   assert.deepEqual(kubernetesConditions(state), []);
+});
+
+test("a new cause replaces the reported one without delay", async (t) => {
+  const { clock, task, state } = await start(t, failing(999));
+  await clock.advance(10_000);
+
+  task.reconcile = () => Promise.reject(new KubernetesError("forbidden", "Restore the Role"));
+  await clock.advance(3_000);
+
+  assert.equal(kubernetesConditions(state)[0].hint, "Restore the Role");
 });
 
 test("a request that hangs is reported, and does not delay a new primary", async (t) => {

@@ -7,7 +7,7 @@ import type { TaskLoop } from "./task-loop.js";
 
 /** A conflict or a closed connection is retried in less time than this. */
 const REPORT_AFTER_MS = { misrouted: 1_000, failed: 4_000, slow: 15_000 };
-/** Error texts may differ with every attempt, and must not fill the log. */
+/** Error texts may differ with every attempt, and must not fill the log. A new hint means a new cause, and does not wait. */
 const REWORD_EVERY_MS = 30_000;
 
 /** Returns a function that commits the pending changes. */
@@ -47,7 +47,7 @@ export function problemReporter(
       } as const;
       if (isReported(stored, condition)) continue;
       if (stored?.consequence === impact.consequence) {
-        const key = conditionKey(condition);
+        const key = `${conditionKey(condition)} ${hint}`;
         if (clock.monotonicMs() - (rewordedAtMs.get(key) ?? -Infinity) < REWORD_EVERY_MS) continue;
         rewordedAtMs.set(key, clock.monotonicMs());
       }

@@ -95,26 +95,32 @@ export class ReplicaService implements ObjectTask {
     if (owner === name || manager === "clusterduck") return slice;
     throw new KubernetesError(
       `EndpointSlice ${name} belongs to Service ${owner}, so the leader does not change it`,
-      "Rename that EndpointSlice or the replica Service",
+      "Recreate that EndpointSlice under another name, or use another name for the replica Service",
     );
   }
 }
 
 function assertRoutable(
-  { spec }: ServiceObject,
+  { metadata: { name, namespace }, spec }: ServiceObject,
   slice: SliceObject,
   replicas: readonly ReadableReplica[],
 ): void {
   if (Object.keys(spec.selector).length > 0)
     throw new KubernetesError(
       "The Service has a selector, so Kubernetes adds pods to it whatever their role",
-      "Delete the Service, and create it without a selector",
+      "Delete the Service, and create it without a selector. Reads through it fail in between",
+    );
+  // The address type of a slice cannot change, and a slice may outlive the Service that it was created for.
+  if (spec.ipFamilies.length > 0 && !spec.ipFamilies.includes(slice.addressType))
+    throw new KubernetesError(
+      `EndpointSlice ${name} is for ${slice.addressType}, which the Service does not use`,
+      `Delete the EndpointSlice, so that the leader creates it again: kubectl delete -n ${namespace} endpointslice ${name}`,
     );
   const other = replicas.find((each) => !hasAddressType(each, slice));
   if (other !== undefined)
     throw new KubernetesError(
       `The Service uses ${slice.addressType}, but ${other.addr} responds at ${other.ip}`,
-      "Give this Service and the StatefulSet's headless Service the same single entry in ipFamilies",
+      `Delete the Service, and create it with ipFamilies: [IPv${isIP(other.ip)}]. The StatefulSet's headless Service must have only that family too`,
     );
 }
 

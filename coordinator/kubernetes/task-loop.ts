@@ -6,6 +6,9 @@ import { API_SERVER_HINT, KubernetesError } from "./api-error.js";
 import type { ObjectTask, TaskContext } from "./object-task.js";
 
 const FIRST_RETRY_MS = 100;
+/** Apart from the API server, a task depends only on the quorum. */
+const COORDINATORS_HINT =
+  "The leader keeps retrying. If this lasts, check that the coordinators reach each other: duckctl coordinators list";
 
 export class TaskLoop {
   readonly task: ObjectTask;
@@ -77,7 +80,7 @@ export class TaskLoop {
       this.#error =
         thrown instanceof KubernetesError
           ? thrown
-          : new KubernetesError(messageOf(thrown), "Check coordinator.kubernetes and the leader's log");
+          : new KubernetesError(messageOf(thrown), COORDINATORS_HINT);
       return backoffMs({ firstMs: FIRST_RETRY_MS, maxMs: this.#pollMs }, ++this.#failures);
     }
   }

@@ -93,6 +93,7 @@ test("a new volume brings a new version, and a stale volume is reported until it
   await clock.advance(PROJECTION_DELAY_MAX_MS);
 
   assert.match(problem() ?? "", /differs from the version/);
+  assert.match(of("1").fileProblem?.hint ?? "", /^Restart this pod/);
 
   await restart("1").applyAtStart(file("a"));
   await clock.advance(PROJECTION_DELAY_MAX_MS);

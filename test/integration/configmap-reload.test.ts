@@ -7,6 +7,7 @@ import { atEnd } from "../support/at-end.js";
 import { eventually, startCoordinatorTier } from "../support/coordinator-tier.js";
 import type { CoordinatorTier, TierProcess } from "../support/coordinator-tier.js";
 import { longTest } from "../support/effort.js";
+import { problemAppears, problemClears } from "../support/follow-hint.js";
 import { runProgram } from "../support/program.js";
 import { projectVolume } from "../support/projected-volume.js";
 
@@ -87,15 +88,21 @@ longTest(
     await shows("c1", /No problems/);
 
     // A process setting and an ordinary file are warnings.
-    project(c3, one, (text) => text.replace("data_dir: data", "data_dir: other"));
+    project(c3, one, (text) => text.replace("data_dir: data", "data_dir: data, stream_workers: 1"));
     rmSync(agentFile);
     writeFileSync(agentFile, agentYaml("zone: north"));
     await shows(
       "c1",
-      /warning: coordinator c3: .*need a restart: coordinator\.data_dir/,
+      /warning: coordinator c3: .*need a restart: coordinator\.stream_workers/,
       /warning: agent a1: .*needs a reload/,
     );
     await hasZone("west");
     assert.equal((await tier.duckctl("status", "--check")).code, 0);
+
+    assert.equal((await problemAppears(tier, /need a restart/)).hint, "Restart the pod");
+    await c3.program().kill();
+    await c3.start();
+    await tier.settled();
+    await problemClears(tier, /c3/);
   },
 );

@@ -14,10 +14,11 @@ import { atEnd } from "../support/at-end.js";
 import { eventually } from "../support/coordinator-tier.js";
 import { succeed } from "../support/duckctl.js";
 import { aServer, aView } from "../support/failover-views.js";
-import { problemAppears } from "../support/follow-hint.js";
+import { followHint, problemAppears } from "../support/follow-hint.js";
 import { startApiServer } from "../support/kube-api-server.js";
 import { POD_IP, startRelease } from "../support/kubernetes-release.js";
 import { needNamespace } from "../support/needs.js";
+import { start } from "../support/readiness.js";
 import { ScriptedState } from "../support/scripted-state.js";
 import { until } from "../support/until.js";
 
@@ -338,6 +339,20 @@ async function testRelease(t, { call, get, helm, selected, signal, account, issu
       await untilHealthy(3);
     },
   );
+
+  await t.test("a primary that is not a pod is reported until a pod is promoted", async (t) => {
+    const outsider = await start(t, { replicaof: pods[1].addr.replace(":", " ") });
+    await succeed(first, "nodes", "add", "cache", outsider.addr);
+    await eventually(
+      "the switchover",
+      async () => (await first.duckctl("nodes", "promote", "cache", outsider.addr)).code === 0,
+    );
+
+    await followHint(first, /is not a pod of StatefulSet/, { fill: { ADDR: pods[1].addr } });
+
+    await succeed(first, "nodes", "remove", "cache", outsider.addr, "--yes");
+    await untilRouted(1, [0, 2]);
+  });
 
   await t.test("a server is removed after a scale-down, and returns with its volume", async () => {
     await scale("redis", 2);
