@@ -11,7 +11,7 @@ import { ineligibility } from "./candidates.js";
 import { positionOf } from "./lineage.js";
 import { isServing } from "./primary-health.js";
 import { rankCandidates } from "./succession.js";
-import { isLive, wait } from "./view.js";
+import { isForeignPrimary, isLive, wait } from "./view.js";
 import type { ClusterView, FailoverProblem, FailoverWait, LiveServer, ServerView } from "./view.js";
 
 /** Asks the operator to choose a primary. The problem lists each candidate and the data it would lose. */
@@ -22,16 +22,29 @@ export function waitForOperator(view: ClusterView, situation: string): FailoverW
     const reason = server === primary ? null : ineligibility(view, server);
     return `${server.addr} ${reason === null ? "" : `${reason}, and `}${describeLoss(view, server)}`;
   });
-  const missing = view.servers.filter((server) => !isLive(server)).map(({ addr }) => addr);
-  const keep =
-    missing.length > 0
-      ? `Restart ${andList(missing)}, to recover what was saved to disk`
-      : "If another server or a backup has the missing writes, add or restore it";
+  const keep = waysToKeepData(view).join(". ");
   const hint =
     options.length === 0
-      ? `Failover waits for a server that it can promote. Start the Redis servers of ${name}`
+      ? `Failover waits for a server that it can promote. Start the Redis servers of ${name}, or restore the connection to them`
       : `${keep}. Or choose a node and accept its loss: duckctl nodes promote ${name} ADDR`;
   return wait("blocked", { message: [situation, ...described].join(". "), hint });
+}
+
+/** A server that only fails to respond may hold writes in its memory alone, so it must not be restarted lightly. */
+function waysToKeepData({ servers }: ClusterView): readonly string[] {
+  const missing = servers.filter((server) => !isLive(server) && server.failure?.kind !== "duplicate");
+  if (missing.length === 0)
+    return ["If another server or a backup has the missing writes, add or restore it"];
+  const stopped = missing.filter(({ failure }) => failure?.kind === "refused").map(({ addr }) => addr);
+  const silent = missing.map(({ addr }) => addr).filter((addr) => !stopped.includes(addr));
+  return [
+    ...(stopped.length === 0 ? [] : [`Restart ${andList(stopped)}, to recover what was saved to disk`]),
+    ...(silent.length === 0
+      ? []
+      : [
+          `Restore the connection to ${andList(silent)}, or wait for a response: a restart loses what is not saved to disk`,
+        ]),
+  ];
 }
 
 function describeLoss(view: ClusterView, { status }: LiveServer): string {
@@ -52,7 +65,7 @@ function describeLoss(view: ClusterView, { status }: LiveServer): string {
  * @param view Null until this leader has examined the servers.
  */
 export function outageProblems(name: string, view: ClusterView | null): readonly FailoverProblem[] {
-  const hint = `duckctl nodes list ${name}`;
+  const hint = `Wait a few seconds. If this lasts, see what the health checks report: duckctl nodes list ${name}`;
   if (view === null)
     return [
       { severity: "warning", isFallback: true, message: "The leader has not examined the servers yet", hint },
@@ -149,16 +162,19 @@ export function backupInProgress(
 }
 
 export function foreignDataset(
-  { name }: ClusterView,
+  { name, servers }: ClusterView,
   { addr, status }: LiveServer,
   primary: LiveServer,
 ): FailoverProblem {
+  const remove = (node: string): string => `duckctl nodes remove ${name} ${node}`;
+  // The primary goes last, because its removal would switch over to a replica.
+  const members = [...servers.filter((server) => server !== primary && !isForeignPrimary(server)), primary];
   return {
     message: `${addr} joined with ${counted(status.keys, "key")} of its own, which a sync from ${primary.addr} would erase. It stays unchanged and out of rotation`,
     hint:
       primary.status.keys === 0
-        ? `${primary.addr} has no keys, so removing it loses none. If ${addr} should be the primary: duckctl nodes remove ${name} ${primary.addr}, and add it again later`
-        : `To keep the keys, remove it from the cluster: duckctl nodes remove ${name} ${addr}. To discard the keys: duckctl nodes resync ${name} ${addr}`,
+        ? `${primary.addr} has no keys, so removing it loses none. If ${addr} should be the primary, remove the other nodes in this order, and add them again later: ${members.map((server) => remove(server.addr)).join("; ")}`
+        : `To keep the keys, remove it from the cluster: ${remove(addr)}. To discard the keys: duckctl nodes resync ${name} ${addr}`,
   };
 }
 

@@ -6,6 +6,7 @@ import { nextTurn } from "../../../common/async/next-turn.js";
 import { seededRandom } from "../../support/seeded-random.js";
 import type { Random } from "../../../common/async/random.js";
 import { VirtualClock } from "../../support/virtual-clock.js";
+import type { FailoverProblem } from "../../../coordinator/failover/view.js";
 import type { Command } from "../../../coordinator/state/commands.js";
 import { failoverInProgress } from "../../../coordinator/state/failover/failovers.js";
 import { failoverPolicyOf, primaryRecord } from "../../../coordinator/state/failover/primary.js";
@@ -141,12 +142,12 @@ export class FailoverWorld {
 
   /** Why the leader waits for the operator. */
   get problems(): readonly string[] {
-    const { leader } = this.#installation;
-    return (
-      leader?.failovers
-        .problemsOf(CLUSTER)
-        .flatMap(({ message, isFallback }) => (isFallback ? [] : message)) ?? []
-    );
+    return this.findings.flatMap(({ message, isFallback }) => (isFallback ? [] : message));
+  }
+
+  /** All that the leader's failover loop reports to `duckctl status`. */
+  get findings(): readonly FailoverProblem[] {
+    return this.#installation.leader?.failovers.problemsOf(CLUSTER) ?? [];
   }
 
   /** Applies a configuration as soon as there is a leader. */
