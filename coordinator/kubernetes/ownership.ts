@@ -30,7 +30,7 @@ export async function readOwnService(
   if (owner === null) return service;
   throw new KubernetesError(
     `The Service belongs to ${owner}, so the leader does not change it`,
-    `Correct its name in coordinator.kubernetes. Or assign it to this cluster, so that its current owner loses its traffic: kubectl annotate --overwrite -n ${service.metadata.namespace} service ${name} ${ANNOTATIONS.owner}=${statefulSet}`,
+    `Correct its name or stateful_set in coordinator.kubernetes. Or assign it to this cluster, so that its current owner loses its traffic: kubectl annotate --overwrite -n ${service.metadata.namespace} service ${name} ${ANNOTATIONS.owner}=${statefulSet}`,
   );
 }
 

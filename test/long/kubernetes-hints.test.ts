@@ -195,6 +195,19 @@ test("Kubernetes hints", async (t) => {
     await kubectl(hint);
   });
 
+  await hintCase("stateful_set names another StatefulSet", async (leader) => {
+    const objects = {
+      statefulSet: "cache-coordinator",
+      primaryService: "cache-primary",
+      replicaService: null,
+    };
+    leader.restart({ clusters: [{ cluster: "cache", ...objects }] });
+    await kubectl((await leader.shows(/belongs to StatefulSet/, /^Correct .*stateful_set/)).hint);
+    await leader.shows(/is not a pod of/, /^Correct stateful_set/);
+    leader.restart();
+    await kubectl((await leader.shows(/belongs to StatefulSet "cache-coordinator"/, /kubectl/)).hint);
+  });
+
   await hintCase("the cluster was removed from the configuration", async (leader) => {
     leader.script.configure("{}");
     await leader.shows(/Cluster "cache" does not exist/, /^Add the cluster/);
