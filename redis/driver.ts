@@ -184,7 +184,9 @@ export class RedisDriver {
   async replicateFrom(addr: string): Promise<void> {
     const primary = parseAddress(this.#routeTo(addr));
     if (primary.kind === "unix")
-      throw new ClusterduckError("CONFLICT", `Redis cannot replicate from the Unix socket ${addr}`);
+      throw new ClusterduckError("CONFLICT", `Redis cannot replicate from the Unix socket ${addr}`, {
+        hint: "Give that server a TCP port, and add it as HOST:PORT. Then remove the node of the socket",
+      });
     await this.#changeRole(primary.host, String(primary.port));
   }
 

@@ -163,6 +163,22 @@ void describe("recovery hints", { concurrency: 8 }, () => {
     await untilNoProblems(tier);
   });
 
+  test("the primary's node is a Unix socket", async (t) => {
+    const [primary, other] = [await start(t), await start(t, FENCED)];
+    await send(primary, "SET", "key", "1");
+    const addr = `unix:${primary.socketPath}`;
+    const tier = await manage(t, [{ addr }, other]);
+
+    const { hint } = await problemAppears(tier, /cannot replicate from the Unix socket/);
+    assert.match(hint, /add it as HOST:PORT\. Then remove the node of the socket/);
+    await succeed(tier, "nodes", "add", "cache", primary.addr);
+    await succeed(tier, "nodes", "remove", "cache", addr);
+
+    await untilReplicates(other, primary);
+    assert.equal(await send(primary, "GET", "key"), "1");
+    await untilNoProblems(tier);
+  });
+
   test("another application's server has taken a replica's address", async (t) => {
     const primary = await start(t);
     const servers = [primary, await startReplica(t, primary), await startReplica(t, primary)];
