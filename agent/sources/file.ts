@@ -10,7 +10,7 @@ import { nodeKey } from "../../common/model/node.js";
 import { describeIrregular } from "../../common/system/irregular-file.js";
 import { sourceFailure } from "./source.js";
 import type { ListedNode, NodeListing, SourceContext } from "./source.js";
-import { decodeTargetFile, invalidTargetFile, isJsonPath } from "./target-groups.js";
+import { SPLIT_HINT, decodeTargetFile, invalidTargetFile, isJsonPath } from "./target-groups.js";
 import { parseTargetFile } from "./target-nodes.js";
 
 /** Polling also detects renames, swapped symbolic links and changes on network file systems. */
@@ -125,8 +125,7 @@ async function readText(path: string): Promise<string> {
   const irregular = describeIrregular(stats);
   if (irregular !== null) throw invalidTargetFile(`it is ${irregular}`, "Set path to a regular file");
   const mibMax = isJsonPath(path) ? MIB_MAX.json : MIB_MAX.yaml;
-  if (stats.size > mibMax * 2 ** 20)
-    throw invalidTargetFile(`it is larger than ${mibMax} MiB`, "Split it, and set path to a pattern with *");
+  if (stats.size > mibMax * 2 ** 20) throw invalidTargetFile(`it is larger than ${mibMax} MiB`, SPLIT_HINT);
   return decodeTargetFile(await readFile(path));
 }
 

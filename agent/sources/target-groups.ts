@@ -46,7 +46,7 @@ export function parseTargetGroups(text: string, path: string): readonly TargetGr
     const labels = parsed.data.labels ?? {};
     entries += targets.length + Object.keys(labels).length;
     if (entries > ENTRIES_MAX)
-      throw invalidTargetFile(`it has more than ${ENTRIES_MAX} targets and labels`, "Split the file");
+      throw invalidTargetFile(`it has more than ${ENTRIES_MAX} targets and labels`, SPLIT_HINT);
     return { targets, labels };
   });
 }
@@ -100,6 +100,8 @@ function toStrictYaml(text: string): string {
     },
   );
 }
+
+export const SPLIT_HINT = "Split it, and set path to a pattern with *";
 
 export function invalidTargetFile(
   problem: string,

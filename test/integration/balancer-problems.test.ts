@@ -63,6 +63,16 @@ balancers:
     await followHint(tier, /An operator rolled back/);
     await problemClears(tier);
 
+    await succeed(tier, "balancers", "rollback", "edge");
+    assert.match((await problemAppears(tier, /An operator rolled back/)).hint, /^Correct the configuration/);
+    await apply('"http-response set-header X-Good 2"');
+    await problemClears(tier);
+
+    await apply('"http-response set-header X-Bad 0"');
+    assert.match((await problemAppears(tier, /Rolled back to the previous/)).hint, /^Correct the settings/);
+    await apply('"http-response set-header X-Good 3"');
+    await problemClears(tier);
+
     await apply('"http-response set-header X-Bad 1"');
     await followHint(tier, /Rolled back to the previous settings/);
     await followHint(tier, /The proxy is unhealthy: health command/);

@@ -13,7 +13,7 @@ import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { coordinatorYaml, startCoordinatorProgram } from "../support/coordinator-program.js";
 import { runDuckctl, succeed } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
-import { followHint, problemClears } from "../support/follow-hint.js";
+import { followHint, problemAppears, problemClears } from "../support/follow-hint.js";
 import { freePorts } from "../support/free-port.js";
 import { needProgram } from "../support/needs.js";
 import { startProblemTier } from "../support/problem-tier.js";
@@ -113,6 +113,11 @@ longTest("the hint for a primary that has an override restores its writes", asyn
   await succeed(tier, "nodes", "disable", "db", a.addr, "--yes");
 
   await followHint(tier, /No primary is available: .* has an override/);
+  await problemClears(tier);
+
+  await succeed(tier, "nodes", "disable", "db", a.addr, "--yes");
+  assert.match((await problemAppears(tier, /has an override/)).hint, /^Switch over to a replica/);
+  [a.role, b.role] = ["replica", "primary"];
   await problemClears(tier);
 });
 

@@ -92,11 +92,13 @@ function lastResultOf(
 }
 
 function refusalHint(balancer: string, { replica: { state } }: ControlContext): string {
-  const clusters = state.config.value.balancers[balancer]?.clusters ?? [];
+  const { clusters = [], mayBeEmpty = false } = state.config.value.balancers[balancer] ?? {};
   const [first] = clusters;
-  return first !== undefined && clusters.every((cluster) => clusterNodes(state, cluster).length === 0)
+  return first !== undefined &&
+    !mayBeEmpty &&
+    clusters.every((cluster) => clusterNodes(state, cluster).length === 0)
     ? `duckctl nodes add ${first} ADDRESS`
-    : "Correct the load balancer's settings: duckctl config edit";
+    : "Correct the configuration: duckctl config edit";
 }
 
 function describeLag(

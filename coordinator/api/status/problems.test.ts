@@ -8,13 +8,15 @@ import { haproxyConfig } from "../../../test/support/haproxy-views.js";
 import { IncidentTier } from "../../../test/support/incident-tier.js";
 import { ScriptedState } from "../../../test/support/scripted-state.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
+import { poolChores } from "../../decide/pools/plan.js";
+import { FEATURE_LEVEL } from "../../state/features.js";
 import { StateMachine } from "../../state/machine.js";
 import type { RunRecord } from "../../state/model.js";
 import { newRun } from "../../state/triggers/new-run.js";
 import type { ControlContext } from "../context.js";
 import { conflictProblems } from "./balancer-problems.js";
 import { heldProblems, nodeProblems } from "./node-problems.js";
-import { poolServerTexts } from "./pool-text.js";
+import { poolProblems, poolServerTexts } from "./pool-text.js";
 import { runProblems } from "./trigger-problems.js";
 
 const EVENT = {
@@ -77,18 +79,61 @@ test("an empty cluster is a problem unless its load balancer may be empty", () =
   assert.deepEqual(hintsOf(true), []);
 });
 
-test("conflicting settings that an older version accepted are a problem until they are corrected", () => {
+test("conflicting settings that an older version accepted are a problem until their hint is followed", () => {
   const script = new ScriptedState("{}");
-  const problemsWith = (blogPort: number) => {
-    script.configure(`{shop: {type: http}, blog: {type: http}}
-balancers:
-  edge: {type: haproxy, mode: file, clusters: [shop, blog], frontends: {shop: {bind: 8080}, blog: {bind: ${blogPort}}}}`);
-    const context = { replica: { state: script.state } } as unknown as ControlContext;
-    return conflictProblems(context).map(({ message, hint }) => `${message}. ${hint}`);
+  const hintsWith = (balancer: string, second = "blog"): string => {
+    script.configure(`{shop: {type: http}, ${second}: {type: http}}
+balancers: {edge: {clusters: [shop, ${second}], ${balancer}}}`);
+    return conflictProblems({ replica: script } as unknown as ControlContext)
+      .map(({ hint }) => hint)
+      .join();
   };
+  const both = (type: string, shop = "", blog = "bind: 8080"): string =>
+    `type: ${type}, mode: file, frontends: {shop: {bind: 8080, ${shop}}, blog: {${blog}}}`;
+  const routes = "routes: [{host: shop.test, cluster: shop}, {host: blog.test, cluster: blog}]";
+  const routed = `type: haproxy, mode: file, frontends: {sites: {bind: 8080, ${routes}}}`;
+  const named = (name: string): string => `options: ["server_name ${name}.test;"]`;
+  const cases = [
+    [both("haproxy"), /own address or port/, both("haproxy", "", "bind: 8081")],
+    [both("haproxy"), /keep one frontend .* "routes"/, routed],
+    [
+      both("haproxy"),
+      /keep one frontend .* "use_backend"/,
+      routed.replace(routes, 'cluster: shop, options: ["use_backend blog if { hdr(host) blog.test }"]'),
+    ],
+    [both("haproxy", routes), /all routes of an address into one frontend/, routed],
+    [both("envoy"), /own address or port/, both("envoy", "", "bind: 8081")],
+    [both("nginx"), /own "server_name"/, both("nginx", named("shop"), `bind: 8080, ${named("blog")}`)],
+  ] as const;
 
-  assert.match(problemsWith(8080).join(), /both listen on :8080.*its own address or port/);
-  assert.deepEqual(problemsWith(8081), []);
+  for (const [conflicting, hint, corrected] of cases) {
+    assert.match(hintsWith(conflicting), hint);
+    assert.equal(hintsWith(corrected), "");
+  }
+  assert.match(hintsWith("type: nginx, mode: include", "Shop"), /^Rename one of the clusters/);
+  assert.equal(hintsWith("type: nginx, mode: include"), "");
+});
+
+test("a pool that waits for an upgrade gets its server after the upgrade", () => {
+  const script = new ScriptedState("{web: {type: tcp, min_active_nodes: 1, pool: {start: serve}}}", 1);
+  const agents = [{ id: "a", isConnected: true, serverCommands: ["serve"], poolServers: new Map() }];
+  const context = { replica: script, fleet: { sessions: () => agents } } as unknown as ControlContext;
+  const hint = () => poolProblems(context)[0]?.hint;
+  const runChores = (): void => {
+    for (const { command } of poolChores({ state: script.state, agents, nowMs: 0, awayMs: () => 0 }))
+      script.apply(command);
+  };
+  const agent = { id: "a", bootId: "1", host: "a", zone: "", labels: {}, version: "1", proxies: [] };
+  script.apply({ type: "agentFound", agent });
+
+  runChores();
+  assert.match(hint() ?? "", /^Upgrade the remaining coordinators/);
+  script.apply({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: "test" });
+  assert.match(poolProblems(context)[0]?.message ?? "", /will be started shortly/);
+  runChores();
+  assert.match(hint() ?? "", /^Wait for the server/);
+  script.apply({ type: "noteServer", id: String(script.state.index), addr: "10.0.0.1:1" });
+  assert.equal(hint(), undefined);
 });
 
 test("a flapping node is a problem until the time that its message names", () => {

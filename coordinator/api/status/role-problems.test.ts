@@ -20,10 +20,17 @@ test("a fenced primary is a problem, whether its agent or a health check reports
   const node = { cluster: "cache", addr: "p:1" };
   script.beginFailover("cache", null, "p:1").endFailover();
 
-  script.apply({
-    type: "noteFence",
-    fence: { id: "f", node, reason: "restarted", sinceMs: SCRIPT_START_MS, durationMs: 0, outcome: "fenced" },
-  });
+  const report = (id: string, outcome: "fenced" | "primary") =>
+    script.apply({
+      type: "noteFence",
+      fence: { id, node, reason: "restarted", sinceMs: SCRIPT_START_MS, durationMs: 0, outcome },
+    });
+
+  report("e", "fenced");
+  assert.notEqual(problem(), undefined);
+  report("e", "primary");
+  assert.equal(problem(), undefined, "its agent has reached the coordinators again");
+  report("f", "fenced");
   assert.match(problem() ?? "", /^The primary p:1 is fenced and rejects writes: it restarted/);
   script.decide("cache/p:1", "down", { isConclusive: true });
   assert.equal(problem(), undefined, "it has exited");

@@ -53,7 +53,7 @@ function runHint({ cluster, trigger, outcome }: RunRecord): string {
     outcome === "failed"
       ? `Fix the cause, then run its actions again: duckctl triggers run ${cluster} ${trigger}`
       : "Fix the cause; the run is retried automatically";
-  return `See the output: duckctl triggers runs ${cluster} ${trigger}. ${next}`;
+  return `See the output: duckctl triggers runs ${cluster} ${trigger} -o yaml. ${next}`;
 }
 
 export function resendProblems({ alerts }: ControlContext): Problem[] {
