@@ -55,9 +55,10 @@ class EtcdMember {
     return this.#child !== null;
   }
 
-  start(): void {
+  /** @param flags Override those that the member was created with. */
+  start(flags: readonly string[] = []): void {
     const [command = "", ...args] = this.#args;
-    const child = spawn(command, args, {
+    const child = spawn(command, [...args, ...flags], {
       stdio: "ignore",
       env: { ...process.env, ETCD_UNSUPPORTED_ARCH: process.arch },
     });

@@ -8,6 +8,7 @@ import type { TLSSocket } from "node:tls";
 import { systemClock } from "../../../common/async/clock.js";
 import type { EtcdConfig } from "../../../common/config/schema/store.js";
 import { withDeadline } from "../../../common/async/deadline.js";
+import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import { createGrpcClient } from "../../../common/grpc/client.js";
 import type { GrpcClient } from "../../../common/grpc/client.js";
 import { parseAddress } from "../../../common/model/address.js";
@@ -128,13 +129,25 @@ export class EtcdConnection {
 /** Reads the files for every connection, so that renewed certificates take effect. */
 function connectTls(address: Address, tls: NonNullable<EtcdConfig["tls"]>, protocol: string): TLSSocket {
   const host = address.kind === "tcp" ? address.host : "localhost";
-  const read = (value: string): string => (isInlinePem(value) ? value : readFileSync(value, "utf8"));
-  return connect({
+  const socket = connect({
     ...address,
-    ...(tls.ca === null ? {} : { ca: read(tls.ca) }),
-    ...(tls.own === null ? {} : { cert: read(tls.own.cert), key: read(tls.own.key) }),
+    ...(tls.ca === null ? {} : { ca: readPem(tls.ca) }),
+    ...(tls.own === null ? {} : { cert: readPem(tls.own.cert), key: readPem(tls.own.key) }),
     ALPNProtocols: [protocol],
     // SNI cannot carry an IP address (RFC 6066). The certificate is still verified against `host`.
     ...(isIP(host) === 0 ? { servername: host } : {}),
   });
+  // etcd rejects a client certificate after the handshake. An HTTP/2 session reports that only when its socket closes.
+  // Not inside the callback, where Node.js is still reading from the socket.
+  return socket.once("error", () => setImmediate(() => socket.destroy()));
+}
+
+function readPem(value: string): string {
+  try {
+    return isInlinePem(value) ? value : readFileSync(value, "utf8");
+  } catch (cause) {
+    const message = `Cannot read a file of coordinator.store.etcd.tls: ${messageOf(cause)}`;
+    const hint = `Restore "${value}", and let the coordinator's user read it`;
+    throw new ClusterduckError("CONFIG_UNREADABLE", message, { cause, hint });
+  }
 }

@@ -63,7 +63,7 @@ describe("etcd authentication", { concurrency: true }, () => {
             await revoke();
             await assert.rejects(write(), {
               code: "PERMISSION_DENIED",
-              hint: /user "duck".* \/clusterduck\/$/,
+              hint: /user "duck".* \/clusterduck\/`/,
             });
             await grant();
           },

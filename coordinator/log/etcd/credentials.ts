@@ -1,5 +1,6 @@
 import { systemClock } from "../../../common/async/clock.js";
 import type { EtcdConfig } from "../../../common/config/schema/store.js";
+import { ClusterduckError } from "../../../common/errors.js";
 import { readSecretFile } from "../../../common/system/secret-file.js";
 import { ETCD_TIMEOUT_MS } from "./connection.js";
 import type { EtcdApi } from "./connection.js";
@@ -59,7 +60,11 @@ export class EtcdCredentials {
   }
 
   async #logIn(api: EtcdApi, { name, passwordFile }: NonNullable<EtcdConfig["user"]>): Promise<void> {
-    const password = await readSecretFile(passwordFile, "password_file");
+    const password = await readSecretFile(passwordFile, "password_file").catch((cause: ClusterduckError) => {
+      // The usual hint is to generate a secret, which etcd would reject.
+      const hint = `Write the password of the etcd user "${name}" to "${passwordFile}", and let the coordinator's user read it`;
+      throw new ClusterduckError(cause.code, cause.message, { cause, hint });
+    });
     const rejected = this.#rejected;
     if (rejected?.password === password && systemClock.monotonicMs() - rejected.atMs < REJECTED_RETRY_MS)
       throw rejected.error;

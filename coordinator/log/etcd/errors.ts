@@ -7,6 +7,7 @@ import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import type { ErrorCode } from "../../../common/errors.js";
 import { TransportError, isUnsent } from "../../../common/grpc/transport-error.js";
 import type { TransportReason } from "../../../common/grpc/transport-error.js";
+import { shellArg } from "../../../common/text/shell-quote.js";
 import type { MemberProblem } from "../replicated-log.js";
 
 type Rule = {
@@ -16,10 +17,13 @@ type Rule = {
 };
 
 /** Without --physical, the defragmentation may start before the compaction has freed anything. */
-export const SHRINK_STEPS =
-  "read the revision from `etcdctl endpoint status -w json`, drop older history with `etcdctl compaction --physical REVISION`, and run `etcdctl defrag --cluster`";
-export const FREE_SPACE_HINT = `Free space in etcd: ${SHRINK_STEPS}. Then run \`etcdctl alarm disarm\``;
-const CHECK_ETCD_HINT = "Check etcd: etcdctl endpoint status --cluster";
+export const QUOTA_HINT =
+  "Restart etcd with a higher --quota-backend-bytes. Or delete the key history of all etcd clients: read the revision from `etcdctl endpoint status -w json`, and run `etcdctl compaction --physical REVISION` and `etcdctl defrag --cluster`";
+export const NO_SPACE_HINT = `${QUOTA_HINT}. In both cases, then run \`etcdctl alarm disarm\``;
+/** A reload does not apply `coordinator.store`. */
+export const THEN_RESTART = "then restart the coordinator";
+const CHECK_ETCD_HINT =
+  "Start etcd, or repair its network or disk: a majority of its members must work. Check each member with `etcdctl endpoint status`";
 
 /** With each of these errors, etcd has rejected the request without applying it. */
 const RULES = {
@@ -33,7 +37,7 @@ const RULES = {
     text: /user name is empty/,
     code: "UNAUTHENTICATED",
     hint: () =>
-      "etcd requires authentication: set coordinator.store.etcd.user and password_file, or use a client certificate whose common name is an etcd user",
+      `etcd requires authentication: set coordinator.store.etcd.user and password_file, or use a client certificate whose common name is an etcd user, ${THEN_RESTART}`,
   },
   authDisabled: { text: /authentication is not enabled/, code: "UNREACHABLE" },
   wrongPassword: {
@@ -46,13 +50,14 @@ const RULES = {
     text: /permission denied/,
     code: "PERMISSION_DENIED",
     hint: ({ user, prefix }) =>
-      `Give ${user === null ? "the etcd user named in the client certificate" : `the etcd user "${user.name}"`} read and write access to the prefix: etcdctl role grant-permission ROLE readwrite --prefix=true ${prefix}/`,
+      `Give ${user === null ? "the etcd user named in the client certificate" : `the etcd user "${user.name}"`} read and write access to the prefix: \`etcdctl role grant-permission ROLE readwrite --prefix=true ${prefix}/\`, then \`etcdctl user grant-role ${user === null ? "USER" : shellArg(user.name)} ROLE\``,
   },
-  noSpace: { text: /database space exceeded/, code: "DISK_FULL", hint: () => FREE_SPACE_HINT },
+  noSpace: { text: /database space exceeded/, code: "DISK_FULL", hint: () => NO_SPACE_HINT },
   corrupt: {
     text: /corrupt cluster/,
     code: "UNREACHABLE",
-    hint: () => "Replace the corrupt etcd member (etcdctl alarm list), then run etcdctl alarm disarm",
+    hint: () =>
+      "Find the corrupt member with `etcdctl alarm list` and etcd's log. If a majority is intact, replace that member, which deletes its copy of the data: `etcdctl member remove ID`, `etcdctl member add NAME --peer-urls URL`, and start it with an empty data directory. Then run `etcdctl alarm disarm`. Otherwise restore etcd from a backup, which loses later changes",
   },
   overloaded: {
     text: /too many requests/,
@@ -100,17 +105,28 @@ export function isWriteBlocked(thrown: unknown): boolean {
   return isEtcdError(thrown, "noUser", "wrongPassword", "permissionDenied", "noSpace", "corrupt");
 }
 
-const CA_HINT = "Set coordinator.store.etcd.tls.ca to the CA that issued etcd's certificates";
-const ENDPOINT_HINT =
-  "Check that coordinator.store.etcd.endpoints lists etcd's client URLs, usually port 2379";
 const TRANSPORT_HINTS: Partial<Record<TransportReason, string>> = {
-  closed: `${CHECK_ETCD_HINT}. If it requires TLS or a client certificate, set coordinator.store.etcd.tls`,
-  notGrpc: ENDPOINT_HINT,
-  unknownHost: ENDPOINT_HINT,
-  notTls: "etcd does not use TLS on this port: use http:// endpoints and remove coordinator.store.etcd.tls",
-  unknownIssuer: CA_HINT,
-  certificateExpired: "Renew etcd's server certificate",
+  notGrpc: `Set coordinator.store.etcd.endpoints to etcd's client URLs (usually port 2379), ${THEN_RESTART}`,
+  unknownHost: `Repair name resolution. Or correct coordinator.store.etcd.endpoints, ${THEN_RESTART}`,
+  unknownIssuer: `Set coordinator.store.etcd.tls.ca to the CA that issued etcd's certificates, ${THEN_RESTART}`,
+  certificateExpired: "Renew etcd's server certificate, or correct this host's clock if it is ahead",
+  certificateNotYetValid:
+    "Correct this host's clock if it is behind. Otherwise issue etcd's server certificate again",
 };
+
+function connectionHint({ reason, message }: TransportError, { tls }: EtcdConfig): string {
+  // etcd just closes a connection that uses the wrong protocol.
+  if (reason === "closed" || reason === "notTls") {
+    return tls === null
+      ? `${CHECK_ETCD_HINT}. If etcd requires TLS, set coordinator.store.etcd.tls, ${THEN_RESTART}`
+      : `${CHECK_ETCD_HINT}. If etcd does not use TLS, use http:// endpoints and remove coordinator.store.etcd.tls, ${THEN_RESTART}`;
+  }
+  if (/alert .*(certificate|unknown ca)/.test(message))
+    return `etcd requires a valid client certificate from its CA: set coordinator.store.etcd.tls.cert and key, ${THEN_RESTART}`;
+  if (message.includes("altnames"))
+    return "Add the host of each endpoint in coordinator.store.etcd.endpoints to etcd's server certificate";
+  return TRANSPORT_HINTS[reason] ?? CHECK_ETCD_HINT;
+}
 
 /** Turns the failure of a gRPC call or of a watch into an error whose hint is about etcd. */
 export function classifyEtcdError(thrown: unknown, config: EtcdConfig): unknown {
@@ -118,7 +134,7 @@ export function classifyEtcdError(thrown: unknown, config: EtcdConfig): unknown 
   if (thrown instanceof TransportError && !thrown.isSent) {
     // The gRPC client's explanations assume that the server is a coordinator.
     const plain = thrown.cause instanceof TransportError ? thrown.cause : thrown;
-    return plain.explained(plain.message, TRANSPORT_HINTS[plain.reason] ?? CHECK_ETCD_HINT);
+    return plain.explained(plain.message, connectionHint(plain, config));
   }
   const [message] = /\b(?:etcdserver|auth|mvcc|grpc): .*/.exec(messageOf(thrown)) ?? [];
   if (message === undefined) return thrown;

@@ -3,7 +3,7 @@ import { messageOf } from "../../../common/errors.js";
 import { formatBytes } from "../../../common/text/format-bytes.js";
 import type { MemberProblem } from "../replicated-log.js";
 import type { EtcdContext } from "./context.js";
-import { FREE_SPACE_HINT, isEtcdError, SHRINK_STEPS } from "./errors.js";
+import { isEtcdError, NO_SPACE_HINT, QUOTA_HINT, THEN_RESTART } from "./errors.js";
 
 type MaintenanceOptions = Pick<EtcdContext, "client" | "keys" | "clock" | "logger"> & {
   /** Whether the leader compacts etcd's history. */
@@ -14,6 +14,8 @@ type MaintenanceOptions = Pick<EtcdContext, "client" | "keys" | "clock" | "logge
 /** How much history a compaction keeps, as in Kubernetes. */
 const HISTORY_MS = 5 * 60_000;
 const SPACE_CHECK_MS = 30_000;
+/** While a warning is shown, so that it disappears soon after its cause. */
+const RECHECK_MS = 3_000;
 const QUOTA_WARNING_SHARE = 0.8;
 /** The revision of an empty etcd. Compacting it discards nothing, and shows whether this user may compact. */
 const FIRST_REVISION = 1n;
@@ -21,7 +23,7 @@ const FIRST_REVISION = 1n;
 const COMPACTION_DENIED: MemberProblem = {
   message:
     "etcd allows only root to compact its history. Unless etcd compacts automatically, its database grows until it rejects all changes",
-  hint: "Start etcd with --auto-compaction-retention=1h, then set coordinator.store.etcd.compact to false",
+  hint: `Start etcd with --auto-compaction-retention=1h, set coordinator.store.etcd.compact to false, ${THEN_RESTART}`,
 };
 
 type Task = "compaction" | "space";
@@ -70,7 +72,7 @@ export class EtcdMaintenance {
           logger.warn("etcd.maintenance_failed", { task, message: messageOf(thrown) });
         hasFailed = true;
       }
-      await clock.sleep(everyMs, signal);
+      await clock.sleep(this.#warnings.has(task) ? RECHECK_MS : everyMs, signal);
     }
   }
 
@@ -98,7 +100,7 @@ export class EtcdMaintenance {
       throw thrown;
     });
     if (status?.errors.some((error) => error.includes("NOSPACE")) === true)
-      return { message: "etcd has raised its NOSPACE alarm and rejects all changes", hint: FREE_SPACE_HINT };
+      return { message: "etcd has raised its NOSPACE alarm and rejects all changes", hint: NO_SPACE_HINT };
     let [usedBytes, quotaBytes] = [Number(status?.dbSize ?? 0), Number(status?.dbSizeQuota ?? 0)];
     // Before etcd 3.6, only the metrics have the quota.
     if (quotaBytes === 0) {
@@ -109,7 +111,7 @@ export class EtcdMaintenance {
     if (quotaBytes <= 0 || usedBytes < quotaBytes * QUOTA_WARNING_SHARE) return null;
     return {
       message: `etcd's database uses ${formatBytes(usedBytes)} of its quota of ${formatBytes(quotaBytes)}. At the quota, etcd rejects all changes`,
-      hint: `Raise etcd's --quota-backend-bytes, or free space: ${SHRINK_STEPS}`,
+      hint: QUOTA_HINT,
     };
   }
 }
