@@ -178,6 +178,8 @@ export const SINCE = {
   currentRenewalProblems: 22,
   /** Checks have `proxy_protocol` and `mysql_user`. */
   checkHandshakes: 22,
+  /** A joined agent whose certificate has expired may join again with a token for its name. */
+  expiredAgentRejoin: 22,
 } as const;
 
 export type Feature = keyof typeof SINCE;

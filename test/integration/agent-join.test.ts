@@ -21,6 +21,7 @@ import { startCoordinatorTier } from "../support/coordinator-tier.js";
 import { runDuckctl, succeed } from "../support/duckctl.js";
 import type { CliResult } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
+import { followHint, problemAppears, problemClears } from "../support/follow-hint.js";
 import { freePort } from "../support/free-port.js";
 import { runProgram } from "../support/program.js";
 import type { RunningProgram } from "../support/program.js";
@@ -334,6 +335,36 @@ longTest(
     assert.match(JSON.stringify(ended), /expired at .*duckctl agents add web-1/);
   },
 );
+
+longTest("a joined agent's expiring or expired certificate is replaced as the hint says", async (t) => {
+  const tier = await startTier(t);
+  const host = newHost(t);
+  const token = (await succeed(tier, ...AGENTS_ADD)).trim();
+  assert.equal((await host.join(tier.grpc, token, "--id", "web-1")).code, 0);
+  await tier.restartAt(70 * DAY_MS);
+  // The agent does not renew, because its clock is behind.
+  let agent = await host.start();
+
+  assert.match((await problemAppears(tier, /web-1: .* expires in/)).hint, /Fix that, and restart the agent/);
+  await agent.kill();
+  agent = await host.start(startingAt(70 * DAY_MS));
+  await problemClears(tier);
+
+  await tier.restartAt(160 * DAY_MS - 600_000);
+  await problemAppears(tier, /web-1: .* expires in/);
+  await agent.kill();
+  await problemAppears(tier, /web-1: .*disconnected/);
+  const lateMs = 160 * DAY_MS + 600_000;
+  await tier.restartAt(lateMs);
+  const after = async (printed: string): Promise<void> => {
+    const [, args = ""] = /duck-agent (join .*)/.exec(printed) ?? [];
+    const joining = host.run([...args.split(" "), "--no-start"], startingAt(lateMs));
+    assert.equal(await joining.ended, 0, joining.text());
+    await host.start(startingAt(lateMs));
+  };
+  await followHint(tier, /web-1: .* expired/, { after });
+  await problemClears(tier);
+});
 
 longTest("a flood of unauthenticated connections does not prevent a host from joining", async (t) => {
   const tier = await startTier(t);

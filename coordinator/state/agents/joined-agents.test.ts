@@ -72,6 +72,37 @@ test("the name of an agent with a CA-signed certificate is taken too", () => {
   assert.match(refusalOf(join("web-1", "aa")), /Agent "web-1" already exists on web-1/);
 });
 
+test("only a token for its exact name lets a lost agent with an expired certificate join again", () => {
+  const agent = { id: "web-1", bootId: "b", host: "web-1", zone: "", labels: {}, version: "1", proxies: [] };
+  const rejoins = ({
+    names = "web-1",
+    level = FEATURE_LEVEL,
+    atMs = 3_000,
+    isLost = true,
+    hasJoined = true,
+  }) => {
+    const { apply, join } = tierWith(names);
+    apply({ type: "raiseFeatureLevel", level, version: "1.0.0" });
+    if (hasJoined) join("web-1", "aa", 1_000, 2_000);
+    apply({ type: "agentFound", agent });
+    if (isLost) apply({ type: "agentLost", agentId: "web-1", bootId: "b", cause: "" });
+    // Any join drops the expired certificates that are not needed.
+    const certificate = { fingerprint: "cc", endsAtMs: DAY_MS };
+    apply({ type: "certifyAgent", agentId: "web-2", certificate, shown: { isSharedToken: true } }, atMs);
+    return join("web-1", "bb", atMs).isAccepted;
+  };
+
+  assert.ok(rejoins({}));
+  for (const change of [
+    { names: "web-*" },
+    { level: 21 },
+    { atMs: 1_500 },
+    { isLost: false },
+    { hasJoined: false },
+  ])
+    assert.ok(!rejoins(change), JSON.stringify(change));
+});
+
 test("a renewal keeps the current certificate valid, and an agent can renew only its own", () => {
   const { machine, join, apply } = tierWith();
   join("web-1", "aa");

@@ -3,6 +3,7 @@ import { counted } from "../../../common/text/plural.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import type { AgentCertificate, JoinTokenRecord } from "../access/model.js";
+import { allows } from "../features.js";
 import type { CommandResult, StateView } from "../model.js";
 
 /*
@@ -36,8 +37,9 @@ export function certifyAgent(context: ApplyContext, command: CertifyAgentCommand
   const existing = unexpired(state.joinedAgents.get(agentId), atMs);
   if (hasFingerprint(existing, certificate.fingerprint)) return ACCEPTED;
   for (const [id, certificates] of state.joinedAgents) {
-    // An expired certificate still shows that the shared token may register this name again.
-    const mayRejoin = hasUsedSharedToken(certificates) && state.agents.has(id);
+    // An expired certificate still shows that a token may register this name again.
+    const mayRejoin =
+      (allows(state, "expiredAgentRejoin") || hasUsedSharedToken(certificates)) && state.agents.has(id);
     if (!mayRejoin && unexpired(certificates, atMs).length === 0) state.joinedAgents.delete(id);
   }
   // The current certificate stays valid until it expires, because the agent may fail to save the new one.
@@ -54,7 +56,7 @@ export function certifyAgent(context: ApplyContext, command: CertifyAgentCommand
 
 /** Why the certificate cannot be registered. Null if it can. */
 export function refusalToCertify(
-  state: Pick<StateView, "agents" | "joinedAgents" | "joinTokens">,
+  state: Pick<StateView, "agents" | "joinedAgents" | "joinTokens" | "featureLevel">,
   { agentId, certificate, shown }: Omit<CertifyAgentCommand, "type">,
   atMs: number,
 ): string | null {
@@ -68,9 +70,17 @@ export function refusalToCertify(
     return isTooSoon ? `Agent "${agentId}" has already renewed its certificate in the last 24 hours` : null;
   }
   if ("isSharedToken" in shown) return sharedTokenRefusal(state, agentId, existing.length > 0);
+  const token = state.joinTokens.get(shown.token);
+  // Only a token for exactly this name shows that the operator means the existing agent.
+  const isRejoin =
+    allows(state, "expiredAgentRejoin") &&
+    token?.agents?.names === agentId &&
+    state.joinedAgents.has(agentId) &&
+    existing.length === 0 &&
+    state.agents.get(agentId)?.state !== "connected";
   return (
-    agentTokenRefusal(state.joinTokens.get(shown.token), agentId, atMs) ??
-    nameRefusal(state, agentId, existing.length > 0)
+    agentTokenRefusal(token, agentId, atMs) ??
+    (isRejoin ? null : nameRefusal(state, agentId, existing.length > 0))
   );
 }
 
