@@ -36,7 +36,7 @@ export type ConditionWatchOptions = {
   readonly replica: Pick<Replica, "state" | "propose">;
   readonly watch: Pick<TierWatch, "members">;
   readonly agents: () => readonly AgentCertificateInfo[];
-  readonly tls: Pick<TlsSource, "material"> | null;
+  readonly tls: Pick<TlsSource, "material" | "wallMs"> | null;
   /** Finds the expiring and renewed certificates of nodes. */
   readonly nodeCertificates: LeaderWatch;
   readonly lostAgents: LeaderWatch;
@@ -64,6 +64,8 @@ export type ConditionInputs = {
   readonly agents: readonly AgentCertificateInfo[];
   /** Unix milliseconds. */
   readonly wallMs: number;
+  /** The host's time, by which TLS validates certificates. Unlike `wallMs` (the default), it follows a corrected clock. */
+  readonly hostWallMs?: number | undefined;
 };
 
 /**
@@ -88,6 +90,7 @@ export function watchConditions(options: ConditionWatchOptions): () => void {
       caCertificates: tls?.material.authorities ?? [],
       agents: isLeader && allows(replica.state, "agentCertificates") ? agents() : [],
       wallMs: clock.wallMs(),
+      hostWallMs: tls?.wallMs(),
     });
     if (command !== null) await replica.propose(command, `coordinator:${id}`);
     if (!isLeader || !allows(replica.state, "nodeCertificates")) return;
@@ -133,7 +136,8 @@ function missingMembersOf({ isLeader, members, wallMs }: ConditionInputs): reado
 }
 
 function expiringCertificatesOf(inputs: ConditionInputs): readonly ConditionRecord[] {
-  const { id, isLeader, ownCertificate, renewal, caCertificates, wallMs } = inputs;
+  const { id, isLeader, ownCertificate, renewal, caCertificates } = inputs;
+  const wallMs = inputs.hostWallMs ?? inputs.wallMs;
   const withLabel = (certificate: Certificate, coordinator: string) => ({
     certificate,
     coordinator,

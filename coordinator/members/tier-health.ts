@@ -162,7 +162,7 @@ export function describeNoLeader(
   if (members.length === 0) {
     return {
       message: `Coordinator "${selfId}" is waiting for the leader to add it as a member`,
-      hint: "Run duckctl coordinators list against another coordinator",
+      hint: `The leader must be running and able to reach the Raft address of ${selfId}. Check on another coordinator: duckctl --server ADDRESS coordinators list -o wide`,
     };
   }
   const refusing = members.filter(({ problem }) => problem !== undefined);
@@ -177,7 +177,7 @@ export function describeNoLeader(
     const names = members.map(({ id }) => id).join(", ");
     return {
       message: `No leader in term ${term}: coordinator "${selfId}" is not in its own member list (${names}). It was removed, or it has just joined and is not up to date yet`,
-      hint: `Run duckctl coordinators list against another coordinator. If ${selfId} is not listed, stop it. To add it again, give it a new coordinator.id and an empty data directory, and run: duckctl coordinators add NEW_ID`,
+      hint: `Check on another coordinator: duckctl --server ADDRESS coordinators list. If ${selfId} is not listed, stop it. To add it again, give it a new coordinator.id and an empty data directory, and run: duckctl coordinators add NEW_ID`,
     };
   }
   const ownProblem = members.find(({ isSelf }) => isSelf)?.trouble;

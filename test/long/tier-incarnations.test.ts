@@ -141,10 +141,9 @@ test("members that return after recover-quorum ran without them are kept out of 
   assert.equal((await tier.ask(old.id, "nodes", "list", "-o", "name")).out.trim(), "");
 
   const atFirst = operatorAt(tier, "c1");
-  const { message, hint } = await problemAppears(atFirst, /^coordinator c[23]: Rejected/);
-  assert.match(await runHint(atFirst, hint), /c4/);
+  const { hint } = await problemAppears(atFirst, /^coordinator c[23]: Rejected/);
   await Promise.all([second, third].map((member) => stopMember(member)));
-  await addCoordinatorAsHinted(t, atFirst, message, "c5");
+  await addCoordinatorAsHinted(t, atFirst, hint, "c5");
   await problemClears(atFirst, /^coordinator/);
 });
 

@@ -37,7 +37,7 @@ export class MemoryNetwork {
               id: other,
               isConnected,
               problem: isConnected ? null : "cut off",
-              isRefused: false,
+              refusal: null,
               droppedMessages: 0,
             };
           }),

@@ -20,6 +20,7 @@ test("the status reports expiring certificates of agents and other coordinators"
   const problems = peerCertificateProblems({
     replica: { state },
     coordinatorId: "c1",
+    tier: { members: () => [] },
     clock: { wallMs: () => 10 * DAY_MS },
   } as never);
 
@@ -47,5 +48,8 @@ test("a clock that is behind is one problem, and renewal is advised only for a c
 
   assert.match(behind, /^Its clock is probably behind: it shows 1970-.* \| Correct the clock/);
   assert.deepEqual([behind.includes("renew"), more], [false, []]);
-  assert.match(expired, /expired 2h ago; the coordinator's clock shows .* \| duckctl tls renew/);
+  assert.match(
+    expired,
+    /expired 2h ago; the coordinator's clock shows .* \| If .* correct the clock .* duckctl tls renew/,
+  );
 });

@@ -37,24 +37,38 @@ export function ownCertificateProblems({ tls, coordinatorId }: ControlContext): 
       const hint = certificate.isAuthority ? authorityHint(authorities) : renewalHint(problem, tls);
       if (severity === "warning") return { severity, subject, message, hint };
       // A clock that runs ahead has the same symptom.
-      return { severity, subject, message: `${message}; the coordinator's clock shows ${now}`, hint };
+      return {
+        severity,
+        subject,
+        message: `${message}; the coordinator's clock shows ${now}`,
+        hint: `If that time is wrong, correct the clock (NTP) on its host. Otherwise: ${hint}`,
+      };
     });
 }
 
 /** The certificates of agents and other coordinators, from the replicated state. */
-export function peerCertificateProblems({ replica, coordinatorId, clock, tls }: ControlContext): Problem[] {
+export function peerCertificateProblems({
+  replica,
+  coordinatorId,
+  clock,
+  tls,
+  tier,
+}: ControlContext): Problem[] {
   const { conditions, joinedAgents } = replica.state;
   return [...conditions.values()].flatMap((condition): Problem[] => {
     if (condition.kind !== "ending") return [];
     const { agent, coordinator, certificate, endsAtMs, renewalProblem } = condition;
     if (agent === undefined && (coordinator === "" || coordinator === coordinatorId)) return [];
+    // The coordinator's own report is newer, and is judged by its own clock.
+    const { observed = [] } = tier.members().find(({ id }) => id === coordinator) ?? {};
+    if (observed.some(({ message }) => message.includes(`certificate of ${certificate}`))) return [];
     return [
       {
-        ...expiry(certificate, endsAtMs, clock.wallMs(), renewalProblem),
+        ...expiry(certificate, endsAtMs, (tls ?? clock).wallMs(), renewalProblem),
         subject: agent === undefined ? `coordinator ${coordinator}` : `agent ${agent}`,
         hint:
           agent !== undefined && joinedAgents.has(agent)
-            ? `The agent's log shows why the renewal failed. If the certificate has expired, join again: duckctl agents add ${agent}`
+            ? `The agent's log shows why the renewal failed. Fix that, and restart the agent. If the certificate has expired, join again with the command that this prints: duckctl agents add ${agent}`
             : renewalHint(renewalProblem, tls),
       },
     ];

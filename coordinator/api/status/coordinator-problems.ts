@@ -58,8 +58,10 @@ export function leadershipProblems({ log, tier, clock }: ControlContext): Proble
 }
 
 function missingHint(missing: readonly MemberHealth[]): string {
-  // A coordinator that reports a fault is running, and the fault has its own hint.
-  const silent = missing.filter(({ trouble }) => trouble === undefined).map(({ id }) => id);
+  // A coordinator that reports a fault or is rejected has its own problem, with the hint for that cause.
+  const silent = missing
+    .filter(({ trouble, problem }) => (trouble ?? problem) === undefined)
+    .map(({ id }) => id);
   if (silent.length === 0)
     return `Fix the problem that is reported for ${missing.map(({ id }) => id).join(", ")}`;
   const id = silent.length === 1 ? silent[0] : "ID";

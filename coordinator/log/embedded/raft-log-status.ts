@@ -40,10 +40,6 @@ type StatusSource = {
   readonly deliveredIndex: number;
 };
 
-/** The message of a refused connection ends with its remedy. */
-const LIST_MEMBERS_HINT =
-  "Compare the IDs and addresses with duckctl coordinators list -o wide, then do as the message says";
-
 export function raftLogStatus(source: StatusSource): RaftLogStatus {
   const { core, storage, activity, trouble, deliveredIndex, links } = source;
   return {
@@ -63,7 +59,7 @@ export function raftLogStatus(source: StatusSource): RaftLogStatus {
       const isSelf = member.id === core.id;
       const progress = core.peers.find(({ id }) => id === member.id);
       const link = isSelf ? null : (links.find(({ id }) => id === member.id) ?? null);
-      const isUnreachable = link?.isConnected === false && link.problem !== null && !link.isRefused;
+      const isUnreachable = link?.isConnected === false && link.problem !== null && link.refusal === null;
       return {
         ...member,
         silentMs: isSelf ? 0 : activity.silentMs(member.id),
@@ -75,12 +71,11 @@ export function raftLogStatus(source: StatusSource): RaftLogStatus {
         ...problemOf(progress, links, member.id),
       };
     }),
-    refusedPeers: links
-      .filter(({ id, isRefused }) => isRefused && !core.membership.some((member) => member.id === id))
-      .map(({ id, problem }) => ({
-        id: coordinatorIdOf(id),
-        problem: { message: problem ?? "", hint: LIST_MEMBERS_HINT },
-      })),
+    refusedPeers: links.flatMap(({ id, refusal }) =>
+      refusal === null || core.membership.some((member) => member.id === id)
+        ? []
+        : [{ id: coordinatorIdOf(id), problem: refusal }],
+    ),
   };
 }
 
@@ -98,9 +93,8 @@ function problemOf(
       },
     };
   }
-  const link = links.find((each) => each.id === id);
-  if (link?.isRefused !== true) return {};
-  return { problem: { message: link.problem ?? "", hint: LIST_MEMBERS_HINT } };
+  const problem = links.find((each) => each.id === id)?.refusal ?? null;
+  return problem === null ? {} : { problem };
 }
 
 /** Tracks when each peer was last in contact, so that operators can see which member or link is down. */

@@ -92,12 +92,12 @@ longTest(
 
     one.follow([two]);
 
-    await until(() => one.transport.links()[0]?.isRefused === true, "it is refused");
+    await until(() => one.transport.links()[0]?.refusal ?? null, "it is refused");
     const expected =
       /Rejected coordinator "c1": it belongs to the original coordinator tier t, but "c2" belongs to a restored copy \(incarnation 5eed\) of coordinator tier t\. recover-quorum or snapshot restore .* duckctl coordinators add NEW_ID/;
     assert.match(one.transport.links()[0]?.problem ?? "", expected);
     const [seen] = two.transport.links();
-    assert.deepEqual([seen?.id, seen?.isRefused, seen?.isConnected], ["c1", true, false]);
+    assert.deepEqual([seen?.id, seen?.refusal !== null, seen?.isConnected], ["c1", true, false]);
     assert.match(seen?.problem ?? "", expected);
     const snapshot = await one.transport.sendSnapshot(snapshotTo("c2"), contentOf(new Uint8Array(1)));
     assert.equal(snapshot, false);

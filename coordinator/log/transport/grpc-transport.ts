@@ -167,11 +167,12 @@ class Transport implements GrpcTransport {
     return [...ids].sort().map((id) => {
       const connection = this.#connections.get(id);
       const inbound = this.#inbound.get(id);
+      const refusal = connection?.refusal ?? refused.get(id) ?? null;
       return {
         id,
         isConnected: connection?.isConnected === true || inbound !== undefined,
-        problem: connection?.problem ?? refused.get(id) ?? null,
-        isRefused: connection?.isRefused === true || refused.has(id),
+        problem: connection?.problem ?? (refusal && `${refusal.message}. ${refusal.hint}`),
+        refusal,
         droppedMessages: (connection?.queue.dropped ?? 0) + (inbound?.queue.dropped ?? 0),
       };
     });

@@ -4,7 +4,9 @@ import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logging/logger.js";
 import type { TlsIdentity } from "../../../common/tls/identity.js";
+import { issueCommand } from "../../../common/tls/problems.js";
 import { coordinatorIdOf } from "../raft-id.js";
+import type { MemberProblem } from "../replicated-log.js";
 
 /** This member's view of the membership. A peer that it does not know yet must present a membership proof. */
 export type MemberRoster = {
@@ -73,7 +75,7 @@ export function verifySender(
     throw new ClusterduckError(
       "CONFLICT",
       `Rejected coordinator "${from}": it belongs to coordinator tier ${clusterId}, but "${own.memberId}" belongs to ${own.clusterId}`,
-      { hint: `Check the address that "${from}" uses for "${to}", and the data directory of "${from}"` },
+      { hint: `${wrongAddressHint(to)}. Each coordinator must use its own data directory` },
     );
   }
   const [theirs, ours] = [incarnationOf(sender), incarnationOf(own)];
@@ -84,7 +86,7 @@ export function verifySender(
     throw new ClusterduckError(
       "CONFLICT",
       `Rejected messages for coordinator "${to}": this is coordinator "${own.memberId}"`,
-      { hint: `Check the Raft address of "${to}": duckctl coordinators list -o wide` },
+      { hint: wrongAddressHint(to) },
     );
   }
   if (from === own.memberId) {
@@ -94,6 +96,25 @@ export function verifySender(
       { hint: "Give each coordinator a unique coordinator.id" },
     );
   }
+}
+
+export function wrongAddressHint(id: string): string {
+  return `Check the Raft address of "${id}": duckctl coordinators list -o wide. Stop or move any other coordinator that listens there, and start "${id}" there`;
+}
+
+/** Describes a failed connection to a peer if one side has rejected the other. Otherwise null. */
+export function refusalOf(
+  { code, message, hint }: ClusterduckError,
+  peer: { readonly id: string },
+): MemberProblem | null {
+  if (code === "CONFLICT" || code === "PERMISSION_DENIED")
+    return { message, hint: hint ?? wrongAddressHint(peer.id) };
+  if (code !== "UNAUTHENTICATED") return null;
+  // The error's own hint is for a client of a correct coordinator. Between peers, either side may be at fault.
+  return {
+    message,
+    hint: `Check that "${peer.id}" is the coordinator at that address, that both hosts have the correct time, and that both have a valid certificate from the same CA: duckctl tls show FILE. To replace a coordinator's certificate, run on the host that has the CA key: ${issueCommand("member")} --replace. Then copy the new files and ca.crt to that coordinator`,
+  };
 }
 
 /** Protocol constant: `recover-quorum` of every released version recognises a removal by this message suffix. */
@@ -156,7 +177,7 @@ const REFUSAL_EXPIRY_MS = 10_000;
 export class RefusedPeers {
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly #refused = new Map<string, { readonly problem: string; readonly atMs: number }>();
+  readonly #refused = new Map<string, { readonly problem: MemberProblem; readonly atMs: number }>();
 
   constructor({ clock, logger }: { readonly clock: Clock; readonly logger: Logger }) {
     this.#clock = clock;
@@ -164,14 +185,13 @@ export class RefusedPeers {
   }
 
   record({ from, message, hint = "" }: IncarnationMismatch): void {
-    const problem = `${message}. ${hint}`;
-    if (this.problems().get(from) !== problem)
-      this.#logger.warn("raft.peer_refused", { peer: from, problem });
-    this.#refused.set(from, { problem, atMs: this.#clock.monotonicMs() });
+    if (this.problems().get(from)?.message !== message)
+      this.#logger.warn("raft.peer_refused", { peer: from, problem: `${message}. ${hint}` });
+    this.#refused.set(from, { problem: { message, hint }, atMs: this.#clock.monotonicMs() });
   }
 
   /** Maps each rejected peer to the reason and the hint for the operator. */
-  problems(): ReadonlyMap<string, string> {
+  problems(): ReadonlyMap<string, MemberProblem> {
     const nowMs = this.#clock.monotonicMs();
     for (const [from, { atMs }] of this.#refused)
       if (nowMs - atMs > REFUSAL_EXPIRY_MS) this.#refused.delete(from);

@@ -41,7 +41,7 @@ test("no messages are exchanged with a server that presents another member's cer
 
   assert.match(
     one.transport.links()[0]?.problem ?? "",
-    /its certificate is for member "c3", but coordinator "c2" was expected\. Correct the coordinator's address/,
+    /its certificate is for member "c3", but coordinator "c2" was expected\. Check that "c2" is the coordinator at that address/,
   );
   assert.deepEqual([one.messages, impostor.messages], [[], []]);
 });

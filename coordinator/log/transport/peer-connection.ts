@@ -9,7 +9,8 @@ import type { TlsSource } from "../../../common/tls/source.js";
 import { untilAborted, withAnySignal } from "../../../common/async/any-signal.js";
 import { RaftService } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import { coordinatorIdOf } from "../raft-id.js";
-import { verifySender } from "./peer-auth.js";
+import type { MemberProblem } from "../replicated-log.js";
+import { refusalOf, verifySender, wrongAddressHint } from "./peer-auth.js";
 import type { LocalIdentity } from "./peer-auth.js";
 import { decodeEnvelope, MAX_FRAME_BYTES } from "./codec.js";
 import type { ReceivedEnvelope } from "./codec.js";
@@ -67,7 +68,7 @@ export class PeerConnection {
   #sending = new AbortController();
   #isConnected = false;
   #isOverdue = false;
-  #isRefused = false;
+  #refusal: MemberProblem | null = null;
   #failures = 0;
   #problem: string | null = null;
 
@@ -95,9 +96,9 @@ export class PeerConnection {
     return this.#problem;
   }
 
-  /** Whether one side rejected the other, which only an operator can resolve. */
-  get isRefused(): boolean {
-    return this.#isRefused;
+  /** Why one side rejected the other, which only an operator can resolve. Otherwise null. */
+  get refusal(): MemberProblem | null {
+    return this.#refusal;
   }
 
   /** Skips the current backoff, because the peer is known to be up. */
@@ -238,15 +239,16 @@ export class PeerConnection {
     this.#isOverdue = false;
     if (this.#isConnected) return;
     this.#isConnected = true;
-    this.#isRefused = false;
+    this.#refusal = null;
     this.#problem = null;
     this.#options.logger.info("raft.peer_connected", { peer: this.#peer.id, address: this.#peer.address });
   }
 
   /** Logs a problem when it changes, not on every attempt. */
   #reportProblem(error: ClusterduckError): void {
-    this.#isRefused = error.code === "CONFLICT" || error.code === "PERMISSION_DENIED";
-    const problem = error.hint === undefined ? error.message : `${error.message}. ${error.hint}`;
+    this.#refusal = refusalOf(error, this.#peer);
+    const { message, hint } = this.#refusal ?? error;
+    const problem = hint === undefined ? message : `${message}. ${hint}`;
     if (problem === this.#problem) return;
     this.#problem = problem;
     const { id, address } = this.#peer;
@@ -256,7 +258,7 @@ export class PeerConnection {
   #wrongPeerError(found: string): ClusterduckError {
     const { id, address } = this.#peer;
     return new ClusterduckError("CONFLICT", `${address} belongs to coordinator "${found}", not to "${id}"`, {
-      hint: `Check the Raft address of "${id}": duckctl coordinators list -o wide`,
+      hint: wrongAddressHint(id),
     });
   }
 }

@@ -1,5 +1,5 @@
 import type { RaftMessage, MessageOf } from "../raft/message.js";
-import type { ByteChunks } from "../replicated-log.js";
+import type { ByteChunks, MemberProblem } from "../replicated-log.js";
 
 export type Peer = { readonly id: string; readonly address: string };
 
@@ -9,8 +9,8 @@ export type PeerLink = {
   readonly isConnected: boolean;
   /** Why the peer is not connected. Null if it is connected, or before the first attempt. */
   readonly problem: string | null;
-  /** Whether one side rejected the other, which only an operator can resolve. */
-  readonly isRefused: boolean;
+  /** Why one side rejected the other, which only an operator can resolve. Otherwise null. */
+  readonly refusal: MemberProblem | null;
   /** Messages dropped since startup because the peer was unreachable or slow. */
   readonly droppedMessages: number;
 };
