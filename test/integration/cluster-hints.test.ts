@@ -106,6 +106,26 @@ void describe("cluster hints", { concurrency: true }, () => {
     assert.equal(await send(restarted, "INCR", "key"), "2");
   });
 
+  longTest("a hung primary that responds again stays the primary", async (t) => {
+    const primary = await start(t);
+    const replica = await start(t, { replicaof: `127.0.0.1 ${primary.port}` });
+    const nodes = JSON.stringify([primary.addr, replica.addr]);
+    const checks = "[{type: info, every: 100ms, timeout: 1s, require_role: primary}]";
+    const tier = await startProblemTier(
+      t,
+      `clusters: {cache: {type: redis, nodes: ${nodes}, health_checks: ${checks}}}`,
+    );
+    await succeed(tier, "wait", "nodes", "cache", "--timeout", "1m");
+    await primary.kill("SIGSTOP");
+
+    const { hint } = await problemAppears(tier, /No (healthy primary|primary is available)/);
+    assert.match(hint, /^Restore the connection/);
+    await primary.kill("SIGCONT");
+
+    await problemClears(tier);
+    assert.equal(await send(primary, "SET", "key", "1"), "OK");
+  });
+
   longTest("a run that keeps failing succeeds by itself once its cause is fixed", async (t) => {
     const action = "{type: shell, retries: 20, commands: [cat FOLDER/ready]}";
     const tier = await startProblemTier(
