@@ -59,7 +59,7 @@ export type ControlContext = {
   >;
   readonly failovers: Pick<FailoverManager, "promote" | "preview" | "resync" | "assess" | "problemsOf">;
   readonly restarts: Pick<RestartLoop, "prepare" | "waitingOf">;
-  readonly readiness: Pick<Readiness, "check" | "problemsOf">;
+  readonly readiness: Pick<Readiness, "check" | "problemsOf" | "uncheckedClusters">;
   /** Failures to resend alerts to Alertmanager. Absent if no resender is running. */
   readonly alerts?: Pick<AlertResender, "failures" | "resend">;
   readonly balancers: BalancerLedger;

@@ -59,6 +59,8 @@ export class ClusterMonitor {
   /** When each check with a grace period began to find its problem. */
   readonly #foundAtMs = new Map<CheckName, number>();
   #problems: readonly ReadinessItem[] = [];
+  /** Until an evaluation has reported all its findings, `problems` may lack some that the previous leader showed. */
+  isIncomplete = false;
 
   constructor(cluster: string, options: MonitorOptions) {
     this.#cluster = cluster;
@@ -175,6 +177,7 @@ export class ClusterMonitor {
     this.#problems = findings.filter(
       ({ check }) => nowMs - (this.#foundAtMs.get(check) ?? -Infinity) >= GRACE_MS,
     );
+    if (this.#problems.length === findings.length) this.isIncomplete = false;
   }
 
   #hasServerProblem(): boolean {

@@ -40,12 +40,12 @@ export class Readiness {
     const reserveInspectionMs = (): number => inspections.reserve(options.clock.monotonicMs(), Infinity) ?? 0;
     this.#options = { ...options, signal, reserveInspectionMs, clusterCount: () => this.#monitors.size };
     this.#unsubscribe = [
-      options.log.onLeadership(() => this.#syncMonitors()),
+      options.log.onLeadership(() => this.#syncMonitors(true)),
       options.replica.onApplied(({ command, result }) => {
         if (command !== null && result.isAccepted) this.#onCommand(command);
       }),
     ];
-    this.#syncMonitors();
+    this.#syncMonitors(true);
   }
 
   /** Evaluates a cluster now, with every probe. Status shows the result too. */
@@ -62,6 +62,11 @@ export class Readiness {
   /** The problems that `duckctl status` reports for a cluster. */
   problemsOf(cluster: string): readonly ReadinessItem[] {
     return this.#monitors.get(cluster)?.problems ?? [];
+  }
+
+  /** The clusters whose problems this coordinator has not determined since its election. */
+  uncheckedClusters(): readonly string[] {
+    return [...this.#monitors].flatMap(([name, { isIncomplete }]) => (isIncomplete ? name : []));
   }
 
   close(): void {
@@ -89,7 +94,7 @@ export class Readiness {
   }
 
   /** Keeps one monitor per cluster with `failover: auto` or `observe` on the leader, and none elsewhere. */
-  #syncMonitors(): void {
+  #syncMonitors(isElection = false): void {
     const { replica, log } = this.#options;
     const isWanted = (name: string): boolean =>
       log.leadership().isLeader && plansFailover(clusterConfig(replica.state, name)?.failover);
@@ -102,6 +107,7 @@ export class Readiness {
       if (!isWanted(name) || this.#monitors.has(name)) continue;
       const monitor = new ClusterMonitor(name, this.#options);
       this.#monitors.set(name, monitor);
+      monitor.isIncomplete = isElection;
       monitor.start();
     }
   }

@@ -10,10 +10,18 @@ import { atEnd } from "../support/at-end.js";
 import { STABLE_LEADER, startCoordinatorTier } from "../support/coordinator-tier.js";
 import { succeed } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
-import { followHint, problemAppears, problemClears, runHint, shownProblems } from "../support/follow-hint.js";
+import {
+  commandsIn,
+  followHint,
+  problemAppears,
+  problemClears,
+  runHint,
+  shownProblems,
+} from "../support/follow-hint.js";
 import { freePort } from "../support/free-port.js";
 import { startProblemTier } from "../support/problem-tier.js";
 import { runProgram } from "../support/program.js";
+import { start } from "../support/readiness.js";
 import { startTestAgent } from "../support/test-agent.js";
 
 /** The long timeout makes the leader's warm-up outlast the test. */
@@ -90,6 +98,24 @@ longTest("a restarted coordinator claims no health before a node or an agent has
   startTestAgent(t, tier, "agent: {id: host}");
   await followHint(tier, /Waiting for health check results/, { after: web.respond });
   await problemClears(tier);
+});
+
+longTest("a new leader does not hide that a cluster cannot fail over", async (t) => {
+  const { addr } = await start(t);
+  const cache = `{type: redis, failover: auto, nodes: ["${addr}"], health_checks: [{type: info, require_role: primary, every: 100ms, timeout: 5s}]}`;
+  const tier = await startProblemTier(t, `clusters: {cache: ${cache}}`, true);
+  await problemAppears(tier, /is the only node/);
+
+  await tier.restart();
+
+  const problems = (await shownProblems(tier)) ?? [];
+  const { hint } =
+    problems.find(({ message }) => /cache can fail over|is the only node/.test(message)) ?? assert.fail();
+  await tier.duckctl(
+    ...(commandsIn(hint).find((each) => each.includes("check")) ?? "duckctl status").split(" ").slice(1),
+  );
+  await problemClears(tier, /has not checked yet/);
+  await problemAppears(tier, /is the only node/);
 });
 
 /** A web server that responds with `status`. While that is null, it leaves requests open until `respond`. */

@@ -14,7 +14,7 @@ import { nodeProblems } from "./node-problems.js";
 import { poolProblems } from "./pool-text.js";
 import { sinceField } from "./since-field.js";
 import { uncheckableNodeProblems } from "./uncheckable-nodes.js";
-import { unreportedProblems } from "./unobserved-problems.js";
+import { uncheckedFailoverProblems, unreportedProblems } from "./unobserved-problems.js";
 import { sourceProblems } from "./source-problems.js";
 import { agentProblems, consulProblems, pendingNodeProblems } from "./agent-problems.js";
 import { leadershipProblems, memberProblems, refusedPeerProblems } from "./coordinator-problems.js";
@@ -34,6 +34,7 @@ export function statusProblemsOf(context: ControlContext): Problem[] {
     ...rollbackProblems(context),
     ...agentProblems(context),
     ...unreportedProblems(context),
+    ...uncheckedFailoverProblems(context),
     ...movedHostProblems(context),
     ...drainProblems(context),
     ...restartProblems(context),
