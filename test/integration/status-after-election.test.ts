@@ -100,6 +100,19 @@ longTest("a restarted coordinator claims no health before a node or an agent has
   await problemClears(tier);
 });
 
+longTest("nodes that fail during the warm-up are shown with their own causes", async (t) => {
+  const [one, two] = [await startNode(t), await startNode(t)];
+  const nodes = JSON.stringify([one.addr, two.addr]);
+  const tier = await startProblemTier(t, `clusters: {web: {type: http, nodes: ${nodes}, ${CHECKS}}}`);
+  await tier.eventually(["nodes", "list"], ({ out }) => out.match(/ healthy /g)?.length === 2);
+
+  [one.status, two.status] = [500, 503];
+  await tier.restart();
+
+  await problemAppears(tier, new RegExp(`${one.addr}: Health checks fail: .*500`));
+  await problemAppears(tier, new RegExp(`${two.addr}: Health checks fail: .*503`));
+});
+
 longTest("a new leader does not hide that a cluster cannot fail over", async (t) => {
   const { addr } = await start(t);
   const cache = `{type: redis, failover: auto, nodes: ["${addr}"], health_checks: [{type: info, require_role: primary, every: 100ms, timeout: 5s}]}`;

@@ -12,14 +12,20 @@ import { listAddresses } from "./outage-problems.js";
 
 const LISTED_NAMES_MAX = 3;
 
-/** Nodes of one cluster whose state is healthy, although that is not what their checks show. */
+/** Nodes of one cluster whose state is healthy, although that is not what their checks show. Grouped by cause. */
 export function unconfirmedNodeProblems(
   nodes: readonly NodeRecord[],
   { knowledge }: ControlContext,
 ): Problem[] {
-  const groups = groupBy(nodes, (node) => knowledge.doubtOf(node));
-  return [...groups].flatMap(([doubt, group]): Problem[] => {
-    if (doubt === null) return [];
+  const causeOf = (node: NodeRecord): string =>
+    formatCause(knowledge.presentCauseOf(node) ?? "").replaceAll(node.addr, "its address");
+  const groups = groupBy(nodes, (node) => {
+    const doubt = knowledge.doubtOf(node);
+    return doubt === "failing" ? `${doubt} ${causeOf(node)}` : doubt;
+  });
+  return [...groups].flatMap(([key, group]): Problem[] => {
+    if (key === null) return [];
+    const isFailing = key !== "unchecked";
     const [first] = group;
     const { cluster, addr } = first;
     const isOne = group.length === 1;
@@ -29,12 +35,11 @@ export function unconfirmedNodeProblems(
       {
         severity: "warning",
         subject: isOne ? `node ${cluster}/${addr}` : `cluster ${cluster}`,
-        message:
-          doubt === "failing"
-            ? `Health checks fail${which}: ${formatCause(knowledge.presentCauseOf(first) ?? "")}`
-            : `Waiting for health check results${which}`,
+        message: isFailing
+          ? `Health checks fail${which}: ${causeOf(first)}`
+          : `Waiting for health check results${which}`,
         consequence: `The last state, healthy, still applies${reason === "" ? "" : `: ${reason}`}`,
-        hint: `${doubt === "failing" ? "Repair the server" : "Wait for the next check"}. For details: duckctl explain ${cluster} ${addr}`,
+        hint: `${isFailing ? "Fix that cause" : "Wait for the next check"}. For details: duckctl explain ${cluster} ${addr}`,
       },
     ];
   });
