@@ -12,6 +12,7 @@ import { succeed } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
 import { commandsIn, followHint, problemAppears, problemClears, runHint } from "../support/follow-hint.js";
 import { freePort } from "../support/free-port.js";
+import { needNonLoopbackAddress } from "../support/needs.js";
 import { startProblemTier } from "../support/problem-tier.js";
 import { runProgram } from "../support/program.js";
 import { check, only, send, start } from "../support/readiness.js";
@@ -289,8 +290,9 @@ longTest("the hint for a flapping node shows its failures", async (t) => {
 });
 
 longTest("the hints for loopback nodes among several hosts get them checked", async (t) => {
+  const shared = await startWebServer(undefined, needNonLoopbackAddress());
   const [listed, added] = [await startWebServer(), await startWebServer()];
-  atEnd(t, () => Promise.all([listed.stop(), added.stop()]));
+  atEnd(t, () => Promise.all([shared.stop(), listed.stop(), added.stop()]));
   // Programs with different host names take 127.0.0.1 for different hosts.
   const rename = `import os from "node:os"; import { syncBuiltinESMExports } from "node:module";
 os.hostname = () => "other"; syncBuiltinESMExports();`;
@@ -299,7 +301,7 @@ os.hostname = () => "other"; syncBuiltinESMExports();`;
     `clusters: {web: {type: http, nodes: ${JSON.stringify(addrs)}, health_checks: [{type: http, every: 100ms, timeout: 5s}]}}`;
   const tier = await startCoordinatorTier(t, {
     size: 2,
-    yaml: yaml([listed.addr]),
+    yaml: yaml([listed.addr, `127.0.0.1:${shared.port}`]),
     env: (id) => ({ ...process.env, ...(id === "c2" && renamed) }),
   });
   const uncheckable = ({ addr }: { readonly addr: string }) =>
@@ -319,12 +321,14 @@ os.hostname = () => "other"; syncBuiltinESMExports();`;
     tier.duckctl(...args, ...(args[0] === "status" ? [] : ["--yes"]));
   await followHint({ duckctl }, uncheckable(added));
   assert.match(hint, /declare the node in the agent .* delete it from clusters\.web\.nodes/);
-  await writeFile(join(tier.folder, "next.yaml"), yaml([]));
+  const other = await problemAppears(tier, uncheckable({ addr: `127.0.0.1:${shared.port}` }));
+  assert.match(other.hint, /^Use an address that all hosts can reach/);
+  await writeFile(join(tier.folder, "next.yaml"), yaml([shared.addr]));
   await succeed({ duckctl }, "config", "apply", join(tier.folder, "next.yaml"));
 
   await until(
-    async () => (await succeed(tier, "nodes", "list")).match(/ healthy +in /g)?.length === 2,
-    "both nodes are healthy",
+    async () => (await succeed(tier, "nodes", "list")).match(/ healthy +in /g)?.length === 3,
+    "all nodes are healthy",
   );
   await problemClears(tier, /^(node|cluster|agent) /);
 });

@@ -7,7 +7,7 @@ import type { TestContext } from "node:test";
 import { atEnd } from "../support/at-end.js";
 import { backupProcessesOf, peakMebibytesOf } from "../support/backup-processes.js";
 import { succeed } from "../support/duckctl.js";
-import { followHint, problemAppears, problemClears } from "../support/follow-hint.js";
+import { followHint, problemAppears, problemClears, runHint } from "../support/follow-hint.js";
 import { freePort } from "../support/free-port.js";
 import { READY_FOR_FAILOVER } from "../support/lease-terms.js";
 import { startManagedRedis } from "../support/managed-redis.js";
@@ -259,6 +259,8 @@ void describe("recovery hints", { concurrency: 8 }, () => {
 
     const { hint } = await problemAppears(tier, /restarted and may have lost data/);
     assert.match(hint, new RegExp(`^Restart ${replica.addr}`));
+    const fence = await problemAppears(tier, /is fenced and rejects writes/);
+    assert.match(await runHint(tier, fence.hint), /fenced/);
     await restart(t, replica, FENCED);
 
     await untilPrimary(replica, 1);

@@ -19,7 +19,7 @@ export type WebServer = {
  * Starts a web server on loopback that responds to every request with its own port. By default the port is reserved, so
  * it refuses connections after `stop` and can be used again.
  */
-export async function startWebServer(wantedPort?: number): Promise<WebServer> {
+export async function startWebServer(wantedPort?: number, host = "127.0.0.1"): Promise<WebServer> {
   const port = wantedPort ?? (await freePort());
   let requests = 0;
   const server = createServer(({ url }, response) => {
@@ -29,11 +29,11 @@ export async function startWebServer(wantedPort?: number): Promise<WebServer> {
   // Never close idle connections. If a close races with HAProxy reusing the connection, HAProxy disconnects its client
   // to make it retry.
   server.keepAliveTimeout = 0;
-  server.listen(port, "127.0.0.1");
+  server.listen(port, host);
   await once(server, "listening");
   return {
     port,
-    addr: `127.0.0.1:${port}`,
+    addr: `${host}:${port}`,
     requests: () => requests,
     stop: async () => {
       if (!server.listening) return;
