@@ -64,7 +64,9 @@ const CASES: Readonly<Record<string, (t: TestContext) => Promise<void>>> = {
       async () => /certificate/.test(await succeed(at(leader), "events", "--since", "0")),
       "the condition is recorded",
     );
-    assert.equal((await shownProblems(at(leader)))?.length, 1);
+    await problemClears(at(leader), /unreachable/);
+    const shown = await shownProblems(at(leader));
+    assert.equal(shown?.length, 1, JSON.stringify(shown));
 
     shifts.clear();
     await problemClears(at(leader));
@@ -206,6 +208,7 @@ const CASES: Readonly<Record<string, (t: TestContext) => Promise<void>>> = {
     await Promise.all([leader.stop(), other.stop()]);
     const { hint } = await problemAppears(at(follower), /not in its own member list/);
     await Promise.all([leader.restart(), other.restart()]);
+    await tier.leader([leader.id, other.id]);
 
     const listed = await runHint(tier, hint, { only: /list/, fill: { ADDRESS: leader.grpc } });
     assert.doesNotMatch(listed, new RegExp(`^${follower.id} `, "m"));
