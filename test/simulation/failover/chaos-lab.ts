@@ -234,6 +234,7 @@ class SimulatedLab implements Lab {
         factsOf: () => ({}),
         currentEvidenceOf: () => [],
         presentCauseOf: () => null,
+        doubtOf: () => null,
         warningsOf: () => [],
         ballotOf: () => null,
       },
