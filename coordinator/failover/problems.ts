@@ -12,7 +12,14 @@ import { positionOf } from "./lineage.js";
 import { isServing } from "./primary-health.js";
 import { rankCandidates } from "./succession.js";
 import { isForeignPrimary, isLive, wait } from "./view.js";
-import type { ClusterView, FailoverProblem, FailoverWait, LiveServer, ServerView } from "./view.js";
+import type {
+  ClusterView,
+  FailoverProblem,
+  FailoverWait,
+  LiveServer,
+  ProbeFailure,
+  ServerView,
+} from "./view.js";
 
 /** Asks the operator to choose a primary. The problem lists each candidate and the data it would lose. */
 export function waitForOperator(view: ClusterView, situation: string): FailoverWait {
@@ -22,28 +29,40 @@ export function waitForOperator(view: ClusterView, situation: string): FailoverW
     const reason = server === primary ? null : ineligibility(view, server);
     return `${server.addr} ${reason === null ? "" : `${reason}, and `}${describeLoss(view, server)}`;
   });
-  const keep = waysToKeepData(view).join(". ");
+  const ways = waysToKeepData(view);
+  const keep = ways.join(". ") || "If another server or a backup has the missing writes, add or restore it";
   const hint =
     options.length === 0
-      ? `Failover waits for a server that it can promote. Start the Redis servers of ${name}, or restore the connection to them`
+      ? ["Failover waits for a server that it can promote", ...ways].join(". ")
       : `${keep}. Or choose a node and accept its loss: duckctl nodes promote ${name} ADDR`;
   return wait("blocked", { message: [situation, ...described].join(". "), hint });
 }
 
-/** A server that only fails to respond may hold writes in its memory alone, so it must not be restarted lightly. */
+/**
+ * What brings back the servers that the leader cannot use. One that only fails to respond may hold writes in its memory
+ * alone, so it must not be restarted lightly. `identityProblems` covers the other failures.
+ */
 function waysToKeepData({ servers }: ClusterView): readonly string[] {
-  const missing = servers.filter((server) => !isLive(server) && server.failure?.kind !== "duplicate");
-  if (missing.length === 0)
-    return ["If another server or a backup has the missing writes, add or restore it"];
-  const stopped = missing.filter(({ failure }) => failure?.kind === "refused").map(({ addr }) => addr);
-  const silent = missing.map(({ addr }) => addr).filter((addr) => !stopped.includes(addr));
+  const remedy = (kinds: readonly ProbeFailure["kind"][], text: (addrs: string) => string): string[] => {
+    const failed = servers.filter(
+      (server) => !isLive(server) && kinds.includes(server.failure?.kind ?? "silent"),
+    );
+    return failed.length === 0 ? [] : [text(andList(failed.map(({ addr }) => addr)))];
+  };
   return [
-    ...(stopped.length === 0 ? [] : [`Restart ${andList(stopped)}, to recover what was saved to disk`]),
-    ...(silent.length === 0
-      ? []
-      : [
-          `Restore the connection to ${andList(silent)}, or wait for a response: a restart loses what is not saved to disk`,
-        ]),
+    ...remedy(
+      ["refused"],
+      (addrs) => `Restart ${addrs} if Redis has exited there, to recover what was saved to disk`,
+    ),
+    ...remedy(
+      ["silent", "busy"],
+      (addrs) =>
+        `Restore the connection to ${addrs}, or wait for a response: a restart loses what is not saved to disk`,
+    ),
+    ...remedy(
+      ["rejected"],
+      (addrs) => `Let the health check log in to ${addrs}: correct the password or the ACL`,
+    ),
   ];
 }
 

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, test } from "node:test";
 import type { TestContext } from "node:test";
+import { Redis } from "ioredis";
 
 import { atEnd } from "../support/at-end.js";
 import { backupProcessesOf, peakMebibytesOf } from "../support/backup-processes.js";
@@ -219,7 +220,7 @@ void describe("recovery hints", { concurrency: 8 }, () => {
     const { tier, primary, replica } = await startPair(t, "{}", AOF);
     await replica.kill("SIGTERM");
     await primary.kill("SIGTERM");
-    await tier.eventually(["status"], ({ out }) => out.includes("Start the Redis servers of cache"));
+    await tier.eventually(["status"], ({ out }) => /can promote\. Restart \S+ and \S+ if/.test(out));
     await restart(t, primary, { ...AOF, ...FENCED });
     await restart(t, replica, { ...AOF, ...FENCED });
     await untilPrimary(primary, 1);
@@ -266,6 +267,22 @@ void describe("recovery hints", { concurrency: 8 }, () => {
     await untilPrimary(replica, 1);
     await untilReplicates(empty, replica);
     await untilNoProblems(tier);
+  });
+
+  test("the primary exits while its replica rejects the login", async (t) => {
+    const { tier, primary, replica } = await startPair(t);
+    await until(async () => (await send(replica, "DBSIZE")) === "1", "the replica has the key");
+    const admin = new Redis(replica.port, "127.0.0.1");
+    atEnd(t, () => admin.disconnect());
+    await admin.config("SET", "requirepass", "changed");
+    await admin.client("KILL", "TYPE", "normal");
+    await primary.kill("SIGKILL");
+
+    const remedy = `log in to ${replica.addr}: correct the password`;
+    await tier.eventually(["status"], ({ out }) => out.includes(remedy));
+    await admin.config("SET", "requirepass", "");
+
+    await untilPrimary(replica, 1);
   });
 
   test("a primary that hangs is not told to restart as if it had stopped, and keeps its unsaved data", async (t) => {
