@@ -91,7 +91,10 @@ function checkMaxMemory(server: InspectedServer, others: readonly InspectedServe
   const { info } = server;
   const used = (numberOf(info, "used_memory") ?? 0) - (numberOf(info, "mem_not_counted_for_evict") ?? 0);
   const effect = info.get("maxmemory_policy") === "noeviction" ? "rejects writes" : "evicts keys";
-  const highest = Math.max(...larger.map(limitOf));
+  // A primary that has a limit must keep one, because a cache would grow until its host has no memory left.
+  const all = [server, ...others];
+  const isLimited = all.some((each) => each.info.get("role") === "master" && limitOf(each) < Infinity);
+  const highest = Math.max(...all.map(limitOf).filter((limit) => !isLimited || limit < Infinity));
   const hint = `Set \`maxmemory ${highest === Infinity ? 0 : highest}\` on every node, if its host has the memory. Lowering the limit of the primary instead can evict keys or stop writes`;
   const subject = `maxmemory is ${formatBytes(own)} on ${AFFECTED}`;
   return used > own && info.get("role") !== "master"

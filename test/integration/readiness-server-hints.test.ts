@@ -314,6 +314,15 @@ void describe("data and files", () => {
     assert.equal(await send(servers[0], "EXISTS", "large"), "1");
   });
 
+  longTest("a cache keeps its limit if a replica has none", async (t) => {
+    const servers = await startPair(t, { maxmemory: "100mb", "maxmemory-policy": "allkeys-lru" });
+    await send(servers[1], "CONFIG", "SET", "maxmemory", "0");
+
+    await followFinding(itemsOf(servers), /^maxmemory is/, (hint) => setOn(servers, hint));
+
+    assert.match(await send(servers[0], "INFO", "memory"), /maxmemory_human:100\.00M/);
+  });
+
   longTest("a replica that lacked a database and rejected its writes gets all data", async (t) => {
     const primary = await start(t, { databases: "32" }, VALKEY);
     let replica = await start(t, replicaOf(primary), VALKEY);
