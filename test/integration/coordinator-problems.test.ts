@@ -188,7 +188,7 @@ const CASES: Readonly<Record<string, (t: TestContext) => Promise<void>>> = {
 
     const { hint } = await problemAppears(at(leader), /belongs to coordinator tier/);
     assert.match(await runHint(at(leader), hint), new RegExp(`${follower.id} .*${follower.raft}`));
-    assert.match(hint, new RegExp(`Stop or move any other coordinator .* start "${follower.id}"`));
+    assert.match(hint, new RegExp(`stop or move it, .* keeps a quorum .* start "${follower.id}"`));
     await founder.stop();
 
     writeFileSync(other.file, otherText?.replace(`address: "${other.raft}"`, listenAt) ?? "");

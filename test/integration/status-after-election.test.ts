@@ -114,19 +114,19 @@ longTest("nodes that fail during the warm-up are shown with their own causes", a
 });
 
 longTest("a new leader does not hide that a cluster cannot fail over", async (t) => {
-  const { addr } = await start(t);
-  const cache = `{type: redis, failover: auto, nodes: ["${addr}"], health_checks: [{type: info, require_role: primary, every: 100ms, timeout: 5s}]}`;
+  const server = await start(t);
+  const cache = `{type: redis, failover: auto, nodes: ["${server.addr}"], health_checks: [{type: info, require_role: primary, every: 100ms, timeout: 5s}]}`;
   const tier = await startProblemTier(t, `clusters: {cache: ${cache}}`, true);
   await problemAppears(tier, /is the only node/);
 
+  await server.kill("SIGSTOP");
   await tier.restart();
 
-  const problems = (await shownProblems(tier)) ?? [];
-  const { hint } =
-    problems.find(({ message }) => /cache can fail over|is the only node/.test(message)) ?? assert.fail();
-  await tier.duckctl(
-    ...(commandsIn(hint).find((each) => each.includes("check")) ?? "duckctl status").split(" ").slice(1),
-  );
+  // Until the server has responded, the new leader cannot finish its check.
+  const { hint } = await problemAppears(tier, /has not checked yet whether cache can fail over/);
+  await server.kill("SIGCONT");
+  const [, ...args] = commandsIn(hint)[0]?.split(" ") ?? [];
+  assert.match((await tier.duckctl(...args)).out, /is the only node/);
   await problemClears(tier, /has not checked yet/);
   await problemAppears(tier, /is the only node/);
 });

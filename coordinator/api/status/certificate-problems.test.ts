@@ -33,6 +33,30 @@ test("the status reports expiring certificates of agents and other coordinators"
   );
 });
 
+test("an agent that joined with a token but now has a CA's certificate is told to renew that", () => {
+  const condition = {
+    kind: "ending",
+    coordinator: "",
+    certificate: 'agent "a1"',
+    agent: "a1",
+    endsAtMs: DAY_MS,
+  };
+  const hintWith = (joinedEndsAtMs: number): string | undefined =>
+    peerCertificateProblems({
+      replica: {
+        state: {
+          conditions: new Map([["", condition]]),
+          joinedAgents: new Map([["a1", [{ endsAtMs: joinedEndsAtMs }]]]),
+        },
+      },
+      tier: { members: () => [] },
+      clock: { wallMs: () => 0 },
+    } as never)[0]?.hint;
+
+  assert.match(hintWith(-DAY_MS) ?? "", /duckctl tls renew/);
+  assert.match(hintWith(DAY_MS) ?? "", /duckctl agents add a1/);
+});
+
 test("a clock that is behind is one problem, and renewal is advised only for a certificate that has expired", async () => {
   const { cert } = await createAuthority({ cluster: "test", wallMs: 100 * DAY_MS });
   const [own] = parseCertificates(cert, "the test");

@@ -67,7 +67,7 @@ export function peerCertificateProblems({
         ...expiry(certificate, endsAtMs, (tls ?? clock).wallMs(), renewalProblem),
         subject: agent === undefined ? `coordinator ${coordinator}` : `agent ${agent}`,
         hint:
-          agent !== undefined && joinedAgents.has(agent)
+          agent !== undefined && joinedAgents.get(agent)?.some((joined) => joined.endsAtMs === endsAtMs)
             ? `The agent's log shows why the renewal failed. Fix that, and restart the agent. If the certificate has expired, join again with the command that this prints: duckctl agents add ${agent}`
             : renewalHint(renewalProblem, tls),
       },

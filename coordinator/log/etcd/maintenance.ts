@@ -14,8 +14,8 @@ type MaintenanceOptions = Pick<EtcdContext, "client" | "keys" | "clock" | "logge
 /** How much history a compaction keeps, as in Kubernetes. */
 const HISTORY_MS = 5 * 60_000;
 const SPACE_CHECK_MS = 30_000;
-/** While a warning is shown, so that it disappears soon after its cause. */
-const RECHECK_MS = 3_000;
+/** A task runs this much more often while its warning is shown, so that the warning disappears soon after its cause. */
+const RECHECK_FACTOR = 10;
 const QUOTA_WARNING_SHARE = 0.8;
 /** The revision of an empty etcd. Compacting it discards nothing, and shows whether this user may compact. */
 const FIRST_REVISION = 1n;
@@ -72,7 +72,7 @@ export class EtcdMaintenance {
           logger.warn("etcd.maintenance_failed", { task, message: messageOf(thrown) });
         hasFailed = true;
       }
-      await clock.sleep(this.#warnings.has(task) ? RECHECK_MS : everyMs, signal);
+      await clock.sleep(this.#warnings.has(task) ? everyMs / RECHECK_FACTOR : everyMs, signal);
     }
   }
 

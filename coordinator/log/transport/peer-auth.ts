@@ -99,7 +99,7 @@ export function verifySender(
 }
 
 export function wrongAddressHint(id: string): string {
-  return `Check the Raft address of "${id}": duckctl coordinators list -o wide. Stop or move any other coordinator that listens there, and start "${id}" there`;
+  return `Check the Raft address of "${id}": duckctl coordinators list -o wide. If another coordinator listens there by mistake, stop or move it, provided that its own tier keeps a quorum without it, and start "${id}" there`;
 }
 
 /** Describes a failed connection to a peer if one side has rejected the other. Otherwise null. */
@@ -113,7 +113,7 @@ export function refusalOf(
   // The error's own hint is for a client of a correct coordinator. Between peers, either side may be at fault.
   return {
     message,
-    hint: `Check that "${peer.id}" is the coordinator at that address, that both hosts have the correct time, and that both have a valid certificate from the same CA: duckctl tls show FILE. To replace a coordinator's certificate, run on the host that has the CA key: ${issueCommand("member")} --replace. Then copy the new files and ca.crt to that coordinator`,
+    hint: `Check that "${peer.id}" is the coordinator at that address, that both hosts have the correct time, and that both have a valid certificate from the same CA: duckctl tls show FILE. To replace a coordinator's certificate, run on the host that has the CA key: ${issueCommand("member")} --replace. Then copy the new files and ca.crt to that coordinator. Replace a shared certificate, or one from another tool, the way it was issued`,
   };
 }
 
