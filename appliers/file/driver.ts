@@ -76,6 +76,8 @@ export type OwnedServer = {
   readonly isDisabled: boolean;
   /** Clients stay connected to this server until it is marked down. If absent, each request is balanced separately. */
   readonly hasPinnedClients?: true;
+  /** The server's agent check queries duck-agent, which never reports "drain". */
+  readonly queriesDuckAgent?: true;
 };
 
 export type ParsedProxyConfig = {

@@ -87,6 +87,7 @@ function parseServerLine(line: string, backend: string): readonly [OwnedServer, 
     weight,
     isDisabled,
     ...(structuralPart.includes("on-marked-down") ? { hasPinnedClients: true as const } : {}),
+    ...(structuralPart.includes("agent-send") ? { queriesDuckAgent: true as const } : {}),
   };
   return [server, structuralPart.join(" ")];
 }

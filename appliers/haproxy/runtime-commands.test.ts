@@ -66,6 +66,24 @@ test('a "down" from the agent check is left alone, and is cleared when the serve
   });
 });
 
+test("a drain is undone, unless it may come from the agent check of another program", () => {
+  const servers = wanted(
+    "server plain 10.0.0.1:80",
+    "server ours 10.0.0.1:80 agent-check agent-send web/10.0.0.1:80\\n",
+    "server theirs 10.0.0.1:80 agent-check",
+  );
+
+  const plan = planRuntime(
+    servers,
+    running(row("plain", 8, 1, 1), agentRow("ours", 8), agentRow("theirs", 8)),
+  );
+
+  assert.deepEqual(
+    plan.commands.filter((command) => command.endsWith("ready")),
+    ["set server web/plain state ready", "set server web/ours state ready"],
+  );
+});
+
 test("a server that an agent marked down before becoming unreachable is marked up again", () => {
   // Output of HAProxy 2.6, truncated after the last relevant column.
   const text = `# pxname,svname,qcur,qmax,scur,smax,slim,stot,bin,bout,dreq,dresp,ereq,econ,eresp,wretr,wredis,status,weight,act,bck,chkfail,chkdown,lastchg,downtime,qlimit,pid,iid,sid,throttle,lbtot,tracked,type,rate,rate_lim,rate_max,check_status,check_code,check_duration,hrsp_1xx,hrsp_2xx,hrsp_3xx,hrsp_4xx,hrsp_5xx,hrsp_other,hanafail,req_rate,req_rate_max,req_tot,cli_abrt,srv_abrt,comp_in,comp_out,comp_byp,comp_rsp,lastsess,last_chk,last_agt,qtime,ctime,rtime,ttime,agent_status

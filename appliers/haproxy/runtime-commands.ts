@@ -85,7 +85,9 @@ export function planRuntime(wanted: readonly OwnedServer[], running: RunningProx
     }
     if (server.isDisabled && !actual.isDisabled) removals.push(disableCommand(server));
     if (server.isDisabled) continue;
-    const isReturning = actual.isDisabled || actual.isDraining;
+    // Undoing the "drain" of another program's agent check would send the server traffic until the next response.
+    const mayDrainItself = actual.hasAgent && server.queriesDuckAgent !== true;
+    const isReturning = actual.isDisabled || (actual.isDraining && !mayDrainItself);
     if (isReturning) additions.push(`set server ${key} state ready`);
     // Clear a stale "down" from the agent check. If it still applies, the agent reports it again.
     if ((isReturning && actual.hasAgent) || running.staleAgentDown.has(key))

@@ -12,7 +12,7 @@ export type RunningServer = {
   readonly port: number;
   /** In maintenance by configuration or command. */
   readonly isDisabled: boolean;
-  /** Drained by a command, so it gets no new traffic regardless of its weight. */
+  /** Drained by a command or an agent check, so it gets no new traffic regardless of its weight. */
   readonly isDraining: boolean;
   /** The server has an agent check. HAProxy keeps the agent's last response until it gets another. */
   readonly hasAgent: boolean;

@@ -23,6 +23,7 @@ import { needProgram } from "../support/needs.js";
 import { startProblemTier } from "../support/problem-tier.js";
 import { SERVED_PROXIES } from "../support/served-proxies.js";
 import { shiftedClock } from "../support/shifted-clock.js";
+import { replaceSystemFile } from "../support/system-files.js";
 import { startTestAgent } from "../support/test-agent.js";
 import { until } from "../support/until.js";
 import { startWebServer } from "../support/web-server.js";
@@ -181,26 +182,73 @@ balancers: {edge: {type: envoy, clusters: [web], frontends: {web: {bind: "127.0.
     await problemAppears(tier, /No Envoy has connected/);
   });
 
-  longTest("HAProxy: a server that its agent check keeps out", async (t) => {
+  for (const state of ["down", "drain"])
+    longTest(`HAProxy: a server that its agent check keeps out with ${state}`, async (t) => {
+      needProgram("haproxy");
+      let reply: string = state;
+      const agentPort = await freePort();
+      const agent = createServer((socket) => socket.on("error", () => undefined).end(`${reply}\n`));
+      await once(agent.listen(agentPort, "127.0.0.1"), "listening");
+      atEnd(t, () => void agent.close());
+      const { balancer, file, start } = SERVED_PROXIES.haproxy;
+      const options = `options: ["default-server agent-check agent-port ${agentPort} agent-inter 200ms"]`;
+      const { tier, port, web } = await startEdge(t, `${balancer}, ${file}, ${options}`);
+      await problemAppears(tier, /at local: failed/);
+      const haproxy = await start(tier);
+      atEnd(t, () => haproxy.stop());
+
+      await followHint(tier, new RegExp(`HAProxy sends no traffic to .*the agent check reports ${state}`), {
+        before: () => (reply = "up"),
+      });
+
+      await problemClears(tier);
+      assert.equal(await fetchText(port), String(web.port));
+    });
+
+  longTest("HAProxy: a server that tracks one in maintenance", async (t) => {
     needProgram("haproxy");
-    let reply = "down";
-    const agentPort = await freePort();
-    const agent = createServer((socket) => socket.on("error", () => undefined).end(`${reply}\n`));
-    await once(agent.listen(agentPort, "127.0.0.1"), "listening");
-    atEnd(t, () => void agent.close());
     const { balancer, file, start } = SERVED_PROXIES.haproxy;
-    const options = `options: ["default-server agent-check agent-port ${agentPort} agent-inter 200ms"]`;
-    const { tier, port, web } = await startEdge(t, `${balancer}, ${file}, ${options}`);
+    const [port, web] = [await freePort(), await startWebServer()];
+    atEnd(t, () => web.stop());
+    const tier = await startProblemTier(
+      t,
+      `clusters:
+  base: {${UNCHECKED}, nodes: [{addr: "${web.addr}", check: true}]}
+  web: {${UNCHECKED}, nodes: [{addr: "${web.addr}", track: "base/${web.addr}"}]}
+balancers: {edge: {${balancer}, ${file}, clusters: [base, web], frontends: {web: {bind: "127.0.0.1:${port}"}}}}`,
+    );
     await problemAppears(tier, /at local: failed/);
     const haproxy = await start(tier);
     atEnd(t, () => haproxy.stop());
+    await succeed(tier, "nodes", "disable", "base", web.addr, "--yes");
 
-    await followHint(tier, /HAProxy sends no traffic to .*the agent check reports down/, {
-      before: () => (reply = "up"),
+    await followHint(tier, /HAProxy sends no traffic to web.*the tracked server is in maintenance/, {
+      before: () => succeed(tier, "nodes", "enable", "base", web.addr),
     });
 
     await problemClears(tier);
     assert.equal(await fetchText(port), String(web.port));
+  });
+
+  longTest("HAProxy: a server whose host name does not resolve", async (t) => {
+    needProgram("haproxy");
+    replaceSystemFile(t, "/etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files\n");
+    replaceSystemFile(t, "/etc/hosts", "127.0.0.1 localhost\n");
+    const { balancer, file, start } = SERVED_PROXIES.haproxy;
+    const { tier, port, apply } = await startEdge(t, `${balancer}, ${file}`);
+    const named = await startWebServer();
+    atEnd(t, () => named.stop());
+    await problemAppears(tier, /at local: failed/);
+    const haproxy = await start(tier);
+    atEnd(t, () => haproxy.stop());
+    await apply(`"web.test:${named.port}"`);
+
+    await followHint(tier, /HAProxy sends no traffic to .*the host name does not resolve/, {
+      before: () => replaceSystemFile(t, "/etc/hosts", "127.0.0.1 localhost web.test\n"),
+    });
+
+    await problemClears(tier);
+    await until(async () => (await fetchText(port)) === String(named.port), "the server gets traffic");
   });
 
   longTest("HAProxy: a server that it rejects, and a reload by another program that fails", async (t) => {
