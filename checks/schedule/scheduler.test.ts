@@ -172,6 +172,7 @@ test("a late reply within the timeout passes with a slow warning", async () => {
   const [first] = results();
   assert.ok(first?.observation.outcome === "passed");
   assert.match(first.observation.warnings?.join() ?? "", /slow: the response took 600 ms/);
+  assert.doesNotMatch(JSON.stringify(results().at(-1)?.observation), /slow/);
 });
 
 test("one lost request is not a failure if the standby connection gets a response", async () => {
