@@ -8,13 +8,59 @@ import type { TestContext } from "node:test";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
 import { problemAppears } from "../support/follow-hint.js";
-import { needNonLoopbackAddress } from "../support/needs.js";
+import { needNonLoopbackAddress, skipTest } from "../support/needs.js";
 import { partsOf, send, start, untilLinked } from "../support/readiness.js";
+import type { RedisServer } from "../support/redis-server.js";
+import { SmallDisk } from "../support/small-disk.js";
 import { startTestTier } from "../support/test-tier.js";
 import { until } from "../support/until.js";
 
 const STATUS = ["status", "-o", "json"];
 const CHECKLIST = ["failovers", "check", "cache"];
+
+type SyncFailure = {
+  readonly logged: RegExp;
+  /** Makes full syncs fail, and returns the correction. */
+  readonly prepare: (t: TestContext, primary: RedisServer, replica: RedisServer) => Promise<() => unknown>;
+};
+
+/** By the words of the hint. */
+const SYNC_FAILURES: Readonly<Record<string, SyncFailure>> = {
+  "client-output-buffer-limit": {
+    logged: /output buffer limits/,
+    prepare: async (t, primary) => {
+      const limit = (size: string) =>
+        send(primary, "CONFIG", "SET", "client-output-buffer-limit", `replica ${size} 0 0`);
+      // Redis raises a lower limit to the size of the backlog.
+      await send(primary, "CONFIG", "SET", "repl-backlog-size", "16kb", "rdb-key-save-delay", "1000000");
+      await limit("16kb");
+      const write = () => send(primary, "SET", "key", "x".repeat(50_000)).catch(() => null);
+      const writer = setInterval(() => void write(), 100);
+      atEnd(t, () => clearInterval(writer));
+      return () => limit("256mb");
+    },
+  },
+  "repl-timeout": {
+    logged: /repl-timeout/,
+    prepare: async (_, primary, replica) => {
+      await send(primary, "CONFIG", "SET", "rdb-key-save-delay", "3000000");
+      await send(replica, "CONFIG", "SET", "repl-timeout", "1");
+      return () => send(replica, "CONFIG", "SET", "repl-timeout", "60");
+    },
+  },
+  "a full disk": {
+    logged: /No space left on device/,
+    prepare: async (t, _, replica) => {
+      if (process.getuid?.() !== 0) skipTest("needs root to mount a small disk");
+      const disk = new SmallDisk(await temporaryFolder(t), 1);
+      disk.mount();
+      atEnd(t, () => disk.unmount());
+      disk.fill();
+      await send(replica, "CONFIG", "SET", "dir", disk.path);
+      return () => disk.free();
+    },
+  },
+};
 
 // The tests mostly wait for the next inspection.
 describe("named causes", { concurrency: true }, () => {
@@ -49,6 +95,25 @@ describe("named causes", { concurrency: true }, () => {
     await lacks(STATUS, /keep failing/);
     await untilLinked(replica);
   });
+
+  for (const [cause, { logged, prepare }] of Object.entries(SYNC_FAILURES))
+    test(`full syncs that fail because of ${cause}, until that is corrected`, async (t) => {
+      const logfile = join(await temporaryFolder(t), "redis.log");
+      const config = { logfile, "enable-protected-configs": "yes" };
+      const [primary, replica] = [await start(t, config), await start(t, config)];
+      await send(primary, "SET", "key", "value");
+      const correct = await prepare(t, primary, replica);
+      await send(replica, "REPLICAOF", "127.0.0.1", String(primary.port));
+      const { tier, lacks } = await startCluster(t, "auto", [primary.addr, replica.addr]);
+
+      const { hint } = await problemAppears(tier, /keep failing/);
+      assert.ok(hint.includes(cause), hint);
+      assert.match(await readFile(logfile, "utf8"), logged);
+
+      await correct();
+      await untilLinked(replica);
+      await lacks(STATUS, /keep failing/);
+    });
 
   test("a failed CONFIG REWRITE, until a retry has saved the role", async (t) => {
     const folder = join(await temporaryFolder(t), "etc");
