@@ -1,9 +1,7 @@
 /** Problems of files, agents, triggers and coordinators: each appears, is resolved as its hint says, and clears. */
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { mkdirSync, readFileSync, copyFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 
 import { atEnd } from "../support/at-end.js";
 import { startCoordinatorTier } from "../support/coordinator-tier.js";
@@ -22,6 +20,7 @@ import { freePort } from "../support/free-port.js";
 import { startInstallation } from "../support/installation.js";
 import { runProgram } from "../support/program.js";
 import { DAY_MS } from "../support/tls.js";
+import { runToEnd as run } from "../support/run-to-end.js";
 import { until } from "../support/until.js";
 
 const CLUSTERS = `clusters:
@@ -295,12 +294,3 @@ longTest("missing coordinators are started or removed as the hints say", async (
   });
   await problemClears(operator(""));
 });
-
-function run(program: string, args: readonly string[]): Promise<CliResult> {
-  const script = fileURLToPath(new URL(`../../bin/${program}.js`, import.meta.url));
-  return new Promise((resolve) => {
-    execFile(process.execPath, [script, ...args], (error, out, err) =>
-      resolve({ code: error === null ? 0 : Number(error.code), out, err }),
-    );
-  });
-}
