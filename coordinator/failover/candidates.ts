@@ -12,8 +12,9 @@ const KEYS_TOLERANCE = 0.9;
 
 /** Why automatic failover must not promote a server, as a phrase that follows its address. Null if eligible. */
 export function ineligibility(view: ClusterView, server: ServerView): string | null {
-  const { status } = server;
-  if (status === null) return "does not respond";
+  const { status, failure } = server;
+  if (status === null)
+    return failure?.kind === "rejected" ? "rejects the leader's requests" : "does not respond";
   if (status.role === "other") return "is not a standalone Redis server";
   if (status.isLoading) return "is loading its data";
   if (status.priority === 0) return "has replica-priority 0";
@@ -142,12 +143,9 @@ export function wasPromotedByUs(
   );
 }
 
-/** The bytes of writes that the primary is known to have accepted and a server lacks. */
+/** How much of the replication stream that the leader last saw on the primary a server lacks. 0 if that is unknown. */
 export function knownLossBytes(view: ClusterView, status: ServerStatus): number {
-  const position = positionOf(view, status);
-  const lastSeen = view.evidence?.lastSeen;
-  if (position === null || lastSeen === undefined) return 0;
-  return position < lastSeen.settledOffset ? lastSeen.offset - position : 0;
+  return Math.max(0, (view.evidence?.lastSeen?.offset ?? 0) - (positionOf(view, status) ?? Infinity));
 }
 
 /** The replica lacks writes that the leader saw, or was disconnected when the primary accepted its last ones. */
@@ -155,7 +153,8 @@ export function isKnownBehind(view: ClusterView, { addr, status }: LiveServer): 
   const wasSeenBehind = (view.evidence?.replicas[addr]?.behindSinceMs ?? null) !== null;
   if (view.evidence?.lastSeen === undefined) return wasSeenBehind;
   return (
-    knownLossBytes(view, status) > 0 ||
+    // The last moments do not count, because they may be in transit on a working link.
+    (positionOf(view, status) ?? Infinity) < view.evidence.lastSeen.settledOffset ||
     (wasSeenBehind && (disconnectedMs(view, status) ?? 0) > TIMING.secondMs)
   );
 }

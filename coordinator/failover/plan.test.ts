@@ -227,6 +227,25 @@ test("an eligible replica that may lack writes is promoted only after the primar
   }
 });
 
+test("a promotion records the loss of writes that the leader saw just before the primary exited", () => {
+  const lastSeen = { atMs: NOW_MS, offset: 1_053, settledOffset: 1_000 };
+  const inProgress = {
+    id: "2",
+    cluster: "cache",
+    from: null,
+    to: "b:1",
+    by: BY_AUTO_FAILOVER,
+    beganAtMs: 0,
+    end: null,
+  };
+  const view = aView([exited(0), aServer("b:1", { role: "fenced" })], {
+    inProgress,
+    evidence: someEvidence({ lastSeen }),
+  });
+
+  assert.deepEqual([plan(view).kind, plan(view).lostBytes], ["promote", 53]);
+});
+
 test("a replica that has restarted does not prolong the wait for the primary if another one has the same data", () => {
   const [running, restarted] = [{ offset: 800 }, fromRdb(800)];
   for (const [b, c] of [
