@@ -8,7 +8,7 @@ export const FENCE_CAUSE_TEXTS: Readonly<Record<FenceCause, string>> = {
   expired: "its lease expired, and its agent could not rule out the promotion of a replica",
   replaced: "the leader chose another primary",
   restarted: "it restarted, and may hold less data than the other nodes",
-  external: "the leader or an operator fenced it",
+  external: "it started fenced, or the leader or an operator fenced it",
 };
 
 export function fenceText({ cluster, addr, reason, sinceMs, end }: FenceReport, nowMs: number): NoticeText {

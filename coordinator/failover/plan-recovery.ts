@@ -144,7 +144,10 @@ function planFailover(
     : Math.min(primary.respondedMs, primary.writableMs ?? Infinity) + waitMs;
   if (nowMs >= untilMs || witnesses.some((server) => isUpToDate(view, server)))
     return planAutoPromotion(view, best, cause);
-  const until = untilMs === Infinity ? "" : ` until ${formatUtcTime(wallMs + untilMs - nowMs, wallMs)}`;
+  const until =
+    untilMs === Infinity
+      ? ""
+      : ` until ${formatUtcTime(wallMs + untilMs - nowMs, wallMs)}, and then promotes ${best.addr}`;
   return waitForOperator(
     view,
     `${cause.reason}. ${best.addr} may lack writes, so failover waits for the primary${until}`,

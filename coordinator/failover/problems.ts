@@ -61,7 +61,8 @@ function waysToKeepData({ servers }: ClusterView): readonly string[] {
     ),
     ...remedy(
       ["rejected"],
-      (addrs) => `Let the health check log in to ${addrs}: correct the password or the ACL`,
+      (addrs) =>
+        `Let the health check log in to ${addrs}: correct the password, the ACL, or what its error names`,
     ),
   ];
 }

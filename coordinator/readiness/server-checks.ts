@@ -57,7 +57,9 @@ function checkConnections({ name }: ClusterConfig, { servers, uninspected }: Ins
     isRejected
       ? blocker(
           `Failover needs INFO, which is denied on ${AFFECTED}: ${error}`,
-          "Check the username and password of the cluster's health check, and allow the command: ACL SETUSER USER +info",
+          error.includes("NOPERM")
+            ? "Allow the command: ACL SETUSER USER +info"
+            : "Correct the username and password of the cluster's health check: duckctl config edit",
         )
       : error === PROTECTED_MODE
         ? advice(

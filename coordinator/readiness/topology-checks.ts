@@ -46,7 +46,7 @@ export function topologyChecks(
 function checkReplicas(
   { name }: ClusterConfig,
   { primary, wouldPromote, nodes }: Topology,
-  { servers }: Inspection,
+  { servers, uninspected }: Inspection,
 ): ReadinessItem[] {
   const replicas = nodes.filter(({ addr }) => addr !== primary);
   const ineligible = replicas.filter(({ isEligible }) => !isEligible);
@@ -54,7 +54,9 @@ function checkReplicas(
   const remedyFor = (addr: string): string =>
     servers.some((server) => server.addr === addr && server.info.get("slave_priority") === "0")
       ? "Set `replica-priority 100` on a replica that may become the primary"
-      : "Start the replica or repair its replication, and wait until it is in sync";
+      : uninspected.some((server) => server.addr === addr && server.isDenied)
+        ? "Correct the password or the ACL, so that the health check can log in"
+        : "Start the replica or repair its replication, and wait until it is in sync";
   if (wouldPromote !== null) {
     const count = `${replicas.length - ineligible.length} of ${replicas.length}`;
     return checkEach("replicas", replicas, `Replicas eligible for promotion: ${count}`, (node) =>

@@ -116,7 +116,7 @@ void describe("rights and logins", { concurrency: true }, () => {
     const login = { ...DUCK, password: "outdated" };
 
     await followFinding(itemsOf([server], login), /^Failover needs INFO/, (hint) => {
-      assert.match(hint, /^Check the username and password of the cluster's health check/);
+      assert.match(hint, /^Correct the username and password of the cluster's health check/);
       login.password = DUCK.password;
     });
   });

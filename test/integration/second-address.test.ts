@@ -33,6 +33,7 @@ longTest("the agent of a proxy's port never fences the server behind it", async 
   atEnd(t, () => agent.kill());
   const duplicate = new RegExp(`ignores ${proxy.addr}, because it is the same Redis server as`);
   await problemAppears(redis, duplicate);
+  await redis.sees(["nodes", "list"], new RegExp(`${proxy.addr} .*the same server as ${redis.primary.addr}`));
 
   for (const next of [redis.replica, redis.primary]) {
     const old = target;

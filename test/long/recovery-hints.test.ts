@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { describe, test } from "node:test";
 import type { TestContext } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
 import { Redis } from "ioredis";
 
 import { atEnd } from "../support/at-end.js";
@@ -267,6 +268,38 @@ void describe("recovery hints", { concurrency: 8 }, () => {
     await untilPrimary(replica, 1);
     await untilReplicates(empty, replica);
     await untilNoProblems(tier);
+  });
+
+  test("a replica that rejects the login is not said to be silent", async (t) => {
+    const { tier, replica } = await startPair(t);
+    const admin = new Redis(replica.port, "127.0.0.1");
+    atEnd(t, () => admin.disconnect());
+    await admin.config("SET", "requirepass", "changed");
+    await admin.client("KILL", "TYPE", "normal");
+
+    await tier.eventually(["failovers", "check", "cache"], ({ out }) =>
+      /rejects the leader's requests.*\s+try: Correct the password/.test(out),
+    );
+    await admin.config("SET", "requirepass", "");
+
+    await untilNoProblems(tier);
+  });
+
+  test("an outage keeps its start when a server returns fenced, and events name an exit", async (t) => {
+    const { tier, primary, replica } = await startPair(t);
+    await send(replica, "SAVE");
+    await replica.kill("SIGKILL");
+    await tier.eventually(["events"], ({ out }) => /healthy → down: .*(exited|refused)/.test(out));
+    await primary.kill("SIGKILL");
+    const since = async () =>
+      /No healthy nodes in cache since [\d:]+/.exec(await succeed(tier, "status"))?.[0] ?? null;
+    const before = await until(since, "the outage is reported");
+
+    await delay(1_100);
+    await restart(t, replica, { ...FENCED, "replica-priority": "0" });
+    await tier.eventually(["nodes", "list"], ({ out }) => out.includes("degraded"));
+
+    assert.equal(await since(), before);
   });
 
   test("the primary exits while its replica rejects the login", async (t) => {

@@ -119,7 +119,7 @@ export function describeRejection(
   error: unknown,
   path: string | null,
 ): Pick<FileTrouble, "message" | "hint"> {
-  const hint = `Fix the file and reload. To list all its errors: duckctl config validate ${shellArg(path ?? "FILE")}`;
+  const hint = `Fix the file and reload (the program's reload command, or SIGHUP). To list all its errors: duckctl config validate ${shellArg(path ?? "FILE")}`;
   if (!(error instanceof ConfigError)) {
     const message = messageOf(error);
     const mentionsPath = path === null || message.includes(path);

@@ -2,7 +2,7 @@ import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import type { EventType } from "../../../common/events/catalogue.js";
 import type { ProxySyncStatus } from "../../deliver/sync-status.js";
 import { openFenceOf } from "../../state/failover/primary.js";
-import type { NodeRecord } from "../../state/model.js";
+import type { EventRecord, NodeRecord } from "../../state/model.js";
 import { heldStateOf, isAssessed, clusterNodes, nodeCounts } from "../../state/state.js";
 import { floorToSecond } from "../../../common/text/time-format.js";
 import { consequenceOfLag, trafficText } from "./consequences.js";
@@ -102,7 +102,12 @@ function lossOf(all: readonly NodeRecord[], context: ControlContext): NodeLoss |
   const nodes = [first, ...others] as const;
   const stateOf = (node: NodeRecord): string =>
     node.rotation.rule === "damping" && heldStateOf(node) === "healthy" ? "flapping" : heldStateOf(node);
+  const isFailure = ({ type, cluster, data }: EventRecord): boolean =>
+    type === "state" && cluster === first.cluster && data["from"] === "healthy" && data["to"] !== "healthy";
+  // Only the headline of an outage uses it.
+  const lastFailure = all.every(isLost) ? context.replica.state.events.findLast(isFailure) : undefined;
   return {
+    lastFailedMs: lastFailure?.atMs,
     nodes: nodes.map((node) => ({ name: node.addr, sinceMs: lostSinceMs(node) })),
     state: others.every((node) => stateOf(node) === stateOf(first)) ? stateOf(first) : "unhealthy",
     consequence: trafficText(nodes, context),

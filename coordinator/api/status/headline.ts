@@ -57,6 +57,8 @@ export type UnavailableCoordinator = TimedFailures[number] & { readonly trouble?
 
 export type NodeLoss = {
   readonly nodes: TimedFailures;
+  /** When the last of them failed, if that is known. A change between down and degraded is no new failure. */
+  readonly lastFailedMs?: number | undefined;
   /** "down", "degraded", "unhealthy" for a mix, or "flapping" while flap damping keeps them out. */
   readonly state: string;
   /** The effects, as sentences without the final full stop. May be empty. */
@@ -152,7 +154,9 @@ function outageText(clusters: readonly ClusterHealth[], { nowMs }: HeadlineInput
   if (outages.every(({ nodes }) => nodes === 0)) return `All nodes of ${all} are set aside.${others}`;
   // An outage starts when the last node fails. A cluster whose nodes are all set aside has no such time.
   const failures = outages.flatMap(({ name, loss }) =>
-    loss === null ? [] : [{ name, sinceMs: Math.max(...loss.nodes.map(({ sinceMs }) => sinceMs)) }],
+    loss === null
+      ? []
+      : [{ name, sinceMs: loss.lastFailedMs ?? Math.max(...loss.nodes.map(({ sinceMs }) => sinceMs)) }],
   );
   if (failures.length < outages.length) return `No healthy nodes in ${all}.${others}`;
   const { names, since, isSimultaneous } = failuresSince(failures, nowMs);
@@ -249,8 +253,10 @@ function healthyText({ clusters, missing, subjects, changedAtMs, nowMs }: Headli
   });
   if (missing.length > 0)
     return `${all}. ${unavailableText(missing, (failures) => failuresText(failures, "unreachable", nowMs))}`;
+  // A subject without a name, such as "coordinators", is a plural.
+  const isSingular = subjects.length === 1 && !/^\w+s$/.test(subjects.join());
   if (subjects.length > 0)
-    return `${all}, but ${andList(subjects)} ${subjects.length === 1 ? "needs" : "need"} attention.`;
+    return `${all}, but ${andList(subjects)} ${isSingular ? "needs" : "need"} attention.`;
   const stableMs = changedAtMs === null || nodes === 0 ? 0 : nowMs - changedAtMs;
   return stableMs < STABLE_AFTER_MS ? `${all}.` : `${all}. Nothing has changed for ${formatSpan(stableMs)}.`;
 }

@@ -31,9 +31,18 @@ export function roleAnomalyOf(node: NodeRecord, context: Context): RoleAnomaly |
     return node.role === "primary" ? extraPrimaryAnomaly(node, context) : null;
   const facts = context.knowledge.factsOf(node);
   if (facts["role"] === "primary") {
-    if (isForeignNode(context.replica.state, node))
-      return { text: "a primary with its own data", remedy: "" };
-    return extraPrimaryAnomaly(node, context);
+    const { state } = context.replica;
+    if (!isForeignNode(state, node)) return extraPrimaryAnomaly(node, context);
+    const twin = clusterNodes(state, node.cluster).find(
+      (other) =>
+        other !== node &&
+        facts["run_id"] !== undefined &&
+        context.knowledge.factsOf(other)["run_id"] === facts["run_id"],
+    );
+    return {
+      text: twin === undefined ? "a primary with its own data" : `the same server as ${twin.addr}`,
+      remedy: "",
+    };
   }
   if (facts["role"] !== "replica" || facts["primary"] === undefined) return null;
   if (facts["primary"] === FENCE_ADDR) return { text: "fenced", remedy: "" };

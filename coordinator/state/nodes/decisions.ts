@@ -137,7 +137,7 @@ function applyTransition(context: ApplyContext, node: NodeRecord, transition: Tr
 
 function describeTransition(node: NodeRecord, transition: Transition, role: NodeRecord["role"]): string {
   const { from, to, cause, isConclusive, standby = "" } = transition;
-  const reason = standby === "" ? formatCause(cause) : standby;
+  const reason = standby === "" || to !== "healthy" ? formatCause(cause) : standby;
   const isStandbyReplica = standby !== "" && role === "replica" && to === "healthy";
   const detail = isStandbyReplica ? ", on standby" : reason === "" ? "" : `: ${reason}`;
   if (from !== to) return `${from} → ${to}${isStandbyReplica ? " replica" : ""}${detail}`;
