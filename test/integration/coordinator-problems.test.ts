@@ -64,7 +64,7 @@ const CASES: Readonly<Record<string, (t: TestContext) => Promise<void>>> = {
       async () => /certificate/.test(await succeed(at(leader), "events", "--since", "0")),
       "the condition is recorded",
     );
-    await problemClears(at(leader), /unreachable/);
+    await problemClears(at(leader), /unreachable|waiting for a report/);
     const shown = await shownProblems(at(leader));
     assert.equal(shown?.length, 1, JSON.stringify(shown));
 
@@ -259,7 +259,8 @@ const CASES: Readonly<Record<string, (t: TestContext) => Promise<void>>> = {
 
 longTest(
   "the problems of coordinators clear when their hints are followed",
-  { concurrency: true },
+  // All coordinators share this process, whose event loop must keep up with their timeouts.
+  { concurrency: 4 },
   async (t) => {
     await Promise.all(Object.entries(CASES).map(([name, run]) => t.test(name, run)));
   },
