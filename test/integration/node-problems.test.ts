@@ -290,7 +290,7 @@ longTest("the hint for a flapping node shows its failures", async (t) => {
 });
 
 longTest("the hints for loopback nodes among several hosts get them checked", async (t) => {
-  const shared = await startWebServer(undefined, needNonLoopbackAddress());
+  const shared = await startWebServer(undefined, { host: needNonLoopbackAddress() });
   const [listed, added] = [await startWebServer(), await startWebServer()];
   atEnd(t, () => Promise.all([shared.stop(), listed.stop(), added.stop()]));
   // Programs with different host names take 127.0.0.1 for different hosts.

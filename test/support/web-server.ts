@@ -19,7 +19,7 @@ export type WebServer = {
  * Starts a web server on loopback that responds to every request with its own port. By default the port is reserved, so
  * it refuses connections after `stop` and can be used again.
  */
-export async function startWebServer(wantedPort?: number, host = "127.0.0.1"): Promise<WebServer> {
+export async function startWebServer(wantedPort?: number, { host = "127.0.0.1" } = {}): Promise<WebServer> {
   const port = wantedPort ?? (await freePort());
   let requests = 0;
   const server = createServer(({ url }, response) => {
