@@ -64,9 +64,16 @@ const CASES: Readonly<Record<string, (t: TestContext) => Promise<void>>> = {
       async () => /certificate/.test(await succeed(at(leader), "events", "--since", "0")),
       "the condition is recorded",
     );
-    await problemClears(at(leader), /unreachable|waiting for a report/);
-    const shown = await shownProblems(at(leader));
-    assert.equal(shown?.length, 1, JSON.stringify(shown));
+    // The follower keeps closing connections that it takes for expired, so its report comes and goes.
+    const shown = await until(async () => {
+      const problems = (await shownProblems(at(leader))) ?? [];
+      return problems.some(({ message }) => message.includes("clock shows")) && problems;
+    }, "the follower's report is shown");
+    assert.equal(
+      shown.filter(({ message }) => message.includes("certificate of")).length,
+      1,
+      JSON.stringify(shown),
+    );
 
     shifts.clear();
     await problemClears(at(leader));
