@@ -5,6 +5,8 @@ import { findingOfError } from "./replies.js";
 
 /** A probe costs about five times as much as a normal check, so it accompanies only one check in this many. */
 export const FRESH_EVERY_RUNS = 30;
+/** A warning ends soon after its cause. Not on every run, because such a probe may be a failed login. */
+const WARNED_EVERY_RUNS = 5;
 /** A single failure may be packet loss. Only an explicit "max clients" error is reported immediately. */
 const FAILURES_TO_REPORT = 2;
 
@@ -49,9 +51,10 @@ export class RedisFreshProbe {
   }
 
   /** Counts a run and starts a probe if one is due. After a failure, one is due on every run. */
-  onRun(): void {
+  onRun(reused: Pick<RedisConnection, "warning">): void {
     this.#runsSinceProbe++;
-    const isDue = this.#runsSinceProbe >= FRESH_EVERY_RUNS || this.#failureCount > 0;
+    const everyRuns = (this.warning ?? reused.warning) === null ? FRESH_EVERY_RUNS : WARNED_EVERY_RUNS;
+    const isDue = this.#runsSinceProbe >= everyRuns || this.#failureCount > 0;
     if (!isDue || this.#connection !== null || this.#isClosed) return;
     this.#runsSinceProbe = 0;
     void this.#probe();

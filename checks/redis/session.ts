@@ -67,7 +67,7 @@ export class RedisSession {
   run(signal: AbortSignal, probe: RedisProbe): Promise<Observation> {
     const startedAtMs = this.#clock.monotonicMs();
     const borrowed = this.#pool.acquire();
-    if (borrowed.isReused) this.#freshProbe.onRun();
+    if (borrowed.isReused) this.#freshProbe.onRun(borrowed.connection);
     else if (!borrowed.connection.isOpen) this.#useBriefHandshake = false;
     // One promise instead of an async chain: most runs are one round trip and a few microseconds of work.
     return new Promise((resolve) => {

@@ -315,6 +315,25 @@ test("a newly required password that the check lacks is a warning while the exis
   }, "the warning came");
 });
 
+for (const isReconnected of [false, true])
+  test(`the warning about a new password ends with that password (${isReconnected ? "new" : "same"} connection)`, async (t) => {
+    const redis = await server(t);
+    const [checker, admin] = [check(t, "basic", redis.addr, {}), client(t, redis)];
+    const hasWarning = async () => "warnings" in (await run(checker));
+    await run(checker);
+    await admin.call("CONFIG", "SET", "requirepass", "new");
+    if (isReconnected) {
+      await admin.call("CLIENT", "KILL", "TYPE", "normal");
+      await run(checker);
+    } else await until(hasWarning, "the warning appears");
+
+    await admin.call("CONFIG", "SET", "requirepass", "");
+    let runs = 0;
+    for (; await hasWarning(); runs++) await delay(100);
+
+    assert.ok(runs < 15, `the warning outlived its cause by ${runs} checks`);
+  });
+
 test("wrong or missing credentials are inconclusive; right ones pass, from a file too, also after a rotation", async (t) => {
   const redis = await server(t, { config: { requirepass: "old" } });
   const admin = client(t, redis, "old");
