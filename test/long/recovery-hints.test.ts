@@ -261,13 +261,30 @@ void describe("recovery hints", { concurrency: 8 }, () => {
 
     const { hint } = await problemAppears(tier, /restarted and may have lost data/);
     assert.match(hint, new RegExp(`^Restart ${replica.addr}`));
-    const fence = await problemAppears(tier, /is fenced and rejects writes/);
-    assert.match(await runHint(tier, fence.hint), /fenced/);
     await restart(t, replica, FENCED);
 
     await untilPrimary(replica, 1);
     await untilReplicates(empty, replica);
     await untilNoProblems(tier);
+  });
+
+  test("a primary that restarts from an old snapshot stays fenced until its replica is back", async (t) => {
+    const { tier, primary, replica } = await startPair(t);
+    await send(primary, "SAVE");
+    await send(primary, "MSET", "second", "1", "third", "1");
+    await until(async () => (await send(replica, "DBSIZE")) === "3", "the replica has all keys");
+    await send(replica, "SAVE");
+    await replica.kill("SIGKILL");
+    await problemAppears(tier, /No eligible replica/);
+    await primary.kill("SIGKILL");
+    await restart(t, primary, FENCED);
+
+    const { hint } = await problemAppears(tier, /is fenced and rejects writes/);
+    assert.match(await runHint(tier, hint), /fenced/);
+    await restart(t, replica, FENCED);
+
+    await untilPrimary(replica, 3);
+    await problemClears(tier, /is fenced/);
   });
 
   test("a replica that rejects the login is not said to be silent", async (t) => {
