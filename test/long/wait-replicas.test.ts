@@ -90,7 +90,13 @@ test("with appendfsync everysec, equal datasets need no operator after a restart
       "only the primary deletes the lock",
     );
     await primary.kill("SIGTERM");
-    await Promise.all([replica.start(), primary.start()]);
+    await primary.start();
+    // A replica that syncs before the fence really has the same data.
+    await until(
+      async () => String(await primary.call("INFO").catch(() => "")).includes("role:slave"),
+      "the restarted primary is fenced",
+    );
+    await replica.start();
   };
   await sees(CHECK, /if the primary alone is lost\./);
   await primary.call("SET", "lock", "owner", "PX", "1000");
