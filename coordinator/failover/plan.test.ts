@@ -21,6 +21,11 @@ import { plan } from "./plan.js";
 import { successorOf } from "./succession.js";
 import type { ClusterView, ServerView } from "./view.js";
 
+/** An automatic failover that has begun. */
+function failoverTo(to: string) {
+  return { id: "2", cluster: "cache", from: null, to, by: BY_AUTO_FAILOVER, beganAtMs: 0, end: null };
+}
+
 /** The action in one line. */
 function planned(servers: readonly ServerView[], changes: Partial<ClusterView> = {}): string {
   const action = plan(aView(servers, changes));
@@ -113,15 +118,7 @@ test("an interim primary hands over only to a replica that will stay, and needs 
 });
 
 test("a primary that restarts from an old snapshot while it is being resumed is compared with its replicas", () => {
-  const inProgress = {
-    id: "2",
-    cluster: "cache",
-    from: null,
-    to: "a:1",
-    by: BY_AUTO_FAILOVER,
-    beganAtMs: 0,
-    end: null,
-  };
+  const inProgress = failoverTo("a:1");
   const status = {
     ...fromRdb(400),
     role: "primary",
@@ -229,15 +226,7 @@ test("an eligible replica that may lack writes is promoted only after the primar
 
 test("a promotion records the loss of writes that the leader saw just before the primary exited", () => {
   const lastSeen = { atMs: NOW_MS, offset: 1_053, settledOffset: 1_000 };
-  const inProgress = {
-    id: "2",
-    cluster: "cache",
-    from: null,
-    to: "b:1",
-    by: BY_AUTO_FAILOVER,
-    beganAtMs: 0,
-    end: null,
-  };
+  const inProgress = failoverTo("b:1");
   const view = aView([exited(0), aServer("b:1", { role: "fenced" })], {
     inProgress,
     evidence: someEvidence({ lastSeen }),
@@ -481,15 +470,7 @@ test("a silent primary is replaced only with the help of a promotable replica, a
 test("a replica that is ahead but not promotable replaces a silent primary once a promotable one follows it", () => {
   const detached = (addr: string, offset: number) =>
     aServer(addr, { role: "fenced", offset }, { detachedSinceMs: 0 });
-  const inProgress = {
-    id: "2",
-    cluster: "cache",
-    from: null,
-    to: "b:1",
-    by: BY_AUTO_FAILOVER,
-    beganAtMs: 0,
-    end: null,
-  };
+  const inProgress = failoverTo("b:1");
   const changes = { ...withTerms({ promotable: ["c:1"] }), withheldSinceMs: 0, inProgress };
 
   const { replicationId: id } = detached("b:1", 0).status;

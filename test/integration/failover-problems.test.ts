@@ -7,23 +7,13 @@ import { longTest } from "../support/effort.js";
 import { followHint, problemAppears, problemClears } from "../support/follow-hint.js";
 import { freePort } from "../support/free-port.js";
 import { startProblemTier } from "../support/problem-tier.js";
-import { send, start } from "../support/readiness.js";
-import type { RedisServer } from "../support/redis-server.js";
-import { until } from "../support/until.js";
+import { send, start, untilReplicates } from "../support/readiness.js";
 
 const FENCED = { replicaof: "127.0.0.1 0" };
 
 function clusterOf(addrs: readonly string[], keys: string, login = ""): string {
   const checks = `[{type: info, require_role: primary, every: 100ms, timeout: 5s, ${login}}]`;
   return `clusters: {cache: {type: redis, nodes: ${JSON.stringify(addrs)}, health_checks: ${checks}, ${keys}}}`;
-}
-
-async function untilReplicates(replica: RedisServer, primary: RedisServer): Promise<void> {
-  const linked = new RegExp(`master_port:${primary.port}\\s+master_link_status:up`);
-  await until(
-    async () => linked.test(await send(replica, "INFO").catch(() => "")),
-    `${replica.addr} replicates from ${primary.addr}`,
-  );
 }
 
 // These tests mostly wait for timers.

@@ -14,7 +14,7 @@ import { freePort } from "../support/free-port.js";
 import { READY_FOR_FAILOVER } from "../support/lease-terms.js";
 import { startManagedRedis } from "../support/managed-redis.js";
 import { startProblemTier } from "../support/problem-tier.js";
-import { send, start } from "../support/readiness.js";
+import { send, start, untilReplicates } from "../support/readiness.js";
 import type { RedisServer } from "../support/redis-server.js";
 import { startTestAgent } from "../support/test-agent.js";
 import { until } from "../support/until.js";
@@ -62,11 +62,6 @@ async function startReplica(t: TestContext, primary: RedisServer, config = {}): 
 
 /** Starts a server again, with its data directory. */
 const restart = (t: TestContext, { port, dir }: RedisServer, config = {}) => start(t, config, { port, dir });
-
-async function untilReplicates(replica: RedisServer, primary: RedisServer): Promise<void> {
-  const linked = new RegExp(`master_port:${primary.port}\\s+master_link_status:up`);
-  await until(async () => linked.test(await send(replica, "INFO").catch(() => "")), "the replica is in sync");
-}
 
 async function untilPrimary(server: RedisServer, keys: number): Promise<void> {
   await until(async () => (await send(server, "DEL", "absent").catch(() => "")) === "0", "writes succeed");

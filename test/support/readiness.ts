@@ -132,3 +132,11 @@ function describeOpen(items: readonly ReadinessItem[]): string {
   const open = items.filter(({ result }) => result !== "ok");
   return open.map(({ result, message, hint }) => `\n${result}: ${message}\n  try: ${hint}`).join("");
 }
+
+export async function untilReplicates(replica: RedisServer, primary: RedisServer): Promise<void> {
+  const linked = new RegExp(`master_port:${primary.port}\\s+master_link_status:up`);
+  await until(
+    async () => linked.test(await send(replica, "INFO").catch(() => "")),
+    `${replica.addr} replicates from ${primary.addr}`,
+  );
+}
