@@ -7,7 +7,7 @@ import { formatUtcTime } from "../../common/text/time-format.js";
 import type { BackupProgress } from "../../common/model/backup.js";
 import { formatBytes } from "../../common/text/format-bytes.js";
 import { divergedBytes } from "../../redis/safety/history.js";
-import { ineligibility } from "./candidates.js";
+import { ineligibility, knownLossBytes } from "./candidates.js";
 import { positionOf } from "./lineage.js";
 import { isServing } from "./primary-health.js";
 import { rankCandidates } from "./succession.js";
@@ -73,11 +73,10 @@ function describeLoss(view: ClusterView, { status }: LiveServer): string {
   if (evidence === undefined) return has;
   const { lastSeen } = evidence;
   const keys = `${has} (the primary had ${lastSeen === undefined ? "about " : ""}${evidence.keys})`;
-  const position = positionOf(view, status);
-  if (position === null || lastSeen === undefined)
+  if (positionOf(view, status) === null || lastSeen === undefined)
     return `${keys}; the data loss from promoting it is unknown`;
-  if (position >= lastSeen.offset) return keys;
-  return `${keys}; promoting it loses at least ${counted(lastSeen.offset - position, "byte")} of writes`;
+  const bytes = knownLossBytes(view, status);
+  return bytes === 0 ? keys : `${keys}; promoting it loses at least ${counted(bytes, "byte")} of writes`;
 }
 
 /**

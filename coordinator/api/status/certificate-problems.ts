@@ -55,12 +55,13 @@ export function peerCertificateProblems({
   tier,
 }: ControlContext): Problem[] {
   const { conditions, joinedAgents } = replica.state;
+  const members = tier.members();
   return [...conditions.values()].flatMap((condition): Problem[] => {
     if (condition.kind !== "ending") return [];
     const { agent, coordinator, certificate, endsAtMs, renewalProblem } = condition;
     if (agent === undefined && (coordinator === "" || coordinator === coordinatorId)) return [];
     // The coordinator's own report is newer, and is judged by its own clock.
-    const { observed = [] } = tier.members().find(({ id }) => id === coordinator) ?? {};
+    const { observed = [] } = members.find(({ id }) => id === coordinator) ?? {};
     if (observed.some(({ message }) => message.includes(`certificate of ${certificate}`))) return [];
     return [
       {
