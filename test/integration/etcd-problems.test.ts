@@ -1,7 +1,7 @@
 /** Problems of a real etcd: each appears in the status, is resolved as its hint says, and clears. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { randomBytes } from "node:crypto";
+import { randomBytes, X509Certificate } from "node:crypto";
 import dns from "node:dns";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -12,16 +12,18 @@ import { promisify } from "node:util";
 
 import { put } from "../../coordinator/log/etcd/operations.js";
 import { atEnd } from "../support/at-end.js";
+import { createAuthority } from "../support/certificates.js";
 import { startCoordinatorTier } from "../support/coordinator-tier.js";
 import { succeed } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
 import { openClient, startEtcd } from "../support/etcd-fixture.js";
 import { faultyProxy } from "../support/etcd-proxy.js";
 import type { EtcdOptions } from "../support/etcd-tier.js";
-import { problemAppears, problemClears } from "../support/follow-hint.js";
+import { problemAppears, problemClears, runHint } from "../support/follow-hint.js";
 import type { ShownProblem } from "../support/follow-hint.js";
 import { freePort } from "../support/free-port.js";
 import { inProcess } from "../support/in-process-member.js";
+import { runProgram } from "../support/program.js";
 import { createTlsTier, DAY_MS } from "../support/tls.js";
 import { until } from "../support/until.js";
 
@@ -56,6 +58,101 @@ const CASES: Readonly<Record<string, Case>> = {
     await follow(/user name is empty/, /etcd\.user and password_file/, (hint) =>
       configure(hint, { user: user.name, password_file: user.passwordFile }),
     );
+  },
+
+  "a client certificate names the user, who then loses the permission": async (scene, t) => {
+    const { start, enableAuth, restartEtcd, member, addUser, admin, revoke, follow, configure, etcdctl } =
+      scene;
+    const authority = createAuthority();
+    atEnd(t, () => authority.remove());
+    const [server, client] = [authority.issue(["IP:127.0.0.1"]), authority.issue(["DNS:duck.test"])];
+    const USER = new X509Certificate(client.cert).subject.replace("CN=", "");
+    await addUser(USER);
+    // The plain port stays open, for the coordinator's first configuration and for the administrator.
+    const secure = `127.0.0.1:${await freePort()}`;
+    await restartEtcd(
+      ...["--listen-client-urls", `http://${member.endpoint},https://${secure}`, "--client-cert-auth"],
+      ...[
+        "--cert-file",
+        server.certFile,
+        "--key-file",
+        server.keyFile,
+        "--trusted-ca-file",
+        authority.caFile,
+      ],
+    );
+    await start();
+    await enableAuth();
+    await follow(/user name is empty/, /client certificate whose common name is an etcd user/, (hint) =>
+      configure(hint, {
+        endpoints: [secure],
+        tls: { ca: authority.caFile, cert: client.certFile, key: client.keyFile },
+      }),
+    );
+
+    await revoke();
+    await admin("auth/user/revoke", { name: USER, role: "duck" });
+    await follow(/permission denied/, /^Give the etcd user named in the client certificate/, (hint) =>
+      etcdctl(hint, { ROLE: "duck", USER }),
+    );
+  },
+
+  "the only member is corrupt, and is restored from a backup": async (scene) => {
+    const { member, folder, of, admin, configure, restartEtcd, settled, duckctl, follow, etcdctl } = scene;
+    const [backup, restored, FILE] = [
+      join(folder, "etcd.db"),
+      join(folder, "etcd"),
+      join(folder, "state.snap"),
+    ];
+    const term = async () => Number(JSON.parse(await succeed(scene, "status", "-o", "json")).term);
+    // A process, because the coordinator is expected to exit.
+    const coordinator = of("c1");
+    const start = () => coordinator.start().then(() => settled());
+    const stop = () => (coordinator.program().signal("SIGTERM"), coordinator.program().ended);
+    await configure("", {});
+    await start();
+    await succeed(scene, "nodes", "add", "web", "127.0.0.1:100");
+    await etcdctl(`\`etcdctl snapshot save ${backup}\``);
+    // Terms derive from revisions, so this term is beyond what the backup leads to.
+    for (let count = 0; count < 50; count++) await member.put("other", "");
+    await stop();
+    await start();
+    await succeed(scene, "nodes", "add", "web", "127.0.0.1:200");
+    const lastTerm = await term();
+    const [, ID = "", URL = ""] =
+      /^(\w+), started, e0, (\S+),/m.exec(await etcdctl("`etcdctl member list`")) ?? [];
+    await admin("maintenance/alarm", {
+      action: "ACTIVATE",
+      alarm: "CORRUPT",
+      memberID: `${BigInt(`0x${ID}`)}`,
+    });
+
+    await follow(
+      /corrupt cluster/,
+      /restore etcd from a backup, which loses .* coordinators then exit/,
+      async (hint) => {
+        await etcdctl(
+          `\`etcdctl snapshot restore ${backup} --data-dir ${restored} --name e0 --initial-cluster e0=${URL} --initial-advertise-peer-urls ${URL}\``,
+        );
+        await restartEtcd("--data-dir", restored);
+        await coordinator.program().event((line) => JSON.stringify(line).includes("restored from a backup"));
+        assert.notEqual(await coordinator.program().ended, 0);
+        await start();
+        assert.ok((await term()) < lastTerm, "a restart alone leaves a term that agents reject");
+        await runHint(scene, hint, {
+          fill: { FILE },
+          run: async (_, args) => {
+            await stop();
+            const program = runProgram("duck-coordinator", [...args, "--yes", "-c", coordinator.file]);
+            return { code: (await program.ended) ?? 1, out: "", err: program.text() };
+          },
+        });
+        await start();
+      },
+    );
+
+    assert.ok((await term()) > lastTerm);
+    assert.deepEqual((await duckctl("nodes", "list", "web")).out.match(/:[12]00\b/g), [":100"]);
   },
 
   "the password has changed": async ({ startAsUser, admin, follow }) => {
@@ -312,6 +409,10 @@ async function startScene(t: TestContext, options: EtcdOptions = {}) {
   const serveTls = ({ cert, key }: { cert: string; key: string }, ...flags: readonly string[]) =>
     restartEtcd(...listenOn(`https://${member.endpoint}`), "--cert-file", cert, "--key-file", key, ...flags);
   let login: readonly string[] = [];
+  const enableAuth = async (): Promise<void> => {
+    await fixture.admin("auth/enable");
+    login = ["--user", "root:root"];
+  };
   let nodes = 0;
   return {
     ...fixture,
@@ -320,11 +421,11 @@ async function startScene(t: TestContext, options: EtcdOptions = {}) {
     start,
     restartEtcd,
     serveTls,
+    enableAuth,
     /** Returns the password file. */
     startAsUser: async (): Promise<string> => {
       const { user } = await fixture.addUser();
-      await fixture.admin("auth/enable");
-      login = ["--user", "root:root"];
+      await enableAuth();
       await start({ user: user.name, password_file: user.passwordFile });
       return user.passwordFile;
     },
