@@ -1,8 +1,9 @@
 /** The problems of `coordinator.kubernetes`, followed to their end on a real API server. The Redis servers are scripted. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { rmSync, writeFileSync } from "node:fs";
+import fs, { rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:https";
+import { syncBuiltinESMExports } from "node:module";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 
@@ -11,14 +12,18 @@ import { silentLogger } from "../../common/logging/logger.js";
 import { startKubernetes } from "../../coordinator/kubernetes/controller.js";
 import { POD_NAME_LABEL } from "../../coordinator/kubernetes/objects.js";
 import { kubernetesConditions } from "../../coordinator/state/tier/conditions.js";
-import { atEnd } from "../support/at-end.js";
+import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { createAuthority } from "../support/certificates.js";
+import { startCoordinatorTier } from "../support/coordinator-tier.js";
 import { aServer, aView } from "../support/failover-views.js";
+import { runHint } from "../support/follow-hint.js";
+import { inProcess } from "../support/in-process-member.js";
 import { startApiServer } from "../support/kube-api-server.js";
 import { needNamespace } from "../support/needs.js";
 import { ScriptedState } from "../support/scripted-state.js";
 import { until } from "../support/until.js";
 
+const POD_MOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
 const CORE = "/api/v1/namespaces/shop";
 const ADMISSION = "/apis/admissionregistration.k8s.io/v1";
 const SLICES = "/apis/discovery.k8s.io/v1/namespaces/shop/endpointslices";
@@ -100,6 +105,27 @@ test("Kubernetes hints", async (t) => {
     rmSync(tokenFile);
     await leader.shows(/Cannot read .*token/, /automountServiceAccountToken: true/);
     await issueToken();
+  });
+
+  await hintCase("the namespace file is missing", async (leader, t) => {
+    // Redirects the pod's mount to an empty folder, because the test may itself run in a pod.
+    const [mount, { readFileSync }] = [await temporaryFolder(t), fs];
+    const reading = t.mock.method(fs, "readFileSync", (path, ...rest) =>
+      readFileSync(typeof path === "string" ? path.replace(POD_MOUNT, mount) : path, ...rest),
+    );
+    syncBuiltinESMExports();
+    atEnd(t, () => (reading.mock.restore(), syncBuiltinESMExports()));
+    const shows = () =>
+      leader.shows(/Cannot read .*\/namespace: ENOENT/, /automountServiceAccountToken: true.* or correct/);
+
+    leader.restart({ namespace: null });
+    const [, key] = /coordinator\.kubernetes\.(\w+)$/.exec((await shows()).hint);
+    leader.restart({ namespace: null, [key]: "shop" });
+    await leader.untilHealthy();
+
+    leader.restart({ namespace: null });
+    await shows();
+    writeFileSync(`${mount}/namespace`, "shop");
   });
 
   await hintCase("a setting is wrong", async (leader, t) => {
@@ -223,10 +249,21 @@ test("Kubernetes hints", async (t) => {
     leader.script.beginFailover("cache", null, ADDRS[0]).endFailover();
   });
 
-  await hintCase("the coordinators do not confirm the leader", async (leader) => {
+  await hintCase("the coordinators do not confirm the leader", async (leader, t) => {
+    const tier = await startCoordinatorTier(t, { size: 2, isStarted: false, yaml: "clusters: {}" });
+    const [first, second] = tier.members.map((member) => inProcess(t, member));
+    await Promise.all([first.restart(), second.restart()]);
+    await tier.settled();
+    await second.stop();
     leader.replica.readBarrier = () => Promise.reject(new Error("No quorum responded"));
     leader.restart();
-    await leader.shows(/No quorum responded/, /duckctl coordinators list/);
+    const { hint } = await leader.shows(
+      /No quorum responded/,
+      /check that the coordinators reach each other/,
+    );
+    await until(async () => /^c2 .*unreachable/m.test(await runHint(tier, hint)), "the command names c2");
+    await second.restart();
+    await until(async () => /^c2 .*healthy/m.test(await runHint(tier, hint)), "c2 is back");
     leader.replica.readBarrier = async () => {};
   });
 
