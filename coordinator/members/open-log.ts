@@ -70,7 +70,7 @@ export async function openLog(options: OpenLogOptions): Promise<OpenedLog> {
     throw new ClusterduckError(
       "CONFIG_INVALID",
       `Cannot start coordinator "${id}": "${dataDir}" belongs to coordinator "${stored.coordinatorId}"`,
-      `Set coordinator.id to "${stored.coordinatorId}", or coordinator.data_dir to another directory`,
+      `If "${stored.coordinatorId}" runs elsewhere, set coordinator.data_dir to this coordinator's own directory, or to an empty one. Otherwise set coordinator.id to "${stored.coordinatorId}"`,
     );
   }
   if (config.store !== null)

@@ -1,6 +1,6 @@
 /** Problems of coordinators, their disks and certificates: each appears, is resolved as its hint says, and clears. */
 import assert from "node:assert/strict";
-import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, cpSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
@@ -9,6 +9,7 @@ import { MassLossDetector } from "../../checks/schedule/mass-loss.js";
 import { systemClock } from "../../common/async/clock.js";
 import { readFileConfig } from "../../common/config/load.js";
 import type { TlsConfig } from "../../common/config/schema/tls.js";
+import { ClusterduckError } from "../../common/errors.js";
 import { formatAddress } from "../../common/model/address.js";
 import { issueCertificate } from "../../common/tls/issue.js";
 import type { KeyPair } from "../../common/tls/issue.js";
@@ -19,8 +20,16 @@ import { startCoordinatorTier } from "../support/coordinator-tier.js";
 import type { CoordinatorTierOptions, TierProcess } from "../support/coordinator-tier.js";
 import { runDuckctl, succeed } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
-import { commandsIn, problemAppears, problemClears, runHint, shownProblems } from "../support/follow-hint.js";
+import {
+  commandsIn,
+  followHint,
+  problemAppears,
+  problemClears,
+  runHint,
+  shownProblems,
+} from "../support/follow-hint.js";
 import { inProcess } from "../support/in-process-member.js";
+import type { InProcessMember } from "../support/in-process-member.js";
 import { listenForTest } from "../support/listening.js";
 import { runProgram } from "../support/program.js";
 import { EC_KEY, foreignCa } from "../support/secret-volume.js";
@@ -208,6 +217,113 @@ const CASES: Readonly<Record<string, (t: TestContext) => Promise<void>>> = {
     await problemClears(tier);
   },
 
+  "a coordinator does not start with another's certificate or data directory": async (t) => {
+    const tls = await newCa(t);
+    const { tier, follower, other } = await startMembers(t, { tls });
+    const caHost = caHostOf(tier.folder, tls);
+    await follower.stop();
+
+    for (const part of ["cert", "key"] as const) copyFileSync(filesOf(other)[part], filesOf(follower)[part]);
+    await runHint(caHost, await startFails(follower, /is for member .* but must be for/), {
+      fill: { HOST: "127.0.0.1" },
+    });
+    caHost.deliver(follower);
+
+    await other.stop();
+    cpSync(join(other.folder, "data"), join(follower.folder, "copy"), { recursive: true });
+    await other.restart();
+    edit(follower, "data_dir: data", "data_dir: copy");
+    assert.match(
+      await startFails(follower, /copy" belongs to coordinator/),
+      new RegExp(`^If "${other.id}" runs elsewhere, set coordinator.data_dir to this coordinator's own`),
+    );
+    edit(follower, "data_dir: copy", "data_dir: data");
+    await follower.restart();
+    await problemClears(tier);
+  },
+
+  "a new host has a copy of a member's configuration, and then an ID that was never added": async (t) => {
+    const { tier, members } = await prepareMembers(t, { size: 1 });
+    const [first = assert.fail()] = members;
+    await first.restart();
+    await tier.settled();
+    const copy = inProcess(t, await tier.prepare("copy", { bootstrap: [first.raft] }));
+    edit(copy, "id: copy", "id: c1");
+
+    const sameId = await startFails(copy, /cannot rejoin under the same ID/);
+    assert.match(sameId, /^If "c1" runs elsewhere .* keep it\. Otherwise remove .* new coordinator\.id/);
+    edit(copy, "id: c1", "id: c2");
+    edit(copy, "data_dir: data", "data_dir: empty");
+    const notAdded = await startFails(copy, /already belongs to coordinator tier/);
+
+    await addCoordinatorAsHinted(t, tier, sameId, "c2");
+    await addCoordinatorAsHinted(t, tier, notAdded, "c3");
+    await problemClears(tier);
+  },
+
+  "two founders have the same ID, and then a member's ID is changed": async (t) => {
+    const { tier, members } = await prepareMembers(t, {});
+    const [first = assert.fail(), twin = assert.fail()] = members;
+    edit(twin, "id: c2", "id: c1");
+    // Processes, because only one of them may notice, while the other keeps waiting.
+    const programs = [first.launch(), twin.launch()];
+    const text = await Promise.race(programs.map((program) => program.ended.then(program.text)));
+    await Promise.all(programs.map((program) => program.kill()));
+    assert.match(text, /Two coordinators have the ID "c1"[^]*Give each coordinator a unique coordinator\.id/);
+    edit(twin, "id: c1", "id: c2");
+    await Promise.all(members.map((member) => member.restart()));
+    await tier.settled();
+
+    edit(twin, "id: c2", "id: c1");
+    const hint = await startFails(twin, /data" belongs to coordinator/);
+    edit(twin, "id: c1", `id: ${/Otherwise set coordinator\.id to "(\w+)"/.exec(hint)?.[1]}`);
+    await twin.restart();
+    await problemClears(tier);
+  },
+
+  "a coordinator has the data directory of its namesake in another tier": async (t) => {
+    const [{ tier, leader, follower, at }, staging] = await Promise.all([
+      startMembers(t),
+      prepareMembers(t, { bootstrap: () => [] }),
+    ]);
+    const namesake = staging.members.find(({ id }) => id === follower.id) ?? assert.fail();
+    await namesake.restart();
+    await Promise.all([namesake.stop(), follower.stop()]);
+    cpSync(join(namesake.folder, "data"), join(follower.folder, "copy"), { recursive: true });
+    edit(follower, "data_dir: data", "data_dir: copy");
+    await follower.restart();
+
+    const { hint } = await problemAppears(at(leader), /belongs to coordinator tier/);
+    assert.match(hint, /data directory that was copied from another tier, restart it with its own$/);
+    edit(follower, "data_dir: copy", "data_dir: data");
+    await follower.restart();
+    await problemClears(tier);
+  },
+
+  "a founder starts for the first time after a later member has become the leader": async (t) => {
+    const { tier, members } = await prepareMembers(t, {});
+    const [first = assert.fail(), second = assert.fail(), late = assert.fail()] = members;
+    const bootstrap = runProgram("duck-coordinator", ["bootstrap", "-c", late.file]);
+    atEnd(t, () => bootstrap.kill());
+    await Promise.all([first.restart(), second.restart()]);
+    assert.equal(await bootstrap.ended, 0, bootstrap.text());
+    await tier.settled(0);
+    await addCoordinatorAsHinted(t, tier, "duckctl coordinators add NEW_ID", "c4");
+    await until(
+      async () => (await tier.duckctl("coordinators", "transfer-leader", "c4")).code === 0,
+      "c4 leads",
+    );
+    await late.restart();
+
+    const installation = { duckctl: (...args: readonly string[]) => tier.ask(first.id, ...args) };
+    await followHint(installation, /c3: Rejected coordinator "c4": it is not a member/, {
+      fill: { ID: first.id },
+    });
+    await problemClears(installation, /c3/);
+    await succeed(installation, "coordinators", "transfer-leader", "c4");
+    await succeed({ duckctl: (...args) => tier.ask(late.id, ...args) }, "nodes", "add", "web", "127.0.0.1:1");
+  },
+
   "a removed coordinator is replaced": async (t) => {
     const { tier, leader, follower, other, at } = await startMembers(t);
     await succeed(at(leader), "coordinators", "remove", follower.id, "--yes");
@@ -336,6 +452,20 @@ async function startMembers(t: TestContext, options: Partial<CoordinatorTierOpti
         : { code: 0, err: "", out: await (await fetch(`http://${member.http}/api/v1/status`)).text() },
   });
   return { tier, leader, follower, other, at, shifts };
+}
+
+/** Returns the hint of the error. */
+async function startFails(member: InProcessMember, message: RegExp): Promise<string> {
+  const error = await member.restart().catch((thrown: unknown) => thrown);
+  assert.ok(error instanceof ClusterduckError, String(error));
+  assert.match(error.message, message);
+  return error.hint ?? "";
+}
+
+function edit({ file }: TierProcess, before: string, after: string): void {
+  const text = readFileSync(file, "utf8");
+  assert.ok(text.includes(before), text);
+  writeFileSync(file, text.replace(before, after));
 }
 
 async function newCa(t: TestContext) {

@@ -56,7 +56,7 @@ longTest("a coordinator that never joined is not accepted as the leader", async 
 
   const nodes = await tier.duckctl("nodes", "list", "web", "-o", "name");
   assert.deepEqual([nodes.code, nodes.out], [0, "web/127.0.0.1:1\n"], nodes.err);
-  assert.match(end, /"mallory" is not a member/);
+  assert.match(end, /"mallory": it is not a member/);
 });
 
 longTest(

@@ -13,7 +13,7 @@ export async function addCoordinatorAsHinted(
   hint: string,
   id: string,
 ): Promise<void> {
-  const printed = await runHint(tier, hint, { only: /coordinators add/, fill: { NEW_ID: id } });
+  const printed = await runHint(tier, hint, { only: /coordinators add/, fill: { NEW_ID: id, ID: id } });
   const [, token, args = ""] = /DUCK_JOIN_TOKEN=(\S+) duck-coordinator (join .*)/.exec(printed) ?? [];
   const member = await tier.prepare(id);
   const env = { ...process.env, DUCK_JOIN_TOKEN: token };

@@ -258,10 +258,7 @@ longTest(
     one.transport.send([heartbeatReply("c1", "c2", 1)]);
     await until(() => one.transport.links()[0]?.problem != null, "it is told why");
 
-    assert.match(
-      one.transport.links()[0]?.problem ?? "",
-      /"c1" is not a member of this coordinator tier\. Add it/,
-    );
+    assert.match(one.transport.links()[0]?.problem ?? "", /"c1": it is not a member .* transfer-leader/);
     assert.equal(await one.transport.sendSnapshot(snapshotTo("c2"), contentOf(new Uint8Array(10))), false);
     assert.deepEqual([two.messages.length, two.snapshots.length], [0, 0]);
 

@@ -64,18 +64,20 @@ export function verifySender(
   roster?: MemberRoster,
 ): void {
   const { clusterId, from, to } = sender;
+  // No hint, because a coordinator does not start with another's certificate.
   if (identity !== null && identity.name !== coordinatorIdOf(from)) {
     throw new ClusterduckError(
       "PERMISSION_DENIED",
       `Rejected coordinator "${from}": its certificate was issued to "${identity.name}"`,
-      { hint: `Give coordinator "${from}" its own certificate` },
     );
   }
   if (own.clusterId !== "" && clusterId !== "" && clusterId !== own.clusterId) {
     throw new ClusterduckError(
       "CONFLICT",
       `Rejected coordinator "${from}": it belongs to coordinator tier ${clusterId}, but "${own.memberId}" belongs to ${own.clusterId}`,
-      { hint: `${wrongAddressHint(to)}. Each coordinator must use its own data directory` },
+      {
+        hint: `${wrongAddressHint(to)}. If either coordinator uses a data directory that was copied from another tier, restart it with its own`,
+      },
     );
   }
   const [theirs, ours] = [incarnationOf(sender), incarnationOf(own)];
@@ -89,13 +91,12 @@ export function verifySender(
       { hint: wrongAddressHint(to) },
     );
   }
-  if (from === own.memberId) {
+  // No hint, because a coordinator never sends to its own ID. A clone fails the check of the recipient.
+  if (from === own.memberId)
     throw new ClusterduckError(
       "CONFLICT",
       `Rejected coordinator "${from}": this coordinator has the same ID`,
-      { hint: "Give each coordinator a unique coordinator.id" },
     );
-  }
 }
 
 export function wrongAddressHint(id: string): string {
@@ -133,10 +134,13 @@ export function refuseOutsider(id: string, proof: Uint8Array, roster: MemberRost
   const isProved =
     expected.length > 0 && proof.length === expected.length && timingSafeEqual(expected, proof);
   if (isProved) return;
+  // A coordinator that was never added does not start. So this member has missed the addition, and either was stopped
+  // before it received the key for proofs, or has another passphrase.
+  const name = coordinatorIdOf(id);
   throw new ClusterduckError(
     "PERMISSION_DENIED",
-    `Coordinator "${id}" is not a member of this coordinator tier`,
-    `Add it: duckctl coordinators add ${coordinatorIdOf(id)}`,
+    `Rejected coordinator "${id}": it is not a member in this coordinator's log, which may be out of date`,
+    `Let the coordinator that rejects "${name}" catch up from a leader that it knows. Choose one that was a member before it stopped: duckctl coordinators transfer-leader ID`,
   );
 }
 
