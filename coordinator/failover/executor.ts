@@ -212,8 +212,7 @@ export class Executor {
       );
     }
     const target = serverAt(view, to);
-    if (target !== undefined)
-      observer.noteAttempt(to, { roleChanges: withRoleChange(target, to, view.nowMs) });
+    if (target !== undefined) observer.noteAttempt(to, { roleChanges: withRoleChange(view, target, to) });
     if (provesWrites(lostBytes)) journal.recordLoss(lostBytes);
     const pauseMs = from === null ? outageMs(view, record, clock.monotonicMs()) : null;
     await this.#complete(view, record, pauseMs, confirmedWrites);
@@ -351,7 +350,7 @@ export class Executor {
     if (clock.monotonicMs() - view.nowMs > TIMING.commandMs) return;
     await driver.replicateFrom(primary);
     observer.noteAttempt(addr, { allowedOverwrite: overwriteId(view, status) });
-    observer.noteAttempt(addr, { roleChanges: withRoleChange(server, primary, view.nowMs) });
+    observer.noteAttempt(addr, { roleChanges: withRoleChange(view, server, primary) });
     observer.noteAttached(addr, status);
     await driver.persistConfig();
     if (status.role === "primary") await driver.dropClients();

@@ -95,13 +95,21 @@ export function outageProblems(name: string, view: ClusterView | null): readonly
     return [{ isFallback: true, message, hint }];
   }
   if (primary === undefined || primary.node.overlay !== null || isServing(view, primary)) return [];
-  const isLasting = nowMs - (primary.writableMs ?? -Infinity) >= TIMING.absentMs;
+  if (nowMs - (primary.writableMs ?? -Infinity) < TIMING.absentMs) return [];
+  if (primary.status?.role === "fenced") return [{ isFallback: true, ...fencedPrimary(name, primary.addr) }];
   // A server that rejects only clusterduck's login may still serve its clients.
   const message =
     primary.failure === null
       ? `The primary ${primary.addr} accepts no writes`
       : `The leader cannot confirm that the primary ${primary.addr} accepts writes: ${primary.failure.message}`;
-  return isLasting ? [{ isFallback: true, message, hint }] : [];
+  return [{ isFallback: true, message, hint }];
+}
+
+export function fencedPrimary(name: string, addr: string): FailoverProblem {
+  return {
+    message: `The primary ${addr} is fenced and rejects writes`,
+    hint: `If this lasts, check that the primary's agent runs and reaches the coordinators. For details: duckctl explain ${name}`,
+  };
 }
 
 /** @param presumedDeadAtMs When failover goes ahead nevertheless. */

@@ -140,7 +140,13 @@ export type ServerAttempts = {
   /** When this process was last announced to stop, or to go out of service. */
   readonly stopAnnouncedMs?: number | undefined;
   /** How often in a row the server was given the same role under the same primary. */
-  readonly roleChanges: { readonly primary: string; readonly count: number; readonly atMs: number } | null;
+  readonly roleChanges: {
+    readonly primary: string;
+    readonly count: number;
+    readonly atMs: number;
+    /** The last change resumed a fenced primary whose agent does not reach the leader, and may thus fence it again. */
+    readonly lacksLease: boolean;
+  } | null;
 };
 
 export type OperatorRequest =

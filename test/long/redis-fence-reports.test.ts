@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
@@ -7,8 +8,11 @@ import { fileURLToPath } from "node:url";
 import { Redis } from "ioredis";
 
 import type { AgentStatus } from "../../agent/status.js";
+import { atEnd } from "../support/at-end.js";
+import { problemAppears, problemClears, shownProblems } from "../support/follow-hint.js";
 import { freePort } from "../support/free-port.js";
 import { startManagedRedis } from "../support/managed-redis.js";
+import { runProgram } from "../support/program.js";
 import { respondWith, startReceiver } from "../support/receiver.js";
 import { until } from "../support/until.js";
 
@@ -67,4 +71,27 @@ test("a fence without a coordinator is shown by the agent, survives its restart,
   };
   const { downMs } = uptime.clusters[0].time;
   assert.ok(leastMs <= downMs && downMs <= Date.now() - stoppedMs, `${downMs} ms, at least ${leastMs} ms`);
+});
+
+test("the status blames the agent for a primary that is fenced again and again without a lease", async (t) => {
+  const cluster = await startManagedRedis(t, { policy: "{down_after: 1s}" });
+  const mistyped = join(cluster.folder, "mistyped.yaml");
+  const text = readFileSync(join(cluster.folder, "clusterduck.yaml"), "utf8");
+  writeFileSync(mistyped, text.replace(`["${cluster.listen}"]`, `["127.0.0.1:${await freePort()}"]`));
+  await cluster.stopAgent();
+  const agent = runProgram("duck-agent", ["-c", mistyped]);
+  atEnd(t, () => agent.kill());
+  await agent.event(({ event }) => event === "agent.started");
+  await cluster.replica.kill("SIGKILL");
+
+  const resumes = async () => (await cluster.succeed("failovers", "list")).match(/was fenced/g)?.length ?? 0;
+  await until(async () => (await resumes()) >= 6, "the leader has resumed the primary six times");
+  const { hint } = await problemAppears(cluster, /is fenced and rejects writes/);
+  assert.match(hint, /agent runs and reaches the coordinators/);
+  assert.doesNotMatch(JSON.stringify(await shownProblems(cluster)), /Sentinel/);
+  await agent.kill();
+  await cluster.restartAgent();
+
+  await problemClears(cluster, /fenced|writes|role|agent/);
+  assert.ok(await cluster.primary.isWritable());
 });

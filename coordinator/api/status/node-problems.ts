@@ -38,12 +38,12 @@ export function nodeProblems(context: ControlContext): Problem[] {
     if (nodes.length === 0) return needed.has(cluster.name) ? [emptyProblem(cluster)] : [];
     const inUse = nodes.filter((node) => node.overlay === null);
     const outages = outageProblemsOf(cluster, nodes, context);
+    const { hasFailover } = CLUSTER_TYPES[cluster.type];
+    const fences = hasFailover ? fenceProblems(cluster, context) : [];
     return [
       ...outages,
-      ...(CLUSTER_TYPES[cluster.type].hasFailover
-        ? failoverProblems(cluster, context, outages.length > 0)
-        : []),
-      ...(CLUSTER_TYPES[cluster.type].hasFailover ? fenceProblems(cluster, context) : []),
+      ...(hasFailover ? failoverProblems(cluster, context, outages.length + fences.length > 0) : []),
+      ...fences,
       ...(cluster.failover === "auto" ? [] : splitBrainProblems(cluster, inUse)),
       ...(hasRoleCheck(cluster) ? checkedRoleProblems(context.replica.state, cluster.name) : []),
       ...readinessProblems(cluster, context),

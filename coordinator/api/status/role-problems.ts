@@ -2,7 +2,8 @@ import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { FENCE_CAUSE_TEXTS } from "../../../common/display/fence-text.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { FENCE_ADDR } from "../../../redis/status.js";
-import { currentPrimary, openFenceOf } from "../../state/failover/primary.js";
+import { fencedPrimary } from "../../failover/problems.js";
+import { currentPrimary, openFenceOf, primaryRecord } from "../../state/failover/primary.js";
 import type { NodeRecord } from "../../state/model.js";
 import type { ControlContext, Problem } from "../context.js";
 import { roleAnomalyOf } from "./role-anomaly.js";
@@ -28,14 +29,15 @@ export function fenceProblems({ name }: ClusterConfig, { replica, knowledge }: C
   const primary = currentPrimary(replica.state, name);
   // The fence of a primary that has died stays open until the failover.
   if (primary === null || (primary.node.state === "down" && primary.node.isConclusive)) return [];
-  const { node, isServing } = primary;
+  const { node } = primary;
   const fence = openFenceOf(replica.state, name);
-  const isSeenFenced = !isServing && isReporting(node) && knowledge.factsOf(node)["primary"] === FENCE_ADDR;
+  // Checks from before the promotion describe a replica, which was fenced for that promotion.
+  const isChecked = isReporting(node) && node.cutIndex > (primaryRecord(replica.state, name)?.end.index ?? 0);
+  const isSeenFenced = isChecked && knowledge.factsOf(node)["primary"] === FENCE_ADDR;
   if (fence?.addr !== node.addr && !isSeenFenced) return [];
   const reason = fence === undefined ? "" : `: ${FENCE_CAUSE_TEXTS[fence.reason]}`;
-  const message = `The primary ${node.addr} is fenced and rejects writes${reason}`;
-  const hint = `If this lasts, check that the primary's agent runs and reaches the coordinators. For details: duckctl explain ${name}`;
-  return [{ severity: "error", subject: `cluster ${name}`, message, hint }];
+  const { message, hint } = fencedPrimary(name, node.addr);
+  return [{ severity: "error", subject: `cluster ${name}`, message: message + reason, hint }];
 }
 
 /** Replicas that do not replicate directly from the primary. A failover would skip them. */

@@ -45,6 +45,8 @@ export class SimulatedAgent {
   boot = 0;
   /** The time that the agent needs to save its state. */
   saveMs = SAVE_MS;
+  /** The agent reaches no coordinator, although they reach its server. */
+  isDisconnected = false;
   readonly fenceChanges: FenceChange[] = [];
 
   constructor(options: SimulatedAgentOptions) {
@@ -157,7 +159,7 @@ export class SimulatedAgent {
     process.after(0, () => {
       this.#isRequestScheduled = false;
       const request = this.request();
-      if (request === null) return;
+      if (request === null || this.isDisconnected) return;
       this.#timeOriginMs = (request.askedAtMs ?? 0) - process.monotonicMs();
       this.#options.requestLeases(
         this,

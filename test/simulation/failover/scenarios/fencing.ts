@@ -237,6 +237,32 @@ scenario("a role that keeps changing is reported until the other manager has sto
   await runUntilHealthy(world, "after the last change");
 });
 
+for (const [remedy, limitMs] of [
+  ["its agent reconnects", 1_000],
+  ["its replicas return", 40_000],
+] as const)
+  scenario(`a primary without a lease or replicas is fenced, and accepts writes when ${remedy}`, async () => {
+    const { world, servers, first } = await start();
+    const [primary, ...replicas] = servers;
+    world.agentOf(primary).isDisconnected = true;
+    await world.run(5_000);
+    for (const replica of replicas) replica.crash();
+    await world.run(70_000);
+    assert.ok(!primary.takesWrites);
+    assert.doesNotMatch(JSON.stringify(world.findings), /Sentinel/);
+
+    if (remedy === "its agent reconnects") world.agentOf(primary).isDisconnected = false;
+    else for (const replica of replicas) replica.start();
+    await world.run(limitMs);
+
+    for (let second = 0; second < 20; second++) {
+      assert.ok(world.committedPrimary?.takesWrites, `no writes in second ${second}`);
+      await world.run(1_000);
+    }
+    assert.deepEqual(world.problems, []);
+    assertHasWrite(first, [primary]);
+  });
+
 scenario("a server that restarts without its agent is reported until the agent starts", async () => {
   const { world, servers } = await start();
   const [, replica] = servers;

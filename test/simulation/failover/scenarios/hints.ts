@@ -145,6 +145,14 @@ scenario(
     world.agentOf(servers[0]).kill();
     world.asStranger(servers[0], "REPLICAOF", "127.0.0.1", "0");
     restart();
+    assert.match(await hintOf(world, /is fenced and rejects writes/), /^If this lasts/);
+    await assertRecovers(world);
+
+    const restartAgain = stopCoordinators(world.coordinators);
+    const primary = world.committedPrimary ?? assert.fail();
+    world.agentOf(primary).kill();
+    world.asStranger(primary, "REPLICAOF", "10.9.9.9", "6379");
+    restartAgain();
     assert.match(await hintOf(world, /accepts no writes/), /^Wait/);
     await assertRecovers(world);
   },
