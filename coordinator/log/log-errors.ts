@@ -75,3 +75,8 @@ export function newerFormatError(message: string): ClusterduckError {
   const hint = "A newer version of clusterduck wrote it. Upgrade this coordinator";
   return new ClusterduckError("VERSION_UNSUPPORTED", message, { hint });
 }
+
+/** For a data directory of another coordinator. Taking over its ID while it runs would start a clone. */
+export function foreignDirectoryHint(owner: string): string {
+  return `If "${owner}" runs elsewhere, set coordinator.data_dir to this coordinator's own directory, or to an empty one. Otherwise set coordinator.id to "${owner}"`;
+}

@@ -9,6 +9,7 @@ import type { TlsSource } from "../../common/tls/source.js";
 import { advertisedAddress } from "./addresses.js";
 import { openRaftLog, openSingleMemberLog } from "../log/embedded/open-raft-log.js";
 import { withCoordinatorIds } from "../log/embedded/with-coordinator-ids.js";
+import { foreignDirectoryHint } from "../log/log-errors.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { realDisk } from "../log/storage/disk.js";
 import { assertNoUnfinishedRestore } from "../log/storage/restore-snapshot.js";
@@ -70,7 +71,7 @@ export async function openLog(options: OpenLogOptions): Promise<OpenedLog> {
     throw new ClusterduckError(
       "CONFIG_INVALID",
       `Cannot start coordinator "${id}": "${dataDir}" belongs to coordinator "${stored.coordinatorId}"`,
-      `If "${stored.coordinatorId}" runs elsewhere, set coordinator.data_dir to this coordinator's own directory, or to an empty one. Otherwise set coordinator.id to "${stored.coordinatorId}"`,
+      foreignDirectoryHint(stored.coordinatorId),
     );
   }
   if (config.store !== null)

@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logging/logger.js";
+import { foreignDirectoryHint } from "../log-errors.js";
 import { NO_HARD_STATE, ZERO_POSITION } from "../raft/entry.js";
 import type { RaftEntry, HardState } from "../raft/entry.js";
 import { NO_MEMBERS } from "../raft/membership.js";
@@ -122,7 +123,7 @@ function assertSameIdentity(options: RecoverOptions, content: DirectoryContent):
     throw new ClusterduckError(
       "CONFIG_INVALID",
       `Cannot open log "${directory}": it belongs to coordinator "${identity.memberId}", not to "${memberId}"`,
-      `Set coordinator.id to "${identity.memberId}", or coordinator.data_dir to another directory`,
+      foreignDirectoryHint(identity.memberId),
     );
   }
   if (identity.clusterId !== "" && clusterId !== "" && identity.clusterId !== clusterId) {
