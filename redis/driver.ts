@@ -12,6 +12,7 @@ import { CLIENT_NAME, RedisConnection } from "./resp/connection.js";
 import type { RedisSocket } from "./resp/connection.js";
 import { ReplyError } from "./resp/reply-reader.js";
 import type { RedisReply } from "./resp/reply-reader.js";
+import { SAVE_ACL } from "./save-hints.js";
 import { FENCE_TARGET, parseStatus } from "./status.js";
 import type { ServerStatus } from "./status.js";
 import { SAMPLED_SECTIONS, Sampler } from "./sampler.js";
@@ -38,8 +39,7 @@ export type DriverOptions = {
   readonly connect?: ConnectRedis | undefined;
 };
 
-export const ACL_HINT =
-  "Grant these ACL rights to the user of the cluster's health checks: ACL SETUSER NAME +info +replicaof +client|pause +client|unpause +client|kill +config|get +config|set +config|rewrite";
+export const ACL_HINT = `Grant these ACL rights to the user of the cluster's health checks: \`ACL SETUSER NAME +info +replicaof +client|pause +client|unpause +client|kill +config|get +config|set +config|rewrite\`. ${SAVE_ACL}`;
 
 /** How often INFO reconnects. Fencing closes all client connections twice: by the agent, then by the leader. */
 const RECONNECTS_MAX = 2;

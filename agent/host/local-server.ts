@@ -6,6 +6,7 @@ import { counted } from "../../common/text/plural.js";
 import { RedisDriver, driverCause } from "../../redis/driver.js";
 import type { InfoFields } from "../../redis/info-text.js";
 import { isConnectionRefused } from "../../redis/resp/connection-error.js";
+import { SAVE_ACL } from "../../redis/save-hints.js";
 import { portHolders } from "../port-holders.js";
 
 const TIMEOUT_MS = 10_000;
@@ -31,7 +32,7 @@ export async function connectToLocalRedis(
         `Cannot use Redis on port ${port}: ${messageOf(driverCause(cause))}`,
         {
           cause,
-          hint: `The server and the health check of cluster "${cluster}" need the same password and TLS settings. If other servers have joined, change this one: CONFIG SET requirepass PASSWORD`,
+          hint: `The server and the health check of cluster "${cluster}" need the same password and TLS settings. If other servers have joined, change this one: \`CONFIG SET requirepass PASSWORD\`. ${SAVE_ACL}`,
         },
       );
     });

@@ -2,6 +2,7 @@ import type { InfoOptions } from "../../common/config/checks/info.js";
 import { messageOf } from "../../common/errors.js";
 import type { RedisConnection } from "../../redis/resp/connection.js";
 import type { ProbeFinding } from "../check.js";
+import { SAVE_ACL } from "../../redis/save-hints.js";
 import { evaluateInfo } from "./evaluate-info.js";
 import { findingOfError, isClusterRedirect, isCommandRejected, standbyFinding } from "./replies.js";
 import type { RedisReply } from "../../redis/resp/reply-reader.js";
@@ -23,7 +24,7 @@ export async function probeWithFallback(
   if (hasWrites && role.kind === "replica")
     return standbyFinding(facts, "it is a replica, and the health check sends write commands");
   if (isClusterRedirect(thrown)) return { outcome: "passed", facts };
-  const warning = `the server rejects a command of the health check, so only PING is checked: ${messageOf(thrown)}. Allow the command, or remove it from the check`;
+  const warning = `the server rejects a command of the health check, so only PING is checked: ${messageOf(thrown)}. Allow the command. ${SAVE_ACL}. Or remove it from the check`;
   return { outcome: "passed", facts, warnings: [warning] };
 }
 
@@ -44,7 +45,7 @@ export async function probeWithoutInfo(
   ]);
   const finding = evaluateInfo({ role, fields, ...NO_SETTINGS }, rules);
   if (finding.outcome !== "passed") return finding;
-  const warning = `the server rejects INFO, so only PING and the role are checked: ${messageOf(thrown)}. Grant +info to the check's ACL user, or use type: basic`;
+  const warning = `the server rejects INFO, so only PING and the role are checked: ${messageOf(thrown)}. Grant +info to the check's ACL user. ${SAVE_ACL}. Or use type: basic`;
   return { ...finding, warnings: [warning] };
 }
 

@@ -1,5 +1,6 @@
 /** The credentials in sentinel.conf. */
 import { ClusterduckError } from "../../common/errors.js";
+import { SAVE_ACL } from "../../redis/save-hints.js";
 import { globalSetting, primarySettings } from "./sentinel-conf.js";
 import type { SentinelConf } from "./sentinel-conf.js";
 
@@ -30,7 +31,7 @@ export function serverLogin(confs: readonly SentinelConf[], primary: string): Re
     if (!JSON.stringify(login).includes("\uFFFD")) return login;
     const place = settings.findLast(({ name }) => name === "auth-pass")?.place;
     throw new ClusterduckError("CONFIG_INVALID", `${place}: the login for ${primary} is not UTF-8 text`, {
-      hint: `Add a text password with ACL SETUSER on each server, and run SENTINEL SET ${primary} auth-pass PASSWORD`,
+      hint: `Add a text password with ACL SETUSER on each server. ${SAVE_ACL}. Then run SENTINEL SET ${primary} auth-pass PASSWORD`,
     });
   }
   return undefined;

@@ -4,6 +4,7 @@ import { messageOf } from "../../common/errors.js";
 import { parseInfo } from "../../redis/info-text.js";
 import type { InfoFields } from "../../redis/info-text.js";
 import { HELLO_CHANNEL } from "../../redis/sentinel-hellos.js";
+import { SAVE_ACL } from "../../redis/save-hints.js";
 import { isAccessDenied, openClient, sendOnce, errorReplyOf } from "./resp-client.js";
 import type { RespTarget, RespClient } from "./resp-client.js";
 import type { MonitoredPrimary } from "./saved-settings.js";
@@ -82,7 +83,7 @@ export async function rejectedCommands(
     if (errorReplyOf(thrown).includes("NOPERM"))
       return {
         message: `${target.address} forbids ${command} for user ${user}, and Sentinel needs it to fail over`,
-        hint: `Run ACL SETUSER ${user} +${right} on each server, or pass another auth-user with --sentinel-conf FILE`,
+        hint: `Run \`ACL SETUSER ${user} +${right}\` on each server. ${SAVE_ACL}. Or pass another auth-user with --sentinel-conf FILE`,
       };
     if (!errorReplyOf(thrown).startsWith("ERR unknown command")) return [];
     return {

@@ -7,6 +7,7 @@ import type { TlsOption } from "../../common/config/checks/common-options.js";
 import { ClusterduckError, messageOf, invalidArgument } from "../../common/errors.js";
 import { parseAddress } from "../../common/model/address.js";
 import { loadClientTls } from "../../common/tls/client-options.js";
+import { SAVE_SENTINEL_ACL } from "../../redis/save-hints.js";
 import type { RedisLogin } from "./logins.js";
 
 const REPLY_TIMEOUT_MS = 3_000;
@@ -115,7 +116,7 @@ const REPLY_HINTS: readonly (readonly [RegExp, string])[] = [
   ],
   [
     /^NOPERM/,
-    "Its ACL forbids the command. Run ACL SETUSER NAME +sentinel +info, or name another user with sentinel-user and sentinel-pass in --sentinel-conf FILE",
+    `Its ACL forbids the command. Run \`ACL SETUSER NAME +sentinel +info\`. ${SAVE_SENTINEL_ACL}. Or name another user with sentinel-user and sentinel-pass in --sentinel-conf FILE`,
   ],
   [/\bDENIED\b/, "It runs in protected mode. Give it a password, or run duckctl on its host"],
   [/max number of clients/, "Close some of its clients, or raise its maxclients"],

@@ -6,6 +6,7 @@ import type { FailoverManager } from "../failover/failover-manager.js";
 import type { Fleet } from "../fleet/fleet.js";
 import type { Replica } from "../replica/replica.js";
 import { failoverPolicyOf } from "../state/failover/primary.js";
+import { SAVE_ACL } from "../../redis/save-hints.js";
 import type { Inspection } from "./inspect.js";
 import type { ReadinessItem, CheckFinding } from "./item.js";
 import { advice, blocker, passed, warning } from "./item.js";
@@ -107,7 +108,7 @@ function findingOf({ failover }: ClusterConfig, { sentinels, servers }: Inspecti
       return (failover === "auto" && isLikely ? warning : advice)(
         "A Sentinel may manage these servers: they have subscribers, and the ACL forbids checking who they are",
         // Redis rejects the whole command if it adds a channel to a user that has all channels.
-        `On every node, run \`${allow} +subscribe\`. Unless the user has allchannels, also run \`${allow} &__sentinel__:hello\``,
+        `On every node, run \`${allow} +subscribe\`. Unless the user has allchannels, also run \`${allow} &__sentinel__:hello\`. ${SAVE_ACL}`,
       );
     }
     case "unknown":

@@ -36,6 +36,7 @@ const SETTINGS = [
   "tls-replication",
   "repl-diskless-load",
   "rdb-version-check",
+  "aclfile",
   "masteruser",
   "masterauth",
 ] as const;

@@ -1,5 +1,7 @@
 /** One line of the failover checklist, and helpers that the checks share. */
 import { groupBy } from "../../common/group-by.js";
+import { SET_AND_SAVE, saveAclIn } from "../../redis/save-hints.js";
+import type { InspectedServer } from "./inspect.js";
 
 /** Stable names: they appear in JSON output. */
 export type CheckName =
@@ -52,6 +54,17 @@ export function warning(message: string, hint: string): CheckFinding {
 
 export function blocker(message: string, hint: string): CheckFinding {
   return { result: "failed", message, hint, isInStatus: true };
+}
+
+/** The end of a hint: the command that gives the health check's user these ACL rules, and how to save them. */
+export function grant({ user, settings, info }: InspectedServer, rules: string): string {
+  const save = saveAclIn({ aclFile: settings.aclfile, configFile: info.get("config_file") });
+  return `\`ACL SETUSER ${user} ${rules}\`. ${save}`;
+}
+
+/** @param setting Its name and value. */
+export function setEverywhere(setting: string): string {
+  return `Set \`${setting}\` on every node ${SET_AND_SAVE}`;
 }
 
 /** Placeholder for the affected nodes in the message of a finding. */

@@ -3,7 +3,7 @@ import { hasInfoCheck } from "../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import type { FailoverPolicy } from "../../common/config/schema/failover-policy.js";
 import type { InspectedServer } from "./inspect.js";
-import { AFFECTED, advice, checkEach, warning } from "./item.js";
+import { AFFECTED, advice, checkEach, grant, setEverywhere, warning } from "./item.js";
 import type { CheckFinding, ReadinessItem } from "./item.js";
 
 /** With `appendonly yes` and no AOF, Redis ignores its RDB file. Only CONFIG SET writes the first AOF from memory. */
@@ -76,35 +76,36 @@ function withoutAof(
 }
 
 function checkFsync(
-  { settings }: InspectedServer,
+  server: InspectedServer,
   { waitReplicas = 0, waitAof }: FailoverPolicy,
 ): CheckFinding | [] {
   // WAITAOF waits for the fsync, however late it comes.
   if (waitAof === true) return [];
+  const { settings } = server;
   const { appendfsync } = settings;
   const isSuspended = settings["no-appendfsync-on-rewrite"] === "yes";
   const [cause, loss, remedy] =
     appendfsync === undefined
-      ? ["appendfsync cannot be read", "recent writes", "Allow CONFIG GET"]
+      ? ["appendfsync cannot be read", "recent writes", `On every node, run ${grant(server, "+config|get")}`]
       : appendfsync === "no"
         ? [
             'appendfsync is "no"',
             "about 30 s of writes",
-            `Set \`appendfsync ${waitReplicas > 0 ? "always" : "everysec"}\``,
+            setEverywhere(`appendfsync ${waitReplicas > 0 ? "always" : "everysec"}`),
           ]
         : isSuspended
           ? [
               `no-appendfsync-on-rewrite suspends appendfsync ${appendfsync}`,
               "about 30 s of writes during a snapshot or an AOF rewrite",
-              "Set `no-appendfsync-on-rewrite no`",
+              setEverywhere("no-appendfsync-on-rewrite no"),
             ]
-          : [`appendfsync is ${appendfsync}`, "up to 2 s of writes", "Set `appendfsync always`"];
+          : [`appendfsync is ${appendfsync}`, "up to 2 s of writes", setEverywhere("appendfsync always")];
   const isSufficient = appendfsync === "always" || (appendfsync === "everysec" && waitReplicas === 0);
   if (isSufficient && !isSuspended) return [];
   const message = `${cause} on ${AFFECTED}: a power loss of all nodes can lose ${loss}`;
-  if (waitReplicas === 0) return advice(message, `${remedy} on every node`);
+  if (waitReplicas === 0) return advice(message, remedy);
   return advice(
     `${message}, including confirmed ones. After a power loss or reboot of all hosts, an operator may have to choose the primary with \`duckctl nodes promote --force\``,
-    `${remedy} on every node, or confirm writes with WAITAOF and set failover_policy.wait_aof`,
+    `${remedy}. Or confirm writes with WAITAOF and set failover_policy.wait_aof`,
   );
 }

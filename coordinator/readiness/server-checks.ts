@@ -6,8 +6,9 @@ import { numberOf } from "../../redis/info-text.js";
 import { aclRule, isDenied } from "../../redis/acl-probe.js";
 import type { ProbedCommand } from "../../redis/acl-probe.js";
 import { PROTECTED_MODE } from "../../redis/resp/connection.js";
+import { SAVE_ACL, SET_AND_SAVE } from "../../redis/save-hints.js";
 import type { Inspection, InspectedServer } from "./inspect.js";
-import { AFFECTED, advice, checkEach, blocker, passed, warning } from "./item.js";
+import { AFFECTED, advice, checkEach, blocker, grant, passed, warning } from "./item.js";
 import type { CheckFinding, ReadinessItem } from "./item.js";
 import { checkPersistence } from "./persistence-checks.js";
 import { isOlderThan } from "./server-version.js";
@@ -58,13 +59,13 @@ function checkConnections({ name }: ClusterConfig, { servers, uninspected }: Ins
       ? blocker(
           `Failover needs INFO, which is denied on ${AFFECTED}: ${error}`,
           error.includes("NOPERM")
-            ? "Allow the command: ACL SETUSER USER +info"
+            ? `Run \`ACL SETUSER USER +info\`. ${SAVE_ACL}`
             : "Correct the username and password of the cluster's health check: duckctl config edit",
         )
       : error === PROTECTED_MODE
         ? advice(
             `Protected mode is active on ${AFFECTED}: Redis refuses clients, replicas and coordinators from other hosts`,
-            "Set requirepass on that server, and the same password in the health check. On a trusted network, `protected-mode no` also works",
+            `Set requirepass on that server, and the same password in the health check. ${SAVE_ACL}. On a trusted network, \`protected-mode no\` also works ${SET_AND_SAVE}`,
           )
         : advice(
             `Cannot inspect ${AFFECTED}: ${error}`,
@@ -115,26 +116,27 @@ function checkCommands(server: InspectedServer): CheckFinding[] {
   return [...findings, withoutFile];
 }
 
-function unverifiedRights({ user }: InspectedServer): CheckFinding {
+function unverifiedRights(server: InspectedServer): CheckFinding {
   return advice(
-    `The rights of user ${user} on ${AFFECTED} are not verified, because observing sends only read commands`,
-    `They are verified when you adopt the Sentinels. To do it now, on Redis 7 or later: ACL SETUSER ${user} +acl|dryrun`,
+    `The rights of user ${server.user} on ${AFFECTED} are not verified, because observing sends only read commands`,
+    `They are verified when you adopt the Sentinels. To do it now, on Redis 7 or later, run ${grant(server, "+acl|dryrun")}`,
   );
 }
 
 /** One finding for the commands that an ACL forbids, and one for those that the server does not have. */
 function denied(
-  { rights, user }: InspectedServer,
+  server: InspectedServer,
   commands: readonly ProbedCommand[],
   consequence: string,
   report = advice,
 ): CheckFinding[] {
+  const { rights, user } = server;
   const forbidden = commands.filter((command) => rights[command] === "forbidden");
   const missing = commands.filter((command) => rights[command] === "missing");
   const keys = forbidden.includes("DUMP") || forbidden.includes("PTTL") ? " ~*" : "";
   const byAcl = report(
     `The ACL of user ${user} forbids ${forbidden.join(", ")} on ${AFFECTED}: ${consequence}`,
-    `ACL SETUSER ${user} ${forbidden.map(aclRule).join(" ")}${keys}`,
+    `Run ${grant(server, forbidden.map(aclRule).join(" ") + keys)}`,
   );
   const byRename = report(
     `${missing.join(", ")} ${missing.length === 1 ? "is" : "are"} renamed or disabled on ${AFFECTED}: ${consequence}`,
@@ -143,22 +145,23 @@ function denied(
   return [...(forbidden.length > 0 ? [byAcl] : []), ...(missing.length > 0 ? [byRename] : [])];
 }
 
-function checkReadOnly({ settings, info, rights, user }: InspectedServer): CheckFinding | [] {
+function checkReadOnly(server: InspectedServer): CheckFinding | [] {
+  const { settings, info, rights } = server;
   const setting = settings["replica-read-only"];
   // INFO has this field on replicas only.
   const reported = info.get("slave_read_only");
-  const hint = "Set `replica-read-only yes` in the Redis configuration";
+  const hint = `Set \`replica-read-only yes\` ${SET_AND_SAVE}`;
   const canOverride = !isDenied(rights["CONFIG SET"]);
   if (setting === undefined && reported === undefined && !canOverride)
     return advice(
       `Cannot read or set replica-read-only on ${AFFECTED}. If it is "no", fencing does not stop writes`,
-      `ACL SETUSER ${user} +config|get +config|set`,
+      `Run ${grant(server, "+config|get +config|set")}`,
     );
   if (setting !== "no" && reported !== "0") return [];
   if (!canOverride)
     return blocker(
       `replica-read-only is "no" on ${AFFECTED} and CONFIG SET is denied: fencing cannot stop writes, so two nodes could accept them`,
-      `${hint}, or allow the change: ACL SETUSER ${user} +config|set`,
+      `${hint}, or run ${grant(server, "+config|set")}`,
     );
   return warning(
     `replica-read-only is "no" on ${AFFECTED}. It is set to "yes" while a node is fenced, but writes sent to a replica are lost`,
@@ -166,22 +169,19 @@ function checkReadOnly({ settings, info, rights, user }: InspectedServer): Check
   );
 }
 
-function checkReplicationAuth({
-  replicationLogin: login,
-  settings,
-  user,
-}: InspectedServer): CheckFinding | [] {
+function checkReplicationAuth(server: InspectedServer): CheckFinding | [] {
+  const { replicationLogin: login, settings } = server;
   if (login.kind === "accepted") return [];
   if (login.kind === "rejected")
     return blocker(
       `After a failover, replication would fail to authenticate from ${AFFECTED}: ${login.error}`,
-      "Set masterauth (and masteruser) on every node, the primary included, to a user with +psync +replconf +ping",
+      `Every node needs a user with +psync +replconf +ping. ${SAVE_ACL}. Set masterauth and masteruser to that user on every node, the primary included ${SET_AND_SAVE}`,
     );
   const message = `Cannot verify masterauth on ${AFFECTED}`;
   return Object.keys(settings).length === 0
     ? advice(
         `${message}, because CONFIG GET is denied`,
-        `Make sure that it is set on every node, the primary included. To have it verified: ACL SETUSER ${user} +config|get`,
+        `Make sure that it is set on every node, the primary included. To have it verified, run ${grant(server, "+config|get")}`,
       )
     : advice(
         `${message}, because a test login to another node did not complete`,
@@ -197,7 +197,7 @@ function checkAnnouncedAddress({ addr, settings, announcesOtherHost }: Inspected
   const host = settings["replica-announce-ip"] || address.host;
   return warning(
     `${AFFECTED} announces itself as ${host}:${port}. After a failover, replicas and clients are sent to the configured address, so they must be able to reach it`,
-    `Set replica-announce-ip ${address.host} and replica-announce-port ${address.port}, or configure the node with the announced address`,
+    `Set replica-announce-ip ${address.host} and replica-announce-port ${address.port} ${SET_AND_SAVE}, or configure the node with the announced address`,
   );
 }
 
@@ -217,7 +217,7 @@ function checkBackups(
       findings.push(
         advice(
           `replica-serve-stale-data is "no" on ${AFFECTED}, which blocks reads from a fenced node: ${consequence}`,
-          "Set `replica-serve-stale-data yes` in the Redis configuration",
+          `Set \`replica-serve-stale-data yes\` ${SET_AND_SAVE}`,
         ),
       );
     if ((numberOf(server.info, "used_memory_dataset") ?? 0) > maxBackupBytes)

@@ -2,8 +2,9 @@
 import { formatBytes } from "../../common/text/format-bytes.js";
 import { andList } from "../../common/text/name-list.js";
 import { numberOf } from "../../redis/info-text.js";
+import { SET_AND_SAVE } from "../../redis/save-hints.js";
 import type { InspectedServer } from "./inspect.js";
-import { AFFECTED, advice, blocker, checkEach, warning } from "./item.js";
+import { AFFECTED, advice, blocker, checkEach, setEverywhere, warning } from "./item.js";
 import type { CheckFinding, ReadinessItem } from "./item.js";
 import { formatObstacle, isOlderThan } from "./server-version.js";
 
@@ -42,8 +43,8 @@ function checkTls({ settings, transport }: InspectedServer): CheckFinding | [] {
   return blocker(
     `tls-replication is "${actual}" on ${AFFECTED}, but the node addresses ${transport === "tls" ? "need" : "do not use"} TLS: replication from them cannot connect`,
     transport === "tls"
-      ? "Set `tls-replication yes` on every node"
-      : "Set `tls-replication no` on every node, or use the TLS ports as node addresses and `tls` in the health check",
+      ? setEverywhere("tls-replication yes")
+      : `${setEverywhere("tls-replication no")}, or use the TLS ports as node addresses and \`tls\` in the health check`,
   );
 }
 
@@ -79,7 +80,7 @@ function checkDatabases(server: InspectedServer, others: readonly InspectedServe
   );
   return (isInUse ? blocker : advice)(
     `databases is ${own} on ${AFFECTED} but ${highest} on other nodes${isInUse ? ", which have keys in the additional ones" : ""}. A replica applies writes for a database that it lacks to another one, and exits in a full sync`,
-    `Set \`databases ${highest}\` on these nodes, and restart them one at a time. If one of them is the primary, switch over first`,
+    `Set \`databases ${highest}\` in the configuration file of these nodes, and restart them one at a time. If one of them is the primary, switch over first`,
   );
 }
 
@@ -95,7 +96,7 @@ function checkMaxMemory(server: InspectedServer, others: readonly InspectedServe
   const all = [server, ...others];
   const isLimited = all.some((each) => each.info.get("role") === "master" && limitOf(each) < Infinity);
   const highest = Math.max(...all.map(limitOf).filter((limit) => !isLimited || limit < Infinity));
-  const hint = `Set \`maxmemory ${highest === Infinity ? 0 : highest}\` on every node, if its host has the memory. Lowering the limit of the primary instead can evict keys or stop writes`;
+  const hint = `${setEverywhere(`maxmemory ${highest === Infinity ? 0 : highest}`)}, if its host has the memory. Lowering the limit of the primary instead can evict keys or stop writes`;
   const subject = `maxmemory is ${formatBytes(own)} on ${AFFECTED}`;
   return used > own && info.get("role") !== "master"
     ? warning(
@@ -114,11 +115,11 @@ function checkEviction(server: InspectedServer, others: readonly InspectedServer
   const different = others.filter(({ info }) => info.get("maxmemory_policy") !== policy);
   const byPolicy = advice(
     `maxmemory-policy is ${policy} on ${AFFECTED} but not on ${addrsOf(different)}, so a failover changes which keys are evicted`,
-    "Set the same maxmemory-policy on every node",
+    `Set the same maxmemory-policy on every node ${SET_AND_SAVE}`,
   );
   const asReplica = advice(
     `replica-ignore-maxmemory is "no" on ${AFFECTED}: as a replica it evicts keys that the primary keeps, and a failover loses them`,
-    "Set `replica-ignore-maxmemory yes` on every node",
+    setEverywhere("replica-ignore-maxmemory yes"),
   );
   return [
     ...(different.length > 0 ? [byPolicy] : []),
@@ -135,7 +136,7 @@ function checkRequestLimits(server: InspectedServer, others: readonly InspectedS
     const when = isOlderThan(server.info, 7, 0) ? "break replication, and are rejected" : "are rejected";
     return advice(
       `${name} is ${formatBytes(own)} on ${AFFECTED} but ${formatBytes(highest)} on other nodes: larger writes ${when} after a promotion`,
-      `Set \`${name} ${highest}\` on every node`,
+      setEverywhere(`${name} ${highest}`),
     );
   });
 }

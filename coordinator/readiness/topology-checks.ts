@@ -5,6 +5,7 @@ import { formatDuration } from "../../common/text/duration.js";
 import { commandCounts } from "../../redis/info-text.js";
 import type { Assessment } from "../failover/assessment.js";
 import type { AgentRecord } from "../state/model.js";
+import { SAVE_ACL, SET_AND_SAVE } from "../../redis/save-hints.js";
 import type { Inspection } from "./inspect.js";
 import { AFFECTED, advice, checkEach, blocker, passed, warning } from "./item.js";
 import type { CheckFinding, ReadinessItem } from "./item.js";
@@ -53,9 +54,9 @@ function checkReplicas(
   const details = `For details: duckctl explain ${name}`;
   const remedyFor = (addr: string): string =>
     servers.some((server) => server.addr === addr && server.info.get("slave_priority") === "0")
-      ? "Set `replica-priority 100` on a replica that may become the primary"
+      ? `Set \`replica-priority 100\` on a replica that may become the primary ${SET_AND_SAVE}`
       : uninspected.some((server) => server.addr === addr && server.isDenied)
-        ? "Correct the password or the ACL, so that the health check can log in"
+        ? `Correct the password or the ACL, so that the health check can log in. ${SAVE_ACL}`
         : "Start the replica or repair its replication, and wait until it is in sync";
   if (wouldPromote !== null) {
     const count = `${replicas.length - ineligible.length} of ${replicas.length}`;
@@ -161,7 +162,7 @@ function checkBusyDetection(
       ? []
       : advice(
           `The agent cannot see the Redis process of ${AFFECTED}, so a hung primary is replaced only after busy_timeout (${formatDuration(busyTimeoutMs)})`,
-          `Run the agent in the PID namespace of Redis, with access to its /proc entry and the ACL right +client|info. Or, if no command runs that long, lower failover_policy.busy_timeout to ${formatDuration(downAfterMs)}`,
+          `Run the agent in the PID namespace of Redis, with access to its /proc entry and the ACL right +client|info. ${SAVE_ACL}. Or, if no command runs that long, lower failover_policy.busy_timeout to ${formatDuration(downAfterMs)}`,
         ),
   );
 }

@@ -1,7 +1,8 @@
 /** The readiness check of the server settings that `wait_replicas` and `wait_aof` depend on. Pure. */
 import type { FailoverPolicy } from "../../common/config/schema/failover-policy.js";
+import { SET_AND_SAVE } from "../../redis/save-hints.js";
 import type { InspectedServer } from "./inspect.js";
-import { AFFECTED, advice, blocker, checkEach } from "./item.js";
+import { AFFECTED, advice, blocker, checkEach, setEverywhere } from "./item.js";
 import type { CheckFinding, ReadinessItem } from "./item.js";
 import { ENABLE_AOF, hasAof } from "./persistence-checks.js";
 import { isOlderThan, versionText } from "./server-version.js";
@@ -40,12 +41,12 @@ function checkWaitAof(server: InspectedServer): CheckFinding | [] {
   if (settings.appendfsync === "no")
     return blocker(
       `wait_aof is set, but appendfsync is "no" on ${AFFECTED}, so WAITAOF times out`,
-      `Set \`appendfsync everysec\` or \`always\` on every node, ${otherwise}`,
+      `Set \`appendfsync everysec\` or \`always\` on every node ${SET_AND_SAVE}, ${otherwise}`,
     );
   if (settings["no-appendfsync-on-rewrite"] !== "yes") return [];
   return advice(
     `no-appendfsync-on-rewrite is "yes" on ${AFFECTED}, so WAITAOF stalls during a snapshot or an AOF rewrite`,
-    "Set `no-appendfsync-on-rewrite no` on every node",
+    setEverywhere("no-appendfsync-on-rewrite no"),
   );
 }
 
@@ -54,7 +55,7 @@ function checkDisklessLoad({ settings }: InspectedServer): CheckFinding | [] {
   if (!FLUSHING_LOADS.includes(mode)) return [];
   return advice(
     `repl-diskless-load is ${mode} on ${AFFECTED}: a replica deletes its copy of the confirmed writes when a full sync begins. They can be lost if the primary fails before it ends`,
-    "Set `repl-diskless-load disabled` or `swapdb` on every node",
+    `Set \`repl-diskless-load disabled\` or \`swapdb\` on every node ${SET_AND_SAVE}`,
   );
 }
 
@@ -62,6 +63,6 @@ function checkEviction(server: InspectedServer): CheckFinding | [] {
   if (!evicts(server)) return [];
   return advice(
     `maxmemory-policy is ${server.info.get("maxmemory_policy")} on ${AFFECTED}: when its memory is full, Redis evicts confirmed writes too`,
-    "Set `maxmemory-policy noeviction` on every node",
+    setEverywhere("maxmemory-policy noeviction"),
   );
 }

@@ -71,7 +71,7 @@ void describe("failover problems", { concurrency: true }, () => {
 
       const { message, hint } = await problemAppears(tier, /rejected (REPLICAOF|SLAVEOF)/);
       assert.match(message, /NOPERM.*last attempt at [\d:]+ UTC, next at [\d:]+ UTC/);
-      const [, ...args] = (/ACL SETUSER .*/.exec(hint)?.[0] ?? "").replace("NAME", "duck").split(" ");
+      const [, ...args] = (/ACL SETUSER [^`]*/.exec(hint)?.[0] ?? "").replace("NAME", "duck").split(" ");
       await send(other, "ACL", ...args);
 
       await untilReplicates(other, primary);

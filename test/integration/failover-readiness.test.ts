@@ -34,7 +34,7 @@ test("status is clean while failover would work, and warns of revoked rights and
   await replica.client.call("ACL", "SETUSER", "default", "-replicaof", "-slaveof");
   const denied = await tier.duckctl("failovers", "check", "cache");
   assert.equal(denied.code, 5);
-  assert.match(denied.out, /^failed +commands .*\n +try: ACL SETUSER default \+replicaof$/m);
+  assert.match(denied.out, /^failed +commands .*\n +try: Run `ACL SETUSER default \+replicaof`\. To keep/m);
   assert.match(JSON.stringify(await problems()), new RegExp(`forbids REPLICAOF on ${replica.addr}`));
 
   await primary.stopAgent();

@@ -1,17 +1,13 @@
-/** Runs the Redis commands and applies the settings in the hints of `duckctl failovers check`, as they are printed. */
+/** Runs the Redis commands and applies the settings in the hints of `duckctl failovers check`, as they are printed. Then restarts Redis. */
 import assert from "node:assert/strict";
-import { writeFile } from "node:fs/promises";
-import { join } from "node:path";
 import type { TestContext } from "node:test";
 
-import { temporaryFolder } from "../support/at-end.js";
 import { longTest } from "../support/effort.js";
 import { startProblemTier } from "../support/problem-tier.js";
-import { send, start } from "../support/readiness.js";
-import type { RedisServer, RedisServerOptions } from "../support/redis-server.js";
+import { checklistOf, partsOf, send, sendAll } from "../support/readiness.js";
+import { USER_STORES, redisCommandsIn, startFromFiles } from "../support/redis-hints.js";
+import type { UserStore } from "../support/redis-hints.js";
 import { until } from "../support/until.js";
-
-type Item = { readonly result: string; readonly message: string; readonly hint: string };
 
 const FINDINGS = [
   /^Failover needs INFO/,
@@ -33,7 +29,13 @@ const FINDINGS = [
   /^min-replicas-to-write is not set/,
 ];
 
-longTest("the commands and settings in the checklist's hints resolve their findings", async (t) => {
+for (const store of USER_STORES)
+  longTest(
+    `the commands and settings in the checklist's hints resolve their findings, with users in ${store}`,
+    (t) => followAll(t, store),
+  );
+
+async function followAll(t: TestContext, store: UserStore): Promise<void> {
   const config = {
     user: "duck on >secret +ping +role +multi +discard",
     "replica-read-only": "no",
@@ -44,8 +46,8 @@ longTest("the commands and settings in the checklist's hints resolve their findi
     appendfsync: "no",
     "no-appendfsync-on-rewrite": "yes",
   };
-  const primary = await startWithFile(t, config);
-  const replica = await startWithFile(t, {
+  const primary = await startFromFiles(t, store, config);
+  const replica = await startFromFiles(t, store, {
     ...config,
     replicaof: `127.0.0.1 ${primary.port}`,
     "proto-max-bulk-len": "10mb",
@@ -58,19 +60,25 @@ longTest("the commands and settings in the checklist's hints resolve their findi
     `clusters: {cache: {type: redis, failover_policy: {wait_replicas: 1}, nodes: ["${primary.addr}", "${replica.addr}"], health_checks: ${checks}}}`,
   );
   const seen: string[] = [];
-  let open: readonly Item[] = [];
+  const checklist = checklistOf(tier);
+  const withCommands = async () =>
+    (await checklist()).filter(
+      ({ check, hint }) => check !== "replication-auth" && redisCommandsIn(hint).length > 0,
+    );
+  let open: Awaited<ReturnType<typeof withCommands>> = [];
 
   await until(
     async () => {
-      const { out, err } = await tier.duckctl("failovers", "check", "cache", "-o", "json");
-      assert.notEqual(out, "", err);
-      open = (JSON.parse(out) as { items: Item[] }).items.filter(({ hint }) => commandsIn(hint).length > 0);
+      open = await withCommands();
       seen.push(...open.map(({ message }) => message));
-      const commands = open.flatMap(({ hint }) => commandsIn(hint));
+      const commands = open.map(({ hint }) => redisCommandsIn(hint, store));
+      // Otherwise a later hint would save the change of an earlier one.
+      for (const each of commands)
+        assert.match(each.at(-1) ?? "", /^(CONFIG REWRITE|ACL SAVE)$/, each.join());
       // Rights come first, so that no setting is corrected before it has been reported.
-      const rights = commands.filter(([name]) => name === "ACL");
-      for (const [name = "", ...args] of rights.length > 0 ? rights : commands)
-        for (const server of [primary, replica]) assert.equal(await send(server, name, ...args), "OK");
+      const rights = commands.filter(([first]) => first?.startsWith("ACL"));
+      for (const command of (rights.length > 0 ? rights : commands).flat())
+        await sendAll([primary, replica], command.replace(" USER ", " duck "));
       return open.length === 0;
     },
     () => `no hint has a command: ${JSON.stringify(open, null, 2)}`,
@@ -81,30 +89,36 @@ longTest("the commands and settings in the checklist's hints resolve their findi
     [],
   );
   const failing = await tier.duckctl("failovers", "check", "cache");
-  const [, rules = ""] =
-    /Set masterauth .* to a user with (.*)/.exec(failing.out) ?? assert.fail(failing.out);
-  for (const server of [primary, replica])
-    await send(server, "ACL", "SETUSER", "sync", "on", ">other", ...rules.split(" "));
-  for (const server of [primary, replica])
-    await send(server, "CONFIG", "SET", "masteruser", "sync", "masterauth", "other");
+  const [rules, saveUser = "", set, save] = partsOf(
+    failing.out,
+    /a user with (.*?)\. (.*) Set masterauth .*\((.*), then (.*)\)/,
+  );
+  for (const command of [
+    `ACL SETUSER sync on >other ${rules}`,
+    ...redisCommandsIn(saveUser, store),
+    `${set} masteruser sync masterauth other`,
+    save,
+  ])
+    await sendAll([primary, replica], command);
   await send(primary, "CLIENT", "KILL", "TYPE", "replica");
   await tier.eventually(["failovers", "check", "cache"], ({ out }) => !/^failed/m.test(out));
   await until(async () => /master_link_status:up/.test(await send(replica, "INFO")), "the replica logs in");
-  assert.equal(await send(primary, "GET", "kept"), "1");
-});
 
-/** The commands in a hint, and a CONFIG SET for its first setting. */
-function commandsIn(hint: string): readonly string[][] {
-  const commands = hint.match(/ACL SETUSER .*|CONFIG SET [\w-]+ \w+|CONFIG REWRITE/g) ?? [];
-  const setting = /^Set `([\w-]+ \w+)`/.exec(hint)?.[1];
-  return [...commands, ...(setting === undefined ? [] : [`CONFIG SET ${setting}`])].map((command) =>
-    command.split(" ").map((word) => (word === "USER" ? "duck" : word)),
+  for (const server of [replica, primary]) {
+    await until(
+      async () => /aof_rewrite_in_progress:0\s+aof_rewrite_scheduled:0/.test(await send(server, "INFO")),
+      "the AOF is complete",
+    );
+    await server.restart();
+  }
+  await until(
+    async () => /master_link_status:up/.test(await send(replica, "INFO")),
+    "the replica logs in again",
   );
-}
-
-async function startWithFile(t: TestContext, config: RedisServerOptions["config"]): Promise<RedisServer> {
-  const dir = await temporaryFolder(t);
-  const configFile = join(dir, "redis.conf");
-  await writeFile(configFile, "");
-  return start(t, config, { dir, configFile });
+  await tier.eventually(
+    ["failovers", "check", "cache"],
+    ({ out }) => /^ok +connection/m.test(out) && !/^failed/m.test(out),
+  );
+  assert.deepEqual(await withCommands(), []);
+  assert.equal(await send(primary, "GET", "kept"), "1");
 }

@@ -45,8 +45,8 @@ for (const multi of ["+multi", "-multi"]) {
       [],
     );
     const hints = items.map(({ hint }) => hint).join("\n");
-    assert.match(hints, /^ACL SETUSER duck \+client\|pause/m);
-    assert.match(hints, /^ACL SETUSER duck \+dump \+pttl \+select.* ~\*$/m);
+    assert.match(hints, /^Run `ACL SETUSER duck \+client\|pause/m);
+    assert.match(hints, /^Run `ACL SETUSER duck \+dump \+pttl \+select.* ~\*`/m);
     assert.doesNotMatch(hints, /replicaof|client\|kill|scan/);
     // A command without arguments can be probed only inside a transaction.
     assert.equal(hints.includes("+config|rewrite"), multi === "+multi");
@@ -82,7 +82,7 @@ test("a node on which roles cannot be changed fails, with the remedy for its cau
     [[withoutInfo.addr], [forbidden.addr], [renamed.addr]],
   );
   assert.match(failed[0]?.hint ?? "", /\+info/);
-  assert.equal(failed[1]?.hint, "ACL SETUSER duck +replicaof");
+  assert.match(failed[1]?.hint ?? "", /^Run `ACL SETUSER duck \+replicaof`/);
   assert.match(failed[2]?.message ?? "", /^REPLICAOF is renamed or disabled/);
 });
 
@@ -111,7 +111,8 @@ test("replica-read-only no fails only where it cannot be changed", async (t) => 
       .map(({ result, nodes }) => [result, nodes]),
     [
       ["warning", [changeable.addr]],
-      ["failed", [fixed.addr, replica.addr]],
+      ["failed", [fixed.addr]],
+      ["failed", [replica.addr]],
     ],
   );
 });

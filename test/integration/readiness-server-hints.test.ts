@@ -1,6 +1,6 @@
 /** Follows the checklist's hints about the rights, addresses, versions and disks of running servers. */
 import assert from "node:assert/strict";
-import { mkdir, rm, writeFile } from "node:fs/promises";
+import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe } from "node:test";
 import type { TestContext } from "node:test";
@@ -82,7 +82,7 @@ void describe("rights and logins", { concurrency: true }, () => {
     const server = await start(t, { appendonly: "yes", user: "duck on >secret ~* +@all -config|get" });
 
     await followFinding(itemsOf([server], DUCK), /^appendfsync cannot be read/, (hint) =>
-      sendAll([server], `ACL SETUSER duck +${partsOf(hint, /^Allow (\w+) (\w+) on every node/).join("|")}`),
+      sendAll([server], ...partsOf(hint, ACL_COMMAND)),
     );
   });
 
@@ -135,7 +135,7 @@ void describe("rights and logins", { concurrency: true }, () => {
       await followFinding(checklist, /^A Sentinel may manage/, async (hint) => {
         const [always, unlessAll] = partsOf(
           hint,
-          /run `(.*)`\. Unless the user has allchannels, also run `(.*)`/,
+          /run `(.*)`\. Unless the user has allchannels, also run `(.*?)`/,
         );
         await sendAll(servers, always);
         if (channels !== "allchannels") await sendAll(servers, unlessAll);
@@ -153,7 +153,7 @@ void describe("addresses", () => {
     await followFinding(
       itemsOf([{ addr: `${host}:${one.port}` }]),
       /^Protected mode|^Cannot inspect/,
-      (hint) => setOn([one], hint, /`(.*)` also works/),
+      (hint) => setOn([one], hint, /`([^`]*)` also works/),
     );
     await followFinding(
       itemsOf([{ addr: `${host}:${two.port}` }], login),
@@ -176,7 +176,7 @@ void describe("addresses", () => {
     const finding = /announces itself as (\S+)\. |^Cannot inspect/;
 
     await followFinding(itemsOf([wrong]), finding, (hint) =>
-      setOn([wrong], hint, /^Set (\S+ \S+) and (\S+ \d+),/),
+      setOn([wrong], hint, /^Set (\S+ \S+) and (\S+ \d+) /),
     );
     const { message } = await findingAppears(itemsOf([node]), finding);
     await followFinding(itemsOf([node]), finding, (hint) => {
@@ -325,17 +325,22 @@ void describe("data and files", () => {
 
   longTest("a replica that lacked a database and rejected its writes gets all data", async (t) => {
     const primary = await start(t, { databases: "32" }, VALKEY);
-    let replica = await start(t, replicaOf(primary), VALKEY);
+    const logfile = join(await temporaryFolder(t), "redis.log");
+    let replica = await start(t, { ...replicaOf(primary), logfile }, VALKEY);
     await untilLinked(replica);
     await send(primary, "EVAL", "redis.call('select', 16) redis.call('set', 'key', 1)", "0");
     const checklist = itemsOf([primary, replica]);
     const databases = await findingAppears(checklist, /^databases is 16 .* have keys in the additional ones/);
 
     await followFinding(checklist, /^Replicated writes have failed/, async (hint) => {
-      assert.match(hint, /Correct the cause.*restart it without its RDB and AOF files, which discards/);
+      assert.match(await readFile(logfile, "utf8"), /out of range.* command 'select'/);
+      assert.match(
+        hint,
+        /^Its Redis log names the commands\. Correct the cause.*restart it without its RDB and AOF files, which discards/,
+      );
       const [name = "", value = ""] = partsOf(
         databases.hint,
-        /^Set `(\w+) (\d+)` on these nodes, and restart/,
+        /^Set `(\w+) (\d+)` in the configuration file of these nodes, and restart/,
       );
       await replica.stop();
       replica = await start(t, { ...replicaOf(primary), [name]: value }, { ...VALKEY, port: replica.port });
@@ -350,12 +355,15 @@ void describe("data and files", () => {
     ["BGREWRITEAOF", "appendonlydir/appendonly.aof.1.base.rdb"],
   ] as const)
     longTest(`a failed ${command} is reported until the command in the hint succeeds`, async (t) => {
-      const server = await start(t);
+      const logfile = join(await temporaryFolder(t), "redis.log");
+      const server = await start(t, { logfile });
       // A folder in the place of the file also stops root.
       await mkdir(join(server.dir, obstacle), { recursive: true });
       await send(server, command);
 
       await followFinding(itemsOf([server]), /^Saving to disk fails/, async (hint) => {
+        assert.match(hint, /^Check the Redis log/);
+        assert.match(await readFile(logfile, "utf8"), /Is a directory/);
         await rm(join(server.dir, obstacle), { recursive: true });
         await sendAll([server], ...partsOf(hint, /After the repair, run `(\w+)`/));
       });

@@ -33,7 +33,7 @@ function setQuoted(hint: string, setup: Setup): Setup {
 }
 
 function setSame(hint: string, { configs: [first, second] }: Setup): Setup {
-  const [, name = ""] = /^Set the same (\S+) on every node$/.exec(hint) ?? assert.fail(hint);
+  const [, name = ""] = /^Set the same (\S+) on every node /.exec(hint) ?? assert.fail(hint);
   return { configs: [first, { ...second, [name]: first[name] ?? "" }] };
 }
 
@@ -69,7 +69,7 @@ const CASES: readonly Case[] = [
     configs: [AOF, AOF],
     policy: { waitReplicas: 1 },
     follow: (hint, setup) => {
-      assert.match(hint, /or confirm writes with WAITAOF and set failover_policy\.wait_aof$/);
+      assert.match(hint, /Or confirm writes with WAITAOF and set failover_policy\.wait_aof$/);
       return { ...setup, ...CONFIRMED };
     },
   },

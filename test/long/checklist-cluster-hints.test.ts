@@ -76,7 +76,7 @@ void describe("checklist hints", { concurrency: 6 }, () => {
 
     await tier.follow(finding, (hint) => {
       assert.match(hint, /the ACL of its Redis user/);
-      return sendAll(servers, rights.hint);
+      return sendAll(servers, ...partsOf(rights.hint, /`(.*?)`/));
     });
 
     await problemClears(tier);

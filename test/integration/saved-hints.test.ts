@@ -1,0 +1,154 @@
+/** A hint that changes the users of a running server also saves them: its problem stays away after a restart. */
+import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
+import { describe } from "node:test";
+import { Redis } from "ioredis";
+
+import { connectToLocalRedis } from "../../agent/host/local-server.js";
+import { createHealthCheck } from "../../checks/registry.js";
+import { rejectedCommands } from "../../cli/sentinels/redis-servers.js";
+import { sendOnce } from "../../cli/sentinels/resp-client.js";
+import { systemClock } from "../../common/async/clock.js";
+import type { CheckConfig } from "../../common/config/checks/index.js";
+import { ClusterduckError } from "../../common/errors.js";
+import { parseAddress } from "../../common/model/address.js";
+import { RedisDriver } from "../../redis/driver.js";
+import { atEnd, temporaryFolder } from "../support/at-end.js";
+import { checkContext, runOnce } from "../support/check-context.js";
+import { longTest } from "../support/effort.js";
+import { check, only, send, sendAll, start } from "../support/readiness.js";
+import { startRealSentinel } from "../support/real-sentinel.js";
+import { USER_STORES, redisCommandsIn, startFromFiles, userLines } from "../support/redis-hints.js";
+import { until } from "../support/until.js";
+
+type Server = { readonly addr: string; readonly port: number };
+/** Undefined if there is no problem. */
+type ReadHint = (server: Server) => Promise<string | undefined>;
+
+const DUCK = { username: "duck", password: "secret" };
+const ALL_RIGHTS = "duck on >secret ~* &* +@all";
+const PLACEHOLDERS = /\b(USER|NAME)\b/;
+
+/** The ACL rules that cause each problem, and where its hint is shown. */
+const CASES: Readonly<Record<string, readonly [string, ReadHint]>> = {
+  "the checklist, without INFO": ["-info", finding(/^Failover needs INFO/)],
+  "the checklist, without REPLICAOF": ["-replicaof -slaveof", finding(/forbids REPLICAOF/)],
+  "the checklist, without CONFIG": ["-config", finding(/forbids CONFIG GET/)],
+  "the checklist, without keys": ["resetkeys", finding(/forbids DUMP/)],
+  "the checklist, about replica-read-only": ["-config", finding(/^Cannot read or set/)],
+  "the checklist, while observing": ["-acl", finding(/are not verified/, true)],
+  "a rejected command of a failover": [
+    "-info",
+    ({ addr }) => {
+      const checks = [checkOf(DUCK)];
+      const driver = new RedisDriver({ addr, checks, clock: systemClock, timeoutMs: 5_000 });
+      return hintOf(driver.info().finally(() => driver.close()));
+    },
+  ],
+  "a health check without INFO": [
+    "-info",
+    async ({ addr }) => {
+      const config = checkOf(DUCK);
+      const health = createHealthCheck({
+        ...checkContext({ ...config, address: parseAddress(addr) }),
+        config,
+      });
+      const seen = await runOnce(health).finally(() => health.close());
+      assert.equal(seen.outcome, "passed");
+      return seen.warnings?.[0]?.replace(/Grant (\S+) to the check's ACL user/, "`ACL SETUSER duck $1`");
+    },
+  ],
+  "sentinels restore": [
+    "-slaveof",
+    async ({ addr }) =>
+      (await rejectedCommands({ address: addr, tls: false, login: DUCK }, { name: "cache", options: [] }))[0]
+        ?.hint,
+  ],
+};
+
+void describe("a change that a hint asks for survives a restart", { concurrency: 4 }, () => {
+  for (const store of USER_STORES) {
+    for (const [name, [rules, readHint]] of Object.entries(CASES))
+      longTest(`${name}, with users in ${store}`, async (t) => {
+        const server = await startFromFiles(t, store, { user: `${ALL_RIGHTS} ${rules}` });
+        const hint = (await readHint(server)) ?? assert.fail("no problem is shown");
+
+        for (const command of redisCommandsIn(hint, store))
+          await sendAll([server], command.replace(PLACEHOLDERS, "duck"));
+        await server.restart();
+
+        assert.equal(await readHint(server), undefined, hint);
+      });
+
+    longTest(`duck-agent setup finds another password, with users in ${store}`, async (t) => {
+      const { addr, port, restart } = await startFromFiles(t, store, { user: "default on >old ~* &* +@all" });
+      const node = { node: { cluster: "cache", addr }, checks: [checkOf({ password: "new" })] };
+      const connect = () => hintOf(connectToLocalRedis(node as never, port).then((driver) => driver.close()));
+      const admin = new Redis({ port, host: "127.0.0.1", password: "old", retryStrategy: () => null });
+      atEnd(t, () => admin.disconnect());
+      const hint = (await connect()) ?? assert.fail("no problem is shown");
+
+      for (const command of redisCommandsIn(hint, store)) {
+        const [name = "", ...args] = command.replace("PASSWORD", "new").split(" ");
+        await admin.call(name, ...args);
+      }
+      await restart();
+
+      assert.equal(await connect(), undefined, hint);
+    });
+
+    longTest(`a Sentinel that rejects a command, with users in ${store}`, async (t) => {
+      const ask = async ({ port }: { readonly port: number }) => {
+        const address = `127.0.0.1:${port}`;
+        await until(() => send({ addr: address }, "PING").catch(() => null), "Sentinel starts");
+        return hintOf(sendOnce("Sentinel", { address, tls: false, login: DUCK }, "SENTINEL", "masters"));
+      };
+      const first = await startRealSentinel(
+        t,
+        await userLines(await temporaryFolder(t), store, "duck on >secret +ping"),
+      );
+      const hint = (await ask(first)) ?? assert.fail("no problem is shown");
+
+      for (const command of redisCommandsIn(hint, store))
+        await sendAll([{ addr: `127.0.0.1:${first.port}` }], command.replace(PLACEHOLDERS, "duck"));
+      await first.kill();
+      const saved = (await readFile(first.file, "utf8"))
+        .split("\n")
+        .filter((line) => !line.startsWith("port "));
+
+      assert.equal(await ask(await startRealSentinel(t, saved)), undefined, hint);
+    });
+  }
+
+  longTest("a server without files is not told to run a command that fails there", async (t) => {
+    const server = await start(t, { user: `${ALL_RIGHTS} -replicaof -slaveof` });
+    const hint = (await finding(/forbids REPLICAOF/)(server)) ?? "";
+
+    for (const command of redisCommandsIn(hint)) await sendAll([server], command);
+
+    assert.match(hint, /after a restart, also make it in the options that Redis starts with$/);
+  });
+});
+
+function finding(pattern: RegExp, isReadOnly = false): ReadHint {
+  return async (server) => {
+    const { items } = await check([server], DUCK, { isReadOnly });
+    const found = items.find(({ message }) => pattern.test(message));
+    if (found === undefined) assert.equal(only(items, "connection").result, "ok");
+    return found?.hint;
+  };
+}
+
+function checkOf(options: CheckConfig["options"]): CheckConfig {
+  return { id: "info", type: "info", options, everyMs: 1_000, timeoutMs: 5_000, fall: 3, rise: 2 };
+}
+
+async function hintOf(work: Promise<unknown>): Promise<string | undefined> {
+  try {
+    await work;
+    return undefined;
+  } catch (thrown) {
+    if (!(thrown instanceof ClusterduckError) || thrown.hint === undefined) throw thrown;
+    return thrown.hint;
+  }
+}
