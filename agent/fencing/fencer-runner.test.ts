@@ -57,7 +57,7 @@ function start(
       close: () => undefined,
     },
     redis: {
-      canFence: true,
+      obstacle: null,
       hasExited: false,
       isResponding: true,
       liveness: () => ({ activity: "responsive", silentMs: 0, isProcessVisible: true }),

@@ -84,6 +84,7 @@ export class FencerRunner {
   #state: FencerState;
   /** The server has rejected the agent's last command. */
   #isUnable = false;
+  #loggedObstacle: LocalRedis["obstacle"] = null;
   #isLeaseLogged = false;
   #isClosed = false;
   /** The main facts of the report when `onChange` was last called. */
@@ -363,7 +364,11 @@ export class FencerRunner {
   }
 
   #reportChange(): void {
-    const { redis, onChange } = this.#options;
+    const { addr, redis, logger, onChange } = this.#options;
+    const { obstacle } = redis;
+    if (obstacle !== null && obstacle !== this.#loggedObstacle)
+      logger.warn("guard.unable", { addr, ...obstacle });
+    this.#loggedObstacle = obstacle;
     const reported = [this.#reportedState(), mayResume(this.#state), this.runId, redis.hasExited];
     if (reported.every((fact, at) => fact === this.#reported[at])) return;
     this.#reported = reported;
@@ -372,7 +377,7 @@ export class FencerRunner {
 
   #reportedState(): FencingState {
     const { phase, decision } = this.#state;
-    if (this.#isUnable || !this.#options.redis.canFence) return "unable";
+    if (this.#isUnable || this.#options.redis.obstacle !== null) return "unable";
     return phase.kind === "replica" && decision.kind === "granted" ? "ready" : REPORTED[phase.kind];
   }
 

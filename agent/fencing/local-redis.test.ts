@@ -19,7 +19,7 @@ test("a writable replica cannot be fenced if CONFIG SET is denied, and no settin
   await redis.reconcileReadOnly(FENCED, true);
   await redis.reconcileReadOnly(PRIMARY, false);
 
-  assert.equal(redis.canFence, false);
+  assert.match(redis.obstacle?.message ?? "", /denies CONFIG SET/);
   assert.deepEqual(settings, ["replica-read-only yes"]);
 });
 
@@ -31,7 +31,7 @@ test("replica-read-only is restored even if the reply to its override was lost",
   await redis.reconcileReadOnly(FENCED, true);
   await redis.reconcileReadOnly(PRIMARY, false);
 
-  assert.equal(redis.canFence, true);
+  assert.equal(redis.obstacle, null);
   assert.deepEqual(settings, ["replica-read-only yes", "replica-read-only no"]);
 });
 

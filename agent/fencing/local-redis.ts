@@ -4,7 +4,7 @@ import { ClusterduckError } from "../../common/errors.js";
 import { TIMING } from "../../common/model/failover-timing.js";
 import type { Activity, Liveness, ServerSample } from "../../common/model/lease.js";
 import { parseAddress } from "../../common/model/address.js";
-import { RedisDriver, driverCause, isForbidden, replyErrorOf } from "../../redis/driver.js";
+import { ACL_HINT, RedisDriver, driverCause, isForbidden, replyErrorOf } from "../../redis/driver.js";
 import type { DriverOptions } from "../../redis/driver.js";
 import type { InfoFields } from "../../redis/info-text.js";
 import { findRedisProcess, guessRedisProcess } from "../../redis/find-process.js";
@@ -13,6 +13,15 @@ import { isHangUp, isConnectionRefused } from "../../redis/resp/connection-error
 import { outlineOf } from "../../redis/sampler.js";
 import type { ServerStatus } from "../../redis/status.js";
 import type { FencingMemoryStore } from "./memory.js";
+
+const OBSTACLES = {
+  connection: {
+    message: "Redis runs, but refuses or closes the agent's connections",
+    hint: "Check maxclients and the firewall of this host",
+  },
+  role: { message: "Redis denies REPLICAOF and SLAVEOF", hint: ACL_HINT },
+  readOnly: { message: 'replica-read-only is "no", and Redis denies CONFIG SET', hint: ACL_HINT },
+};
 
 export type LocalRedisOptions = Pick<DriverOptions, "addr" | "checks" | "clock" | "connect" | "isDryRun"> & {
   readonly memory: FencingMemoryStore;
@@ -75,9 +84,11 @@ export class LocalRedis {
     return this.#isResponding ? this.#lastSample : undefined;
   }
 
-  get canFence(): boolean {
-    if (this.#clock.monotonicMs() - this.#lockedOutSinceMs >= TIMING.secondMs) return false;
-    return this.#canChangeRole && (this.#canSetReadOnly || !this.#allowsReplicaWrites);
+  /** Why the agent cannot fence the server. Null if it can. */
+  get obstacle(): { readonly message: string; readonly hint: string } | null {
+    if (this.#clock.monotonicMs() - this.#lockedOutSinceMs >= TIMING.secondMs) return OBSTACLES.connection;
+    if (!this.#canChangeRole) return OBSTACLES.role;
+    return this.#allowsReplicaWrites && !this.#canSetReadOnly ? OBSTACLES.readOnly : null;
   }
 
   liveness(): Liveness {

@@ -72,11 +72,13 @@ void describe("checklist hints", { concurrency: 6 }, () => {
     const servers = await startPair(t, { user: "duck on >secret ~* &* +@all -replicaof -slaveof" });
     const tier = await startCluster(t, yamlOf(servers, AUTO, DUCK));
     const finding = /^No fencing for .*: agent a1 cannot fence it/;
-    const rights = await tier.shows(/forbids REPLICAOF/);
 
-    await tier.follow(finding, (hint) => {
-      assert.match(hint, /the ACL of its Redis user/);
-      return sendAll(servers, ...partsOf(rights.hint, /`(.*?)`/));
+    await tier.follow(finding, async (hint) => {
+      assert.match(hint, /^Check the log of agent a1/);
+      // This agent runs in the coordinator's process.
+      const log = await succeed(tier, "coordinators", "log");
+      const [command = ""] = partsOf(log, /denies REPLICAOF[^]*?`(ACL SETUSER .*?)`/);
+      await sendAll(servers, command.replace("NAME", "duck"));
     });
 
     await problemClears(tier);
