@@ -234,19 +234,31 @@ longTest(
       writeFileSync(join(dir, "ca.crt"), tls.ca);
       writeFileSync(join(dir, "ca.key"), tls.caKey, { mode: 0o600 });
       const duckctl = (...args: readonly string[]) => tier.duckctl(...args, "--dir", dir);
-      await succeed({ duckctl }, "tls", "issue", "agent", "a6", "--cluster", "shop");
+      const issue = (...flags: readonly string[]) =>
+        succeed({ duckctl }, "tls", "issue", "agent", "a6", "--cluster", "shop", ...flags);
+      await issue();
       const own = {
         ca: join(dir, "ca.crt"),
         cert: join(dir, "agent-a6.crt"),
         key: join(dir, "agent-a6.key"),
       };
-      await startAgent("a6", { tls: own, nodes: [{ cluster: "open", addr: "127.0.0.1:8" }] });
-      const { hint } = await problemAppears(tier, /a6: .*does not cover cluster "open"/);
+      const agent = await startAgent("a6", { tls: own, nodes: [{ cluster: "open", addr: "127.0.0.1:8" }] });
+      const follow = async (): Promise<void> => {
+        const { hint } = await problemAppears(tier, /a6: .*does not cover cluster "open"/);
+        await runHint({ duckctl }, hint);
+        await problemClears(tier, /a6: |127\.0\.0\.1:8\b/);
+        await until(
+          async () => /127\.0\.0\.1:8 +healthy/.test(await succeed(tier, "nodes", "list")),
+          "a6's node",
+        );
+      };
 
-      await runHint({ duckctl }, hint);
+      await follow();
+      // The certificate loses the cluster in which the agent has a node.
+      await issue("--replace");
+      agent.signal("SIGHUP");
+      await follow();
 
-      await problemClears(tier, /a6: /);
-      await until(async () => (await succeed(tier, "nodes", "list")).includes("127.0.0.1:8"), "a6's node");
       const shown = await succeed(tier, "tls", "show", own.cert);
       for (const cluster of [/open/, /shop/]) assert.match(shown, cluster);
     });

@@ -18,6 +18,7 @@ import { conflictProblems } from "./balancer-problems.js";
 import { heldProblems, nodeProblems } from "./node-problems.js";
 import { poolProblems, poolServerTexts } from "./pool-text.js";
 import { runProblems } from "./trigger-problems.js";
+import { uncheckableNodeProblems } from "./uncheckable-nodes.js";
 
 const EVENT = {
   type: "active",
@@ -190,3 +191,21 @@ function messagesOf(
   };
   return runProblems({ replica: { state } } as unknown as ControlContext).map(({ message }) => message);
 }
+
+test("a node whose agent has lost the cluster from its certificate is not said to have no agent", () => {
+  const replica = fakeReplica(
+    [],
+    [
+      nodeRecord("web", "127.0.0.1:1"),
+      nodeRecord("web", "127.0.0.1:2", { source: "agent", declaredBy: "a1" }),
+    ],
+  );
+  const fleet = { localAgentOf: () => null, canReach: () => false };
+
+  const problems = uncheckableNodeProblems({ replica, fleet } as unknown as ControlContext);
+
+  assert.deepEqual(
+    problems.map(({ subject }) => subject),
+    ["node web/127.0.0.1:1"],
+  );
+});
