@@ -48,9 +48,7 @@ export class CommitMonitor {
       kind: "cannot-commit",
       sinceMs,
       message: `No change has been committed since ${formatUtcTime(sinceMs, clock.wallMs())}: ${cause}`,
-      hint:
-        storeHint ??
-        "Read this coordinator's log, and check the store: the coordinators' disks and network, or etcd",
+      hint: storeHint ?? "Check the store: the coordinators' disks and network, or etcd",
     };
   }
 

@@ -345,7 +345,19 @@ longTest("a joined agent's expiring or expired certificate is replaced as the hi
   // The agent does not renew, because its clock is behind.
   let agent = await host.start();
 
-  assert.match((await problemAppears(tier, /web-1: .* expires in/)).hint, /Fix that, and restart the agent/);
+  const { hint } = await problemAppears(tier, /web-1: .* expires in/);
+  assert.match(hint, /log shows why .* If it shows no failure, the clock .* Fix that, and restart the agent/);
+  assert.doesNotMatch(agent.text(), /renewal_failed/);
+  await agent.kill();
+  // Now the renewal is due, but the coordinator is down.
+  await tier.program().kill();
+  agent = host.run([], startingAt(70 * DAY_MS));
+  assert.match(
+    JSON.stringify(await agent.event(({ event }) => event === "tls.renewal_failed")),
+    /ECONNREFUSED|refused/,
+  );
+  await tier.restartAt(70 * DAY_MS);
+  await problemAppears(tier, /web-1: .* expires in/);
   await agent.kill();
   agent = await host.start(startingAt(70 * DAY_MS));
   await problemClears(tier);

@@ -31,7 +31,7 @@ longTest(
     assert.match(headline, /^The leader, c1, has been unable to commit changes since /);
     assert.deepEqual([problems[0].severity, problems[0].subject], ["error", "coordinator c1"]);
     assert.match(problems[0].message, /^No change has been committed since /);
-    assert.match(problems[0].hint, /etcd/);
+    assert.match(problems[0].hint, /^Check the store: .*etcd/);
 
     proxy.errorFor = () => null;
     await problemClears(tier, /^coordinator/);

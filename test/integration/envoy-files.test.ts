@@ -126,9 +126,11 @@ balancers:
     const refused = `, "127.0.0.1:${other} ssl crt /nowhere.pem"`;
     await writeFile(next, yamlWith(refused).replaceAll("FOLDER", tier.folder));
     assert.equal((await tier.duckctl("config", "apply", next, "--yes")).code, 0);
-    await tier.eventually(["balancers", "get", "edge"], ({ out }) =>
-      /Envoy (rejected the update of|cannot load) .*nowhere/.test(out),
+    const { out } = await tier.eventually(["balancers", "get", "edge"], ({ out: text }) =>
+      /Envoy (rejected the update of|cannot load) .*nowhere/.test(text),
     );
+    if (out.includes("see Envoy's log"))
+      assert.match(envoy.output(), /rejected: Invalid path: \/nowhere\.pem/);
 
     assert.equal((await tier.duckctl("nodes", "drain", "web", first.addr, "--yes")).code, 0);
     await tier.eventually(["balancers", "get", "edge"], ({ out }) =>

@@ -196,7 +196,7 @@ test("a validation that takes longer than validate_timeout is rejected, and the 
 });
 
 longTest("a failed reload restores the last good file", async (t) => {
-  const { apply, make, path, answering, webs } = await serving(t);
+  const { apply, make, path, answering, webs, nginx } = await serving(t);
   const before = await readFile(path, "utf8");
   // /bin/true as the validator accepts the file, so the failure happens in the reload.
   const applier = make({ program: "/bin/true" });
@@ -204,7 +204,8 @@ longTest("a failed reload restores the last good file", async (t) => {
   const outcome = await apply({ changes: { backendOptions: ["nonsense word;"] } }, applier);
 
   assert.equal(outcome.method, "restored");
-  assert.match(outcome.error, /nginx did not start a new worker .* was restored/);
+  assert.match(outcome.error, /nginx did not start a new worker .*see its log.* was restored/);
+  assert.match(nginx.output(), /unknown directive "nonsense"/);
   assert.equal(await readFile(path, "utf8"), before);
   assert.equal((await answering()).size, webs.length);
 });

@@ -268,7 +268,12 @@ balancers: {edge: {${balancer}, ${file}, clusters: [base, web], frontends: {web:
     await writeFile(ca, "");
     await queryHaproxy(join(tier.folder, "m.sock"), "reload").catch(() => "");
     await problemAppears(tier, /cannot reload or restart with the files on disk/);
-    await followHint(tier, /last reload failed/, { before: writeCa });
+    await followHint(tier, /last reload failed.*see its log/, {
+      before: () => {
+        assert.match(haproxy.output(), /ALERT.*ca\.pem/);
+        return writeCa();
+      },
+    });
     await problemClears(tier);
   });
 });

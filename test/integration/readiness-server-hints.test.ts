@@ -374,12 +374,14 @@ void describe("data and files", () => {
     if (process.getuid?.() !== 0) skipTest("needs root to mount a small disk");
     disk.mount();
     atEnd(t, () => disk.unmount());
-    const server = await start(t, { appendonly: "yes" }, { dir: disk.path });
+    const logfile = join(await temporaryFolder(t), "redis.log");
+    const server = await start(t, { appendonly: "yes", logfile }, { dir: disk.path });
     disk.fill();
     await send(server, "SET", "key", "1");
 
-    await followFinding(itemsOf([server]), /^Saving to disk fails .*aof_last_write_status/, (hint) => {
-      assert.match(hint, /the free disk space/);
+    await followFinding(itemsOf([server]), /^Saving to disk fails .*aof_last_write_status/, async (hint) => {
+      assert.match(hint, /^Check the Redis log, the free disk space/);
+      assert.match(await readFile(logfile, "utf8"), /No space left on device/);
       disk.free();
     });
   });

@@ -5,11 +5,12 @@ import { join } from "node:path";
 import { describe, test } from "node:test";
 import type { TestContext } from "node:test";
 
+import { SyncLoops } from "../../coordinator/readiness/sync-loops.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
 import { problemAppears } from "../support/follow-hint.js";
 import { needNonLoopbackAddress, skipTest } from "../support/needs.js";
-import { partsOf, send, start, untilLinked } from "../support/readiness.js";
+import { check, findingAppears, partsOf, replicaOf, send, start, untilLinked } from "../support/readiness.js";
 import type { RedisServer } from "../support/redis-server.js";
 import { SmallDisk } from "../support/small-disk.js";
 import { startTestTier } from "../support/test-tier.js";
@@ -79,7 +80,9 @@ describe("named causes", { concurrency: true }, () => {
 
   test("a replica whose full syncs keep failing, until one succeeds", async (t) => {
     const primary = await start(t, { user: "copy on >secret +ping +replconf" });
+    const logfile = join(await temporaryFolder(t), "redis.log");
     const replica = await start(t, {
+      logfile,
       replicaof: `127.0.0.1 ${primary.port}`,
       masteruser: "copy",
       masterauth: "secret",
@@ -91,9 +94,34 @@ describe("named causes", { concurrency: true }, () => {
       new RegExp(`keep failing, so ${replica.addr} cannot replicate`),
     );
 
+    assert.match(await readFile(logfile, "utf8"), /NOPERM.*psync/);
     await send(primary, "ACL", "SETUSER", "copy", ...partsOf(hint, /a masteruser without (\S+)/));
     await lacks(STATUS, /keep failing/);
     await untilLinked(replica);
+  });
+
+  test("full syncs that fail between versions that might have worked, until the replica is upgraded", async (t) => {
+    const logfile = join(await temporaryFolder(t), "redis.log");
+    const primary = await start(t, {}, { program: "valkey-server" });
+    const replica = await start(t, { ...replicaOf(primary), logfile });
+    const loops = new SyncLoops();
+    const checklist = async () => {
+      const { inspection } = await check([primary, replica]);
+      // With this setting of newer releases, the `version` check cannot tell whether a sync works.
+      const settings = { "rdb-version-check": "relaxed" };
+      return loops.check({
+        ...inspection,
+        servers: inspection.servers.map((each) => ({ ...each, settings })),
+      });
+    };
+
+    const { hint } = await findingAppears(checklist, /keep failing/);
+    assert.match(hint, /different versions/);
+    assert.match(await readFile(logfile, "utf8"), /Can't handle RDB format version|Wrong signature/);
+    await replica.stop();
+    await untilLinked(await start(t, replicaOf(primary), { program: "valkey-server", port: replica.port }));
+
+    assert.deepEqual(await checklist(), []);
   });
 
   for (const [cause, { logged, prepare }] of Object.entries(SYNC_FAILURES))
@@ -150,9 +178,9 @@ describe("named causes", { concurrency: true }, () => {
   });
 });
 
-async function startCluster(t: TestContext, failover: string, addrs: readonly string[], check = "") {
+async function startCluster(t: TestContext, failover: string, addrs: readonly string[], keys = "") {
   const tier = await startTestTier({
-    yaml: `clusters: {cache: {type: redis, failover: ${failover}, nodes: ${JSON.stringify(addrs)}, health_checks: [{type: info, every: 300ms, timeout: 5s, ${check}}]}}`,
+    yaml: `clusters: {cache: {type: redis, failover: ${failover}, nodes: ${JSON.stringify(addrs)}, health_checks: [{type: info, every: 300ms, timeout: 5s, ${keys}}]}}`,
   });
   atEnd(t, () => tier.stop());
   const untilMatch = (isWanted: boolean) => async (args: readonly string[], pattern: RegExp) => {

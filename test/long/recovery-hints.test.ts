@@ -400,7 +400,9 @@ void describe("recovery hints", { concurrency: 8 }, () => {
     await send(primary, "SET", "key", "2");
     const stopping = primary.kill("SIGTERM");
 
-    assert.match((await problemAppears(tier, /is shutting down/)).hint, /^Wait/);
+    const { hint } = await problemAppears(tier, /is shutting down/);
+    assert.match(hint, /^Wait/);
+    assert.ok((await runHint(tier, hint)).includes(primary.addr));
     await replica.kill("SIGCONT");
     await stopping;
 

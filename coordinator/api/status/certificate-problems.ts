@@ -69,7 +69,7 @@ export function peerCertificateProblems({
         subject: agent === undefined ? `coordinator ${coordinator}` : `agent ${agent}`,
         hint:
           agent !== undefined && joinedAgents.get(agent)?.some((joined) => joined.endsAtMs === endsAtMs)
-            ? `The agent's log shows why the renewal failed. Fix that, and restart the agent. If the certificate has expired, join again with the command that this prints: duckctl agents add ${agent}`
+            ? `The agent's log shows why the renewal failed. If it shows no failure, the clock of its host may be behind. Fix that, and restart the agent. If the certificate has expired, join again with the command that this prints: duckctl agents add ${agent}`
             : renewalHint(renewalProblem, tls),
       },
     ];
