@@ -161,7 +161,9 @@ function checkReadOnly(server: InspectedServer): CheckFinding | [] {
   if (!canOverride)
     return blocker(
       `replica-read-only is "no" on ${AFFECTED} and CONFIG SET is denied: fencing cannot stop writes, so two nodes could accept them`,
-      `${hint}, or run ${grant(server, "+config|set")}`,
+      rights["CONFIG SET"] === "missing"
+        ? "Set `replica-read-only yes` in the configuration file of these nodes, and restart them one at a time. If one of them is the primary, switch over first"
+        : `${hint}, or run ${grant(server, "+config|set")}`,
     );
   return warning(
     `replica-read-only is "no" on ${AFFECTED}. It is set to "yes" while a node is fenced, but writes sent to a replica are lost`,

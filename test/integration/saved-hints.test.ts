@@ -1,6 +1,7 @@
 /** A hint that changes the users of a running server also saves them: its problem stays away after a restart. */
 import assert from "node:assert/strict";
-import { readFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { describe } from "node:test";
 import { Redis } from "ioredis";
 
@@ -120,13 +121,42 @@ void describe("a change that a hint asks for survives a restart", { concurrency:
     });
   }
 
-  longTest("a server without files is not told to run a command that fails there", async (t) => {
-    const server = await start(t, { user: `${ALL_RIGHTS} -replicaof -slaveof` });
+  for (const rules of ["-replicaof -slaveof", "-replicaof -slaveof -config"])
+    longTest(`a server without files is not told to run a command that fails there (${rules})`, async (t) => {
+      const server = await start(t, { user: `${ALL_RIGHTS} ${rules}` });
+      const hint = (await finding(/forbids REPLICAOF/)(server)) ?? "";
+
+      for (const command of redisCommandsIn(hint)) await sendAll([server], command);
+
+      assert.match(hint, /after a restart, also make it in the options that Redis starts with$/);
+    });
+
+  longTest("a user from an include file is moved before it is saved", async (t) => {
+    const dir = await temporaryFolder(t);
+    const [configFile, included] = [join(dir, "redis.conf"), join(dir, "users.conf")];
+    const user = `user ${ALL_RIGHTS} -replicaof -slaveof\n`;
+    await Promise.all([writeFile(configFile, `include ${included}\n`), writeFile(included, user)]);
+    const server = await start(t, {}, { dir, configFile });
     const hint = (await finding(/forbids REPLICAOF/)(server)) ?? "";
 
+    if (hint.includes("move any users from include files"))
+      await Promise.all([writeFile(configFile, user, { flag: "a" }), writeFile(included, "")]);
     for (const command of redisCommandsIn(hint)) await sendAll([server], command);
+    await server.stop();
 
-    assert.match(hint, /after a restart, also make it in the options that Redis starts with$/);
+    assert.equal(await finding(/forbids REPLICAOF/)(await start(t, {}, { dir, configFile })), undefined);
+  });
+
+  longTest("a server without CONFIG gets replica-read-only from its file", async (t) => {
+    const config = { user: ALL_RIGHTS, "rename-command": 'CONFIG ""', replicaof: "127.0.0.1 0" };
+    const server = await start(t, { ...config, "replica-read-only": "no" });
+    const readHint = finding(/^replica-read-only is "no"/);
+    const hint = (await readHint(server)) ?? "";
+
+    const [, name = "", value = ""] =
+      /^Set `(\S+) (\S+)` in the configuration file/.exec(hint) ?? assert.fail(hint);
+
+    assert.equal(await readHint(await start(t, { ...config, [name]: value })), undefined);
   });
 });
 
