@@ -79,7 +79,7 @@ export function dataLostRefusal(id: string, clusterId: string, witness?: string)
   const source = witness === undefined ? "" : ` (according to "${witness}")`;
   return refuse(
     `Coordinator "${id}" was a member of coordinator tier ${clusterId}${source} and has lost its data directory, including its election votes. It cannot rejoin under the same ID`,
-    `If "${id}" runs elsewhere and its configuration was copied, keep it. Otherwise remove the old ID permanently: duckctl coordinators remove ${id}. Then give this coordinator a new coordinator.id and add it: duckctl coordinators add NEW_ID`,
+    `If "${id}" runs elsewhere and its configuration was copied, leave that coordinator running. Otherwise remove the old ID permanently: duckctl coordinators remove ${id}. In both cases, give this coordinator a new coordinator.id and add it: duckctl coordinators add NEW_ID`,
   );
 }
 

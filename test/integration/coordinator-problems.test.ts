@@ -251,7 +251,7 @@ const CASES: Readonly<Record<string, (t: TestContext) => Promise<void>>> = {
     edit(copy, "id: copy", "id: c1");
 
     const sameId = await startFails(copy, /cannot rejoin under the same ID/);
-    assert.match(sameId, /^If "c1" runs elsewhere .* keep it\. Otherwise remove .* new coordinator\.id/);
+    assert.match(sameId, /^If "c1" runs elsewhere .* running\. Otherwise remove .* new coordinator\.id/);
     edit(copy, "id: c1", "id: c2");
     edit(copy, "data_dir: data", "data_dir: empty");
     const notAdded = await startFails(copy, /already belongs to coordinator tier/);

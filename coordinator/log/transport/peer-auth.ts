@@ -140,7 +140,7 @@ export function refuseOutsider(id: string, proof: Uint8Array, roster: MemberRost
   throw new ClusterduckError(
     "PERMISSION_DENIED",
     `Rejected coordinator "${id}": it is not a member in this coordinator's log, which may be out of date`,
-    `Let the coordinator that rejects "${name}" catch up from a leader that it knows. Choose one that was a member before it stopped: duckctl coordinators transfer-leader ID`,
+    `The coordinator that rejects "${name}" must catch up from a leader that it knows. Choose a leader that was added before "${name}": duckctl coordinators transfer-leader ID`,
   );
 }
 
