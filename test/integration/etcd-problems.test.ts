@@ -8,6 +8,7 @@ import { createServer } from "node:http";
 import { once } from "node:events";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
 
 import { put } from "../../coordinator/log/etcd/operations.js";
@@ -295,9 +296,11 @@ const CASES: Readonly<Record<string, Case>> = {
           file,
           `clusters: {web: {type: tcp}, more: {type: tcp}} # ${randomBytes(2_000).toString("hex")}`,
         );
-        const applying = duckctl("config", "apply", file, "--yes");
+        assert.notEqual((await duckctl("config", "apply", file, "--yes")).code, 0);
+        // The operator reads the error before asking for the status.
+        await delay(4_000);
         await follow(message, /^Raise/, (hint) => restartEtcd(flagIn(hint), /\d+/.exec(hint)?.[0] ?? ""));
-        await applying;
+        await succeed({ duckctl }, "config", "apply", file, "--yes");
       },
     ]),
   ),

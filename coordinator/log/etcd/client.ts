@@ -69,10 +69,15 @@ export class EtcdClient {
     return this.#call((api) => api.txn(request, CALL_OPTIONS));
   }
 
+  /** What the current member is assumed to accept. */
+  get limits(): RequestLimits {
+    return this.#connection.limits;
+  }
+
   /** Repeats `write` with lower limits for as long as etcd rejects one of its transactions as too large. */
   async withinLimits<Result>(write: (limits: RequestLimits) => Promise<Result>): Promise<Result> {
     for (;;) {
-      const { limits } = this.#connection;
+      const { limits } = this;
       try {
         return await write(limits);
       } catch (thrown) {

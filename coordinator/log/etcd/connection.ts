@@ -31,7 +31,7 @@ export type RequestLimits = { readonly operations: number; readonly bytes: numbe
 
 /** Below etcd's defaults of 128 operations and 1.5 MiB. */
 const LIMITS_MAX: RequestLimits = { operations: 100, bytes: 1024 * 1024 };
-const LIMITS_MIN: RequestLimits = { operations: 1, bytes: 4 * 1024 };
+export const LIMITS_MIN: RequestLimits = { operations: 1, bytes: 4 * 1024 };
 
 /** Merges the services, so that they share one connection. Each method keeps its own service name. */
 const ETCD_API = {

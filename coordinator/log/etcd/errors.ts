@@ -57,7 +57,7 @@ const RULES = {
     text: /corrupt cluster/,
     code: "UNREACHABLE",
     hint: () =>
-      "Find the corrupt member with `etcdctl alarm list` and etcd's log. If a majority is intact, replace that member, which deletes its copy of the data: `etcdctl member remove ID`, `etcdctl member add NAME --peer-urls URL`, and start it with an empty data directory. Then run `etcdctl alarm disarm`. Otherwise restore etcd from a backup, which loses later changes. The coordinators then exit, and need a restore too. Start them and run `duckctl snapshot save FILE`, unless you have a newer snapshot. Stop them all, run `duck-coordinator snapshot restore FILE` on one host, and start them",
+      "Find the corrupt member with `etcdctl alarm list` and etcd's log. If a majority is intact, replace that member, which deletes its copy of the data: `etcdctl member remove ID`, `etcdctl member add NAME --peer-urls URL`, and start it with an empty data directory. Then run `etcdctl alarm disarm`. Otherwise restore etcd from a backup, which loses later changes. The coordinators then exit, and need a restore too. Start them and run `duckctl snapshot save FILE`, unless you have a snapshot that is newer than etcd's backup. Stop them all, run `duck-coordinator snapshot restore FILE` on one host, and start them",
   },
   overloaded: {
     text: /too many requests/,

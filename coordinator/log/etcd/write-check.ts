@@ -3,6 +3,7 @@
  * stalled, and after it has revoked the write permission. Without this check, an idle coordinator would look healthy
  * until it has to commit.
  */
+import { LIMITS_MIN } from "./connection.js";
 import type { EtcdContext } from "./context.js";
 import { isWriteBlocked } from "./errors.js";
 import { isAbsent, isPresent, put } from "./operations.js";
@@ -51,10 +52,12 @@ export class WriteCheck {
     const { client, keys, memberId, clock, onRefused } = this.#options;
     const key = keys.presence(memberId);
     const startedAtMs = clock.wallMs();
+    // Once changes cannot be split any further, only a request of their size shows whether etcd accepts them.
+    const value = new Uint8Array(client.limits.bytes > LIMITS_MIN.bytes ? 0 : LIMITS_MIN.bytes);
     try {
       // The conditions contradict each other, so no key or revision changes. etcd still checks the permission and its
       // alarms, and appends the request to its Raft log.
-      await client.transact({ compare: [isPresent(key), isAbsent(key)], success: [put(key, "")] });
+      await client.transact({ compare: [isPresent(key), isAbsent(key)], success: [put(key, value)] });
       this.reset();
     } catch (error) {
       if (isWriteBlocked(error)) {
