@@ -2,12 +2,13 @@
  * Prepares a running Redis server for its cluster. The settings are changed live and saved by Redis itself, because a
  * restart with `appendonly yes` and no append-only file would start with an empty dataset.
  */
-import { copyFile, lchown, constants, stat } from "node:fs/promises";
+import { copyFile, lchown, constants, readFile, stat } from "node:fs/promises";
 import type { ScheduledNode } from "../../checks/schedule.js";
 import { systemClock } from "../../common/async/clock.js";
 import { ClusterduckError, causedBy, hasCode } from "../../common/errors.js";
 import { TIMING } from "../../common/model/failover-timing.js";
 import { counted } from "../../common/text/plural.js";
+import { loadConfFile } from "../../redis/conf-file.js";
 import type { RedisDriver } from "../../redis/driver.js";
 import { endpointLoader, isSameRedisUser } from "../../redis/endpoint.js";
 import { parseStatus } from "../../redis/status.js";
@@ -38,6 +39,7 @@ export async function planRedisSettings(
         hint: "Start it with one, so that it can save its settings and its role",
       },
     );
+  await assertRewritable(file);
   // The password comes first, so that the server is never reachable without it.
   const settings = [
     ...(await passwordSetting(driver, assigned, status)),
@@ -67,6 +69,22 @@ export async function planRedisSettings(
       await saveSettings(driver, file, signal);
     },
   };
+}
+
+/** CONFIG REWRITE copies all users and modules into the main file, and Redis does not start if it finds one twice. */
+async function assertRewritable(file: string): Promise<void> {
+  const text = await readFile(file, "utf8").catch((thrown: unknown) => {
+    throw causedBy(thrown, "DISK_FAILED", `Cannot read "${file}"`);
+  });
+  const places = (await loadConfFile(text, file))
+    .filter(({ name, isIncluded }) => isIncluded === true && (name === "user" || name === "loadmodule"))
+    .map(({ name, place }) => `${place} (${name})`);
+  if (places.length > 0)
+    throw new ClusterduckError(
+      "CONFLICT",
+      `Redis could not start again after saving its settings or its role, because CONFIG REWRITE duplicates these included lines: ${places.join(", ")}`,
+      `Move them into ${file}, so that each user and module is defined once. Then repeat this command. Redis needs no restart`,
+    );
 }
 
 async function passwordSetting(

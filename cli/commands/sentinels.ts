@@ -3,7 +3,7 @@ import { appendValue } from "../../common/daemon/repeated-options.js";
 import { fileLabel, readText } from "../input/read-text.js";
 import { adopt } from "../sentinels/adopt.js";
 import { restore } from "../sentinels/restore.js";
-import { loadSentinelConf } from "../sentinels/sentinel-conf.js";
+import { loadConfFile } from "../../redis/conf-file.js";
 import type { SentinelConf } from "../sentinels/sentinel-conf.js";
 import { planTls } from "../sentinels/tls.js";
 import type { TlsFlags } from "../sentinels/tls.js";
@@ -23,9 +23,7 @@ type AdoptFlags = SharedFlags &
 export function addSentinelCommands(sentinels: DuckctlCommand, context: CommandContext): void {
   const { io } = context;
   const readConfs = ({ sentinelConf = [] }: SharedFlags): Promise<readonly SentinelConf[]> =>
-    Promise.all(
-      sentinelConf.map(async (file) => loadSentinelConf(await readText(file, io), fileLabel(file))),
-    );
+    Promise.all(sentinelConf.map(async (file) => loadConfFile(await readText(file, io), fileLabel(file))));
   sentinels
     .command("adopt")
     .argument("<address...>", "host:port of one Sentinel; the others are discovered")

@@ -3,10 +3,10 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
+import { directivesIn, loadConfFile } from "../../redis/conf-file.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { droppedDirectives, removalWarnings, unreportedOptions } from "./carry-over.js";
 import { loginToSave, sentinelLogins, serverLogin } from "./logins.js";
-import { directivesIn, loadSentinelConf } from "./sentinel-conf.js";
 
 const conf = (...lines: readonly string[]) => directivesIn(lines.join("\r\n"), "s.conf");
 
@@ -72,7 +72,7 @@ test("include follows dir and wildcards, and a missing file or a loop is reporte
     writeFileSync(join(folder, "d", name), `sentinel monitor cache h 1 1\nsentinel auth-pass cache ${name}`);
   const file = join(folder, "s.conf");
 
-  const loaded = await loadSentinelConf("dir d\nINCLUDE *.conf\ninclude gone", file);
+  const loaded = await loadConfFile("dir d\nINCLUDE *.conf\ninclude gone", file);
 
   assert.deepEqual(serverLogin([loaded], "cache"), { password: "b.conf" });
   assert.match(
@@ -80,7 +80,7 @@ test("include follows dir and wildcards, and a missing file or a loop is reporte
     /include \(.*s\.conf:3: ENOENT/,
   );
   assert.match(removalWarnings([loaded], []).join(), /Delete .*a\.conf:1 after the takeover/);
-  await assert.rejects(loadSentinelConf("include s.conf", file), /includes itself/);
+  await assert.rejects(loadConfFile("include s.conf", file), /includes itself/);
 });
 
 test("every directive that is not carried over is named, without its value", () => {

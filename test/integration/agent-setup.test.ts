@@ -39,11 +39,11 @@ async function startInstallation(t: TestContext) {
   return { host, setup };
 }
 
-async function startServer(t: TestContext, config: Record<string, string> = {}) {
+async function startServer(t: TestContext, config: Record<string, string> = {}, text = REDIS_CONF) {
   const dir = await temporaryFolder(t);
   const configFile = join(dir, "etc", "redis.conf");
   mkdirSync(join(dir, "etc"));
-  writeFileSync(configFile, REDIS_CONF);
+  writeFileSync(configFile, text);
   const server = await startRedis({ dir, configFile, config: { "protected-mode": "yes", ...config } });
   atEnd(t, () => server.stop());
   const call = async (password: string | undefined, name: string, ...args: readonly string[]) => {
@@ -188,4 +188,31 @@ longTest("setup explains what it cannot do, and then has changed nothing", async
   assert.notEqual((await setup("--redis", `cache/${server.port}`, "--yes")).code, 0);
   assert.equal(await server.call(undefined, "PING"), "PONG");
   assert.equal(readFileSync(host.file, "utf8"), before);
+});
+
+longTest("setup never leaves a file with which Redis cannot start again", async (t) => {
+  const { host, setup } = await startInstallation(t);
+  const folder = await temporaryFolder(t);
+  const [users, modules] = [join(folder, "users.conf"), join(folder, "modules.conf")];
+  const [main, user] = [`include ${folder}/*.conf\n`, "USER app on >hidden ~* +@all\n"];
+  writeFileSync(users, `# user old on\n${user}`);
+  const { dir, port, configFile, ...server } = await startServer(t, {}, main);
+  // Written after the start, because there is no such module.
+  writeFileSync(modules, "loadmodule /usr/lib/search.so\n");
+
+  const refused = await setup("--redis", `cache/${port}`, "--yes");
+
+  assert.equal(refused.code, 6, refused.err);
+  assert.match(refused.err, /modules\.conf:1 \(loadmodule\), \S+users\.conf:2 \(user\)\n/);
+  assert.ok(refused.err.includes(`Move them into ${configFile}`) && !refused.err.includes("hidden"));
+  assert.equal(readFileSync(configFile, "utf8"), main);
+
+  writeFileSync(configFile, main + user);
+  for (const file of [users, modules]) writeFileSync(file, "maxclients 500\n");
+  assert.equal((await setup("--redis", `cache/${port}`, "--yes")).code, 0);
+  await host.powerOff();
+  await server.kill("SIGKILL");
+  const restarted = await startRedis({ dir, port, configFile, waitFor: "ready" });
+  atEnd(t, () => restarted.stop());
+  assert.deepEqual(await server.call(PASSWORD, "ACL", "USERS"), ["app", "default"]);
 });
