@@ -35,14 +35,26 @@ function openSeries(view: ClusterView, server: ServerView): Series {
   return series.lacksLease && !isAgentLate(view, server) ? null : series;
 }
 
-/** Series without a known cause. The status reports a fenced primary and a disconnected agent by themselves. */
 export function roleChangeProblems(view: ClusterView): readonly FailoverProblem[] {
   return view.servers.flatMap((server) => {
     const { count = 0, lacksLease = false } = server.attempts.roleChanges ?? {};
-    if (lacksLease || nextRoleChangeMs(view, server) === 0) return [];
+    if (lacksLease) return repeatedFence(view, server);
+    if (nextRoleChangeMs(view, server) === 0) return [];
     return {
       message: `The role of ${server.addr} keeps changing: it was corrected ${count} times in a row, and further corrections are delayed`,
       hint: "Check whether a Sentinel, a second agent or another cluster manages this server, and whether its network is stable",
     };
   });
+}
+
+/** Each fence can be too short to be reported by itself, and the agent that knows of them does not reach the leader. */
+function repeatedFence(view: ClusterView, server: ServerView): FailoverProblem | [] {
+  const series = openSeries(view, server);
+  // The first change of a series may be the promotion.
+  if (series === null || series.primary !== view.record?.to || series.count <= 2) return [];
+  if (server.status?.role !== "fenced" && view.nowMs - series.atMs >= TIMING.restartMs) return [];
+  return {
+    message: `The primary ${server.addr} keeps being fenced while its agent does not reach the leader. Each time, it rejects writes for up to ${BACKOFF.maxMs / TIMING.secondMs} s`,
+    hint: "Restore the connection from its agent to the coordinators, or start the replicas that are down. If its agent is not running, start it, and check whether a second agent manages this server",
+  };
 }

@@ -86,6 +86,7 @@ test("the status blames the agent for a primary that is fenced again and again w
 
   const resumes = async () => (await cluster.succeed("failovers", "list")).match(/was fenced/g)?.length ?? 0;
   await until(async () => (await resumes()) >= 6, "the leader has resumed the primary six times");
+  await problemAppears(cluster, /keeps being fenced while its agent does not reach the leader/);
   const { hint } = await problemAppears(cluster, /is fenced and rejects writes/);
   assert.match(hint, /agent runs and reaches the coordinators/);
   assert.doesNotMatch(JSON.stringify(await shownProblems(cluster)), /Sentinel/);

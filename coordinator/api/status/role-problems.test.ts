@@ -36,6 +36,8 @@ test("a fenced primary is a problem, whether its agent or a health check reports
   assert.equal(problem(), undefined, "it has exited");
   script.beginFailover("cache", null, "r:1").endFailover();
   assert.equal(problem(), undefined);
+  script.decide("cache/r:1", "healthy", { role: "replica" });
+  assert.equal(problem(), "The primary r:1 is fenced and rejects writes");
   // A degraded node keeps its role.
   script.decide("cache/r:1", "healthy", { role: "primary" }).decide("cache/r:1", "degraded");
   assert.equal(problem(), "The primary r:1 is fenced and rejects writes");

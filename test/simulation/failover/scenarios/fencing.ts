@@ -247,7 +247,14 @@ for (const [remedy, limitMs] of [
     world.agentOf(primary).isDisconnected = true;
     await world.run(5_000);
     for (const replica of replicas) replica.crash();
-    await world.run(70_000);
+    await world.run(20_000);
+    for (let second = 0; second < 50; second++) {
+      assert.match(
+        JSON.stringify(world.findings),
+        /keeps being fenced.*Restore the connection.*start the replicas/,
+      );
+      await world.run(1_000);
+    }
     assert.ok(!primary.takesWrites);
     assert.doesNotMatch(JSON.stringify(world.findings), /Sentinel/);
 
@@ -260,6 +267,7 @@ for (const [remedy, limitMs] of [
       await world.run(1_000);
     }
     assert.deepEqual(world.problems, []);
+    assert.doesNotMatch(JSON.stringify(world.findings), /fenced/);
     assertHasWrite(first, [primary]);
   });
 
