@@ -8,7 +8,7 @@ import type { CheckFinding, ReadinessItem } from "./item.js";
 
 /** With `appendonly yes` and no AOF, Redis ignores its RDB file. Only CONFIG SET writes the first AOF from memory. */
 export const ENABLE_AOF =
-  "run `CONFIG SET appendonly yes` and `CONFIG REWRITE` on every node. Do not just edit the file and restart: Redis would start empty";
+  "run `CONFIG SET appendonly yes` on every node, then set it in its configuration file or start options. Do not just edit the file and restart: Redis would start empty";
 
 /** Each status stays `err` until the next success. Redis retries only AOF writes by itself in every configuration. */
 const SAVE_STATUSES = [

@@ -8,7 +8,7 @@ import type { ProbedCommand } from "../../redis/acl-probe.js";
 import { PROTECTED_MODE } from "../../redis/resp/connection.js";
 import { SAVE_ACL, SET_AND_SAVE } from "../../redis/save-hints.js";
 import type { Inspection, InspectedServer } from "./inspect.js";
-import { AFFECTED, advice, checkEach, blocker, grant, passed, warning } from "./item.js";
+import { AFFECTED, advice, checkEach, blocker, grant, passed, setEverywhere, warning } from "./item.js";
 import type { CheckFinding, ReadinessItem } from "./item.js";
 import { checkPersistence } from "./persistence-checks.js";
 import { isOlderThan } from "./server-version.js";
@@ -150,7 +150,7 @@ function checkReadOnly(server: InspectedServer): CheckFinding | [] {
   const setting = settings["replica-read-only"];
   // INFO has this field on replicas only.
   const reported = info.get("slave_read_only");
-  const hint = `Set \`replica-read-only yes\` ${SET_AND_SAVE}`;
+  const hint = setEverywhere("replica-read-only yes");
   const canOverride = !isDenied(rights["CONFIG SET"]);
   if (setting === undefined && reported === undefined && !canOverride)
     return advice(
@@ -219,7 +219,7 @@ function checkBackups(
       findings.push(
         advice(
           `replica-serve-stale-data is "no" on ${AFFECTED}, which blocks reads from a fenced node: ${consequence}`,
-          `Set \`replica-serve-stale-data yes\` ${SET_AND_SAVE}`,
+          setEverywhere("replica-serve-stale-data yes"),
         ),
       );
     if ((numberOf(server.info, "used_memory_dataset") ?? 0) > maxBackupBytes)

@@ -5,7 +5,7 @@ import { formatDuration } from "../../common/text/duration.js";
 import { commandCounts } from "../../redis/info-text.js";
 import type { Assessment } from "../failover/assessment.js";
 import type { AgentRecord } from "../state/model.js";
-import { SAVE_ACL, SET_AND_SAVE } from "../../redis/save-hints.js";
+import { BEFORE_REWRITE, SAVE_ACL, SET_AND_SAVE } from "../../redis/save-hints.js";
 import type { Inspection } from "./inspect.js";
 import { AFFECTED, advice, checkEach, blocker, passed, warning } from "./item.js";
 import type { CheckFinding, ReadinessItem } from "./item.js";
@@ -103,7 +103,10 @@ function checkFencing(
     agent === undefined
       ? ["no agent runs on the same host", "Start duck-agent on the host of every Redis node"]
       : agent.state === "lost"
-        ? [`agent ${agent.id} is disconnected or hung`, `Start or restart agent ${agent.id}`]
+        ? [
+            `agent ${agent.id} is disconnected or hung`,
+            `Start or restart agent ${agent.id} if it has stopped or hangs. Otherwise restore its connection to the coordinators`,
+          ]
         : [
             `agent ${agent.id} cannot fence it`,
             `Check the log of agent ${agent.id}, and the ACL of its Redis user`,
@@ -128,7 +131,7 @@ function checkMinReplicas({ nodes }: Topology, { servers }: Inspection): Readine
   return checkEach("min-replicas", unset, "", () =>
     advice(
       `min-replicas-to-write is not set on ${AFFECTED}. That setting stops writes to a partitioned primary even if its agent hangs. The cost: ${cost}`,
-      "On every node: CONFIG SET min-replicas-to-write 1, CONFIG SET min-replicas-max-lag 2, CONFIG REWRITE",
+      `Set \`min-replicas-to-write 1\` and \`min-replicas-max-lag 2\` on every node ${SET_AND_SAVE}`,
     ),
   );
 }
@@ -145,7 +148,7 @@ function checkConfigRewrite({ nodes }: Topology, { servers }: Inspection): Readi
   return checkEach("config-rewrite", failing, "", ({ file, error }) =>
     advice(
       `CONFIG REWRITE failed on ${AFFECTED}${error === undefined ? "" : ` (${error})`}: a restarted server returns to the role and the masterauth in ${file}`,
-      `Let the user of Redis write to ${file} and its directory, then run CONFIG REWRITE`,
+      `To save them, ${BEFORE_REWRITE}. Let the user of Redis write to ${file} and its directory, then run CONFIG REWRITE`,
     ),
   );
 }

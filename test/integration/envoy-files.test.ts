@@ -129,7 +129,7 @@ balancers:
     const { out } = await tier.eventually(["balancers", "get", "edge"], ({ out: text }) =>
       /Envoy (rejected the update of|cannot load) .*nowhere/.test(text),
     );
-    if (out.includes("see Envoy's log"))
+    if (!out.includes("cannot load the certificate"))
       assert.match(envoy.output(), /rejected: Invalid path: \/nowhere\.pem/);
 
     assert.equal((await tier.duckctl("nodes", "drain", "web", first.addr, "--yes")).code, 0);

@@ -5,7 +5,7 @@ import type { TestContext } from "node:test";
 import { longTest } from "../support/effort.js";
 import { startProblemTier } from "../support/problem-tier.js";
 import { checklistOf, partsOf, send, sendAll } from "../support/readiness.js";
-import { USER_STORES, redisCommandsIn, startFromFiles } from "../support/redis-hints.js";
+import { USER_STORES, redisCommandsIn, settingsIn, startFromFiles } from "../support/redis-hints.js";
 import type { UserStore } from "../support/redis-hints.js";
 import { until } from "../support/until.js";
 
@@ -71,14 +71,20 @@ async function followAll(t: TestContext, store: UserStore): Promise<void> {
     async () => {
       open = await withCommands();
       seen.push(...open.map(({ message }) => message));
-      const commands = open.map(({ hint }) => redisCommandsIn(hint, store));
+      const steps = open.map(({ hint }) => ({
+        commands: redisCommandsIn(hint, store),
+        lines: settingsIn(hint),
+      }));
       // Otherwise a later hint would save the change of an earlier one.
-      for (const each of commands)
-        assert.match(each.at(-1) ?? "", /^(CONFIG REWRITE|ACL SAVE)$/, each.join());
+      for (const { commands, lines } of steps)
+        assert.ok(lines.length > 0 || /,(CONFIG REWRITE|ACL SAVE)$/.test(commands.join()), commands.join());
       // Rights come first, so that no setting is corrected before it has been reported.
-      const rights = commands.filter(([first]) => first?.startsWith("ACL"));
-      for (const command of (rights.length > 0 ? rights : commands).flat())
-        await sendAll([primary, replica], command.replace(" USER ", " duck "));
+      const rights = steps.filter(({ commands: [first] }) => first?.startsWith("ACL"));
+      for (const { commands, lines } of rights.length > 0 ? rights : steps) {
+        for (const command of commands)
+          await sendAll([primary, replica], command.replace(" USER ", " duck "));
+        for (const server of [primary, replica]) await server.addLines(lines);
+      }
       return open.length === 0;
     },
     () => `no hint has a command: ${JSON.stringify(open, null, 2)}`,
@@ -89,17 +95,17 @@ async function followAll(t: TestContext, store: UserStore): Promise<void> {
     [],
   );
   const failing = await tier.duckctl("failovers", "check", "cache");
-  const [rules, saveUser = "", set, save] = partsOf(
+  const [rules, saveUser = "", set] = partsOf(
     failing.out,
-    /a user with (.*?)\. (.*) Set masterauth .*\((.*), then (.*)\)/,
+    /a user with (.*?)\. (.*) Set masterauth .*\(with (.*), then in its configuration file/,
   );
   for (const command of [
     `ACL SETUSER sync on >other ${rules}`,
     ...redisCommandsIn(saveUser, store),
     `${set} masteruser sync masterauth other`,
-    save,
   ])
     await sendAll([primary, replica], command);
+  for (const server of [primary, replica]) await server.addLines(["masteruser sync", "masterauth other"]);
   await send(primary, "CLIENT", "KILL", "TYPE", "replica");
   await tier.eventually(["failovers", "check", "cache"], ({ out }) => !/^failed/m.test(out));
   await until(async () => /master_link_status:up/.test(await send(replica, "INFO")), "the replica logs in");

@@ -111,8 +111,7 @@ test("replica-read-only no fails only where it cannot be changed", async (t) => 
       .map(({ result, nodes }) => [result, nodes]),
     [
       ["warning", [changeable.addr]],
-      ["failed", [fixed.addr]],
-      ["failed", [replica.addr]],
+      ["failed", [fixed.addr, replica.addr]],
     ],
   );
 });

@@ -10,16 +10,21 @@ import { createHealthCheck } from "../../checks/registry.js";
 import { rejectedCommands } from "../../cli/sentinels/redis-servers.js";
 import { sendOnce } from "../../cli/sentinels/resp-client.js";
 import { systemClock } from "../../common/async/clock.js";
-import type { CheckConfig } from "../../common/config/checks/index.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { parseAddress } from "../../common/model/address.js";
 import { RedisDriver } from "../../redis/driver.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { checkContext, runOnce } from "../support/check-context.js";
 import { longTest } from "../support/effort.js";
-import { check, only, send, sendAll, start } from "../support/readiness.js";
+import { check, infoCheck, only, send, sendAll, start } from "../support/readiness.js";
 import { startRealSentinel } from "../support/real-sentinel.js";
-import { USER_STORES, redisCommandsIn, startFromFiles, userLines } from "../support/redis-hints.js";
+import {
+  USER_STORES,
+  redisCommandsIn,
+  settingsIn,
+  startFromFiles,
+  userLines,
+} from "../support/redis-hints.js";
 import { until } from "../support/until.js";
 
 type Server = { readonly addr: string; readonly port: number };
@@ -41,7 +46,7 @@ const CASES: Readonly<Record<string, readonly [string, ReadHint]>> = {
   "a rejected command of a failover": [
     "-info",
     ({ addr }) => {
-      const checks = [checkOf(DUCK)];
+      const checks = [infoCheck(DUCK)];
       const driver = new RedisDriver({ addr, checks, clock: systemClock, timeoutMs: 5_000 });
       return hintOf(driver.info().finally(() => driver.close()));
     },
@@ -49,7 +54,7 @@ const CASES: Readonly<Record<string, readonly [string, ReadHint]>> = {
   "a health check without INFO": [
     "-info",
     async ({ addr }) => {
-      const config = checkOf(DUCK);
+      const config = infoCheck(DUCK);
       const health = createHealthCheck({
         ...checkContext({ ...config, address: parseAddress(addr) }),
         config,
@@ -83,7 +88,7 @@ void describe("a change that a hint asks for survives a restart", { concurrency:
 
     longTest(`duck-agent setup finds another password, with users in ${store}`, async (t) => {
       const { addr, port, restart } = await startFromFiles(t, store, { user: "default on >old ~* &* +@all" });
-      const node = { node: { cluster: "cache", addr }, checks: [checkOf({ password: "new" })] };
+      const node = { node: { cluster: "cache", addr }, checks: [infoCheck({ password: "new" })] };
       const connect = () => hintOf(connectToLocalRedis(node as never, port).then((driver) => driver.close()));
       const admin = new Redis({ port, host: "127.0.0.1", password: "old", retryStrategy: () => null });
       atEnd(t, () => admin.disconnect());
@@ -139,13 +144,47 @@ void describe("a change that a hint asks for survives a restart", { concurrency:
     const server = await start(t, {}, { dir, configFile });
     const hint = (await finding(/forbids REPLICAOF/)(server)) ?? "";
 
-    if (hint.includes("move any users from include files"))
-      await Promise.all([writeFile(configFile, user, { flag: "a" }), writeFile(included, "")]);
-    for (const command of redisCommandsIn(hint)) await sendAll([server], command);
+    for (const sentence of hint.split(". ")) {
+      if (/move any users .*from include files/.test(sentence))
+        await Promise.all([writeFile(configFile, user, { flag: "a" }), writeFile(included, "")]);
+      for (const command of redisCommandsIn(sentence)) await sendAll([server], command);
+    }
     await server.stop();
 
     assert.equal(await finding(/forbids REPLICAOF/)(await start(t, {}, { dir, configFile })), undefined);
   });
+
+  for (const hasFile of [true, false])
+    longTest(
+      `settings are saved on a server with --user, ${hasFile ? "and a" : "but no"} file`,
+      async (t) => {
+        const dir = await temporaryFolder(t);
+        const configFile = join(dir, "redis.conf");
+        await writeFile(configFile, "");
+        const config = { user: ALL_RIGHTS, "replica-read-only": "no", "replica-serve-stale-data": "no" };
+        const startServer = () => start(t, config, hasFile ? { dir, configFile } : { dir });
+        const server = await startServer();
+        const patterns = [
+          /^replica-read-only/,
+          /^replica-serve-stale-data/,
+          /^Persistence is off|^AOF is off/,
+        ];
+
+        for (const pattern of patterns) {
+          const hint = (await finding(pattern)(server)) ?? assert.fail(String(pattern));
+          for (const command of redisCommandsIn(hint)) await sendAll([server], command);
+          Object.assign(config, Object.fromEntries(settingsIn(hint).map((line) => line.split(" "))));
+        }
+        await until(
+          async () => /aof_rewrite_in_progress:0/.test(await send(server, "INFO")),
+          "the AOF is complete",
+        );
+        await server.stop();
+
+        const restarted = await startServer();
+        for (const pattern of patterns) assert.equal(await finding(pattern)(restarted), undefined);
+      },
+    );
 
   longTest("a server without CONFIG gets replica-read-only from its file", async (t) => {
     const config = { user: ALL_RIGHTS, "rename-command": 'CONFIG ""', replicaof: "127.0.0.1 0" };
@@ -167,10 +206,6 @@ function finding(pattern: RegExp, isReadOnly = false): ReadHint {
     if (found === undefined) assert.equal(only(items, "connection").result, "ok");
     return found?.hint;
   };
-}
-
-function checkOf(options: CheckConfig["options"]): CheckConfig {
-  return { id: "info", type: "info", options, everyMs: 1_000, timeoutMs: 5_000, fall: 3, rise: 2 };
 }
 
 async function hintOf(work: Promise<unknown>): Promise<string | undefined> {

@@ -39,14 +39,16 @@ export async function check(
     ...more
   }: Pick<InspectOptions, "earlier" | "isReadOnly"> & { readonly policy?: Partial<FailoverPolicy> } = {},
 ) {
-  const checks: CheckConfig[] = [
-    { id: "info", type: "info", options, everyMs: 1_000, timeoutMs: 1_000, fall: 3, rise: 2 },
-  ];
+  const checks = [{ ...infoCheck(options), timeoutMs: 1_000 }];
   const cluster = clusterOf({ name: "cache", type: "redis", checks });
   const addrs = servers.map(({ addr }) => addr);
   const { signal } = new AbortController();
   const inspection = await inspectCluster(addrs, { checks, clock: systemClock, signal, ...more });
   return { inspection, items: serverChecks(cluster, { ...CONFIG_DEFAULTS.failover, ...policy }, inspection) };
+}
+
+export function infoCheck(options: CheckConfig["options"]): CheckConfig {
+  return { id: "info", type: "info", options, everyMs: 1_000, timeoutMs: 5_000, fall: 3, rise: 2 };
 }
 
 export function only(items: readonly ReadinessItem[], name: CheckName): ReadinessItem {

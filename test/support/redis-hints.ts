@@ -1,6 +1,6 @@
 /** Runs the Redis commands in a hint on servers that can be restarted, to show whether the change was saved. */
 import assert from "node:assert/strict";
-import { writeFile } from "node:fs/promises";
+import { appendFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 
@@ -10,15 +10,21 @@ import { start } from "./readiness.js";
 export const USER_STORES = ["redis.conf", "an aclfile"] as const;
 export type UserStore = (typeof USER_STORES)[number];
 
-/** The commands that the reader of a hint types, in order. Of several settings or choices, takes the first. */
+/** The commands that the reader of a hint types, in order. Of several choices, takes the first. */
 export function redisCommandsIn(hint: string, store: UserStore = "redis.conf"): string[] {
-  const text = hint
-    .replace(
-      /`([^`]*)`, or `([^`]*)` if the server has an aclfile/g,
-      store === "an aclfile" ? "`$2`" : "`$1`",
-    )
-    .replace(/^Set `([\w-]+ [\w-]+)`.*?\((CONFIG SET), then ([A-Z ]+)\).*/, "`$2 $1` `$3`");
-  return text.match(/(?<=`)(?:ACL|CONFIG|SENTINEL) [^`]+|(?<=[:,] )CONFIG (?:SET [\w-]+ \w+|REWRITE)/g) ?? [];
+  const settings = settingsIn(hint);
+  if (settings.length > 0) return settings.map((setting) => `CONFIG SET ${setting}`);
+  const text = hint.replace(
+    /`([^`]*)`, or `([^`]*)` if the server has an aclfile/g,
+    store === "an aclfile" ? "`$2`" : "`$1`",
+  );
+  return text.match(/(?<=`)(?:ACL|CONFIG|SENTINEL) [^`]+/g) ?? [];
+}
+
+/** The lines that the reader of a hint sets on the running server, and adds to its configuration. */
+export function settingsIn(hint: string): string[] {
+  const [steps = ""] = /^.*CONFIG SET.* in its configuration file or start options/.exec(hint) ?? [];
+  return steps.match(/(?<=`(?:CONFIG SET )?)[a-z-]+ [\w-]+(?=`)/g) ?? [];
 }
 
 /** The lines of a configuration file that define a user, directly or through an aclfile in `dir`. */
@@ -48,5 +54,6 @@ export async function startFromFiles(
     await server.stop();
     server = await start(t, {}, { dir, configFile, port, waitFor: "ready" });
   };
-  return { addr, port, restart };
+  const addLines = (added: readonly string[]) => appendFile(configFile, [...added, ""].join("\n"));
+  return { addr, port, restart, addLines };
 }
