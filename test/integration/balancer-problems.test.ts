@@ -1,7 +1,7 @@
 /** The problems of load balancers, from their appearance, through their hints, to a clean status. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { writeFile } from "node:fs/promises";
+import { rm, writeFile } from "node:fs/promises";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { describe } from "node:test";
@@ -162,6 +162,31 @@ void describe("proxy problems", { concurrency: true }, () => {
 
     await problemClears(tier);
     assert.equal(await fetchText(port), String(web.port));
+  });
+
+  longTest("HAProxy: a stopped proxy is one problem, until it is started", async (t) => {
+    needProgram("haproxy");
+    const { balancer, file, start } = SERVED_PROXIES.haproxy;
+    const { tier } = await startEdge(t, `${balancer}, ${file}, health: "test ! -e FOLDER/stopped"`);
+    await problemAppears(tier, /at local: failed/);
+    const haproxy = await start(tier);
+    atEnd(t, () => haproxy.stop());
+    await problemClears(tier);
+    await tier.eventually(["balancers", "get", "edge", "-o", "json"], ({ out }) => /"traffic": \{/.test(out));
+
+    await haproxy.stop();
+    await writeFile(join(tier.folder, "stopped"), "");
+    await tier.eventually(["balancers", "get", "edge", "-o", "json"], ({ out }) =>
+      out.includes("health command"),
+    );
+    await tier.eventually(["status"], ({ out }) => out.includes("try: Start the proxy"));
+    const shown = await shownProblems(tier);
+    assert.equal(shown?.length, 1, JSON.stringify(shown));
+    await rm(join(tier.folder, "stopped"));
+    const restarted = await start(tier);
+    atEnd(t, () => restarted.stop());
+
+    await problemClears(tier);
   });
 
   longTest("HAProxy: a node in rotation that refuses the proxy is reported until it responds", async (t) => {

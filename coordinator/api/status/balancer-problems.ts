@@ -34,8 +34,9 @@ export function balancerProblems(status: BalancerSyncStatus, context: ControlCon
     const since = sinceField(proxy.lagMs === 0 ? null : context.clock.wallMs() - proxy.lagMs);
     addError({ ...describeLag(name, proxy, context), consequence, ...since }, proxy.target);
   }
+  // A proxy that does not respond is reported above, and no rollback can reach it.
   for (const { target, health } of proxies)
-    if (health?.problem)
+    if (health?.problem && health.silentSinceMs === null)
       addError(
         {
           message: `The proxy is unhealthy: ${health.problem}`,
