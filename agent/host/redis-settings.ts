@@ -103,6 +103,12 @@ async function passwordSetting(
     );
   // The login has succeeded, so a server that needs a password has the right one.
   if (to === undefined || !isSameRedisUser(username, "default") || driver.isAuthenticated) return [];
+  if ((await driver.getConfig("aclfile")) !== "")
+    throw new ClusterduckError(
+      "CONFLICT",
+      `Redis at ${driver.addr} needs no password, and its aclfile would override requirepass at the next start`,
+      `Run \`ACL SETUSER default '>PASSWORD'\` with the password of cluster "${node.cluster}", and \`ACL SAVE\`. Its clients then need that password. Repeat this command afterwards`,
+    );
   const text = [
     `requirepass (the password of cluster ${node.cluster})`,
     ...(keys === 0 ? [] : [`The server has ${counted(keys, "key")}: give its clients that password first`]),

@@ -12,6 +12,7 @@ import { Redis } from "ioredis";
 import { packageRoot } from "../../common/package-root.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { longTest } from "../support/effort.js";
+import { redisCommandsIn, userLines } from "../support/redis-hints.js";
 import { startRedis } from "../support/redis-server.js";
 import { newHost } from "../support/setup-host.js";
 import { until } from "../support/until.js";
@@ -215,4 +216,26 @@ longTest("setup never leaves a file with which Redis cannot start again", async 
   const restarted = await startRedis({ dir, port, configFile, waitFor: "ready" });
   atEnd(t, () => restarted.stop());
   assert.deepEqual(await server.call(PASSWORD, "ACL", "USERS"), ["app", "default"]);
+});
+
+longTest("a server with an aclfile keeps its password after setup and a restart", async (t) => {
+  const { host, setup } = await startInstallation(t);
+  const [line] = await userLines(await temporaryFolder(t), "an aclfile", "app on");
+  const { dir, port, configFile, ...server } = await startServer(t, {}, `${line}\n`);
+
+  const refused = await setup("--redis", `cache/${port}`, "--yes");
+  for (const [at, command] of redisCommandsIn(refused.err).entries()) {
+    const [name = "", ...args] = command
+      .split(" ")
+      .map((word) => word.replace("'>PASSWORD'", `>${PASSWORD}`));
+    await server.call(at === 0 ? undefined : PASSWORD, name, ...args);
+  }
+  assert.equal((await setup("--redis", `cache/${port}`, "--yes")).code, 0);
+  await host.powerOff();
+  await server.kill("SIGKILL");
+  const restarted = await startRedis({ dir, port, configFile, waitFor: "ready" });
+  atEnd(t, () => restarted.stop());
+
+  await assert.rejects(server.call(undefined, "PING"), /NOAUTH/);
+  assert.equal(await server.call(PASSWORD, "PING"), "PONG");
 });
