@@ -39,7 +39,10 @@ export type DriverOptions = {
   readonly connect?: ConnectRedis | undefined;
 };
 
-export const ACL_HINT = `Grant these ACL rights to the user of the cluster's health checks: \`ACL SETUSER NAME +info +replicaof +client|pause +client|unpause +client|kill +config|get +config|set +config|rewrite\`. ${SAVE_ACL}`;
+export const ACL_HINT = `Grant these ACL rights to the user of the cluster's health checks (NAME is its username, or default): \`ACL SETUSER NAME +info +replicaof +client|pause +client|unpause +client|kill +config|get +config|set +config|rewrite\`. ${SAVE_ACL}`;
+
+export const LOGIN_HINT =
+  "Correct the username and password of the cluster's health check. If the servers have different passwords, list both as `password: [NEW, OLD]`: duckctl config edit";
 
 /** How often INFO reconnects. Fencing closes all client connections twice: by the agent, then by the leader. */
 const RECONNECTS_MAX = 2;
@@ -445,9 +448,14 @@ export class RedisDriver {
   #wrapError(cause: unknown, command: string): ClusterduckError {
     if (!(cause instanceof ReplyError))
       return new ClusterduckError("UNREACHABLE", `Cannot reach ${this.addr}: ${messageOf(cause)}`, { cause });
-    const hint = /^(NOPERM|NOAUTH|WRONGPASS)/.test(cause.message) ? ACL_HINT : undefined;
-    return causedBy(cause, "CONFLICT", `${this.addr} rejected ${command}`, hint);
+    return causedBy(cause, "CONFLICT", `${this.addr} rejected ${command}`, hintForReply(cause.message));
   }
+}
+
+/** The remedy for an error reply about the login or the rights. */
+export function hintForReply(reply: string): string | undefined {
+  if (reply.startsWith("NOPERM")) return ACL_HINT;
+  return /^(NOAUTH|WRONGPASS)/.test(reply) ? LOGIN_HINT : undefined;
 }
 
 /** The connection error or error reply behind an error of the driver. */

@@ -21,9 +21,12 @@ export const SAVE_ACL = `${REWRITE}, ${OR_ACL_SAVE}`;
 /** A Sentinel has no CONFIG command. */
 export const SAVE_SENTINEL_ACL = `${LEAD} run \`SENTINEL FLUSHCONFIG\`, ${OR_ACL_SAVE}`;
 
-/** `SAVE_ACL` for a server whose files are known. A path is empty if there is no such file, and undefined if unknown. */
-export function saveAclIn(files: Readonly<Record<"aclFile" | "configFile", string | undefined>>): string {
-  if (files.aclFile) return `${LEAD} run \`ACL SAVE\``;
-  if (files.configFile === "") return `${LEAD} also make it in the options that Redis starts with`;
-  return files.aclFile === undefined ? SAVE_ACL : REWRITE;
+/** `SAVE_ACL` for an inspected server. `aclFile` is empty if there is none, and undefined if that is unknown. */
+export function saveAclIn(server: {
+  readonly aclFile: string | undefined;
+  readonly canRewrite: boolean;
+}): string {
+  if (server.aclFile) return `${LEAD} run \`ACL SAVE\``;
+  if (!server.canRewrite) return `${LEAD} also make it in the file or the option that defines the user`;
+  return server.aclFile === undefined ? SAVE_ACL : REWRITE;
 }

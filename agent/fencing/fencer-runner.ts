@@ -5,7 +5,7 @@ import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { TIMING } from "../../common/model/failover-timing.js";
 import type { FencingReport, FencingState } from "../../common/model/lease.js";
-import { ACL_HINT, replyErrorOf } from "../../redis/driver.js";
+import { hintForReply, replyErrorOf } from "../../redis/driver.js";
 import { beatsWithin } from "./beat.js";
 import type { Beat } from "./beat.js";
 import type { Failsafe } from "./failsafe.js";
@@ -386,7 +386,8 @@ export class FencerRunner {
     const reply = replyErrorOf(thrown);
     // A server that is loading or running a script rejects commands only for a while.
     if (reply !== "" && !/^(LOADING|BUSY)/.test(reply) && !this.#isUnable) {
-      logger.warn("guard.unable", { addr, message: messageOf(thrown), hint: ACL_HINT });
+      const hint = hintForReply(reply) ?? "Fix the cause that Redis names in the message";
+      logger.warn("guard.unable", { addr, message: messageOf(thrown), hint });
       this.#isUnable = true;
     }
     if (!this.#isClosed) this.#reportChange();

@@ -13,7 +13,7 @@ import { failoverPolicyOf } from "../state/failover/primary.js";
 import { ipRoutesOf } from "../state/failover/routes.js";
 import type { StateView } from "../state/model.js";
 import { clusterConfig, clusterNodes } from "../state/state.js";
-import { isLoginRejection, withConnection } from "./inspect.js";
+import { isLoginRejection, withConnection } from "./connection.js";
 import type { InspectOptions } from "./inspect.js";
 
 export type HostProbe = {

@@ -5,20 +5,18 @@ import type { Clock } from "../../common/async/clock.js";
 import { raceDeadline } from "../../common/async/deadline.js";
 import type { CheckConfig } from "../../common/config/checks/index.js";
 import { messageOf } from "../../common/errors.js";
-import { denialOf, isDenied, probePermissions, queryPermissions } from "../../redis/acl-probe.js";
+import { probePermissions, queryPermissions } from "../../redis/acl-probe.js";
 import type { Permissions } from "../../redis/acl-probe.js";
-import { endpointLoader, isSameRedisUser } from "../../redis/endpoint.js";
+import { endpointLoader } from "../../redis/endpoint.js";
 import { parseInfo, numberOf } from "../../redis/info-text.js";
 import type { InfoFields } from "../../redis/info-text.js";
-import { ConnectionError } from "../../redis/resp/connection-error.js";
-import { RedisConnection } from "../../redis/resp/connection.js";
-import type { RedisEndpoint, RedisSocket } from "../../redis/resp/connection.js";
+import type { RedisConnection, RedisEndpoint, RedisSocket } from "../../redis/resp/connection.js";
 import { ReplyError } from "../../redis/resp/reply-reader.js";
 import { HELLO_CHANNEL, listenToSentinels } from "../../redis/sentinel-hellos.js";
+import { TIMEOUT_MS, isLoginRejection, withConnection } from "./connection.js";
+import { replicationLoginTester } from "./replication-login.js";
+import type { ReplicationLogin } from "./replication-login.js";
 import { isOlderThan } from "./server-version.js";
-
-/** The limit for all commands on one connection together. */
-const TIMEOUT_MS = 2_000;
 
 const SETTINGS = [
   "replica-read-only",
@@ -58,16 +56,13 @@ export type InspectedServer = {
   readonly announcesOtherHost: boolean;
   /** From `countHelloSubscribers`. */
   readonly helloSubscribers: number | null;
-  /** Whether this server could log in to another node as its replica. */
+  /** Whether this server could log in to each other node as its replica. */
   readonly replicationLogin: ReplicationLogin;
 };
 
-type ReplicationLogin =
-  | { readonly kind: "accepted" | "unverified" }
-  | { readonly kind: "rejected"; readonly peer: string; readonly error: string };
-
 export type UninspectedServer = {
   readonly addr: string;
+  readonly user: string;
   readonly error: string;
   /** The server responds, but rejects the login or INFO. */
   readonly isDenied: boolean;
@@ -101,13 +96,11 @@ type ProbedServer = Omit<InspectedServer, "replicationLogin"> & {
 export async function inspectCluster(addrs: readonly string[], options: InspectOptions): Promise<Inspection> {
   const results = await Promise.all(addrs.map((addr) => inspectServer(addr, options)));
   const inspected = results.filter((result) => "info" in result);
+  const testLogin = replicationLoginTester(inspected, options);
   const servers = inspected.map(async (own): Promise<InspectedServer> => {
-    const others = inspected.filter((other) => other !== own);
-    const peer = others.find(({ info }) => info.get("role") === "master") ?? others[0];
     const { endpoint: _endpoint, password: _password, ...server } = own;
     const { masterauth: _secret, ...settings } = server.settings;
-    const replicationLogin = await tryReplicationLogin(own, peer, options);
-    return { ...server, settings, replicationLogin };
+    return { ...server, settings, replicationLogin: await testLogin(own) };
   });
   const sentinels = await findSentinels(inspected, options, options.earlier?.sentinels);
   return {
@@ -121,9 +114,10 @@ async function inspectServer(
   addr: string,
   options: InspectOptions,
 ): Promise<ProbedServer | UninspectedServer> {
+  let user = "default";
   try {
     const endpoint = await endpointLoader(options.checks, addr, options.routes?.[addr])();
-    const user = endpoint.username ?? "default";
+    user = endpoint.username ?? user;
     const found = await withConnection(endpoint, options, async (connection) => {
       const text = String(await connection.send("INFO", ["all"]));
       const info = parseInfo(text);
@@ -153,7 +147,7 @@ async function inspectServer(
     const transport = endpoint.address.kind === "unix" ? "unix" : endpoint.tls === undefined ? "tcp" : "tls";
     return { ...found, addr, user, endpoint, transport, announcesOtherHost };
   } catch (thrown) {
-    return { addr, error: messageOf(thrown), isDenied: isLoginRejection(thrown) };
+    return { addr, user, error: messageOf(thrown), isDenied: isLoginRejection(thrown) };
   }
 }
 
@@ -194,73 +188,6 @@ async function isOtherHost(
     left.some((ip) => right.includes(ip)),
   );
   return !(await raceDeadline(clock, TIMEOUT_MS, overlap, false));
-}
-
-/** Logs in to `peer` with the credentials that `own` would use as its replica. */
-async function tryReplicationLogin(
-  own: ProbedServer,
-  peer: ProbedServer | undefined,
-  options: InspectOptions,
-): Promise<ReplicationLogin> {
-  if (peer === undefined) return { kind: "unverified" };
-  const { masteruser = "", masterauth } = own.settings;
-  // A failover sets masterauth to the health check's password, unless the operator has set another one.
-  const isManaged =
-    masterauth !== undefined &&
-    (masterauth === "" || own.endpoint.passwords.includes(masterauth)) &&
-    !isDenied(own.rights["CONFIG SET"]);
-  const login =
-    isManaged && peer.password !== undefined
-      ? masterauth === "" || isSameRedisUser(masteruser, own.endpoint.username)
-        ? { username: own.endpoint.username, passwords: [peer.password] }
-        : { username: masteruser || undefined, passwords: own.endpoint.passwords }
-      : { username: masteruser || undefined, passwords: masterauth ? [masterauth] : [] };
-  if (masterauth === undefined && own.info.get("master_link_status") === "up") return { kind: "accepted" };
-  if (masterauth === undefined && options.isReadOnly === true) return { kind: "unverified" };
-  try {
-    const endpoint = { ...peer.endpoint, ...login, database: 0, isBrief: true };
-    return await withConnection(endpoint, options, async (connection) => {
-      // A replica gives up when AUTH fails, even if the primary needs no password.
-      if (login.passwords.length > 0 && connection.password === undefined)
-        return { kind: "rejected", peer: peer.addr, error: "masterauth is set, but no password is required" };
-      // Without arguments REPLCONF does nothing. PSYNC has no harmless form.
-      await connection.send(options.isReadOnly === true ? "PING" : "REPLCONF", []);
-      return { kind: "accepted" };
-    });
-  } catch (thrown) {
-    return masterauth !== undefined && isLoginRejection(thrown)
-      ? { kind: "rejected", peer: peer.addr, error: messageOf(thrown) }
-      : { kind: "unverified" };
-  }
-}
-
-export function isLoginRejection(thrown: unknown): boolean {
-  if (!(thrown instanceof ReplyError)) return false;
-  return denialOf(thrown) !== null || /^WRONGPASS|invalid password/.test(thrown.message);
-}
-
-export async function withConnection<Result>(
-  endpoint: RedisEndpoint,
-  { clock, signal }: InspectOptions,
-  work: (connection: RedisConnection) => Promise<Result>,
-): Promise<Result> {
-  signal.throwIfAborted();
-  const connection = new RedisConnection(
-    async () => endpoint,
-    () => undefined,
-  );
-  const close = (): void =>
-    connection.destroy(new ConnectionError("closed", `no response within ${TIMEOUT_MS / 1000} s`));
-  const cancel = clock.deadline(TIMEOUT_MS, close);
-  signal.addEventListener("abort", close);
-  try {
-    await connection.open();
-    return await work(connection);
-  } finally {
-    cancel();
-    signal.removeEventListener("abort", close);
-    close();
-  }
 }
 
 // Finds out whether Sentinels monitor a cluster's servers, with whichever rights the Redis user has.

@@ -2,6 +2,8 @@
 import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import type { FailoverPolicy } from "../../common/config/schema/failover-policy.js";
 import { parseAddress } from "../../common/model/address.js";
+import { groupBy } from "../../common/group-by.js";
+import { LOGIN_HINT } from "../../redis/driver.js";
 import { numberOf } from "../../redis/info-text.js";
 import { aclRule, isDenied } from "../../redis/acl-probe.js";
 import type { ProbedCommand } from "../../redis/acl-probe.js";
@@ -16,6 +18,7 @@ import { checkSettings } from "./settings-checks.js";
 import { checkVersions } from "./version-checks.js";
 import { checkWaitSettings } from "./wait-checks.js";
 
+const REPLICATION_RULES = "+psync +replconf +ping";
 const AUTH_OK = "Every node can authenticate as a replica";
 
 export function serverChecks(
@@ -54,18 +57,16 @@ function startFenced({ waitReplicas = 0 }: FailoverPolicy): CheckFinding {
 function checkConnections({ name }: ClusterConfig, { servers, uninspected }: Inspection): ReadinessItem[] {
   if (uninspected.length === 0)
     return servers.length === 0 ? [] : [passed("connection", "Every node responds to INFO")];
-  return checkEach("connection", uninspected, "", ({ addr, error, isDenied: isRejected }) =>
+  return checkEach("connection", uninspected, "", ({ addr, user, error, isDenied: isRejected }) =>
     isRejected
       ? blocker(
           `Failover needs INFO, which is denied on ${AFFECTED}: ${error}`,
-          error.includes("NOPERM")
-            ? `Run \`ACL SETUSER USER +info\`. ${SAVE_ACL}`
-            : "Correct the username and password of the cluster's health check: duckctl config edit",
+          error.includes("NOPERM") ? `Run \`ACL SETUSER ${user} +info\`. ${SAVE_ACL}` : LOGIN_HINT,
         )
       : error === PROTECTED_MODE
         ? advice(
             `Protected mode is active on ${AFFECTED}: Redis refuses clients, replicas and coordinators from other hosts`,
-            `Set requirepass on that server, and the same password in the health check. ${SAVE_ACL}. On a trusted network, \`protected-mode no\` also works ${SET_AND_SAVE}`,
+            `Set requirepass on that server, and the same password in the health check. With an aclfile, run \`ACL SETUSER default '>PASSWORD'\` instead of setting requirepass. ${SAVE_ACL}. On a trusted network, \`protected-mode no\` also works ${SET_AND_SAVE}`,
           )
         : advice(
             `Cannot inspect ${AFFECTED}: ${error}`,
@@ -171,14 +172,20 @@ function checkReadOnly(server: InspectedServer): CheckFinding | [] {
   );
 }
 
-function checkReplicationAuth(server: InspectedServer): CheckFinding | [] {
+function checkReplicationAuth(server: InspectedServer): CheckFinding | CheckFinding[] {
   const { replicationLogin: login, settings } = server;
   if (login.kind === "accepted") return [];
   if (login.kind === "rejected")
-    return blocker(
-      `After a failover, replication would fail to authenticate from ${AFFECTED}: ${login.error}`,
-      `Every node needs a user with +psync +replconf +ping. ${SAVE_ACL}. Set masterauth and masteruser to that user on every node, the primary included ${SET_AND_SAVE}`,
-    );
+    return [...groupBy(login.rejections, ({ error }) => error).values()].map((group) => {
+      const [{ user, error }] = group;
+      const peers = group.map(({ peer }) => peer).join(", ");
+      return blocker(
+        `The replication login of ${AFFECTED} is rejected by ${peers}, so replication in that direction cannot start: ${error}`,
+        error.startsWith("NOPERM")
+          ? `On ${peers}, run \`ACL SETUSER ${user} ${REPLICATION_RULES}\`. ${SAVE_ACL}`
+          : `Every node needs a user with ${REPLICATION_RULES}. ${SAVE_ACL}. Set masterauth and masteruser to that user on every node, the primary included ${SET_AND_SAVE}`,
+      );
+    });
   const message = `Cannot verify masterauth on ${AFFECTED}`;
   return Object.keys(settings).length === 0
     ? advice(

@@ -49,5 +49,7 @@ function attemptsOf({ info }: InspectedServer): number {
 
 /** Other checks name these causes. */
 function hasKnownCause(replica: InspectedServer, primary: InspectedServer): boolean {
-  return replica.replicationLogin.kind === "rejected" || formatObstacle(primary, replica)?.isCertain === true;
+  const login = replica.replicationLogin;
+  const isRejected = login.kind === "rejected" && login.rejections.some(({ peer }) => peer === primary.addr);
+  return isRejected || formatObstacle(primary, replica)?.isCertain === true;
 }

@@ -33,7 +33,7 @@ export type RedisSocket = Pick<
 export const CLIENT_NAME = "clusterduck-check";
 /** Replaces the server's own text, which has more than 1,000 characters. */
 export const PROTECTED_MODE =
-  "DENIED by protected mode: the default user has no password, so the server accepts only loopback connections. Set requirepass, and save it";
+  "DENIED by protected mode: the default user has no password, so the server accepts only loopback connections. Set requirepass, or that user's password in the aclfile if there is one";
 /** The connect timeout, in case the caller does not give up earlier. */
 const CONNECT_TIMEOUT_MS = 30_000;
 

@@ -19,7 +19,7 @@ longTest("a fence stops writes once the user may set replica-read-only", async (
   const server = await start(t, { user, "replica-read-only": "no" });
 
   await followObstacle(t, server.addr, { username: "duck", password: "secret" }, (hint) =>
-    sendAll([server], ...partsOf(hint.replace("NAME", "duck"), /`(ACL SETUSER .*?)`/)),
+    sendAll([server], ...partsOf(hint.replaceAll("NAME", "duck"), /`(ACL SETUSER .*?)`/)),
   );
 
   await assert.rejects(send(server, "SET", "key", "1"), /READONLY/);

@@ -46,7 +46,7 @@ async function followAll(t: TestContext, store: UserStore): Promise<void> {
     appendfsync: "no",
     "no-appendfsync-on-rewrite": "yes",
   };
-  const primary = await startFromFiles(t, store, config);
+  const primary = await startFromFiles(t, store, { ...config, masterauth: "outdated" });
   const replica = await startFromFiles(t, store, {
     ...config,
     replicaof: `127.0.0.1 ${primary.port}`,
@@ -81,8 +81,7 @@ async function followAll(t: TestContext, store: UserStore): Promise<void> {
       // Rights come first, so that no setting is corrected before it has been reported.
       const rights = steps.filter(({ commands: [first] }) => first?.startsWith("ACL"));
       for (const { commands, lines } of rights.length > 0 ? rights : steps) {
-        for (const command of commands)
-          await sendAll([primary, replica], command.replace(" USER ", " duck "));
+        for (const command of commands) await sendAll([primary, replica], command);
         for (const server of [primary, replica]) await server.addLines(lines);
       }
       return open.length === 0;

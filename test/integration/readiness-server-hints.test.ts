@@ -6,10 +6,12 @@ import { describe } from "node:test";
 import type { TestContext } from "node:test";
 import { Redis } from "ioredis";
 
+import { systemClock } from "../../common/async/clock.js";
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import { checkSentinels } from "../../coordinator/readiness/checklist.js";
 import type { InspectedServer } from "../../coordinator/readiness/inspect.js";
 import { serverChecks } from "../../coordinator/readiness/server-checks.js";
+import { RedisDriver } from "../../redis/driver.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { createAuthority } from "../support/certificates.js";
 import { clusterOf } from "../support/cluster-config.js";
@@ -20,6 +22,7 @@ import {
   check,
   findingAppears,
   followFinding,
+  infoCheck,
   partsOf,
   replicaOf,
   send,
@@ -100,8 +103,11 @@ void describe("rights and logins", { concurrency: true }, () => {
 
   longTest("a test login that finds no free connection succeeds with a higher maxclients", async (t) => {
     // One connection is free: enough for the inspection, but not for three concurrent test logins.
-    const primary = await start(t);
-    const servers = [primary, await start(t), await start(t), await start(t)];
+    const user = "sync on >a >b >c >d +@all";
+    const servers = await Promise.all(
+      ["a", "b", "c", "d"].map((masterauth) => start(t, { user, masteruser: "sync", masterauth })),
+    );
+    const [primary] = servers;
     const admin = new Redis(primary.port, "127.0.0.1");
     atEnd(t, () => admin.disconnect());
     await admin.call("CONFIG", "SET", "maxclients", "2");
@@ -118,6 +124,23 @@ void describe("rights and logins", { concurrency: true }, () => {
     await followFinding(itemsOf([server], login), /^Failover needs INFO/, (hint) => {
       assert.match(hint, /^Correct the username and password of the cluster's health check/);
       login.password = DUCK.password;
+    });
+  });
+
+  longTest("both passwords in the health check resolve a change on one server", async (t) => {
+    const servers = [await start(t, { requirepass: "NEW" }), await start(t, { requirepass: "OLD" })];
+    const login: Record<string, string | string[]> = { password: "OLD" };
+    const driver = new RedisDriver({
+      addr: servers[0].addr,
+      checks: [infoCheck(login)],
+      clock: systemClock,
+      timeoutMs: 5_000,
+    });
+    atEnd(t, () => driver.close());
+
+    await followFinding(itemsOf(servers, login), /^Failover needs INFO/, async (hint) => {
+      await assert.rejects(driver.info(), { hint });
+      login.password = partsOf(hint, /`password: \[(\w+), (\w+)\]`/);
     });
   });
 

@@ -16,7 +16,17 @@ import { RedisDriver } from "../../redis/driver.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { checkContext, runOnce } from "../support/check-context.js";
 import { longTest } from "../support/effort.js";
-import { check, infoCheck, only, send, sendAll, start } from "../support/readiness.js";
+import { needNonLoopbackAddress } from "../support/needs.js";
+import {
+  check,
+  findingAppears,
+  followFinding,
+  infoCheck,
+  only,
+  send,
+  sendAll,
+  start,
+} from "../support/readiness.js";
 import { startRealSentinel } from "../support/real-sentinel.js";
 import {
   USER_STORES,
@@ -33,7 +43,7 @@ type ReadHint = (server: Server) => Promise<string | undefined>;
 
 const DUCK = { username: "duck", password: "secret" };
 const ALL_RIGHTS = "duck on >secret ~* &* +@all";
-const PLACEHOLDERS = /\b(USER|NAME)\b/;
+const PLACEHOLDERS = /\bNAME\b/;
 
 /** The ACL rules that cause each problem, and where its hint is shown. */
 const CASES: Readonly<Record<string, readonly [string, ReadHint]>> = {
@@ -133,8 +143,69 @@ void describe("a change that a hint asks for survives a restart", { concurrency:
 
       for (const command of redisCommandsIn(hint)) await sendAll([server], command);
 
-      assert.match(hint, /after a restart, also make it in the options that Redis starts with$/);
+      assert.match(hint, /after a restart, also make it in the file or the option that defines the user$/);
     });
+
+  for (const settings of [
+    { user: "default on nopass ~* &* +@all -replicaof -slaveof -config|rewrite" },
+    { user: "default on nopass ~* &* +@all -replicaof -slaveof", "rename-command": 'CONFIG ""' },
+  ])
+    longTest(
+      `the only user may run every command of its hint (${Object.values(settings).at(-1)})`,
+      async (t) => {
+        const server = await startFromFiles(t, "redis.conf", settings);
+
+        await followFinding(
+          async () => (await check([server])).items,
+          /forbids REPLICAOF/,
+          async (hint) => {
+            for (const command of redisCommandsIn(hint)) await sendAll([server], command);
+          },
+        );
+      },
+    );
+
+  for (const at of [0, 1, 2])
+    longTest(`server ${at + 1} of 3 is named if it alone rejects replicas`, async (t) => {
+      const servers = await Promise.all(
+        [0, 1, 2].map((each) =>
+          startFromFiles(t, "redis.conf", { user: ALL_RIGHTS + (each === at ? " -psync -replconf" : "") }),
+        ),
+      );
+      const login = async () => only((await check(servers, DUCK)).items, "replication-auth");
+      const { result, hint } = await login();
+      assert.equal(result, "failed");
+
+      const named = servers.filter(({ addr }) => hint.includes(addr));
+      assert.deepEqual(named, [servers[at]]);
+      for (const command of redisCommandsIn(hint)) await sendAll(named, command);
+      await named[0].restart();
+
+      assert.equal((await login()).result, "ok");
+    });
+
+  longTest("protected mode ends on a server whose aclfile overrides requirepass", async (t) => {
+    const host = needNonLoopbackAddress();
+    const server = await startFromFiles(
+      t,
+      "an aclfile",
+      { user: "app on", requirepass: "secret" },
+      { bind: `127.0.0.1 ${host}` },
+    );
+    const connection = async () =>
+      only((await check([{ addr: `${host}:${server.port}` }], { password: "secret" })).items, "connection");
+    const admin = new Redis({ port: server.port, host: "127.0.0.1", retryStrategy: () => null });
+    atEnd(t, () => admin.disconnect());
+    const { hint } = await findingAppears(async () => [await connection()], /^Protected mode/);
+
+    for (const command of redisCommandsIn(hint.split("On a trusted")[0], "an aclfile")) {
+      const [name = "", ...args] = command.replace("'>PASSWORD'", ">secret").split(" ");
+      await admin.call(name, ...args);
+    }
+    await server.restart();
+
+    assert.equal((await connection()).result, "ok");
+  });
 
   longTest("a user from an include file is moved before it is saved", async (t) => {
     const dir = await temporaryFolder(t);

@@ -40,6 +40,7 @@ export async function startFromFiles(
   t: TestContext,
   store: UserStore,
   { user, ...settings }: Readonly<Record<string, string>>,
+  startOptions: Readonly<Record<string, string>> = {},
 ) {
   const dir = await temporaryFolder(t);
   const configFile = join(dir, "redis.conf");
@@ -48,11 +49,11 @@ export async function startFromFiles(
     configFile,
     [...lines, ...(await userLines(dir, store, user ?? assert.fail())), ""].join("\n"),
   );
-  let server = await start(t, {}, { dir, configFile });
+  let server = await start(t, startOptions, { dir, configFile });
   const { addr, port } = server;
   const restart = async (): Promise<void> => {
     await server.stop();
-    server = await start(t, {}, { dir, configFile, port, waitFor: "ready" });
+    server = await start(t, startOptions, { dir, configFile, port, waitFor: "ready" });
   };
   const addLines = (added: readonly string[]) => appendFile(configFile, [...added, ""].join("\n"));
   return { addr, port, restart, addLines };
