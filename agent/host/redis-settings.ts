@@ -82,7 +82,7 @@ async function assertRewritable(file: string): Promise<void> {
   if (places.length > 0)
     throw new ClusterduckError(
       "CONFLICT",
-      `Redis could not start again after saving its settings or its role, because CONFIG REWRITE duplicates these included lines: ${places.join(", ")}`,
+      `Setup and failover run CONFIG REWRITE, after which Valkey and Redis 7 or later cannot start, because it duplicates these included lines: ${places.join(", ")}`,
       `Move them into ${file}, so that each user and module is defined once. Then repeat this command. Redis needs no restart`,
     );
 }
@@ -103,17 +103,20 @@ async function passwordSetting(
     );
   // The login has succeeded, so a server that needs a password has the right one.
   if (to === undefined || !isSameRedisUser(username, "default") || driver.isAuthenticated) return [];
+  const warnings = [
+    ...(keys === 0 ? [] : [`The server has ${counted(keys, "key")}: give its clients that password first`]),
+    ...(connectedReplicas === 0 ? [] : ["Its replicas cannot reconnect until you have set them up too"]),
+  ];
   if ((await driver.getConfig("aclfile")) !== "")
     throw new ClusterduckError(
       "CONFLICT",
       `Redis at ${driver.addr} needs no password, and its aclfile would override requirepass at the next start`,
-      `Run \`ACL SETUSER default '>PASSWORD'\` with the password of cluster "${node.cluster}", and \`ACL SAVE\`. Its clients then need that password. Repeat this command afterwards`,
+      [
+        `Run \`ACL SETUSER default '>PASSWORD'\` with the password of cluster "${node.cluster}", and \`ACL SAVE\`, then repeat this command`,
+        ...warnings,
+      ].join(". "),
     );
-  const text = [
-    `requirepass (the password of cluster ${node.cluster})`,
-    ...(keys === 0 ? [] : [`The server has ${counted(keys, "key")}: give its clients that password first`]),
-    ...(connectedReplicas === 0 ? [] : ["Its replicas cannot reconnect until you have set them up too"]),
-  ].join(". ");
+  const text = [`requirepass (the password of cluster ${node.cluster})`, ...warnings].join(". ");
   return [{ name: "requirepass", from, to, text }];
 }
 

@@ -1,6 +1,5 @@
 /** One line of the failover checklist, and helpers that the checks share. */
 import { groupBy } from "../../common/group-by.js";
-import { aclRule } from "../../redis/acl-probe.js";
 import { SET_AND_SAVE, saveAclIn } from "../../redis/save-hints.js";
 import type { InspectedServer } from "./inspect.js";
 
@@ -59,12 +58,12 @@ export function blocker(message: string, hint: string): CheckFinding {
 
 /** The end of a hint: the command that gives the health check's user these ACL rules, and how to save them. */
 export function grant({ user, settings, info, rights }: InspectedServer, rules: string): string {
-  const canRewrite = info.get("config_file") !== "" && rights["CONFIG REWRITE"] !== "missing";
-  const all = new Set(rules.split(" "));
-  // The operator may be logged in as the same user.
-  if (canRewrite && !settings.aclfile && rights["CONFIG REWRITE"] === "forbidden")
-    all.add(aclRule("CONFIG REWRITE"));
-  return `\`ACL SETUSER ${user} ${[...all].join(" ")}\`. ${saveAclIn({ aclFile: settings.aclfile, canRewrite })}`;
+  // Operators log in as the default user too, so they cannot run what it may not.
+  const isUnavailable =
+    rights["CONFIG REWRITE"] === "missing" ||
+    (rights["CONFIG REWRITE"] === "forbidden" && user === "default");
+  const canRewrite = info.get("config_file") !== "" && !isUnavailable;
+  return `\`ACL SETUSER ${user} ${rules}\`. ${saveAclIn({ aclFile: settings.aclfile, canRewrite })}`;
 }
 
 /** @param setting Its name and value. */

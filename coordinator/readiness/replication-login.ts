@@ -12,7 +12,8 @@ export type ReplicationLogin =
   | { readonly kind: "accepted" | "unverified" }
   | { readonly kind: "rejected"; readonly rejections: readonly Rejection[] };
 
-type Rejection = { readonly peer: string; readonly user: string; readonly error: string };
+/** `user` is null for a login without a password. */
+type Rejection = { readonly peer: string; readonly user: string | null; readonly error: string };
 type Attempt = Rejection | "accepted" | "unverified";
 type Login = Pick<RedisEndpoint, "username" | "passwords">;
 type Options = ConnectionLimits & { readonly isReadOnly?: boolean };
@@ -68,8 +69,7 @@ function loginOf({ settings, endpoint, rights }: Server, peer: Server): Login {
 }
 
 async function tryLogin(peer: Server, login: Login, options: Options): Promise<Attempt> {
-  // Without a password, a replica sends no AUTH.
-  const user = (login.passwords.length > 0 ? login.username : undefined) ?? "default";
+  const user = login.passwords.length > 0 ? (login.username ?? "default") : null;
   const rejected = (error: string): Rejection => ({ peer: peer.addr, user, error });
   try {
     const endpoint = { ...peer.endpoint, ...login, database: 0, isBrief: true };
@@ -82,6 +82,8 @@ async function tryLogin(peer: Server, login: Login, options: Options): Promise<A
       return "accepted";
     });
   } catch (thrown) {
+    // Redis checks the login and the ACL before it reports that it has no data to serve.
+    if (/^(MASTERDOWN|LOADING)/.test(messageOf(thrown))) return "accepted";
     return isLoginRejection(thrown) ? rejected(messageOf(thrown)) : "unverified";
   }
 }

@@ -37,7 +37,9 @@ export function serverChecks(
     ...checkSettings(servers),
     ...checkEach("commands", servers, "No command that a failover uses was denied", checkCommands),
     ...checkEach("read-only", servers, "Replicas and fenced nodes reject writes", checkReadOnly),
-    ...checkEach("replication-auth", servers.length > 1 ? servers : [], AUTH_OK, checkReplicationAuth),
+    ...checkEach("replication-auth", servers.length > 1 ? servers : [], AUTH_OK, (server) =>
+      checkReplicationAuth(server, servers),
+    ),
     ...checkEach("announced-address", servers, "No node announces another address", checkAnnouncedAddress),
     ...checkEach("start-fenced", servers.length > 1 ? servers : [], "", () => startFenced(policy)),
     ...checkPersistence(cluster, policy, servers),
@@ -172,16 +174,24 @@ function checkReadOnly(server: InspectedServer): CheckFinding | [] {
   );
 }
 
-function checkReplicationAuth(server: InspectedServer): CheckFinding | CheckFinding[] {
+function checkReplicationAuth(
+  server: InspectedServer,
+  servers: readonly InspectedServer[],
+): CheckFinding | CheckFinding[] {
   const { replicationLogin: login, settings } = server;
   if (login.kind === "accepted") return [];
   if (login.kind === "rejected")
-    return [...groupBy(login.rejections, ({ error }) => error).values()].map((group) => {
-      const [{ user, error }] = group;
-      const peers = group.map(({ peer }) => peer).join(", ");
+    return [...groupBy(login.rejections, ({ error }) => error).values()].map(([{ user, error }]) => {
+      // Listing the peers of all nodes with this error gives one cause one item.
+      const rejections = servers.flatMap(({ replicationLogin: each }) =>
+        each.kind === "rejected" ? each.rejections : [],
+      );
+      const alike = rejections.filter((each) => each.error === error && each.user === user);
+      const peers = [...new Set(alike.map(({ peer }) => peer))].sort().join(", ");
       return blocker(
-        `The replication login of ${AFFECTED} is rejected by ${peers}, so replication in that direction cannot start: ${error}`,
-        error.startsWith("NOPERM")
+        `The replication login of ${AFFECTED} is rejected by ${peers}, so replication cannot start: ${error}`,
+        // Without a password, these rights would let any client copy the dataset.
+        error.startsWith("NOPERM") && user !== null
           ? `On ${peers}, run \`ACL SETUSER ${user} ${REPLICATION_RULES}\`. ${SAVE_ACL}`
           : `Every node needs a user with ${REPLICATION_RULES}. ${SAVE_ACL}. Set masterauth and masteruser to that user on every node, the primary included ${SET_AND_SAVE}`,
       );

@@ -136,6 +136,35 @@ test("a node that could not log in as a replica fails, and no password is shown"
   assert.doesNotMatch(JSON.stringify([items, inspection]), /secret|outdated/);
 });
 
+test("a wrong masterauth on all nodes is one finding", async (t) => {
+  const servers = await Promise.all(
+    [1, 2, 3].map(() => start(t, { requirepass: "secret", masterauth: "outdated" })),
+  );
+
+  const { result, nodes } = only((await check(servers, { password: "secret" })).items, "replication-auth");
+
+  assert.deepEqual([result, nodes], ["failed", servers.map(({ addr }) => addr)]);
+});
+
+test("no hint lets clients without a password replicate", async (t) => {
+  const config = { user: ["duck on >secret ~* +@all -config|set", "default on nopass -@all +ping"] };
+
+  const { items } = await check([await start(t, config), await start(t, config)], DUCK);
+
+  const { hint } = only(items, "replication-auth");
+  assert.doesNotMatch(hint, /SETUSER default/);
+  assert.match(hint, /Set masterauth and masteruser/);
+});
+
+test("a replica that serves no stale data does not put the logins of the others in doubt", async (t) => {
+  const servers = [await start(t), await start(t), await start(t, { replicaof: "127.0.0.1 0" })];
+  await send(servers[2], "CONFIG", "SET", "replica-serve-stale-data", "no");
+
+  const { items } = await check(servers, {}, { isReadOnly: true });
+
+  assert.equal(only(items, "replication-auth").result, "ok");
+});
+
 test("an announced address is reported unless it resolves to the configured one", async (t) => {
   const same = await start(t, { "replica-announce-ip": "localhost" });
   const host = await start(t, { "replica-announce-ip": "127.0.0.9" });
