@@ -101,7 +101,7 @@ const CASES: Readonly<Record<string, Case>> = {
   "the only member is corrupt, and is restored from a backup": async (scene) => {
     const { member, folder, of, admin, configure, restartEtcd, settled, duckctl, follow, etcdctl } = scene;
     const [backup, restored, FILE] = [
-      join(folder, "etcd.db"),
+      join(folder, "etcd-backup"),
       join(folder, "etcd"),
       join(folder, "state.snap"),
     ];

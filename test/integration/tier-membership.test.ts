@@ -327,7 +327,10 @@ longTest(
     const known = third.launch();
     assert.equal(await known.ended, 6, known.text());
     assert.match(known.text(), /"c3" was a member of coordinator tier .* and has lost its data directory/);
-    assert.match(known.text(), /coordinators remove c3\. Then give this coordinator a new coordinator\.id/);
+    assert.match(
+      known.text(),
+      /coordinators remove c3\. In both cases, give this coordinator a new coordinator\.id/,
+    );
     const again = await tier.duckctl("tokens", "create", "c3");
     assert.match(again.err, /Cannot add coordinator "c3": it is already a member/);
     await eventually(
@@ -354,7 +357,7 @@ longTest(
     );
     assert.match(
       alone.text(),
-      /coordinators remove c4\. Then give this coordinator a new coordinator\.id and add it/,
+      /coordinators remove c4\. In both cases, give this coordinator a new coordinator\.id and add it/,
     );
     assert.equal((await tier.duckctl("nodes", "add", "web", "10.0.0.9:80")).code, 0);
   },
