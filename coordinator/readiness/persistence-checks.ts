@@ -2,13 +2,16 @@
 import { hasInfoCheck } from "../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import type { FailoverPolicy } from "../../common/config/schema/failover-policy.js";
+import { BEFORE_REWRITE } from "../../redis/save-hints.js";
 import type { InspectedServer } from "./inspect.js";
 import { AFFECTED, advice, checkEach, grant, setEverywhere, warning } from "./item.js";
 import type { CheckFinding, ReadinessItem } from "./item.js";
 
-/** With `appendonly yes` and no AOF, Redis ignores its RDB file. Only CONFIG SET writes the first AOF from memory. */
-export const ENABLE_AOF =
-  "run `CONFIG SET appendonly yes` on every node, then set it in its configuration file or start options. Do not just edit the file and restart: Redis would start empty";
+/**
+ * With `appendonly yes` and no AOF, Redis ignores its RDB file. Only CONFIG SET writes the first AOF from memory. The
+ * commands alone must save the setting, because a restart without it ignores the AOF.
+ */
+export const ENABLE_AOF = `${BEFORE_REWRITE}. Then run \`CONFIG SET appendonly yes\` and \`CONFIG REWRITE\` on every node. A server without a file needs --appendonly yes at its next start instead of the rewrite. Do not just edit the file and restart: Redis would start empty`;
 
 /** Each status stays `err` until the next success. Redis retries only AOF writes by itself in every configuration. */
 const SAVE_STATUSES = [
@@ -54,7 +57,7 @@ function withoutAof(
   servers: readonly InspectedServer[],
 ): CheckFinding {
   const { save } = server.settings;
-  const hint = `Unless the data is disposable: ${ENABLE_AOF}`;
+  const hint = `Unless the data is disposable, enable the AOF: ${ENABLE_AOF}`;
   const confirmed = waitReplicas > 0 ? ", including confirmed writes" : "";
   const depends = "how much data survives a restart depends on which node is the primary";
   if (save === undefined)

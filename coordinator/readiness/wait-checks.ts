@@ -36,7 +36,7 @@ function checkWaitAof(server: InspectedServer): CheckFinding | [] {
   if (!hasAof(server) && !isUnknown)
     return blocker(
       `wait_aof is set, but AOF is off on ${AFFECTED}, so WAITAOF cannot confirm writes there`,
-      `Remove failover_policy.wait_aof, or ${ENABLE_AOF}`,
+      `Remove failover_policy.wait_aof, or enable the AOF: ${ENABLE_AOF}`,
     );
   if (settings.appendfsync === "no")
     return blocker(

@@ -5,7 +5,13 @@ import type { TestContext } from "node:test";
 import { longTest } from "../support/effort.js";
 import { startProblemTier } from "../support/problem-tier.js";
 import { checklistOf, partsOf, send, sendAll } from "../support/readiness.js";
-import { USER_STORES, redisCommandsIn, settingsIn, startFromFiles } from "../support/redis-hints.js";
+import {
+  USER_STORES,
+  redisCommandsIn,
+  settingsIn,
+  startFromFiles,
+  untilAofWritten,
+} from "../support/redis-hints.js";
 import type { UserStore } from "../support/redis-hints.js";
 import { until } from "../support/until.js";
 
@@ -77,7 +83,10 @@ async function followAll(t: TestContext, store: UserStore): Promise<void> {
       }));
       // Otherwise a later hint would save the change of an earlier one.
       for (const { commands, lines } of steps)
-        assert.ok(lines.length > 0 || /,(CONFIG REWRITE|ACL SAVE)$/.test(commands.join()), commands.join());
+        assert.ok(
+          lines.length > 0 || /^(CONFIG REWRITE|ACL SAVE)$/.test(commands.at(-1) ?? ""),
+          commands.join(),
+        );
       // Rights come first, so that no setting is corrected before it has been reported.
       const rights = steps.filter(({ commands: [first] }) => first?.startsWith("ACL"));
       for (const { commands, lines } of rights.length > 0 ? rights : steps) {
@@ -110,10 +119,7 @@ async function followAll(t: TestContext, store: UserStore): Promise<void> {
   await until(async () => /master_link_status:up/.test(await send(replica, "INFO")), "the replica logs in");
 
   for (const server of [replica, primary]) {
-    await until(
-      async () => /aof_rewrite_in_progress:0\s+aof_rewrite_scheduled:0/.test(await send(server, "INFO")),
-      "the AOF is complete",
-    );
+    await untilAofWritten(server);
     await server.restart();
   }
   await until(

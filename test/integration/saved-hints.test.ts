@@ -33,6 +33,7 @@ import {
   redisCommandsIn,
   settingsIn,
   startFromFiles,
+  untilAofWritten,
   userLines,
 } from "../support/redis-hints.js";
 import { until } from "../support/until.js";
@@ -207,22 +208,39 @@ void describe("a change that a hint asks for survives a restart", { concurrency:
     assert.equal((await connection()).result, "ok");
   });
 
-  longTest("a user from an include file is moved before it is saved", async (t) => {
+  for (const pattern of [/forbids REPLICAOF/, /^Persistence is off/])
+    longTest(`a user from an include file is moved before a rewrite (${pattern.source})`, async (t) => {
+      const dir = await temporaryFolder(t);
+      const [configFile, included] = [join(dir, "redis.conf"), join(dir, "users.conf")];
+      const user = `user ${ALL_RIGHTS} -replicaof -slaveof\n`;
+      await Promise.all([writeFile(configFile, `include ${included}\n`), writeFile(included, user)]);
+      const server = await start(t, {}, { dir, configFile });
+      const hint = (await finding(pattern)(server)) ?? assert.fail("no problem is shown");
+
+      for (const sentence of hint.split(". ")) {
+        if (/move any users .*from include files/.test(sentence))
+          await Promise.all([writeFile(configFile, user, { flag: "a" }), writeFile(included, "")]);
+        for (const command of redisCommandsIn(sentence)) await sendAll([server], command);
+      }
+      await untilAofWritten(server);
+      await server.stop();
+
+      assert.equal(await finding(pattern)(await start(t, {}, { dir, configFile })), undefined);
+    });
+
+  longTest("a server without a file keeps its data with the start option for the AOF", async (t) => {
     const dir = await temporaryFolder(t);
-    const [configFile, included] = [join(dir, "redis.conf"), join(dir, "users.conf")];
-    const user = `user ${ALL_RIGHTS} -replicaof -slaveof\n`;
-    await Promise.all([writeFile(configFile, `include ${included}\n`), writeFile(included, user)]);
-    const server = await start(t, {}, { dir, configFile });
-    const hint = (await finding(/forbids REPLICAOF/)(server)) ?? "";
+    const server = await start(t, { user: ALL_RIGHTS }, { dir });
+    await send(server, "SET", "kept", "1");
+    const hint = (await finding(/^Persistence is off/)(server)) ?? "";
 
-    for (const sentence of hint.split(". ")) {
-      if (/move any users .*from include files/.test(sentence))
-        await Promise.all([writeFile(configFile, user, { flag: "a" }), writeFile(included, "")]);
-      for (const command of redisCommandsIn(sentence)) await sendAll([server], command);
-    }
+    await sendAll([server], redisCommandsIn(hint)[0]);
+    await untilAofWritten(server);
     await server.stop();
+    const [, name = "", value = ""] = /without a file needs --(\w+) (\w+)/.exec(hint) ?? assert.fail(hint);
+    const restarted = await start(t, { [name]: value }, { dir, waitFor: "ready" });
 
-    assert.equal(await finding(/forbids REPLICAOF/)(await start(t, {}, { dir, configFile })), undefined);
+    assert.equal(await send(restarted, "GET", "kept"), "1");
   });
 
   for (const hasFile of [true, false])
@@ -235,21 +253,13 @@ void describe("a change that a hint asks for survives a restart", { concurrency:
         const config = { user: ALL_RIGHTS, "replica-read-only": "no", "replica-serve-stale-data": "no" };
         const startServer = () => start(t, config, hasFile ? { dir, configFile } : { dir });
         const server = await startServer();
-        const patterns = [
-          /^replica-read-only/,
-          /^replica-serve-stale-data/,
-          /^Persistence is off|^AOF is off/,
-        ];
+        const patterns = [/^replica-read-only/, /^replica-serve-stale-data/];
 
         for (const pattern of patterns) {
           const hint = (await finding(pattern)(server)) ?? assert.fail(String(pattern));
           for (const command of redisCommandsIn(hint)) await sendAll([server], command);
           Object.assign(config, Object.fromEntries(settingsIn(hint).map((line) => line.split(" "))));
         }
-        await until(
-          async () => /aof_rewrite_in_progress:0/.test(await send(server, "INFO")),
-          "the AOF is complete",
-        );
         await server.stop();
 
         const restarted = await startServer();

@@ -5,7 +5,8 @@ import { join } from "node:path";
 import type { TestContext } from "node:test";
 
 import { temporaryFolder } from "./at-end.js";
-import { start } from "./readiness.js";
+import { send, start } from "./readiness.js";
+import { until } from "./until.js";
 
 export const USER_STORES = ["redis.conf", "an aclfile"] as const;
 export type UserStore = (typeof USER_STORES)[number];
@@ -24,7 +25,7 @@ export function redisCommandsIn(hint: string, store: UserStore = "redis.conf"): 
 /** The lines that the reader of a hint sets on the running server, and adds to its configuration. */
 export function settingsIn(hint: string): string[] {
   const [steps = ""] = /^.*CONFIG SET.* in its configuration file or start options/.exec(hint) ?? [];
-  return steps.match(/(?<=`(?:CONFIG SET )?)[a-z-]+ [\w-]+(?=`)/g) ?? [];
+  return steps.match(/(?<=`)[a-z-]+ [\w-]+(?=`)/g) ?? [];
 }
 
 /** The lines of a configuration file that define a user, directly or through an aclfile in `dir`. */
@@ -57,4 +58,11 @@ export async function startFromFiles(
   };
   const addLines = (added: readonly string[]) => appendFile(configFile, [...added, ""].join("\n"));
   return { addr, port, restart, addLines };
+}
+
+export async function untilAofWritten(server: { readonly addr: string }): Promise<void> {
+  await until(
+    async () => /aof_rewrite_in_progress:0\s+aof_rewrite_scheduled:0/.test(await send(server, "INFO")),
+    "the AOF is complete",
+  );
 }
