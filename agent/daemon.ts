@@ -6,7 +6,7 @@ import { tagOption } from "../common/daemon/repeated-options.js";
 import { counted } from "../common/text/plural.js";
 import { addHostCommands } from "./host/commands.js";
 import { addJoinCommand } from "./join/join-command.js";
-import { addPreStopCommand } from "./pre-stop/command.js";
+import { addPreStopCommand } from "../modules/redis/pre-stop/command.js";
 import { addAgentStatusCommand } from "./status-command.js";
 
 const PROGRAM = "duck-agent";

@@ -1,5 +1,5 @@
-import type { ApplierFactory } from "../appliers/applier.js";
-import type { Schedule } from "../checks/schedule.js";
+import type { ApplierFactory } from "./appliers/applier.js";
+import type { Schedule } from "./checks/schedule.js";
 import type { Clock } from "../common/async/clock.js";
 import type { FileTrouble } from "../common/config/files/file-trouble.js";
 import type { AgentConfig } from "../common/config/schema/agent.js";

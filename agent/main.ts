@@ -1,6 +1,6 @@
-import { createAppliers } from "../appliers/registry.js";
-import { createHealthCheck } from "../checks/registry.js";
-import { createSchedule } from "../checks/schedule/scheduler.js";
+import { createAppliers } from "./appliers/registry.js";
+import { createHealthCheck } from "./checks/registry.js";
+import { createSchedule } from "./checks/schedule/scheduler.js";
 import { openTlsSource } from "../common/tls/source.js";
 import type { TlsSource } from "../common/tls/source.js";
 import { prepareAutomaticJoin } from "./join/automatic-join.js";

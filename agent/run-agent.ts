@@ -1,9 +1,9 @@
 import { assertHasCoordinators } from "./config-change.js";
 import { serveAgentCheck } from "./proxies/agent-check.js";
 import { Agent } from "./agent.js";
-import { serveDiscovery } from "./discovery/serve.js";
+import { serveDiscovery } from "../modules/discovery/agent/serve.js";
 import type { AgentDeps } from "./dependencies.js";
-import { serveProbes } from "./probes/server.js";
+import { serveProbes } from "../modules/redis/probes/server.js";
 import { StateStore } from "./state-store.js";
 import { serveStatus } from "./status.js";
 
@@ -27,12 +27,12 @@ export async function runAgentWith(dependencies: AgentDeps): Promise<void> {
     if (config.agentCheck !== null)
       listeners.push(await serveAgentCheck(config.agentCheck, (key) => agent.localVerdict(key)));
     if (config.sentinel !== null) {
-      const { startSentinel } = await import("../sentinel/server.js");
+      const { startSentinel } = await import("../modules/redis/sentinel/server.js");
       const view = agent.sentinelView();
       listeners.push(await startSentinel({ ...view, config: config.sentinel, operations: null, clock }));
     }
     if (config.consulApi !== null) {
-      const { serveConsulApi } = await import("./consul/server.js");
+      const { serveConsulApi } = await import("../modules/discovery/consul/server.js");
       listeners.push(
         await serveConsulApi({
           config: config.consulApi,
@@ -55,7 +55,7 @@ export async function runAgentWith(dependencies: AgentDeps): Promise<void> {
       })),
     );
     if (config.preStopSocket !== null) {
-      const { servePreStopSocket } = await import("./pre-stop/socket.js");
+      const { servePreStopSocket } = await import("../modules/redis/pre-stop/socket.js");
       listeners.push(
         await servePreStopSocket(config.preStopSocket, (timeoutMs, signal) =>
           agent.preStopPod(timeoutMs, signal),

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createLogger } from "../common/logging/logger.js";
 import { VirtualClock } from "../test/support/virtual-clock.js";
-import type { StoredServices } from "./discovery/known-services.js";
+import type { StoredServices } from "../modules/discovery/agent/known-services.js";
 import { StateSaver } from "./state-saver.js";
 import type { AgentState } from "./state-store.js";
 

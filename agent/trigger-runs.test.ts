@@ -7,7 +7,7 @@ import { systemClock } from "../common/async/clock.js";
 import { silentLogger } from "../common/logging/logger.js";
 import { atEnd, temporaryFolder } from "../test/support/at-end.js";
 import { until } from "../test/support/until.js";
-import type { RunEnd, RunOrder } from "../triggers/order.js";
+import type { RunEnd, RunOrder } from "../common/triggers/order.js";
 import { TriggerRuns } from "./trigger-runs.js";
 
 test("a repeated order runs nothing and resends the outcome, also after an agent restart", async (t) => {

@@ -13,12 +13,12 @@ import { pickVariables } from "../common/system/inherited-environment.js";
 import type { Logger } from "../common/logging/logger.js";
 import { shellQuote } from "../common/text/shell-quote.js";
 import { syncDirectory } from "../common/system/sync-directory.js";
-import { ALWAYS_PASSED, EMPTY_OUTCOME, failedOutcome } from "../triggers/actions/action.js";
-import type { ActionOutcome } from "../triggers/actions/action.js";
-import { RunKeeper } from "../triggers/keeper.js";
-import type { RunAttempt } from "../triggers/run-notes.js";
-import { compareStarts, allowedVariablesOf } from "../triggers/order.js";
-import type { RunEnd, RunOrder, RunStart } from "../triggers/order.js";
+import { ALWAYS_PASSED, EMPTY_OUTCOME, failedOutcome } from "../common/triggers/actions/action.js";
+import type { ActionOutcome } from "../common/triggers/actions/action.js";
+import { RunKeeper } from "../common/triggers/keeper.js";
+import type { RunAttempt } from "../common/triggers/run-notes.js";
+import { compareStarts, allowedVariablesOf } from "../common/triggers/order.js";
+import type { RunEnd, RunOrder, RunStart } from "../common/triggers/order.js";
 
 /** A text file that survives a host crash. */
 export type DurableText = {

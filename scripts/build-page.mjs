@@ -10,7 +10,11 @@ const root = fileURLToPath(new URL("..", import.meta.url));
 export async function buildPage(outdir) {
   const built = await build({
     absWorkingDir: root,
-    entryPoints: { program: "web/program.tsx", style: "web/style.css", icon: "web/icon.svg" },
+    entryPoints: {
+      program: "coordinator/web/program.tsx",
+      style: "coordinator/web/style.css",
+      icon: "coordinator/web/icon.svg",
+    },
     outdir: join(outdir, "assets"),
     entryNames: "[name]-[hash]",
     assetNames: "[name]-[hash]",
@@ -26,7 +30,7 @@ export async function buildPage(outdir) {
     logLevel: "warning",
     metafile: true,
   });
-  let page = await readFile(join(root, "web", "index.html"), "utf8");
+  let page = await readFile(join(root, "coordinator/web/index.html"), "utf8");
   for (const [path, { entryPoint }] of Object.entries(built.metafile.outputs)) {
     if (entryPoint === undefined) continue;
     const plain = basename(entryPoint).replace(/\.tsx$/, ".js");

@@ -18,10 +18,10 @@ export const PROGRAMS = {
   "duck-agent": "agent/program.ts",
   "duck-coordinator": "coordinator/program.ts",
   // Internal helper programs, which operators do not start.
-  "duck-trigger-keeper": "triggers/keeper-program.ts",
+  "duck-trigger-keeper": "common/triggers/keeper-program.ts",
   "duck-stream-worker": "coordinator/fleet/workers/worker-program.ts",
   "duck-config-parser": "common/config/parse-program.ts",
-  "duck-redis-backup": "redis/backup/backup-program.ts",
+  "duck-redis-backup": "modules/redis/backup/backup-program.ts",
   "duck-module": "common/extension/module-program.ts",
 };
 

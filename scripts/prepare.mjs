@@ -66,19 +66,14 @@ function isBuilt() {
   const built = join(root, "dist", "duck-coordinator.js");
   const sources = [
     "agent",
-    "appliers",
-    "checks",
     "cli",
     "common",
     "coordinator",
     "proto",
-    "redis",
+    "modules",
     "scripts/build.mjs",
     "scripts/bundle.mjs",
     "scripts/sbom",
-    "sentinel",
-    "triggers",
-    "web",
     "package-lock.json",
   ];
   return existsSync(built) && statSync(built).mtimeMs >= newestMtimeMs(sources);

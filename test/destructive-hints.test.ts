@@ -8,7 +8,7 @@ import { Visitor, parseSync } from "oxc-parser";
 import type { Expression } from "oxc-parser";
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
-const FOLDERS = ["agent", "cli", "common", "coordinator", "triggers"];
+const FOLDERS = ["agent", "cli", "common", "coordinator", "modules"];
 /** Help texts and the translations of other tools' commands describe a command that the user has asked for. */
 const NOT_ADVICE = /\.test\.ts$|^cli\/(aliases\/|commands\/examples\.ts)/;
 

@@ -21,7 +21,7 @@ import { stepsOf } from "./support/docs/steps.js";
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 const PAGES = ["README.md", ...listPages(join(ROOT, "docs"))];
-const DEVELOPER_PAGES = ["CONTRIBUTING.md", "bench/README.md"];
+const DEVELOPER_PAGES = ["CONTRIBUTING.md", "test/bench/README.md"];
 
 const REFERENCE = ["docs/reference/configuration.md", "docs/reference/checks.md"];
 const SCHEMA = configJsonSchema();
@@ -154,7 +154,7 @@ test("every link points to an existing file and heading", () => {
 
 test("every source path in the documentation exists", () => {
   const path =
-    /`((?:agent|appliers|bench|checks|cli|common|coordinator|docs|proto|redis|sentinel|test|triggers|web)\/[\w./-]*)`/g;
+    /`((?:agent|appliers|bench|checks|cli|common|coordinator|docs|modules|proto|redis|sentinel|test|triggers|web)\/[\w./-]*)`/g;
   const missing = [...PAGES, ...DEVELOPER_PAGES].flatMap((page) =>
     [...read(page).matchAll(path)]
       .map(([, file = ""]) => file)

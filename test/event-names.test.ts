@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
-const FOLDERS = "agent appliers bench checks cli common coordinator redis sentinel test triggers".split(" ");
+const FOLDERS = ["agent", "cli", "common", "coordinator", "modules", "test"];
 /** `subject.what_happened` as a whole string, a whole regular expression, or one of its alternatives. */
 const NAME = /(?<=["/|(])[a-z_]+\\?\.[a-z_]+(?=["/|]|\)\/)/g;
 const LOGGED_SUBJECT = /(?<=\.(?:debug|info|warn|error)\(\s*["`])[a-z_]+(?=\.)/g;
@@ -21,7 +21,7 @@ test("every log event that a test or a benchmark names occurs in the source", ()
   const files = FOLDERS.flatMap((folder) =>
     readdirSync(join(ROOT, folder), { recursive: true, encoding: "utf8" }).map((name) => join(folder, name)),
   ).filter((file) => file.endsWith(".ts") && !file.includes("node_modules") && !EXEMPT.includes(file));
-  const isTest = (file: string): boolean => /^(test|bench)\/|\.test\.ts$/.test(file);
+  const isTest = (file: string): boolean => /^test\/|\.test\.ts$/.test(file);
   const read = (file: string): string => readFileSync(join(ROOT, file), "utf8");
   const unknownIn = unknownEventFinder(
     files

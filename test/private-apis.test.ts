@@ -19,7 +19,7 @@ import { createServer as createTlsServer } from "node:tls";
 import { fileURLToPath } from "node:url";
 import { Client, credentials, Server, ServerCredentials, ServerInterceptingCall } from "@grpc/grpc-js";
 import { tuningFor } from "../common/daemon/tune-v8.js";
-import { createGrpcCheck } from "../checks/grpc.js";
+import { createGrpcCheck } from "../agent/checks/grpc.js";
 import type { JsonObject } from "../common/config/json.js";
 import { assertCanListen } from "../common/grpc/server.js";
 import { parseAddress } from "../common/model/address.js";
@@ -287,7 +287,7 @@ function grpcSource(): string {
 }
 
 function productSource(): readonly string[] {
-  return ["agent", "checks", "common", "coordinator"].flatMap((folder) =>
+  return ["agent", "common", "coordinator", "modules"].flatMap((folder) =>
     readFiles(join(ROOT, folder), /(?<!\.test)\.ts$/),
   );
 }

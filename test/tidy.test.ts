@@ -38,13 +38,13 @@ const COORDINATOR_LAYERS = [
   "coordinator/render",
   "coordinator/deliver",
   "coordinator/triggers",
-  "coordinator/failover",
-  "coordinator/restart",
-  "coordinator/readiness",
+  "modules/redis/failover",
+  "modules/restart",
+  "modules/redis/readiness",
   "coordinator/measurements",
-  "coordinator/sentinel",
-  "coordinator/discovery",
-  "coordinator/kubernetes",
+  "modules/redis/sentinel/coordinator",
+  "modules/discovery/coordinator",
+  "modules/kubernetes",
   "coordinator/api",
   "coordinator/offline",
   "coordinator/setup",
@@ -63,11 +63,11 @@ const PURE = [
   "coordinator/state/",
   "coordinator/decide/",
   "coordinator/render/",
-  "redis/safety/",
-  "redis/read-rule.ts",
-  "redis/status.ts",
-  "redis/role.ts",
-  "redis/info-text.ts",
+  "modules/redis/safety/",
+  "common/redis/read-rule.ts",
+  "common/redis/status.ts",
+  "common/redis/role.ts",
+  "common/redis/info-text.ts",
 ];
 /** The loop that drives the pure decision code. It owns the clock and the streams. */
 const IMPURE = ["coordinator/decide/loop/"];
@@ -116,8 +116,8 @@ test("pure folders import values only from pure code", () => {
   );
 });
 
-test("appliers/file/ names no proxy type and imports no driver", () => {
-  const isShared = (file: string): boolean => file.startsWith("appliers/file/") && !isTest(file);
+test("agent/appliers/file/ names no proxy type and imports no driver", () => {
+  const isShared = (file: string): boolean => file.startsWith("agent/appliers/file/") && !isTest(file);
   const proxyType = /haproxy|nginx|envoy|"template"|\/template\//i;
 
   const violations = sources.filter(isShared).flatMap((file) =>
@@ -236,7 +236,7 @@ function isTest(file: string): boolean {
 }
 
 function isTestCode(file: string): boolean {
-  return isTest(file) || file.startsWith("test/") || file.startsWith("bench/");
+  return isTest(file) || file.startsWith("test/") || file.startsWith("test/bench/");
 }
 
 function listSources(folder: string): readonly string[] {

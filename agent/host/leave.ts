@@ -7,9 +7,9 @@ import type { DaemonIo } from "../../common/daemon/command-line.js";
 import { messageOf } from "../../common/errors.js";
 import { TIMING } from "../../common/model/failover-timing.js";
 import { majorityOf } from "../../common/model/majority.js";
-import { requestPreStop } from "../pre-stop/command.js";
-import { observeRedis, redisNodesOf } from "../pre-stop/select-server.js";
-import type { ObservedRedis } from "../pre-stop/select-server.js";
+import { requestPreStop } from "../../modules/redis/pre-stop/command.js";
+import { observeRedis, redisNodesOf } from "../../modules/redis/pre-stop/select-server.js";
+import type { ObservedRedis } from "../../modules/redis/pre-stop/select-server.js";
 import { StateStore } from "../state-store.js";
 import { readStatus } from "../status.js";
 

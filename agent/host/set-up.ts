@@ -26,9 +26,9 @@ import { StateStore } from "../state-store.js";
 import { DEBIAN_HAPROXY, assertHaproxyFits } from "./debian-haproxy.js";
 import { applyHostChanges } from "./host-change.js";
 import type { HostChange } from "./host-change.js";
-import { assertKeepsData, connectToLocalRedis } from "./local-server.js";
-import { planDropIn, serviceOf } from "./redis-drop-in.js";
-import { planRedisSettings } from "./redis-settings.js";
+import { assertKeepsData, connectToLocalRedis } from "../../modules/redis/host/local-server.js";
+import { planDropIn, serviceOf } from "../../modules/redis/host/redis-drop-in.js";
+import { planRedisSettings } from "../../modules/redis/host/redis-settings.js";
 
 export type SetupRequest = {
   /** The agent's configuration file, as an absolute path. */

@@ -2,12 +2,12 @@
 import { existsSync } from "node:fs";
 import { mkdtemp, rename } from "node:fs/promises";
 import { basename, join } from "node:path";
-import { resetFencingTokens } from "../../appliers/file/reset-tokens.js";
+import { resetFencingTokens } from "../appliers/file/reset-tokens.js";
 import { AGENT_STATE_FILE } from "../../common/config/files/state-dir.js";
 import { ClusterduckError, causedBy } from "../../common/errors.js";
 import { mapValues } from "../../common/map-values.js";
 import { isRunning } from "../../common/process/processes.js";
-import { backupRoot } from "../../redis/backup/backup-folder.js";
+import { backupRoot } from "../../modules/redis/backup/backup-folder.js";
 import { ServerNotes } from "../servers/server-notes.js";
 import { SERVICES_FILE, StateStore } from "../state-store.js";
 import { isAgentRunning } from "../status.js";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Applier, ApplyOutcome, Bundle } from "../../appliers/applier.js";
+import type { Applier, ApplyOutcome, Bundle } from "../appliers/applier.js";
 import { createLogger } from "../../common/logging/logger.js";
 import { BundleDispatcher } from "./bundle-dispatcher.js";
 

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import type { ApplierFactory } from "../../appliers/applier.js";
+import type { ApplierFactory } from "../appliers/applier.js";
 import type { Clock } from "../../common/async/clock.js";
 import type { AgentConfig } from "../../common/config/schema/agent.js";
 import type { AgentProxyConfig } from "../../common/config/schema/proxy-target.js";

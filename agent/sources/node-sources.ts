@@ -14,7 +14,7 @@ import { tryOr } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { formatDuration } from "../../common/text/duration.js";
 import type { SourceListing } from "./declaration.js";
-import { watchContainers } from "./docker.js";
+import { watchContainers } from "../../modules/containers/docker.js";
 import { watchTargetFile } from "./file.js";
 import { sourceFailure, withoutProcessState } from "./source.js";
 import type { ListedNode, NodeListing, SourceContext } from "./source.js";

@@ -8,7 +8,7 @@ import type {
   Lease,
   Welcome,
 } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import type { ScheduledNode } from "../../checks/schedule.js";
+import type { ScheduledNode } from "../checks/schedule.js";
 import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { ErrorCode } from "../../common/errors.js";
@@ -22,20 +22,20 @@ import type { Random } from "../../common/async/random.js";
 import { STREAM_PROTOCOL } from "../../common/tls/client-hello.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { decodeScheduledNode } from "../../common/wire/assignment.js";
-import { decodePoolOrders } from "../../common/wire/pool.js";
+import { decodePoolOrders } from "../../modules/pools/wire.js";
 import { fromDuration, fromUint64, toUint64 } from "../../common/wire/values.js";
 import { withAnySignal, untilAborted } from "../../common/async/any-signal.js";
 import type { Catalog } from "../../common/model/catalog.js";
 import { NO_SERVICES } from "../../common/model/services.js";
 import type { Services } from "../../common/model/services.js";
-import { catalogDigest, decodeCatalog } from "../../common/wire/catalog.js";
-import { decodeServices, servicesDigest } from "../../common/wire/services.js";
+import { catalogDigest, decodeCatalog } from "../../modules/discovery/wire/catalog.js";
+import { decodeServices, servicesDigest } from "../../modules/discovery/wire/services.js";
 import type { DatasetOrder } from "../../common/model/backup.js";
-import { decodeBackupOrder } from "../../common/wire/backup.js";
-import { decodePrimaries } from "../../sentinel/wire.js";
-import type { PrimariesSnapshot } from "../../sentinel/wire.js";
-import { decodeRunOrder } from "../../triggers/order.js";
-import type { RunOrder } from "../../triggers/order.js";
+import { decodeBackupOrder } from "../../modules/redis/wire/backup.js";
+import { decodePrimaries } from "../../modules/redis/sentinel/wire.js";
+import type { PrimariesSnapshot } from "../../modules/redis/sentinel/wire.js";
+import { decodeRunOrder } from "../../common/triggers/order.js";
+import type { RunOrder } from "../../common/triggers/order.js";
 import type { ReceivedAssignment } from "./assignments.js";
 import { NO_ASSIGNMENT, applyAssignment } from "./assignments.js";
 import type { HelloFields } from "../identity.js";

@@ -3,7 +3,7 @@ import { appendValue } from "../../common/daemon/repeated-options.js";
 import { fileLabel, readText } from "../input/read-text.js";
 import { adopt } from "../sentinels/adopt.js";
 import { restore } from "../sentinels/restore.js";
-import { loadConfFile } from "../../redis/conf-file.js";
+import { loadConfFile } from "../../common/redis/conf-file.js";
 import type { SentinelConf } from "../sentinels/sentinel-conf.js";
 import { planTls } from "../sentinels/tls.js";
 import type { TlsFlags } from "../sentinels/tls.js";

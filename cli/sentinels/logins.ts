@@ -1,6 +1,6 @@
 /** The credentials in sentinel.conf. */
 import { ClusterduckError } from "../../common/errors.js";
-import { SAVE_ACL } from "../../redis/save-hints.js";
+import { SAVE_ACL } from "../../common/redis/save-hints.js";
 import { globalSetting, primarySettings } from "./sentinel-conf.js";
 import type { SentinelConf } from "./sentinel-conf.js";
 

@@ -1,10 +1,10 @@
 /** Reads from the Redis servers what Sentinel does not report. Best effort: duckctl's host may not reach them. */
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf } from "../../common/errors.js";
-import { parseInfo } from "../../redis/info-text.js";
-import type { InfoFields } from "../../redis/info-text.js";
-import { HELLO_CHANNEL } from "../../redis/sentinel-hellos.js";
-import { SAVE_ACL } from "../../redis/save-hints.js";
+import { parseInfo } from "../../common/redis/info-text.js";
+import type { InfoFields } from "../../common/redis/info-text.js";
+import { HELLO_CHANNEL } from "../../common/redis/sentinel-hellos.js";
+import { SAVE_ACL } from "../../common/redis/save-hints.js";
 import { isAccessDenied, openClient, sendOnce, errorReplyOf } from "./resp-client.js";
 import type { RespTarget, RespClient } from "./resp-client.js";
 import type { MonitoredPrimary } from "./saved-settings.js";

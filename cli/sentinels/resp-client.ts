@@ -7,7 +7,7 @@ import type { TlsOption } from "../../common/config/checks/common-options.js";
 import { ClusterduckError, messageOf, invalidArgument } from "../../common/errors.js";
 import { parseAddress } from "../../common/model/address.js";
 import { loadClientTls } from "../../common/tls/client-options.js";
-import { SAVE_SENTINEL_ACL } from "../../redis/save-hints.js";
+import { SAVE_SENTINEL_ACL } from "../../common/redis/save-hints.js";
 import type { RedisLogin } from "./logins.js";
 
 const REPLY_TIMEOUT_MS = 3_000;

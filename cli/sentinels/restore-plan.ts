@@ -3,7 +3,7 @@ import { ClusterduckError } from "../../common/errors.js";
 import { parseAddress } from "../../common/model/address.js";
 import { NodeState } from "../../proto/gen/clusterduck/v1/model_pb.js";
 import type { GetStatusResponse, Node } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { FENCE_ADDR } from "../../redis/status.js";
+import { FENCE_ADDR } from "../../common/redis/status.js";
 import type { CliSession } from "../client/session.js";
 import { isSameServer } from "./distinct-servers.js";
 import type { RedisLogin } from "./logins.js";

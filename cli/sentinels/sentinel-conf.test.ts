@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { directivesIn, loadConfFile } from "../../redis/conf-file.js";
+import { directivesIn, loadConfFile } from "../../common/redis/conf-file.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { droppedDirectives, removalWarnings, unreportedOptions } from "./carry-over.js";
 import { loginToSave, sentinelLogins, serverLogin } from "./logins.js";

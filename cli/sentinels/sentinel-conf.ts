@@ -1,5 +1,5 @@
 /** Looks up the settings in a sentinel.conf. */
-import type { ConfDirective } from "../../redis/conf-file.js";
+import type { ConfDirective } from "../../common/redis/conf-file.js";
 
 /** The directives of one Sentinel, in the order in which it applies them. */
 export type SentinelConf = readonly ConfDirective[];

@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import type { TlsOption } from "../../common/config/checks/common-options.js";
 import { ClusterduckError, tryOr } from "../../common/errors.js";
 import { canonicalAddress, formatAddress } from "../../common/model/address.js";
-import { parseInfo } from "../../redis/info-text.js";
+import { parseInfo } from "../../common/redis/info-text.js";
 import { SCRIPT_OPTIONS } from "./carry-over.js";
 import type { ListedServer } from "./distinct-servers.js";
 import type { RedisLogin } from "./logins.js";

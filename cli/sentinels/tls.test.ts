@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { directivesIn } from "../../redis/conf-file.js";
+import { directivesIn } from "../../common/redis/conf-file.js";
 import { planTls } from "./tls.js";
 import type { TlsFlags } from "./tls.js";
 

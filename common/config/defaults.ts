@@ -55,7 +55,7 @@ export const CONFIG_DEFAULTS = {
   },
 } as const;
 
-/** Listed in docs/reference/limits.md. `bench/config-limits.ts` measures the cost of rejecting a file. */
+/** Listed in docs/reference/limits.md. `test/bench/config-limits.ts` measures the cost of rejecting a file. */
 export const CONFIG_LIMITS = {
   fileBytes: 16 * 1024 * 1024,
   /** Keys, values, punctuation, comments and line breaks. A node with two keys has 9 to 11. */

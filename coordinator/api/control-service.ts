@@ -12,11 +12,11 @@ import { explainMethod, explainClusterMethod } from "./methods/explain-method.js
 import { nodeMethods } from "./methods/node-methods.js";
 import { coordinatorMethods } from "./methods/coordinator-methods.js";
 import { eventMethods } from "./methods/event-methods.js";
-import { failoverMethods } from "./methods/failover-methods.js";
+import { failoverMethods } from "../../modules/redis/api/failover-methods.js";
 import { incidentMethods } from "./methods/incident-methods.js";
 import { measurementsMethod } from "./methods/measurements-method.js";
 import { renderedConfigMethod } from "./methods/rendered-config-method.js";
-import { restartMethods } from "./methods/restart-methods.js";
+import { restartMethods } from "../../modules/restart/restart-methods.js";
 import { statusMethod } from "./methods/status-method.js";
 import { triggerMethods } from "./methods/trigger-methods.js";
 import { uptimeMethod } from "./methods/uptime-method.js";

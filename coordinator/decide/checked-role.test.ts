@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { create } from "@bufbuild/protobuf";
-import { withRole } from "../../checks/reported-role.js";
+import { withRole } from "../../agent/checks/reported-role.js";
 import type { Observation } from "../../common/model/observation.js";
 import { HealthVoteSchema } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import {

@@ -2,9 +2,9 @@
 import type { ReadObjection } from "../../common/model/node.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { Facts } from "../../common/model/observation.js";
-import { readObjectionTo } from "../../redis/read-rule.js";
-import { statusFrom } from "../../redis/status.js";
-import type { ServerStatus } from "../../redis/status.js";
+import { readObjectionTo } from "../../common/redis/read-rule.js";
+import { statusFrom } from "../../common/redis/status.js";
+import type { ServerStatus } from "../../common/redis/status.js";
 import { failoverInProgress } from "../state/failover/failovers.js";
 import { currentPrimary, primaryRecord } from "../state/failover/primary.js";
 import type { NodeRecord } from "../state/model.js";

@@ -1,4 +1,4 @@
-import { parseHaproxyConfig } from "../../appliers/haproxy/config-parser.js";
+import { parseHaproxyConfig } from "../../agent/appliers/haproxy/config-parser.js";
 import type { BalancerConfig } from "../../common/config/schema/balancer.js";
 import type { Rendered } from "../render/rendering.js";
 

@@ -5,7 +5,7 @@ import type {
   Bundle,
   FencingToken,
   ProxyHealth,
-} from "../../appliers/applier.js";
+} from "../../agent/appliers/applier.js";
 import type { Clock } from "../../common/async/clock.js";
 import type { BalancerConfig } from "../../common/config/schema/balancer.js";
 import { updateTimeoutOf } from "../../common/config/proxies/update-timeout.js";

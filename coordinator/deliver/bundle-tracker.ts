@@ -1,4 +1,4 @@
-import type { Bundle, FencingToken } from "../../appliers/applier.js";
+import type { Bundle, FencingToken } from "../../agent/appliers/applier.js";
 import type { BalancerConfig } from "../../common/config/schema/balancer.js";
 import { frontendOf } from "../render/balancer-view.js";
 import type { Rendered, Rendering } from "../render/rendering.js";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 
 import { agentIdentity, buildHello } from "../../agent/identity.js";
-import type { Applier, ApplyOutcome, Bundle, ProxyHealth } from "../../appliers/applier.js";
+import type { Applier, ApplyOutcome, Bundle, ProxyHealth } from "../../agent/appliers/applier.js";
 import { systemClock } from "../../common/async/clock.js";
 import type { Clock } from "../../common/async/clock.js";
 import { parseConfigText } from "../../common/config/load.js";

@@ -1,4 +1,4 @@
-import type { ApplyOutcome } from "../../appliers/applier.js";
+import type { ApplyOutcome } from "../../agent/appliers/applier.js";
 import type { BalancerConfig } from "../../common/config/schema/balancer.js";
 import { messageOf } from "../../common/errors.js";
 import { systemRandom } from "../../common/async/random.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import type { ApplyOutcome, ProxyHealth } from "../../appliers/applier.js";
+import type { ApplyOutcome, ProxyHealth } from "../../agent/appliers/applier.js";
 import type { Clock } from "../../common/async/clock.js";
 import { HEALTHY_PROXY, bundleFixture as bundle, outcomeOf } from "../../test/support/delivery-fixtures.js";
 import type { ProxySyncStatus } from "./sync-status.js";

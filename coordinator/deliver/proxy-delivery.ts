@@ -1,4 +1,4 @@
-import type { ObservedProxy, ApplyOutcome, Bundle, ProxyHealth } from "../../appliers/applier.js";
+import type { ObservedProxy, ApplyOutcome, Bundle, ProxyHealth } from "../../agent/appliers/applier.js";
 import { jitteredBackoffMs } from "../../common/async/backoff.js";
 import type { Clock } from "../../common/async/clock.js";
 import type { Random } from "../../common/async/random.js";

@@ -1,4 +1,4 @@
-import type { RenderedFile } from "../../appliers/applier.js";
+import type { RenderedFile } from "../../agent/appliers/applier.js";
 
 /** One generation of a load balancer's files. */
 export type RenderedGeneration = {

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import type { ScheduledNode } from "../../checks/schedule.js";
+import type { ScheduledNode } from "../../agent/checks/schedule.js";
 import { Outbox } from "../../common/async/outbox.js";
 import type { ClusterduckError } from "../../common/errors.js";
 import type { Bundle } from "../../common/model/delivery.js";
@@ -10,13 +10,13 @@ import type { NodeRef } from "../../common/model/node.js";
 import type { SwitchoverResponse } from "../../common/model/switchover.js";
 import { encodeScheduledNode } from "../../common/wire/assignment.js";
 import { encodeBundle } from "../../common/wire/bundle.js";
-import { LeaseResponder } from "../../common/wire/lease-changes.js";
+import { LeaseResponder } from "../../modules/redis/wire/lease-changes.js";
 import type { LeaseResponse } from "../../common/model/lease.js";
 import { toUint64 } from "../../common/wire/values.js";
 import type { DatasetOrder } from "../../common/model/backup.js";
-import { encodeBackupOrder } from "../../common/wire/backup.js";
-import { encodeRunOrder } from "../../triggers/order.js";
-import type { RunOrder } from "../../triggers/order.js";
+import { encodeBackupOrder } from "../../modules/redis/wire/backup.js";
+import { encodeRunOrder } from "../../common/triggers/order.js";
+import type { RunOrder } from "../../common/triggers/order.js";
 import type {
   AcknowledgementSchema,
   ConnectResponseSchema,

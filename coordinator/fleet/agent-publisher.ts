@@ -8,7 +8,7 @@ import type { Logger } from "../../common/logging/logger.js";
 import type { Catalog } from "../../common/model/catalog.js";
 import type { Services } from "../../common/model/services.js";
 import type { PoolOrder } from "../../common/model/pool.js";
-import { encodePoolOrders } from "../../common/wire/pool.js";
+import { encodePoolOrders } from "../../modules/pools/wire.js";
 import { toUint64 } from "../../common/wire/values.js";
 import { PrimariesSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { AppliedEntry, Replica } from "../replica/replica.js";
@@ -23,7 +23,11 @@ import { Broadcast } from "./broadcast.js";
 import { reconnectTimeMs, scanPauseMs } from "./fleet.js";
 import { mayAccessCluster } from "./declaration-rules.js";
 import type { Declarer } from "./declaration-rules.js";
-import { CATALOG_FORMAT, SERVICES_FORMAT, SentDiscovery } from "./sent-discovery.js";
+import {
+  CATALOG_FORMAT,
+  SERVICES_FORMAT,
+  SentDiscovery,
+} from "../../modules/discovery/coordinator/sent-discovery.js";
 import { Storm } from "./storm.js";
 
 export interface ServicesSource {

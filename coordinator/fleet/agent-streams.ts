@@ -4,7 +4,7 @@
  */
 import { hostname } from "node:os";
 import { isDeepStrictEqual } from "node:util";
-import type { ScheduledNode } from "../../checks/schedule.js";
+import type { ScheduledNode } from "../../agent/checks/schedule.js";
 import { hasSecrets } from "../../common/config/secrets/masks.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { bindService } from "../../common/grpc/service.js";
@@ -15,7 +15,7 @@ import { localAddresses } from "../../common/net/host-identity.js";
 import type { DatasetOrder } from "../../common/model/backup.js";
 import { nodeKey } from "../../common/model/node.js";
 import { AgentService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import type { RunOrder } from "../../triggers/order.js";
+import type { RunOrder } from "../../common/triggers/order.js";
 import type { AppliedEntry, Replica } from "../replica/replica.js";
 import { AgentAdmission, assertMayConnect } from "./agent-admission.js";
 import { AgentConnection } from "./agent-connection.js";

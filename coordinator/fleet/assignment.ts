@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { scheduledChecks } from "../../common/config/node-checks.js";
-import type { ScheduledNode } from "../../checks/schedule.js";
+import type { ScheduledNode } from "../../agent/checks/schedule.js";
 import { memoizeByObject } from "../../common/memoize.js";
 import { GroupedMap } from "../state/grouped-map.js";
 import { numericAddrOf, parseAddress } from "../../common/model/address.js";

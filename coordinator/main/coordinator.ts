@@ -11,7 +11,7 @@ import { LostAgentWatch } from "../decide/lost-agent-watch.js";
 import { NodeCertificateWatch } from "../decide/certificate-watch.js";
 import { ensureInitialised, raiseFeatureLevel } from "../replica/log-replica.js";
 import type { Declarations } from "../fleet/declarations.js";
-import type { KubernetesController } from "../kubernetes/controller.js";
+import type { KubernetesController } from "../../modules/kubernetes/controller.js";
 import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { watchConditions } from "../members/condition-watch.js";
@@ -131,7 +131,7 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
     persistClusterId(config.dataDir, membership.file, replica, logger);
   }
   if (config.kubernetes !== undefined)
-    kubernetes = (await import("../kubernetes/controller.js")).startKubernetes({
+    kubernetes = (await import("../../modules/kubernetes/controller.js")).startKubernetes({
       id: config.id,
       config: config.kubernetes,
       env: options.env,

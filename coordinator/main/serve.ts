@@ -22,9 +22,9 @@ import { CredentialWatcher } from "../api/access/credential-watcher.js";
 import type { ControlContext } from "../api/context.js";
 import { controlService } from "../api/control-service.js";
 import { drainStatusOf } from "../api/views/drain-status.js";
-import { RestartLoop } from "../restart/restart-loop.js";
-import { sentinelOperations } from "../sentinel/operations.js";
-import { sentinelTierOf } from "../sentinel/sentinel-peers.js";
+import { RestartLoop } from "../../modules/restart/restart-loop.js";
+import { sentinelOperations } from "../../modules/redis/sentinel/coordinator/operations.js";
+import { sentinelTierOf } from "../../modules/redis/sentinel/coordinator/sentinel-peers.js";
 import type { Closers } from "./closers.js";
 import { bootId } from "../../common/process/processes.js";
 import { withCommittedRecords } from "../deliver/sync-status.js";
@@ -227,7 +227,7 @@ async function serveSentinel(
   const { sentinel: config, advertise } = options.file.config.coordinator;
   if (config === null) return "";
   const { replica, log, watch } = opened;
-  const { startSentinel } = await import("../../sentinel/server.js");
+  const { startSentinel } = await import("../../modules/redis/sentinel/server.js");
   const server = await startSentinel({
     config,
     clusters: loops.redisClusters.known,

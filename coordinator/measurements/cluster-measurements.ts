@@ -1,7 +1,7 @@
 /** What is measured of one cluster and its nodes. Times in milliseconds are on the monotonic clock. */
 import { parseAddress } from "../../common/model/address.js";
 import type { Facts } from "../../common/model/observation.js";
-import { joinAddress } from "../../redis/role.js";
+import { joinAddress } from "../../common/redis/role.js";
 import { latencyBucket } from "./log-scale.js";
 import { RECENT_CHECKS_BYTES, RecentChecks } from "./recent-checks.js";
 import { SERIES_BYTES, Series } from "./series.js";

@@ -1,4 +1,4 @@
-import type { RenderedFile } from "../../appliers/applier.js";
+import type { RenderedFile } from "../../agent/appliers/applier.js";
 
 /** The configuration of one load balancer. The same state gives the same bytes on every coordinator. */
 export type Rendering =

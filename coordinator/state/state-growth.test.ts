@@ -1,6 +1,6 @@
 /**
  * Simulates a month of a busy fleet on the state machine alone, to check that resources with ever-changing names do not
- * leak. bench/soak.ts does the same with real processes.
+ * leak. test/bench/soak.ts does the same with real processes.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";

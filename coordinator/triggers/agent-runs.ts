@@ -1,10 +1,10 @@
 import type { Clock } from "../../common/async/clock.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
-import { failedOutcome } from "../../triggers/actions/action.js";
-import type { ActionOutcome } from "../../triggers/actions/action.js";
-import { compareStarts } from "../../triggers/order.js";
-import type { RunEnd, RunStart } from "../../triggers/order.js";
+import { failedOutcome } from "../../common/triggers/actions/action.js";
+import type { ActionOutcome } from "../../common/triggers/actions/action.js";
+import { compareStarts } from "../../common/triggers/order.js";
+import type { RunEnd, RunStart } from "../../common/triggers/order.js";
 import type { Replica } from "../replica/replica.js";
 import type { AgentSession, Fleet } from "../fleet/fleet.js";
 import { mayAccessCluster } from "../fleet/declaration-rules.js";

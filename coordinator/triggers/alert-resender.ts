@@ -120,7 +120,7 @@ export class AlertResender {
   /** Posts a batch to its Alertmanager. Resolves to the error, or to an empty string on success. */
   async #post(batch: Batch): Promise<string> {
     try {
-      const { postAlerts } = await import("../../triggers/actions/alertmanager.js");
+      const { postAlerts } = await import("../../common/triggers/actions/alertmanager.js");
       const alerts = batch.map(({ alert }) => alert);
       const context = { clock: this.#options.clock, signal: this.#closing.signal };
       return (await postAlerts(batch[0].action, alerts, context)).error;

@@ -7,9 +7,9 @@ import {
   certificateAlert,
   incidentAlert,
   lostAgentsAlert,
-} from "../../triggers/notices/alerts.js";
-import type { Alert } from "../../triggers/notices/alerts.js";
-import { noticeOf } from "../../triggers/notices/notice.js";
+} from "../../common/triggers/notices/alerts.js";
+import type { Alert } from "../../common/triggers/notices/alerts.js";
+import { noticeOf } from "../../common/triggers/notices/notice.js";
 import { lostAgentReceivers, lostAgentsReport } from "../state/agents/lost-agents.js";
 import { allows } from "../state/features.js";
 import { currentIncidentReport, homeClusterOf, incidentTriggers } from "../state/triggers/incidents.js";

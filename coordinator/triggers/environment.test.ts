@@ -7,8 +7,8 @@ import type { TriggerConfig } from "../../common/config/schema/trigger.js";
 import type { IncidentReport } from "../../common/model/incident.js";
 import type { RunRecord } from "../state/model.js";
 import { environmentOf, eventJson, eventVariables } from "./environment.js";
-import { runShell } from "../../triggers/actions/shell.js";
-import { allowedVariablesOf } from "../../triggers/order.js";
+import { runShell } from "../../common/triggers/actions/shell.js";
+import { allowedVariablesOf } from "../../common/triggers/order.js";
 
 const ACTION: ShellAction = {
   type: "shell",

@@ -6,7 +6,7 @@ import { failoverText } from "../../common/display/failover-text.js";
 import { incidentText } from "../../common/display/incident-text.js";
 import { mapValues } from "../../common/map-values.js";
 import { pickVariables } from "../../common/system/inherited-environment.js";
-import { ALWAYS_PASSED } from "../../triggers/actions/action.js";
+import { ALWAYS_PASSED } from "../../common/triggers/actions/action.js";
 import type { RunRecord } from "../state/model.js";
 
 /**

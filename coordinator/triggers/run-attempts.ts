@@ -2,7 +2,7 @@
 import { backoffMs } from "../../common/async/backoff.js";
 import type { ActionConfig } from "../../common/config/schema/action.js";
 import type { TriggerConfig } from "../../common/config/schema/trigger.js";
-import type { ActionOutcome } from "../../triggers/actions/action.js";
+import type { ActionOutcome } from "../../common/triggers/actions/action.js";
 import type { Replica } from "../replica/replica.js";
 import type { Command } from "../state/commands.js";
 import type { RunRecord } from "../state/model.js";

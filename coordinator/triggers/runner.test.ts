@@ -15,7 +15,7 @@ import { clusterOf, nodeOf, triggerOf } from "../../test/support/cluster-config.
 import { machineReplica } from "../../test/support/machine-replica.js";
 import { respondWith, startReceiver } from "../../test/support/receiver.js";
 import { until } from "../../test/support/until.js";
-import { RunKeeper } from "../../triggers/keeper.js";
+import { RunKeeper } from "../../common/triggers/keeper.js";
 import { leaderClock } from "../main/leader-clock.js";
 import type { Replica } from "../replica/replica.js";
 import type { RunRecord } from "../state/model.js";

@@ -7,9 +7,9 @@ import type { Replica } from "../replica/replica.js";
 import type { RunRecord } from "../state/model.js";
 import { openRuns } from "../state/triggers/run-records.js";
 import { environmentOf, eventJson } from "./environment.js";
-import { isMessageAction } from "../../triggers/describe-action.js";
-import { runLimitMs, RunKeeper, KEEPER_SLACK_MS } from "../../triggers/keeper.js";
-import type { PreparedRun } from "../../triggers/keeper.js";
+import { isMessageAction } from "../../common/triggers/describe-action.js";
+import { runLimitMs, RunKeeper, KEEPER_SLACK_MS } from "../../common/triggers/keeper.js";
+import type { PreparedRun } from "../../common/triggers/keeper.js";
 import { admitRuns } from "./admission.js";
 import type { RunCost } from "./admission.js";
 import { nextRuns } from "./queue.js";
@@ -22,8 +22,8 @@ import {
   triggerOf,
 } from "./run-attempts.js";
 import { coordinatorOf } from "./run-owners.js";
-import { failedOutcome } from "../../triggers/actions/action.js";
-import type { ActionOutcome } from "../../triggers/actions/action.js";
+import { failedOutcome } from "../../common/triggers/actions/action.js";
+import type { ActionOutcome } from "../../common/triggers/actions/action.js";
 
 /** The delay before another attempt to commit a run's start or result. */
 const RECORD_RETRY_MS = 500;

@@ -33,7 +33,7 @@ const DOCUMENTATION = [
   "docs",
   "examples",
   "deploy",
-  "bench/README.md",
+  "test/bench/README.md",
   "LICENSE",
 ];
 

@@ -60,7 +60,7 @@ function keepLocations(plugin) {
   plugin.onLoad({ filter: /\.ts$/ }, ({ path }) => {
     const file = relative(ROOT, path);
     if (file.startsWith("node_modules")) return undefined;
-    const isTest = /^(test|bench)\/|\.test\.ts$/.test(file);
+    const isTest = /^test\/|\.test\.ts$/.test(file);
     const location = pathToFileURL(isTest ? path : join(ROOT, "dist", "program.js")).href;
     const contents = readFileSync(path, "utf8").replaceAll("import.meta.url", JSON.stringify(location));
     return { contents, loader: "ts" };

@@ -27,7 +27,7 @@ const IGNORED_FOLDERS = new Set(["node_modules", "dist", ".git", ".clusterduck",
 const CHECKS = {
   lint: ["oxlint", "--deny-warnings", "--quiet"],
   types: ["tsc", "-p", "tsconfig.source.json"],
-  "web UI types": ["tsc", "-p", "web"],
+  "web UI types": ["tsc", "-p", "coordinator/web"],
   format: ["oxfmt", "--list-different"],
   "dead code": ["knip", "--no-progress"],
   "proto lint": ["buf", "lint"],

@@ -9,8 +9,8 @@ import { createServer as createTlsServer } from "node:tls";
 import { Server, ServerCredentials } from "@grpc/grpc-js";
 import { HealthImplementation } from "grpc-health-check";
 
-import type { HealthCheck } from "../../checks/check.js";
-import { createHealthCheck } from "../../checks/registry.js";
+import type { HealthCheck } from "../../agent/checks/check.js";
+import { createHealthCheck } from "../../agent/checks/registry.js";
 import { parseConfigText } from "../../common/config/load.js";
 import { scheduledChecks } from "../../common/config/node-checks.js";
 import { formatAddress, parseAddress } from "../../common/model/address.js";

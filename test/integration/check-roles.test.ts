@@ -4,10 +4,10 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import type { HealthCheck } from "../../checks/check.js";
-import { createExecCheck } from "../../checks/exec.js";
-import { createHttpCheck } from "../../checks/http/http.js";
-import { createModuleCheck } from "../../checks/module.js";
+import type { HealthCheck } from "../../agent/checks/check.js";
+import { createExecCheck } from "../../agent/checks/exec.js";
+import { createHttpCheck } from "../../agent/checks/http/http.js";
+import { createModuleCheck } from "../../agent/checks/module.js";
 import type { JsonObject } from "../../common/config/json.js";
 import { ROLE_FACT } from "../../common/model/observation.js";
 import { temporaryFolder } from "../support/at-end.js";

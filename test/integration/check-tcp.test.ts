@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { createServer as createTlsServer } from "node:tls";
 import { test, type TestContext } from "node:test";
-import type { HealthCheck } from "../../checks/check.js";
-import { createTcpCheck } from "../../checks/tcp.js";
+import type { HealthCheck } from "../../agent/checks/check.js";
+import { createTcpCheck } from "../../agent/checks/tcp.js";
 import type { JsonObject } from "../../common/config/json.js";
 import { parseAddress } from "../../common/model/address.js";
 import { atEnd } from "../support/at-end.js";

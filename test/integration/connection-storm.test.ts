@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { CoordinatorStream } from "../../agent/stream/stream.js";
-import { fleetHelloOf } from "../../bench/support/fleet-agent.js";
+import { fleetHelloOf } from "../bench/support/fleet-agent.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { VERSION } from "../../common/version.js";
 import { FleetServer } from "../../coordinator/fleet/agent-streams.js";

@@ -5,7 +5,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { queryHaproxy } from "../../appliers/haproxy/cli.js";
+import { queryHaproxy } from "../../agent/appliers/haproxy/cli.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { servicesOfCluster, clusterOfSize, startDns, startRecursor } from "../support/dns.js";
 import { freePort } from "../support/free-port.js";

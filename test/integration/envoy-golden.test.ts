@@ -10,7 +10,7 @@ import { loadEncoder } from "../../coordinator/deliver/envoy/encode.js";
 import { toXdsSnapshot } from "../../coordinator/deliver/envoy/snapshot.js";
 import { XDS_KINDS } from "../../common/model/envoy-resources.js";
 import type { EnvoyResources } from "../../common/model/envoy-resources.js";
-import { staticConfig } from "../../appliers/envoy/validate.js";
+import { staticConfig } from "../../agent/appliers/envoy/validate.js";
 import { temporaryFolder } from "../support/at-end.js";
 import { longTest } from "../support/effort.js";
 import { ENVOY_GOLDEN, envoyGoldenViews } from "../support/envoy-golden.js";

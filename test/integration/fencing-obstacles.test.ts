@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { Redis } from "ioredis";
 
-import { LocalRedis } from "../../agent/fencing/local-redis.js";
-import type { FencingMemory } from "../../agent/fencing/memory.js";
+import { LocalRedis } from "../../modules/redis/fencing/local-redis.js";
+import type { FencingMemory } from "../../modules/redis/fencing/memory.js";
 import { systemClock } from "../../common/async/clock.js";
 import type { CheckConfig } from "../../common/config/checks/index.js";
 import { atEnd } from "../support/at-end.js";

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 
-import { createAppliers } from "../../appliers/registry.js";
-import { droppedPrivileges } from "../../appliers/template/applier.js";
+import { createAppliers } from "../../agent/appliers/registry.js";
+import { droppedPrivileges } from "../../agent/appliers/template/applier.js";
 import { systemClock } from "../../common/async/clock.js";
 import type { ProxyType } from "../../common/config/proxies/proxy-rules.js";
 import type { BalancerConfig } from "../../common/config/schema/balancer.js";

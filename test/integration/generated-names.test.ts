@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import type { TestContext } from "node:test";
 
-import { validateStagedFile } from "../../appliers/nginx/validate.js";
+import { validateStagedFile } from "../../agent/appliers/nginx/validate.js";
 import type { BalancerConfig } from "../../common/config/schema/balancer.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";

@@ -12,7 +12,7 @@ import { fileURLToPath } from "node:url";
 
 import { serveAgentCheck } from "../../agent/proxies/agent-check.js";
 import type { LocalVerdict } from "../../agent/proxies/local-verdict.js";
-import { queryHaproxy } from "../../appliers/haproxy/cli.js";
+import { queryHaproxy } from "../../agent/appliers/haproxy/cli.js";
 import { longTest } from "../support/effort.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { freePort, freePorts } from "../support/free-port.js";

@@ -7,9 +7,9 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import type { Bundle } from "../../appliers/applier.js";
-import { createHaproxyApplier } from "../../appliers/haproxy/applier.js";
-import { queryHaproxy } from "../../appliers/haproxy/cli.js";
+import type { Bundle } from "../../agent/appliers/applier.js";
+import { createHaproxyApplier } from "../../agent/appliers/haproxy/applier.js";
+import { queryHaproxy } from "../../agent/appliers/haproxy/cli.js";
 import { systemClock } from "../../common/async/clock.js";
 import type { NodeSlice } from "../../coordinator/render/balancer-view.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 import { systemClock } from "../../common/async/clock.js";
-import { RejectedServers } from "../../appliers/haproxy/rejected-servers.js";
-import { validateHaproxyConfig } from "../../appliers/haproxy/validate.js";
+import { RejectedServers } from "../../agent/appliers/haproxy/rejected-servers.js";
+import { validateHaproxyConfig } from "../../agent/appliers/haproxy/validate.js";
 import { temporaryFolder } from "../support/at-end.js";
 import { isOlderThanTwo } from "../support/haproxy.js";
 import { HAPROXY_GOLDEN_DIRECTORY, haproxyGoldenViews } from "../support/haproxy-golden.js";

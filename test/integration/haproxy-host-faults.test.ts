@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { chmod, copyFile, mkdir, readFile, rm, rmdir, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
-import { createHaproxyApplier } from "../../appliers/haproxy/applier.js";
+import { createHaproxyApplier } from "../../agent/appliers/haproxy/applier.js";
 import { systemClock } from "../../common/async/clock.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { longTest } from "../support/effort.js";

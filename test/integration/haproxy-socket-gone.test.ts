@@ -5,8 +5,8 @@ import { readFile, rm, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { TestContext } from "node:test";
 
-import type { Applier, ApplyOutcome } from "../../appliers/applier.js";
-import { createHaproxyApplier } from "../../appliers/haproxy/applier.js";
+import type { Applier, ApplyOutcome } from "../../agent/appliers/applier.js";
+import { createHaproxyApplier } from "../../agent/appliers/haproxy/applier.js";
 import { systemClock } from "../../common/async/clock.js";
 import type { ProxyTargetConfig, ReloadConfig } from "../../common/config/schema/proxy-target.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";

@@ -4,8 +4,8 @@ import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "no
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { identifyProcess } from "../../common/process/processes.js";
-import { readRunNote } from "../../triggers/run-notes.js";
-import type { RunNote } from "../../triggers/run-notes.js";
+import { readRunNote } from "../../common/triggers/run-notes.js";
+import type { RunNote } from "../../common/triggers/run-notes.js";
 import { longTest } from "../support/effort.js";
 import { coordinatorYaml, startCoordinatorProgram, temporaryFolder } from "../support/coordinator-program.js";
 import type { CoordinatorProgram } from "../support/coordinator-program.js";

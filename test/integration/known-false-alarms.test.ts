@@ -11,7 +11,7 @@ import { test, type TestContext } from "node:test";
 import { gzipSync } from "node:zlib";
 import { Server, ServerCredentials } from "@grpc/grpc-js";
 import { Redis } from "ioredis";
-import { createHealthCheck } from "../../checks/registry.js";
+import { createHealthCheck } from "../../agent/checks/registry.js";
 import type { CheckType } from "../../common/config/checks/index.js";
 import type { JsonObject } from "../../common/config/json.js";
 import { parseAddress } from "../../common/model/address.js";

@@ -8,8 +8,8 @@ import { createServer } from "node:net";
 import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
 
-import type { Applier, Bundle } from "../../appliers/applier.js";
-import { createNginxApplier } from "../../appliers/nginx/applier.js";
+import type { Applier, Bundle } from "../../agent/appliers/applier.js";
+import { createNginxApplier } from "../../agent/appliers/nginx/applier.js";
 import { systemClock } from "../../common/async/clock.js";
 import type { BalancerConfig } from "../../common/config/schema/balancer.js";
 import type { ProxyTargetConfig } from "../../common/config/schema/proxy-target.js";

@@ -4,7 +4,7 @@ import { readFile, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { validateStagedFile } from "../../appliers/nginx/validate.js";
+import { validateStagedFile } from "../../agent/appliers/nginx/validate.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { createAuthority } from "../support/certificates.js";
 import { needProgram } from "../support/needs.js";

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 
-import { startProgram } from "../../bench/support/program.js";
-import type { TargetGroup } from "../../coordinator/discovery/prometheus-targets.js";
+import { startProgram } from "../bench/support/program.js";
+import type { TargetGroup } from "../../modules/discovery/coordinator/prometheus-targets.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";

@@ -11,8 +11,8 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 
-import { createHaproxyApplier } from "../../appliers/haproxy/applier.js";
-import { createNginxApplier } from "../../appliers/nginx/applier.js";
+import { createHaproxyApplier } from "../../agent/appliers/haproxy/applier.js";
+import { createNginxApplier } from "../../agent/appliers/nginx/applier.js";
 import { systemClock } from "../../common/async/clock.js";
 import { NodeState } from "../../proto/gen/clusterduck/v1/model_pb.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";

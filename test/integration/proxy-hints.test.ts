@@ -8,7 +8,7 @@ import { describe } from "node:test";
 import type { TestContext } from "node:test";
 import { rootCertificates } from "node:tls";
 
-import { queryHaproxy } from "../../appliers/haproxy/cli.js";
+import { queryHaproxy } from "../../agent/appliers/haproxy/cli.js";
 import { parseDuration } from "../../common/text/duration.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { startCoordinatorTier } from "../support/coordinator-tier.js";

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { createProxyHealthCheck } from "../../appliers/file/health.js";
-import { haproxyDriver } from "../../appliers/haproxy/applier.js";
+import { createProxyHealthCheck } from "../../agent/appliers/file/health.js";
+import { haproxyDriver } from "../../agent/appliers/haproxy/applier.js";
 import { systemClock } from "../../common/async/clock.js";
 import { atEnd } from "../support/at-end.js";
 import { fetchText, startHaproxyFixture } from "../support/haproxy-fixture.js";

@@ -5,8 +5,8 @@ import { Redis } from "ioredis";
 
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import type { FailoverPolicy } from "../../common/config/schema/failover-policy.js";
-import type { InspectedServer } from "../../coordinator/readiness/inspect.js";
-import { serverChecks } from "../../coordinator/readiness/server-checks.js";
+import type { InspectedServer } from "../../modules/redis/readiness/inspect.js";
+import { serverChecks } from "../../modules/redis/readiness/server-checks.js";
 import { atEnd } from "../support/at-end.js";
 import { createAuthority } from "../support/certificates.js";
 import { clusterOf } from "../support/cluster-config.js";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
-import { serverChecks } from "../../coordinator/readiness/server-checks.js";
+import { serverChecks } from "../../modules/redis/readiness/server-checks.js";
 import { clusterOf } from "../support/cluster-config.js";
 import { check, only, send, start } from "../support/readiness.js";
 

@@ -8,10 +8,10 @@ import { Redis } from "ioredis";
 
 import { systemClock } from "../../common/async/clock.js";
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
-import { checkSentinels } from "../../coordinator/readiness/checklist.js";
-import type { InspectedServer } from "../../coordinator/readiness/inspect.js";
-import { serverChecks } from "../../coordinator/readiness/server-checks.js";
-import { RedisDriver } from "../../redis/driver.js";
+import { checkSentinels } from "../../modules/redis/readiness/checklist.js";
+import type { InspectedServer } from "../../modules/redis/readiness/inspect.js";
+import { serverChecks } from "../../modules/redis/readiness/server-checks.js";
+import { RedisDriver } from "../../modules/redis/client/driver.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { createAuthority } from "../support/certificates.js";
 import { clusterOf } from "../support/cluster-config.js";

@@ -8,10 +8,10 @@ import type { TestContext } from "node:test";
 import { Redis } from "ioredis";
 
 import type { DatasetOrder } from "../../common/model/backup.js";
-import { runBackupProcess } from "../../redis/backup/backup-process.js";
-import { runBackup } from "../../redis/backup/run-backup.js";
-import { parseInfo } from "../../redis/info-text.js";
-import { datasetId, parseStatus } from "../../redis/status.js";
+import { runBackupProcess } from "../../modules/redis/backup/backup-process.js";
+import { runBackup } from "../../modules/redis/backup/run-backup.js";
+import { parseInfo } from "../../common/redis/info-text.js";
+import { datasetId, parseStatus } from "../../common/redis/status.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { aBackupOrder } from "../support/backup-order.js";
 import { backupProcessesOf } from "../support/backup-processes.js";

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { evaluateInfo } from "../../checks/redis/evaluate-info.js";
+import { evaluateInfo } from "../../agent/checks/redis/evaluate-info.js";
 import { infoOptions } from "../../common/config/checks/info.js";
-import { catalogClusterOf } from "../../coordinator/discovery/catalog-nodes.js";
-import { serviceNodesOf } from "../../coordinator/discovery/service-nodes.js";
-import { roleFromInfo } from "../../redis/role.js";
+import { catalogClusterOf } from "../../modules/discovery/coordinator/catalog-nodes.js";
+import { serviceNodesOf } from "../../modules/discovery/coordinator/service-nodes.js";
+import { roleFromInfo } from "../../common/redis/role.js";
 import { REFUSED, TIMED_OUT } from "../support/decision-fixtures.js";
 import { A, B, C, routingScene } from "../support/routing-scene.js";
 

@@ -13,8 +13,8 @@ import type { AddressInfo, Socket } from "node:net";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 
-import { createHaproxyApplier } from "../../appliers/haproxy/applier.js";
-import { createHealthCheck } from "../../checks/registry.js";
+import { createHaproxyApplier } from "../../agent/appliers/haproxy/applier.js";
+import { createHealthCheck } from "../../agent/checks/registry.js";
 import { systemClock } from "../../common/async/clock.js";
 import { parseAddress } from "../../common/model/address.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";

@@ -5,14 +5,14 @@ import { join } from "node:path";
 import { describe } from "node:test";
 import { Redis } from "ioredis";
 
-import { connectToLocalRedis } from "../../agent/host/local-server.js";
-import { createHealthCheck } from "../../checks/registry.js";
+import { connectToLocalRedis } from "../../modules/redis/host/local-server.js";
+import { createHealthCheck } from "../../agent/checks/registry.js";
 import { rejectedCommands } from "../../cli/sentinels/redis-servers.js";
 import { sendOnce } from "../../cli/sentinels/resp-client.js";
 import { systemClock } from "../../common/async/clock.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { parseAddress } from "../../common/model/address.js";
-import { RedisDriver } from "../../redis/driver.js";
+import { RedisDriver } from "../../modules/redis/client/driver.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { checkContext, runOnce } from "../support/check-context.js";
 import { longTest } from "../support/effort.js";

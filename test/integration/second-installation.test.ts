@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { applierStateStore } from "../../appliers/file/applier-state.js";
+import { applierStateStore } from "../../agent/appliers/file/applier-state.js";
 import { identifyProcess } from "../../common/process/processes.js";
 import { longTest } from "../support/effort.js";
 import { newHost, tokensIn } from "../support/setup-host.js";

@@ -5,9 +5,9 @@ import { chmodSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:f
 import { dirname, join } from "node:path";
 import type { TestContext } from "node:test";
 
-import { containerNodes } from "../../agent/sources/container-nodes.js";
-import type { ContainerDetails } from "../../agent/sources/docker-api.js";
-import { watchContainers } from "../../agent/sources/docker.js";
+import { containerNodes } from "../../modules/containers/container-nodes.js";
+import type { ContainerDetails } from "../../modules/containers/docker-api.js";
+import { watchContainers } from "../../modules/containers/docker.js";
 import { sourceFailure } from "../../agent/sources/source.js";
 import { systemClock } from "../../common/async/clock.js";
 import { succeed } from "../support/duckctl.js";

@@ -16,7 +16,7 @@ import type { RunRecord } from "../../coordinator/state/model.js";
 import { eventVariables } from "../../coordinator/triggers/environment.js";
 import { file_clusterduck_v1_control } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { file_clusterduck_v1_model } from "../../proto/gen/clusterduck/v1/model_pb.js";
-import { ALWAYS_PASSED } from "../../triggers/actions/action.js";
+import { ALWAYS_PASSED } from "../../common/triggers/actions/action.js";
 import { testProgram } from "../support/test-program.js";
 import { ROOT } from "./baseline.js";
 import type { Entries } from "./baseline.js";

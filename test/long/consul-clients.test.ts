@@ -6,8 +6,8 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 
-import { startWebService } from "../../bench/support/faulty-service.js";
-import type { FaultyService } from "../../bench/support/faulty-service.js";
+import { startWebService } from "../bench/support/faulty-service.js";
+import type { FaultyService } from "../bench/support/faulty-service.js";
 import { messageOf } from "../../common/errors.js";
 import { findProgram } from "../../scripts/programs/find.mjs";
 import { atEnd } from "../support/at-end.js";

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 
-import { uuidOf } from "../../agent/consul/instance.js";
+import { uuidOf } from "../../modules/discovery/consul/instance.js";
 import { mapValues } from "../../common/map-values.js";
 import { compareText } from "../../common/text/compare-text.js";
 import { atEnd } from "../support/at-end.js";

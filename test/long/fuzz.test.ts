@@ -16,7 +16,7 @@ test("under fuzzed input, coordinators and agents stay alive and correct", async
     onProgress: (line) => t.diagnostic(line),
   });
 
-  assert.deepEqual(findings, [], "repeat: node --import tsx bench/fuzz.ts --only ENTRANCE --seed FIRST");
+  assert.deepEqual(findings, [], "repeat: node --import tsx test/bench/fuzz.ts --only ENTRANCE --seed FIRST");
   assert.ok(conversations.size > 0);
   for (const [name, count] of conversations) assert.ok(count > 10, `${name}: ${count} conversations`);
 });

@@ -9,8 +9,8 @@ import { test } from "node:test";
 
 import { systemClock } from "../../common/async/clock.js";
 import { silentLogger } from "../../common/logging/logger.js";
-import { startKubernetes } from "../../coordinator/kubernetes/controller.js";
-import { POD_NAME_LABEL } from "../../coordinator/kubernetes/objects.js";
+import { startKubernetes } from "../../modules/kubernetes/controller.js";
+import { POD_NAME_LABEL } from "../../modules/kubernetes/objects.js";
 import { kubernetesConditions } from "../../coordinator/state/tier/conditions.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { createAuthority } from "../support/certificates.js";

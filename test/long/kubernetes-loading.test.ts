@@ -7,7 +7,7 @@ import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { freePort } from "../support/free-port.js";
 import { runProgram } from "../support/program.js";
 
-/** Runs the bundle with a log line in the initialization of coordinator/kubernetes/objects.ts, which every task imports. */
+/** Runs the bundle with a log line in the initialization of modules/kubernetes/objects.ts, which every task imports. */
 const TRACE = `const vm = require("node:vm");
 vm.Script = class extends vm.Script {
   constructor(text, { filename }) {

@@ -6,10 +6,10 @@ import { parseAllDocuments } from "yaml";
 
 import { systemClock } from "../../common/async/clock.js";
 import { silentLogger } from "../../common/logging/logger.js";
-import { KubernetesApi } from "../../coordinator/kubernetes/api-client.js";
-import { POD_NAME_LABEL } from "../../coordinator/kubernetes/objects.js";
-import { PrimaryService } from "../../coordinator/kubernetes/primary-service.js";
-import { ReplicaService } from "../../coordinator/kubernetes/replica-service.js";
+import { KubernetesApi } from "../../modules/kubernetes/api-client.js";
+import { POD_NAME_LABEL } from "../../modules/kubernetes/objects.js";
+import { PrimaryService } from "../../modules/kubernetes/primary-service.js";
+import { ReplicaService } from "../../modules/kubernetes/replica-service.js";
 import { atEnd } from "../support/at-end.js";
 import { eventually } from "../support/coordinator-tier.js";
 import { succeed } from "../support/duckctl.js";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { describe, test } from "node:test";
 import type { TestContext } from "node:test";
 
-import { SyncLoops } from "../../coordinator/readiness/sync-loops.js";
+import { SyncLoops } from "../../modules/redis/readiness/sync-loops.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
 import { problemAppears } from "../support/follow-hint.js";

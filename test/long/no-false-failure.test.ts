@@ -4,11 +4,11 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 
-import { EventLog } from "../../bench/support/event-log.js";
-import { countFalseFailures } from "../../bench/support/false-failures.js";
-import { startWebService } from "../../bench/support/faulty-service.js";
-import { startProgram } from "../../bench/support/program.js";
-import { startBenchTier } from "../../bench/support/tier.js";
+import { EventLog } from "../bench/support/event-log.js";
+import { countFalseFailures } from "../bench/support/false-failures.js";
+import { startWebService } from "../bench/support/faulty-service.js";
+import { startProgram } from "../bench/support/program.js";
+import { startBenchTier } from "../bench/support/tier.js";
 import { atEnd } from "../support/at-end.js";
 import { until } from "../support/until.js";
 

@@ -6,8 +6,8 @@ import { test } from "node:test";
 import { Redis } from "ioredis";
 
 import { systemClock } from "../../common/async/clock.js";
-import { inspectCluster } from "../../coordinator/readiness/inspect.js";
-import { checkSentinels } from "../../coordinator/readiness/checklist.js";
+import { inspectCluster } from "../../modules/redis/readiness/inspect.js";
+import { checkSentinels } from "../../modules/redis/readiness/checklist.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { axeViolations, cardOf, openPage, startBrowser } from "../support/browser.js";
 import { aCheck } from "../support/decision-fixtures.js";

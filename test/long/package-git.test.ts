@@ -21,7 +21,7 @@ test("a global install from a git URL builds the programs, which name the commit
   const npm = await offlineNpm(t);
   const [repository, prefix] = [await temporaryFolder(t), await temporaryFolder(t)];
   // The working tree, not HEAD: it may have uncommitted changes, or no history.
-  const ignored = ["node_modules", "dist", "package", ".git", ".clusterduck", "test", "bench"].map((name) =>
+  const ignored = ["node_modules", "dist", "package", ".git", ".clusterduck", "test"].map((name) =>
     join(ROOT, name),
   );
   cpSync(ROOT, repository, {

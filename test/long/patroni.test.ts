@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 import { isDeepStrictEqual } from "node:util";
 import { parseDocument } from "yaml";
 
-import { queryHaproxy } from "../../appliers/haproxy/cli.js";
+import { queryHaproxy } from "../../agent/appliers/haproxy/cli.js";
 import { atEnd } from "../support/at-end.js";
 import { startCoordinatorProgram, temporaryFolder } from "../support/coordinator-program.js";
 import { blocksOf } from "../support/docs/markdown.js";

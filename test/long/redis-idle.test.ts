@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 
-import { commandCounts, numberOf, parseInfo } from "../../redis/info-text.js";
+import { commandCounts, numberOf, parseInfo } from "../../common/redis/info-text.js";
 import { startManagedRedis } from "../support/managed-redis.js";
 import { until } from "../support/until.js";
 

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Redis } from "ioredis";
 
-import { parseInfo } from "../../redis/info-text.js";
-import { SAMPLED_SECTIONS, Sampler } from "../../redis/sampler.js";
-import { parseStatus } from "../../redis/status.js";
+import { parseInfo } from "../../common/redis/info-text.js";
+import { SAMPLED_SECTIONS, Sampler } from "../../modules/redis/client/sampler.js";
+import { parseStatus } from "../../common/redis/status.js";
 import { atEnd } from "../support/at-end.js";
 import { freePort } from "../support/free-port.js";
 import { startRedis } from "../support/redis-server.js";

@@ -8,7 +8,7 @@ import { Redis } from "ioredis";
 
 import { sendOnce } from "../../cli/sentinels/resp-client.js";
 import { messageOf } from "../../common/errors.js";
-import { parseInfo } from "../../redis/info-text.js";
+import { parseInfo } from "../../common/redis/info-text.js";
 import { atEnd } from "../support/at-end.js";
 import { followPage } from "../support/docs/follow.js";
 import { blocksOf } from "../support/docs/markdown.js";

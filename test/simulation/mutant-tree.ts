@@ -9,14 +9,10 @@ export const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 /** The code that the simulations import, and the project files needed to run it. */
 const COPIED = [
   "agent",
-  "appliers",
-  "checks",
   "coordinator",
   "common",
   "proto",
-  "redis",
-  "sentinel",
-  "triggers",
+  "modules",
   "test/chaos",
   "test/simulation",
   "test/support",

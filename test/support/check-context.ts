@@ -10,7 +10,7 @@ import { withDeadline } from "../../common/async/deadline.js";
 import { formatAddress } from "../../common/model/address.js";
 import type { Address } from "../../common/model/address.js";
 import type { Observation } from "../../common/model/observation.js";
-import type { HealthCheck, CheckContext } from "../../checks/check.js";
+import type { HealthCheck, CheckContext } from "../../agent/checks/check.js";
 import { atEnd } from "./at-end.js";
 
 /** The timeout for tests that expect a response. It is long because the machine may be busy. */

@@ -8,8 +8,8 @@ import type { TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 import Consul from "consul";
 
-import { startProgram } from "../../bench/support/program.js";
-import type { BenchProcess } from "../../bench/support/program.js";
+import { startProgram } from "../bench/support/program.js";
+import type { BenchProcess } from "../bench/support/program.js";
 import type { ProgramName } from "../../scripts/programs/table.mjs";
 import { atEnd, temporaryFolder } from "./at-end.js";
 import { freePort } from "./free-port.js";

@@ -9,7 +9,7 @@ import { createServer } from "node:http";
 import type { ServerResponse } from "node:http";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import type { ContainerDetails } from "../../agent/sources/docker-api.js";
+import type { ContainerDetails } from "../../modules/containers/docker-api.js";
 import { mapValues } from "../../common/map-values.js";
 import { atEnd, temporaryFolder } from "./at-end.js";
 

@@ -1,4 +1,4 @@
-import type { HealthCheck, CheckContext } from "../../checks/check.js";
+import type { HealthCheck, CheckContext } from "../../agent/checks/check.js";
 import type { Clock } from "../../common/async/clock.js";
 import type { CheckConfig } from "../../common/config/checks/index.js";
 import type { ScheduledNode } from "../../common/model/assignment.js";

@@ -3,10 +3,10 @@ import { get, type Agent } from "node:http";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 
-import type { Applier, Bundle } from "../../appliers/applier.js";
-import { createHaproxyApplier } from "../../appliers/haproxy/applier.js";
-import { queryHaproxy } from "../../appliers/haproxy/cli.js";
-import { parseShowProc } from "../../appliers/haproxy/master-reload.js";
+import type { Applier, Bundle } from "../../agent/appliers/applier.js";
+import { createHaproxyApplier } from "../../agent/appliers/haproxy/applier.js";
+import { queryHaproxy } from "../../agent/appliers/haproxy/cli.js";
+import { parseShowProc } from "../../agent/appliers/haproxy/master-reload.js";
 import { systemClock } from "../../common/async/clock.js";
 import type { BalancerConfig } from "../../common/config/schema/balancer.js";
 import type { ProxyTargetConfig } from "../../common/config/schema/proxy-target.js";

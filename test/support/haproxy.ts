@@ -2,7 +2,7 @@ import { execFileSync, spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
 
-import { queryHaproxy } from "../../appliers/haproxy/cli.js";
+import { queryHaproxy } from "../../agent/appliers/haproxy/cli.js";
 import { needProgram } from "./needs.js";
 
 export type HaproxyServer = {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { Redis } from "ioredis";
 
-import type { AccountSettings } from "../../coordinator/kubernetes/service-account.js";
+import type { AccountSettings } from "../../modules/kubernetes/service-account.js";
 import { atEnd } from "./at-end.js";
 import { DATA_PARENT } from "./data-parent.js";
 import { runDuckctl } from "./duckctl.js";

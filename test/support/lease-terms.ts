@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
-import type { FencingMemory } from "../../agent/fencing/memory.js";
+import type { FencingMemory } from "../../modules/redis/fencing/memory.js";
 import { until } from "./until.js";
 
 /** The output of `duckctl failovers check` once a replica is eligible and the leader awaits no confirmation. */

@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import type { FencingMemory } from "../../agent/fencing/memory.js";
+import type { FencingMemory } from "../../modules/redis/fencing/memory.js";
 import { atEnd } from "./at-end.js";
 import { runDuckctl } from "./duckctl.js";
 import { READY_FOR_FAILOVER, fencingMemories } from "./lease-terms.js";

@@ -43,7 +43,7 @@ test("a seed that is not a number is rejected", () => {
 });
 
 test("no test bypasses the shared seed by importing fast-check directly", () => {
-  const folders = ["agent", "appliers", "checks", "cli", "common", "coordinator", "test"];
+  const folders = ["agent", "cli", "common", "coordinator", "modules", "test"];
   const files = folders.flatMap((folder) =>
     readdirSync(join(ROOT, folder), { recursive: true, encoding: "utf8" }).map((file) => join(folder, file)),
   );

@@ -1,7 +1,7 @@
 /** Runs a real Consul, as the reference for tests and benchmarks of the agent's Consul API. */
 import assert from "node:assert/strict";
 
-import { startProgram } from "../../bench/support/program.js";
+import { startProgram } from "../bench/support/program.js";
 import { freeDnsPort, freePort } from "./free-port.js";
 import { needProgram } from "./needs.js";
 import { until } from "./until.js";

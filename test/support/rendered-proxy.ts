@@ -4,8 +4,8 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 
-import { staticConfig } from "../../appliers/envoy/validate.js";
-import { hostLines } from "../../appliers/nginx/host-lines.js";
+import { staticConfig } from "../../agent/appliers/envoy/validate.js";
+import { hostLines } from "../../agent/appliers/nginx/host-lines.js";
 import type { EnvoyResources } from "../../common/model/envoy-resources.js";
 import type { BalancerView } from "../../coordinator/render/balancer-view.js";
 import { renderEnvoy } from "../../coordinator/render/envoy/render.js";

@@ -4,12 +4,12 @@ import assert from "node:assert/strict";
 import type { Observation } from "../../common/model/observation.js";
 import { Decider } from "../../coordinator/decide/decider.js";
 import { placeNodesByRole } from "../../coordinator/render/by-role.js";
-import { masterGroups } from "../../coordinator/sentinel/master-groups.js";
+import { masterGroups } from "../../modules/redis/sentinel/coordinator/master-groups.js";
 import { FEATURE_LEVEL } from "../../coordinator/state/features.js";
-import { runQuery } from "../../sentinel/queries.js";
+import { runQuery } from "../../modules/redis/sentinel/queries.js";
 import { REFUSED, aReport } from "./decision-fixtures.js";
 import { ScriptedState } from "./scripted-state.js";
-import { KnownClusters } from "../../sentinel/known-clusters.js";
+import { KnownClusters } from "../../modules/redis/sentinel/known-clusters.js";
 
 export const [A, B, C] = ["a:1", "b:1", "c:1"] as const;
 export const OWN = "coordinator:c1";

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 
-import type { ReplicationSummary } from "../../coordinator/failover/replication-summary.js";
-import { planRestart } from "../../coordinator/restart/plan.js";
-import { prepareRestart } from "../../coordinator/restart/preflight.js";
-import type { PreflightView, PreparedRestart } from "../../coordinator/restart/preflight.js";
-import type { NodeObservation, RestartAction } from "../../coordinator/restart/view.js";
+import type { ReplicationSummary } from "../../modules/redis/failover/replication-summary.js";
+import { planRestart } from "../../modules/restart/plan.js";
+import { prepareRestart } from "../../modules/restart/preflight.js";
+import type { PreflightView, PreparedRestart } from "../../modules/restart/preflight.js";
+import type { NodeObservation, RestartAction } from "../../modules/restart/view.js";
 import type { NodeRecord } from "../../coordinator/state/model.js";
 import type { RestartRecord, RestartSettings } from "../../coordinator/state/restarts/model.js";
 import { ScriptedState } from "./scripted-state.js";

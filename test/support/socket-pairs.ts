@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { HealthCheck } from "../../checks/check.js";
+import type { HealthCheck } from "../../agent/checks/check.js";
 import type { Observation } from "../../common/model/observation.js";
 
 /** Both ends of a Unix socket connection in this process. The check reads `near`, and the test writes to `far`. */

@@ -107,5 +107,5 @@ export const action = byType([
   notifyAction,
   commandAction,
 ]);
-/** One step of a trigger. Each type is implemented in `triggers/actions/`. */
+/** One step of a trigger. Each type is implemented in `common/triggers/actions/`. */
 export type ActionConfig = Exclude<ModelOf<typeof action>, { type: "command" }>;

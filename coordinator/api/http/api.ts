@@ -25,7 +25,7 @@ import { addLogRoute } from "./log.js";
 import { freshnessHeaders } from "./freshness-headers.js";
 import { toProtoRequest } from "./parse-request.js";
 import { sendProblem } from "./problem-details.js";
-import { addPrometheusDiscovery } from "./prometheus-discovery.js";
+import { addPrometheusDiscovery } from "../../../modules/discovery/coordinator/prometheus-discovery.js";
 import { ROUTES, methodOf } from "./routes.js";
 import type { Route } from "./routes.js";
 import { addSessionRoutes } from "./session.js";

@@ -8,7 +8,7 @@ import type { AppliedEntry } from "../../replica/replica.js";
 import { quorumStatusOf } from "../../members/tier-health.js";
 import { kubernetesConditions } from "../../state/tier/conditions.js";
 import type { ControlContext } from "../context.js";
-import { addFailoverMetrics } from "./failover-metrics.js";
+import { addFailoverMetrics } from "../../../modules/redis/api/failover-metrics.js";
 import { gaugesIn, METRIC_PREFIX } from "./gauges.js";
 import { addMeasurementMetrics } from "./measurement-metrics.js";
 

@@ -11,8 +11,8 @@ import { readExpiry, readReason } from "../rpc/reason-and-expiry.js";
 import { agentViews } from "../views/agent.js";
 import { drainWarnings } from "../views/drain-status.js";
 import { drainedNodeView } from "../views/host-drain.js";
-import { agentRemoval, removeAfterSwitchovers } from "./primary-removal.js";
-import { readDrainTimeout } from "./restart-methods.js";
+import { agentRemoval, removeAfterSwitchovers } from "../../../modules/redis/api/primary-removal.js";
+import { readDrainTimeout } from "../../../modules/restart/restart-methods.js";
 
 type AgentMethods = ControlHandlers<"listAgents" | "removeAgent" | "drainAgent" | "undrainAgent">;
 

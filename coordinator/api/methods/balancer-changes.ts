@@ -1,6 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
-import { SHUTDOWN_TIMEOUT_PATTERN } from "../../../appliers/shutdown-timeout.js";
+import { SHUTDOWN_TIMEOUT_PATTERN } from "../../../agent/appliers/shutdown-timeout.js";
 import { displayText } from "../../../common/model/file-texts.js";
 import type { BalancerChangeSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { predictApplyMethod } from "../../deliver/apply-method.js";

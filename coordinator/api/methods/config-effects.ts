@@ -7,7 +7,7 @@ import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import { commaList } from "../../../common/text/name-list.js";
 import { counted } from "../../../common/text/plural.js";
-import { removableServers } from "../../decide/pools/plan.js";
+import { removableServers } from "../../../modules/pools/plan.js";
 import type { BalancerSyncStatus } from "../../deliver/sync-status.js";
 import type { DeclarationEffects } from "../../fleet/declarations.js";
 import type { NodeRecord, StateView } from "../../state/model.js";

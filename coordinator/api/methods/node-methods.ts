@@ -11,7 +11,7 @@ import type { Requester } from "../../state/requests.js";
 import { clusterNodes } from "../../state/state.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { selectNodes, readNodeRef, requireCluster, requireNode } from "../rpc/lookup.js";
-import { nodeRemoval, removeAfterSwitchovers } from "./primary-removal.js";
+import { nodeRemoval, removeAfterSwitchovers } from "../../../modules/redis/api/primary-removal.js";
 import { requesterOf, oncePerRequest, proposeFor } from "../rpc/propose.js";
 import { readExpiry, readReason } from "../rpc/reason-and-expiry.js";
 import { requireFeature } from "../rpc/feature-gate.js";

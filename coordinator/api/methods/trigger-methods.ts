@@ -5,7 +5,11 @@ import type { ActionConfig } from "../../../common/config/schema/action.js";
 import type { TriggerConfig } from "../../../common/config/schema/trigger.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { TriggerActionSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import { describeAction, describeAgentCommand, isMessageAction } from "../../../triggers/describe-action.js";
+import {
+  describeAction,
+  describeAgentCommand,
+  isMessageAction,
+} from "../../../common/triggers/describe-action.js";
 import { previewCommand } from "../../state/machine.js";
 import type { RunRecord, StateView } from "../../state/model.js";
 import { hostsOf } from "../../state/triggers/host-runs.js";
@@ -107,7 +111,7 @@ async function testAction(
 ): Promise<MessageInitShape<typeof TriggerActionSchema>> {
   const summary = describeAction(action);
   if (!isMessageAction(action)) return skipped(summary);
-  const { runAction } = await import("../../../triggers/run-action.js");
+  const { runAction } = await import("../../../common/triggers/run-action.js");
   const timeoutMs = Math.min(action.timeoutMs, TEST_MAX_MS);
   const { isSuccess, outputTail, error } = await runAction(
     { ...action, timeoutMs },

@@ -1,6 +1,6 @@
 /** The problems of agents. A report counts only while its agent is connected, because nothing else would withdraw it. */
 import { groupBy } from "../../../common/group-by.js";
-import { refusedWritesWarning } from "../../../common/model/refused-writes.js";
+import { refusedWritesWarning } from "../../../modules/discovery/consul/refused-writes-warning.js";
 import { describeObstacle } from "../../fleet/declaration-rules.js";
 import { counted } from "../../../common/text/plural.js";
 import type { AgentRecord } from "../../state/model.js";

@@ -4,7 +4,7 @@ import { test } from "node:test";
 
 import { ALL_WELL, ScriptedRestart } from "../../../test/support/scripted-restart.js";
 import { ScriptedState } from "../../../test/support/scripted-state.js";
-import { summarizeCheckedRoles } from "../../failover/replication-summary.js";
+import { summarizeCheckedRoles } from "../../../modules/redis/failover/replication-summary.js";
 import { placeNodesByRole } from "../../render/by-role.js";
 import { clusterAvailability } from "../../state/availability/status.js";
 import { clusterNodes } from "../../state/state.js";

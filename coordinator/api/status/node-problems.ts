@@ -13,8 +13,12 @@ import { heldStateOf, isActive, nodeCounts } from "../../state/state.js";
 import { checkedRoleProblems } from "./checked-role-problems.js";
 import { consequenceOfState } from "./consequences.js";
 import type { ControlContext, Problem } from "../context.js";
-import { checkLoginProblems } from "./login-problems.js";
-import { failoverProblems, fenceProblems, replicaProblems } from "./role-problems.js";
+import { checkLoginProblems } from "../../../modules/redis/api/login-problems.js";
+import {
+  failoverProblems,
+  fenceProblems,
+  replicaProblems,
+} from "../../../modules/redis/api/role-problems.js";
 import { listAddresses, outageProblemsOf, splitBrainProblems } from "./outage-problems.js";
 import { rotationReasonText } from "./rotation-text.js";
 import { unconfirmedNodeProblems } from "./unobserved-problems.js";

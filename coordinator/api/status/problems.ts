@@ -1,7 +1,7 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import { ABSTAIN_LEVEL } from "../../../common/model/assignment.js";
-import type { Schedule } from "../../../checks/schedule.js";
+import type { Schedule } from "../../../agent/checks/schedule.js";
 import type { ObservedProblem } from "../../members/tier-health.js";
 import { kubernetesConditions } from "../../state/tier/conditions.js";
 import type { ControlContext, Problem } from "../context.js";
@@ -11,7 +11,7 @@ import { drainProblems, restartProblems } from "./maintenance-problems.js";
 import { mergeProblems } from "./merge-problems.js";
 import { movedHostProblems } from "./moved-hosts.js";
 import { nodeProblems } from "./node-problems.js";
-import { poolProblems } from "./pool-text.js";
+import { poolProblems } from "../../../modules/pools/pool-text.js";
 import { sinceField } from "./since-field.js";
 import { uncheckableNodeProblems } from "./uncheckable-nodes.js";
 import { uncheckedFailoverProblems, unreportedProblems } from "./unobserved-problems.js";

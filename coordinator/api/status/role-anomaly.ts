@@ -4,7 +4,7 @@ import { formatSpan } from "../../../common/text/duration.js";
 import { formatAddress, parseAddress } from "../../../common/model/address.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { Facts } from "../../../common/model/observation.js";
-import { FENCE_ADDR } from "../../../redis/status.js";
+import { FENCE_ADDR } from "../../../common/redis/status.js";
 import { isForeignNode } from "../../state/failover/failovers.js";
 import { primaryClaimants, primaryRecord } from "../../state/failover/primary.js";
 import type { NodeRecord } from "../../state/model.js";

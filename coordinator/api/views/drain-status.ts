@@ -1,11 +1,11 @@
 /** Which proxies and clients may still use a draining node. Only the leader receives the proxies' reports. */
-import { shutdownTimeoutMsIn } from "../../../appliers/shutdown-timeout.js";
+import { shutdownTimeoutMsIn } from "../../../agent/appliers/shutdown-timeout.js";
 import { parseAddress } from "../../../common/model/address.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { formatDuration } from "../../../common/text/duration.js";
 import type { AgentSession } from "../../fleet/fleet.js";
 import { serverName } from "../../render/haproxy/server-line.js";
-import type { DrainStatus } from "../../restart/view.js";
+import type { DrainStatus } from "../../../modules/restart/view.js";
 import type { NodeRecord } from "../../state/model.js";
 import { clusterConfig, clusterNodes } from "../../state/state.js";
 import type { ControlContext } from "../context.js";

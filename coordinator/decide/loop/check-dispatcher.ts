@@ -1,5 +1,5 @@
 /** Assigns the nodes that this coordinator checks itself, and sends probe requests to its schedule and to agents. */
-import type { Schedule } from "../../../checks/schedule.js";
+import type { Schedule } from "../../../agent/checks/schedule.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import type { Replica } from "../../replica/replica.js";

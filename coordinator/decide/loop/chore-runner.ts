@@ -7,7 +7,7 @@ import { scanPauseMs } from "../../fleet/fleet.js";
 import type { Fleet } from "../../fleet/fleet.js";
 import { agentChores, nodeChores } from "../housekeeping.js";
 import type { Chore } from "../housekeeping.js";
-import { poolChores } from "../pools/plan.js";
+import { poolChores } from "../../../modules/pools/plan.js";
 import type { AgentAbsences } from "./agent-absences.js";
 
 type ChoreRunnerOptions = {

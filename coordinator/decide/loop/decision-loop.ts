@@ -2,7 +2,7 @@
  * Drives the decider: feeds it reports and votes, and commits its decisions while this coordinator is the leader. The
  * same timer drives the check dispatcher and the leader's chores.
  */
-import type { Schedule } from "../../../checks/schedule.js";
+import type { Schedule } from "../../../agent/checks/schedule.js";
 import type { Clock } from "../../../common/async/clock.js";
 import { messageOf } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logging/logger.js";

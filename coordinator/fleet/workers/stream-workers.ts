@@ -13,7 +13,7 @@ type StreamWorkersOptions = WorkerOptions & {
   readonly clock: Clock;
 };
 
-/** The number of agents that a coordinator can handle alone, and that each worker can (bench/fleet.ts). */
+/** The number of agents that a coordinator can handle alone, and that each worker can (test/bench/fleet.ts). */
 const AGENTS_PER_WORKER = 2_000;
 /** A fixed delay after a worker failed to start. Meanwhile agents are served without it. */
 const RESTART_BACKOFF = { firstMs: 5_000, maxMs: 5_000 };

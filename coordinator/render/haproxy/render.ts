@@ -1,6 +1,6 @@
 import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
 import { assertNever } from "../../../common/errors.js";
-import type { RenderedFile } from "../../../appliers/applier.js";
+import type { RenderedFile } from "../../../agent/appliers/applier.js";
 import { withAlpn } from "../../../common/config/proxies/alpn.js";
 import { protocolOf } from "../../../common/config/proxies/protocol.js";
 import type { Protocol } from "../../../common/config/proxies/protocol.js";

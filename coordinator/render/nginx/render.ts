@@ -1,4 +1,4 @@
-import type { RenderedFile } from "../../../appliers/applier.js";
+import type { RenderedFile } from "../../../agent/appliers/applier.js";
 import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
 import { assertNever } from "../../../common/errors.js";
 import { generationOf } from "../../../common/model/generation.js";

@@ -9,7 +9,7 @@ import { generationOf } from "../../../common/model/generation.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { TEMPLATE_LIMITS } from "../../../common/template/limits.js";
 import { CheckedContext } from "../../../common/template/unknown-properties.js";
-import type { RenderedFile } from "../../../appliers/applier.js";
+import type { RenderedFile } from "../../../agent/appliers/applier.js";
 import type { BalancerView, ClusterSlice, NodeSlice } from "../balancer-view.js";
 import { renderErrorsOf } from "../problems.js";
 import type { Rendering } from "../rendering.js";

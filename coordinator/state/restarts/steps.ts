@@ -1,4 +1,4 @@
-/** The command with which the leader advances a rolling restart. coordinator/restart/plan.ts chooses the steps. */
+/** The command with which the leader advances a rolling restart. modules/restart/plan.ts chooses the steps. */
 import { MAX_RESTART_OUTPUT_TAIL } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";

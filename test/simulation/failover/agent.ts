@@ -1,9 +1,9 @@
 import { create } from "@bufbuild/protobuf";
 import type { Logger } from "../../../common/logging/logger.js";
 import type { CheckConfig } from "../../../common/config/checks/index.js";
-import { decodeLeaseRequest, encodeLease, encodeLeaseRequest } from "../../../common/wire/lease.js";
-import type { FenceChange } from "../../../agent/fencing/fencer-runner.js";
-import { Fencers } from "../../../agent/fencing/fencers.js";
+import { decodeLeaseRequest, encodeLease, encodeLeaseRequest } from "../../../modules/redis/wire/lease.js";
+import type { FenceChange } from "../../../modules/redis/fencing/fencer-runner.js";
+import { Fencers } from "../../../modules/redis/fencing/fencers.js";
 import type { LeaseRequest, LeaseResponse } from "../../../common/model/lease.js";
 import { LeaseRequestSchema, LeaseSchema } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { SimulatedRedisConnection } from "./redis-connection.js";

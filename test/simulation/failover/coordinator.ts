@@ -6,7 +6,7 @@ import { nodeKey } from "../../../common/model/node.js";
 import { VERSION } from "../../../common/version.js";
 import { agentChores } from "../../../coordinator/decide/housekeeping.js";
 import type { AgentSessionInfo } from "../../../coordinator/decide/housekeeping.js";
-import { FailoverManager } from "../../../coordinator/failover/failover-manager.js";
+import { FailoverManager } from "../../../modules/redis/failover/failover-manager.js";
 import { fencingPolicyOf } from "../../../coordinator/fleet/assignment.js";
 import type { AgentSession, FleetListener } from "../../../coordinator/fleet/fleet.js";
 import type { NodeRecord } from "../../../coordinator/state/model.js";

@@ -7,9 +7,9 @@ import type { MutatedSource } from "../mutant-tree.js";
 
 type Mutant = readonly [name: string, file: string, from: string, to: string];
 
-const FAILOVER = "coordinator/failover";
-const FENCING = "agent/fencing";
-const SAFETY = "redis/safety";
+const FAILOVER = "modules/redis/failover";
+const FENCING = "modules/redis/fencing";
+const SAFETY = "modules/redis/safety";
 
 export const MUTANTS: readonly Mutant[] = [
   [
@@ -26,7 +26,7 @@ export const MUTANTS: readonly Mutant[] = [
   ],
   [
     "a restarted server finishes a full sync",
-    "redis/driver.ts",
+    "modules/redis/client/driver.ts",
     '"KILL", "TYPE", "replica"',
     '"SETNAME", "x"',
   ],
@@ -125,7 +125,7 @@ export const MUTANTS: readonly Mutant[] = [
   ],
   [
     "a busy primary counts as stuck",
-    "agent/fencing/local-redis.ts",
+    "modules/redis/fencing/local-redis.ts",
     `< TIMING.secondMs ? "busy"`,
     `< TIMING.secondMs ? "stuck"`,
   ],

@@ -1,6 +1,6 @@
 /** The commands that coordinators and agents send to a simulated server. */
-import { ReplyError } from "../../../redis/resp/reply-reader.js";
-import type { RedisReply } from "../../../redis/resp/reply-reader.js";
+import { ReplyError } from "../../../common/redis/resp/reply-reader.js";
+import type { RedisReply } from "../../../common/redis/resp/reply-reader.js";
 import { infoReply, roleReply } from "./redis-info.js";
 import type { InfoSource } from "./redis-info.js";
 

@@ -1,7 +1,7 @@
-import { ConnectionError } from "../../../redis/resp/connection-error.js";
-import type { RedisSocket } from "../../../redis/resp/connection.js";
-import { ReplyError } from "../../../redis/resp/reply-reader.js";
-import type { RedisReply } from "../../../redis/resp/reply-reader.js";
+import { ConnectionError } from "../../../common/redis/resp/connection-error.js";
+import type { RedisSocket } from "../../../common/redis/resp/connection.js";
+import { ReplyError } from "../../../common/redis/resp/reply-reader.js";
+import type { RedisReply } from "../../../common/redis/resp/reply-reader.js";
 import type { FailoverNetwork } from "./network.js";
 import type { SimulatedProcess } from "./process.js";
 import type { ClientSession } from "./redis-commands.js";

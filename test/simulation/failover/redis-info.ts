@@ -1,5 +1,5 @@
 /** The replies to INFO and ROLE. Source: `genRedisInfoString` and `roleCommand` in Redis 7.0. */
-import type { RedisReply } from "../../../redis/resp/reply-reader.js";
+import type { RedisReply } from "../../../common/redis/resp/reply-reader.js";
 import { WRITE_BYTES } from "./redis-replication.js";
 import type { ReplicationHost } from "./redis-replication.js";
 

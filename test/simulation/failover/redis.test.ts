@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { parseInfo } from "../../../redis/info-text.js";
+import { parseInfo } from "../../../common/redis/info-text.js";
 import type { Persistence } from "./redis-disk.js";
 import { infoReply } from "./redis-info.js";
 import { DETACHED } from "./redis.js";

@@ -6,7 +6,7 @@ import { nextTurn } from "../../../common/async/next-turn.js";
 import { seededRandom } from "../../support/seeded-random.js";
 import type { Random } from "../../../common/async/random.js";
 import { VirtualClock } from "../../support/virtual-clock.js";
-import type { FailoverProblem } from "../../../coordinator/failover/view.js";
+import type { FailoverProblem } from "../../../modules/redis/failover/view.js";
 import type { Command } from "../../../coordinator/state/commands.js";
 import { failoverInProgress } from "../../../coordinator/state/failover/failovers.js";
 import { failoverPolicyOf, primaryRecord } from "../../../coordinator/state/failover/primary.js";

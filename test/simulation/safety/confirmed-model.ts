@@ -2,13 +2,13 @@
  * Redis servers without time, with the real roster and the real gate in a leader that has no policy: it promotes any server
  * that the gate lets it. The leader may reach any subset of the servers, and nothing stops a primary that it cannot reach.
  */
-import type { ConfirmationFacts } from "../../../redis/safety/confirmed.js";
-import { clear } from "../../../redis/safety/gate.js";
-import { epochsOf } from "../../../redis/safety/history.js";
-import type { Lineage } from "../../../redis/safety/history.js";
-import { stepRoster } from "../../../redis/safety/roster.js";
-import type { RollCall, RosterState } from "../../../redis/safety/roster.js";
-import type { ServerStatus } from "../../../redis/status.js";
+import type { ConfirmationFacts } from "../../../modules/redis/safety/confirmed.js";
+import { clear } from "../../../modules/redis/safety/gate.js";
+import { epochsOf } from "../../../modules/redis/safety/history.js";
+import type { Lineage } from "../../../modules/redis/safety/history.js";
+import { stepRoster } from "../../../modules/redis/safety/roster.js";
+import type { RollCall, RosterState } from "../../../modules/redis/safety/roster.js";
+import type { ServerStatus } from "../../../common/redis/status.js";
 import { aStatus } from "../../support/failover-views.js";
 
 /** What a server has after a restart. `durable` is a whole AOF, and `old` files lack the last write. */

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { stepRoster } from "../../../redis/safety/roster.js";
+import { stepRoster } from "../../../modules/redis/safety/roster.js";
 import { longTest } from "../../support/effort.js";
 import { ConfirmedModel, RULES } from "./confirmed-model.js";
 import type { Bounds, Rules, World } from "./confirmed-model.js";

@@ -2,9 +2,9 @@
  * Three servers in coarse time, with the real fencer beside each and the real gate in a leader that has no policy: from a
  * given moment it promotes "b" as soon as the gate lets it, whether or not "a" works.
  */
-import { mayResume, nextTickMs, startFencer, stepFencer } from "../../../redis/safety/fencer.js";
-import type { FencerEvent, FencerState } from "../../../redis/safety/fencer-model.js";
-import type { WriterFacts, clear } from "../../../redis/safety/gate.js";
+import { mayResume, nextTickMs, startFencer, stepFencer } from "../../../modules/redis/safety/fencer.js";
+import type { FencerEvent, FencerState } from "../../../modules/redis/safety/fencer-model.js";
+import type { WriterFacts, clear } from "../../../modules/redis/safety/gate.js";
 import { aStatus } from "../../support/failover-views.js";
 
 export const STEP_MS = 100;

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { clear } from "../../../redis/safety/gate.js";
-import type { WriterFacts } from "../../../redis/safety/gate.js";
+import { clear } from "../../../modules/redis/safety/gate.js";
+import type { WriterFacts } from "../../../modules/redis/safety/gate.js";
 import { longTest } from "../../support/effort.js";
 import { FAULT_KINDS, SafetyModel } from "./model.js";
 import type { Fault, Run } from "./model.js";

@@ -2,7 +2,7 @@ import type { Clock } from "../../../common/async/clock.js";
 import { silentLogger } from "../../../common/logging/logger.js";
 import { TriggerRuns } from "../../../agent/trigger-runs.js";
 import type { AgentSession, Fleet, FleetListener } from "../../../coordinator/fleet/fleet.js";
-import type { RunEnd } from "../../../triggers/order.js";
+import type { RunEnd } from "../../../common/triggers/order.js";
 import { connectTcp } from "../failover/tcp.js";
 import type { Pipe } from "../failover/tcp.js";
 import type { FailoverNetwork } from "../failover/network.js";

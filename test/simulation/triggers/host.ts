@@ -1,9 +1,9 @@
 import type { Clock } from "../../../common/async/clock.js";
 import type { Random } from "../../../common/async/random.js";
 import type { Keeper } from "../../../coordinator/triggers/runner.js";
-import { EMPTY_OUTCOME } from "../../../triggers/actions/action.js";
-import type { ActionOutcome } from "../../../triggers/actions/action.js";
-import type { RunAttempt } from "../../../triggers/run-notes.js";
+import { EMPTY_OUTCOME } from "../../../common/triggers/actions/action.js";
+import type { ActionOutcome } from "../../../common/triggers/actions/action.js";
+import type { RunAttempt } from "../../../common/triggers/run-notes.js";
 import type { SimulatedProcess } from "../failover/process.js";
 
 const SUCCEEDED: ActionOutcome = { ...EMPTY_OUTCOME, exitCode: 0 };

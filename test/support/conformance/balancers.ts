@@ -5,8 +5,8 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 
-import { staticConfig } from "../../../appliers/envoy/validate.js";
-import { hostLines } from "../../../appliers/nginx/host-lines.js";
+import { staticConfig } from "../../../agent/appliers/envoy/validate.js";
+import { hostLines } from "../../../agent/appliers/nginx/host-lines.js";
 import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
 import type { EnvoyResources } from "../../../common/model/envoy-resources.js";
 import type { BalancerView, ClusterSlice } from "../../../coordinator/render/balancer-view.js";

@@ -1,7 +1,7 @@
 /** Failovers that wait because of the network or of timing, and end when the operator follows the hint. */
 import assert from "node:assert/strict";
 
-import type { FailoverProblem } from "../../../../coordinator/failover/view.js";
+import type { FailoverProblem } from "../../../../modules/redis/failover/view.js";
 import { stopCoordinators } from "../harmless-faults.js";
 import { killPod, partition, powerOff, stallRedis } from "../host-faults.js";
 import type { SimulatedRedis } from "../redis.js";

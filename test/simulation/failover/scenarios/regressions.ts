@@ -1,7 +1,7 @@
 /** Deterministic regression scenarios, most of them for bugs that the random simulation found. */
 import assert from "node:assert/strict";
 
-import { FENCE_ADDR } from "../../../../redis/status.js";
+import { FENCE_ADDR } from "../../../../common/redis/status.js";
 import { nodeKey } from "../../../../common/model/node.js";
 import { encodeCommand } from "../../../../coordinator/state/codec.js";
 import { BY_AUTO_FAILOVER } from "../../../../common/model/failover.js";

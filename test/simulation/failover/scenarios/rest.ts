@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { mock } from "node:test";
 
-import { CyclePacer } from "../../../../coordinator/failover/cycle-pacer.js";
+import { CyclePacer } from "../../../../modules/redis/failover/cycle-pacer.js";
 import { primaryRecord } from "../../../../coordinator/state/failover/primary.js";
-import { RedisDriver } from "../../../../redis/driver.js";
+import { RedisDriver } from "../../../../modules/redis/client/driver.js";
 import { partition, stallAgent } from "../host-faults.js";
 import type { SimulatedRedis } from "../redis.js";
 import { quickScenario } from "../scenario.js";

@@ -1,0 +1,113 @@
+import type { Clock } from "../../../common/async/clock.js";
+import { withAnySignal } from "../../../common/async/any-signal.js";
+import { serialQueue } from "../../../common/async/serial-queue.js";
+import type { ApplyOutcome, Bundle, FencingToken } from "../applier.js";
+
+export type ApplyQueueOptions = {
+  readonly clock: Clock;
+  /** Debounce time: a non-urgent bundle is applied once no further bundle has arrived for this long. */
+  readonly quietMs: number;
+  /** The longest total debounce time, counted from the first bundle. */
+  readonly quietMaxMs: number;
+  readonly execute: (bundle: Bundle, signal: AbortSignal) => Promise<ApplyOutcome>;
+};
+
+/** Applies one bundle at a time. Bundles that arrive in the meantime are coalesced, and only the newest is applied. */
+export interface ApplyQueue {
+  /** Resolves with the outcome of this bundle, or of the newer one that replaced it. */
+  submit(bundle: Bundle, signal: AbortSignal): Promise<ApplyOutcome>;
+  /** Runs `read` between two updates. */
+  whenIdle<Result>(read: () => Promise<Result>): Promise<Result>;
+  /** Whether another bundle is waiting behind the current one. */
+  hasNewer(): boolean;
+  /** Aborts when a bundle with a new primary is waiting, so that the current update stops waiting for its reload. */
+  preemption(): AbortSignal;
+}
+
+type PendingUpdate = {
+  bundle: Bundle;
+  isUrgent: boolean;
+  readonly firstMs: number;
+  lastMs: number;
+  signal: AbortSignal;
+  readonly resolvers: ((outcome: ApplyOutcome) => void)[];
+};
+
+export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQueueOptions): ApplyQueue {
+  let waiting: PendingUpdate | null = null;
+  let isRunning = false;
+  const exclusively = serialQueue();
+  let debounceWakeup: AbortController | null = null;
+  let preemption = new AbortController();
+  /** The last update failed to apply a new primary, so no timer may delay the update that replaces it. */
+  let isPrimaryPending = false;
+
+  async function drain(): Promise<void> {
+    for (;;) {
+      await debounce();
+      const didApply = await exclusively(async () => {
+        const next = waiting;
+        waiting = null;
+        if (next === null) return false;
+        // The bundle with the new primary may have been replaced by a later one.
+        const hasNewPrimary = preemption.signal.aborted;
+        const bundle =
+          hasNewPrimary || isPrimaryPending ? { ...next.bundle, hasNewPrimary: true } : next.bundle;
+        preemption = new AbortController();
+        const outcome = await execute(bundle, next.signal);
+        isPrimaryPending = hasNewPrimary && outcome.error !== "";
+        for (const resolve of next.resolvers) resolve(outcome);
+        return true;
+      });
+      if (!didApply || waiting === null) break;
+    }
+    isRunning = false;
+  }
+
+  async function debounce(): Promise<void> {
+    while (waiting !== null && !waiting.isUrgent && !isPrimaryPending && !waiting.signal.aborted) {
+      const applyAtMs = Math.min(waiting.lastMs + quietMs, waiting.firstMs + quietMaxMs);
+      const waitMs = applyAtMs - clock.monotonicMs();
+      if (waitMs <= 0) return;
+      debounceWakeup = new AbortController();
+      await withAnySignal([debounceWakeup.signal, waiting.signal], (signal) => clock.sleep(waitMs, signal));
+    }
+  }
+
+  return {
+    submit: (bundle, signal) =>
+      new Promise((resolve) => {
+        const nowMs = clock.monotonicMs();
+        if (waiting === null) {
+          waiting = {
+            bundle,
+            isUrgent: bundle.isUrgent,
+            firstMs: nowMs,
+            lastMs: nowMs,
+            signal,
+            resolvers: [resolve],
+          };
+        } else {
+          if (!isOlderToken(bundle.fencing, waiting.bundle.fencing)) {
+            waiting.bundle = waiting.bundle.mustReload === true ? { ...bundle, mustReload: true } : bundle;
+            waiting.signal = signal;
+          }
+          waiting.isUrgent ||= bundle.isUrgent;
+          waiting.lastMs = nowMs;
+          waiting.resolvers.push(resolve);
+        }
+        if (bundle.hasNewPrimary === true) preemption.abort();
+        if (waiting.isUrgent) debounceWakeup?.abort();
+        if (isRunning) return;
+        isRunning = true;
+        void drain();
+      }),
+    whenIdle: exclusively,
+    hasNewer: () => waiting !== null,
+    preemption: () => preemption.signal,
+  };
+}
+
+export function isOlderToken(fencing: FencingToken, than: FencingToken): boolean {
+  return fencing.term < than.term || (fencing.term === than.term && fencing.index < than.index);
+}

@@ -1,0 +1,71 @@
+import type { Clock } from "../../../common/async/clock.js";
+import { raceDeadline } from "../../../common/async/deadline.js";
+import type { ProbeFinding } from "../check.js";
+import type { RedisSession } from "./session.js";
+
+/** The commands blocked by CLIENT PAUSE WRITE that checks are likely to use. Not a complete list. */
+const WRITE_COMMANDS: ReadonlySet<string> = new Set(
+  (
+    "APPEND DECR DECRBY DEL EVAL EVALSHA EXPIRE FCALL GETDEL GETEX GETSET HDEL HINCRBY HMSET HSET INCR INCRBY " +
+    "INCRBYFLOAT LPOP LPUSH LSET LTRIM MSET PERSIST PEXPIRE PFADD PSETEX PUBLISH RENAME RPOP RPUSH SADD SET " +
+    "SETEX SETNX SETRANGE SPOP SREM UNLINK XADD XTRIM ZADD ZINCRBY ZREM"
+  ).split(" "),
+);
+/** When to send the PING, and the earliest time to report a pause, as fractions of the timeout. */
+const PING_AT = 0.5;
+const CONCLUDE_AT = 0.85;
+/** Grace for the write after a late PING: a stalled server replies to both together, in either order. */
+const GRACE_AFTER_PING = 0.025;
+
+/** Whether CLIENT PAUSE WRITE blocks the command. */
+export function isWriteCommand(name: string): boolean {
+  return WRITE_COMMANDS.has(name.toUpperCase());
+}
+
+/**
+ * A server under CLIENT PAUSE WRITE, as in a failover, leaves a write pending just as a hung server does. While the
+ * reply is overdue, a PING on another connection distinguishes the two.
+ */
+export async function detectWritePause(options: {
+  /** The result of the commands in flight, which include a write. */
+  readonly write: Promise<ProbeFinding>;
+  readonly session: RedisSession;
+  readonly clock: Clock;
+  readonly timeoutMs: number;
+}): Promise<ProbeFinding> {
+  const { write, session, clock, timeoutMs } = options;
+  const settled = new AbortController();
+  const concludeAtMs = clock.monotonicMs() + timeoutMs * CONCLUDE_AT;
+  const detectPause = async (): Promise<ProbeFinding> => {
+    await clock.sleep(timeoutMs * PING_AT, settled.signal);
+    if (settled.signal.aborted) return write;
+    if (!(await respondsToPing(session))) return write;
+    const waitMs = Math.max(timeoutMs * GRACE_AFTER_PING, concludeAtMs - clock.monotonicMs());
+    const finding = await raceDeadline(clock, waitMs, write, null);
+    if (finding !== null) return finding;
+    return {
+      outcome: "degraded",
+      reason: "notWritable",
+      detail: "writes time out while PING works on another connection, probably because of CLIENT PAUSE",
+    };
+  };
+  try {
+    return await Promise.race([write, detectPause()]);
+  } finally {
+    settled.abort();
+  }
+}
+
+/** Sends PING on another connection. Never rejects. */
+async function respondsToPing(session: RedisSession): Promise<boolean> {
+  const borrowed = session.acquire();
+  try {
+    await borrowed.connection.open();
+    await borrowed.connection.send("PING", []);
+    return true;
+  } catch {
+    return false;
+  } finally {
+    borrowed.release();
+  }
+}

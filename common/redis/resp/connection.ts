@@ -1,0 +1,322 @@
+import { connect, type Socket } from "node:net";
+import { connect as connectTls, TLSSocket } from "node:tls";
+import { systemClock } from "../../async/clock.js";
+import type { Address } from "../../model/address.js";
+import { sendProxyHeader, type ProxyProtocol } from "../../net/proxy-header.js";
+import { sharedReads } from "../../net/shared-reads.js";
+import type { ClientTlsOptions } from "../../tls/client-options.js";
+import { certificateExpiryMs } from "../../tls/client-options.js";
+import { LOGIN_WARNINGS } from "../login-failure.js";
+import { ConnectionError, toConnectionError } from "./connection-error.js";
+import { encodeRequest } from "./encode-command.js";
+import { ReplyError, ReplyReader, type RedisReply } from "./reply-reader.js";
+
+export type RedisEndpoint = {
+  readonly address: Address;
+  readonly username: string | undefined;
+  /** Tried in order, newest first, because the server may still have an older one. Empty skips AUTH. */
+  readonly passwords: readonly string[];
+  readonly database: number;
+  readonly tls: ClientTlsOptions | undefined;
+  readonly proxyProtocol?: ProxyProtocol | false | undefined;
+  /** Proxy-safe mode: send only PING and the check's own commands, because Redis proxies disconnect on unknown ones. */
+  readonly isBrief: boolean;
+};
+
+/** The part of `RedisConnection` that tests replace. */
+export type RedisSocket = Pick<
+  RedisConnection,
+  "isOpen" | "isEnded" | "password" | "open" | "send" | "destroy" | "abort"
+> &
+  Partial<Pick<RedisConnection, "isConnected" | "peer" | "remoteIp" | "together">>;
+
+/** Identifies our connections in CLIENT LIST. */
+export const CLIENT_NAME = "clusterduck-check";
+/** Replaces the server's own text, which has more than 1,000 characters. */
+export const PROTECTED_MODE =
+  "DENIED by protected mode: the default user has no password, so the server accepts only loopback connections. Set requirepass, or that user's password in the aclfile if there is one";
+/** The connect timeout, in case the caller does not give up earlier. */
+const CONNECT_TIMEOUT_MS = 30_000;
+
+type InFlight = { readonly resolve: (reply: RedisReply) => void; readonly reject: (error: Error) => void };
+
+/**
+ * A minimal connection to one Redis server. A health check must see every failure, so it does not reconnect, queue,
+ * resend, or wait for a server that is loading. It uses RESP2, because HELLO would lengthen the handshake, and old
+ * servers and proxies do not support it.
+ */
+export class RedisConnection {
+  readonly #loadEndpoint: () => Promise<RedisEndpoint>;
+  readonly #onIdleLoss: () => void;
+  readonly #reader = new ReplyReader((reply) => this.#onReply(reply));
+  #onRawBytes: ((bytes: Buffer) => void) | null = null;
+  /** One per command in flight, oldest first. Redis replies in the same order. */
+  readonly #waiters: InFlight[] = [];
+  #socket: Socket | null = null;
+  /** The TCP socket, which is below `#socket` with TLS. Null for a Unix socket. */
+  #tcp: Socket | null = null;
+  #opening: Promise<void> | null = null;
+  #failure: ConnectionError | null = null;
+  #isConnected = false;
+  #isOpen = false;
+  #isEnded = false;
+  /** A problem found during the handshake that does not make the server unhealthy. */
+  warning: string | null = null;
+  /** When the server's certificate expires, in Unix milliseconds. Null without TLS. */
+  certificateEndMs: number | null = null;
+  /** The password that the server accepted. Undefined if it needs none. */
+  password: string | undefined;
+  /** Whether the server is on this host. Null until its kernel accepts the connection, which precedes TLS. */
+  peer: "local" | "remote" | null = null;
+  remoteIp: string | undefined;
+  #isBrief = false;
+
+  /**
+   * @param load Reads the endpoint, with its password and TLS files, when the connection opens.
+   * @param onIdleLoss Called when the server closes the connection while no command is in flight.
+   */
+  constructor(load: () => Promise<RedisEndpoint>, onIdleLoss: () => void) {
+    this.#loadEndpoint = load;
+    this.#onIdleLoss = onIdleLoss;
+  }
+
+  /** Connected, and the handshake is complete. */
+  get isOpen(): boolean {
+    return this.#isOpen && !this.#isEnded;
+  }
+
+  /** The server accepted the connection. Stays true after it closes. */
+  get isConnected(): boolean {
+    return this.#isConnected;
+  }
+
+  get isBrief(): boolean {
+    return this.#isBrief;
+  }
+
+  /** The number of commands in flight. */
+  get pending(): number {
+    return this.#waiters.length;
+  }
+
+  get isEnded(): boolean {
+    return this.#isEnded;
+  }
+
+  /**
+   * Connects, authenticates and selects the database. Idempotent.
+   * @throws ConnectionError, ReplyError if the handshake is rejected, or ClusterduckError for an unreadable file.
+   */
+  open(): Promise<void> {
+    this.#opening ??= this.#connect();
+    return this.#opening;
+  }
+
+  /** Sends a command on an open connection. @throws ConnectionError, or the server's ReplyError. */
+  send(name: string, args: readonly string[]): Promise<RedisReply> {
+    return this.sendBytes(encodeRequest(name, args));
+  }
+
+  /** Like `send`, for a command that is encoded once and sent repeatedly. */
+  sendBytes(command: Buffer): Promise<RedisReply> {
+    return new Promise((resolve, reject) => {
+      const socket = this.#socket;
+      if (socket === null || this.#isEnded || this.#failure !== null) return reject(this.#closeReason());
+      if (this.#waiters.length === 0) this.#reader.resetLimit();
+      this.#waiters.push({ resolve, reject });
+      socket.write(command);
+    });
+  }
+
+  /** Writes all commands that `send` sends with one system call, so that the server wakes up once. */
+  together<Result>(send: () => Result): Result {
+    this.#socket?.cork();
+    try {
+      return send();
+    } finally {
+      this.#socket?.uncork();
+    }
+  }
+
+  /** Lets the caller write commands and parse replies itself. `onBytes` must copy what it keeps. */
+  takeOver(onBytes: (bytes: Buffer) => void): Socket {
+    if (this.#socket === null || !this.isOpen) throw this.#closeReason();
+    this.#onRawBytes = onBytes;
+    return this.#socket;
+  }
+
+  /** Closes the connection now. Commands in flight reject with `reason` or a default error. Idempotent. */
+  destroy(reason: ConnectionError | null = null): void {
+    if (this.#isEnded) return;
+    this.#failure ??= reason;
+    this.#isEnded = true;
+    this.#socket?.destroy();
+    this.#rejectAll();
+  }
+
+  /**
+   * Like `destroy`, but discards the commands that have not reached the server's host. After a normal close the kernel
+   * keeps sending them, so they would run when a partition ends.
+   */
+  abort(reason: ConnectionError | null = null): void {
+    if (this.#waiters.length > 0 && !this.#isEnded) this.#tcp?.resetAndDestroy();
+    this.destroy(reason);
+  }
+
+  async #connect(): Promise<void> {
+    try {
+      const endpoint = await this.#loadEndpoint();
+      if (this.#isEnded) throw this.#closeReason();
+      await this.#openSocket(endpoint);
+      await this.#handshake(endpoint);
+      if (this.#failure !== null) throw this.#failure;
+      this.#isOpen = true;
+    } catch (thrown) {
+      this.destroy();
+      throw thrown;
+    }
+  }
+
+  /** Resolves when commands can be sent. */
+  #openSocket({ address, tls, proxyProtocol }: RedisEndpoint): Promise<void> {
+    const target =
+      address.kind === "tcp" ? { host: address.host, port: address.port } : { path: address.path };
+    const onBytes = (bytes: Buffer): void => this.#onBytes(bytes);
+    const plain = connect(tls === undefined ? { onread: sharedReads(onBytes), ...target } : target);
+    const onError = (error: Error): void => void (this.#failure ??= toConnectionError(error));
+    // Stored first, because `connectTls` throws on an invalid key.
+    this.#socket = sendProxyHeader(plain, proxyProtocol).on("error", onError);
+    const socket =
+      tls === undefined
+        ? plain
+        : connectTls({ ...target, ...tls, socket: plain })
+            .on("data", onBytes)
+            .on("error", onError);
+    this.#socket = socket;
+    this.#tcp = address.kind === "tcp" ? plain : null;
+    plain.setNoDelay(true);
+    // Cleared once connected, because the listeners would retain the deadline for as long as the socket is open.
+    let cancelDeadline: (() => void) | null = systemClock.deadline(CONNECT_TIMEOUT_MS, () =>
+      this.destroy(toConnectionError(Object.assign(new Error("connect ETIMEDOUT"), { code: "ETIMEDOUT" }))),
+    );
+    plain.once("connect", () => {
+      const { localAddress, remoteAddress } = plain;
+      this.remoteIp = remoteAddress;
+      this.peer = localAddress === remoteAddress || remoteAddress?.startsWith("127.") ? "local" : "remote";
+    });
+    socket.on("end", () => socket.destroy());
+    return new Promise((resolve, reject) => {
+      socket.once(tls === undefined ? "connect" : "secureConnect", () => {
+        cancelDeadline?.();
+        cancelDeadline = null;
+        this.#isConnected = true;
+        if (socket instanceof TLSSocket)
+          this.certificateEndMs = certificateExpiryMs(socket.getPeerCertificate());
+        resolve();
+      });
+      socket.on("close", () => {
+        cancelDeadline?.();
+        this.#onClose();
+        reject(this.#closeReason());
+      });
+    });
+  }
+
+  #onBytes(bytes: Buffer): void {
+    if (this.#isEnded) return;
+    if (this.#onRawBytes !== null) return this.#onRawBytes(bytes);
+    try {
+      this.#reader.push(bytes);
+    } catch (thrown) {
+      // After a protocol error the rest of the stream cannot be parsed.
+      this.destroy(toConnectionError(thrown));
+    }
+  }
+
+  #onReply(received: RedisReply): void {
+    const isProtected = received instanceof ReplyError && /^DENIED .*protected mode/.test(received.message);
+    const reply = isProtected ? new ReplyError(PROTECTED_MODE) : received;
+    const waiter = this.#waiters.shift();
+    if (waiter === undefined) {
+      // A server that has reached maxclients sends an unsolicited error.
+      const text = reply instanceof ReplyError ? reply.message : JSON.stringify(reply).slice(0, 120);
+      throw new ConnectionError("protocol", text);
+    }
+    if (reply instanceof ReplyError) waiter.reject(reply);
+    else waiter.resolve(reply);
+  }
+
+  #onClose(): void {
+    const isIdleLoss = this.isOpen && this.#waiters.length === 0;
+    this.#isEnded = true;
+    this.#rejectAll();
+    if (isIdleLoss) this.#onIdleLoss();
+  }
+
+  #rejectAll(): void {
+    for (const { reject } of this.#waiters.splice(0)) reject(this.#closeReason());
+  }
+
+  async #handshake(endpoint: RedisEndpoint): Promise<void> {
+    const { passwords, database, isBrief } = endpoint;
+    this.#isBrief = isBrief;
+    // A server that rejects a connection sends the reason and closes it. A second write would fail before that is read.
+    this.#socket?.cork();
+    queueMicrotask(() => this.#socket?.uncork());
+    const steps: Promise<unknown>[] = [];
+    if (passwords.length > 0) {
+      const authentication = this.#authenticate(endpoint);
+      // Do not pipeline: commands sent after a rejected password would fail too.
+      if (passwords.length > 1) await authentication;
+      steps.push(authentication);
+    }
+    if (database !== 0) steps.push(this.send("SELECT", [String(database)]));
+    steps.push(
+      (isBrief ? this.send("PING", []) : this.send("CLIENT", ["SETNAME", CLIENT_NAME])).catch(
+        (thrown: unknown) => {
+          // A rejected SETNAME is harmless, unless the server rejects the connection itself.
+          if (!(thrown instanceof ReplyError) || isRefusalToConnect(thrown.message)) throw thrown;
+          if (thrown.message.startsWith("NOAUTH")) this.warning = LOGIN_WARNINGS.missing;
+        },
+      ),
+    );
+    const results = await Promise.allSettled(steps);
+    const refused = results.find((result) => result.status === "rejected");
+    if (refused !== undefined) throw refused.reason;
+  }
+
+  async #authenticate({ username, passwords }: RedisEndpoint): Promise<void> {
+    for (const [index, password] of passwords.entries()) {
+      try {
+        await this.send("AUTH", username === undefined ? [password] : [username, password]);
+        this.password = password;
+        if (index > 0) this.warning = "the server rejects the newest password and still accepts an older one";
+        return;
+      } catch (thrown) {
+        const isRefused = thrown instanceof ReplyError && /WRONGPASS|invalid password/.test(thrown.message);
+        if (!isRefused || index === passwords.length - 1) return this.#tolerateOpenServer(thrown);
+      }
+    }
+  }
+
+  /** An unnecessary password only causes a warning, because the server works. */
+  #tolerateOpenServer(thrown: unknown): void {
+    const isUnneeded =
+      thrown instanceof ReplyError &&
+      /^ERR .*(without any password configured|no password is set)/.test(thrown.message);
+    if (!isUnneeded) throw thrown;
+    this.warning = LOGIN_WARNINGS.unneeded;
+  }
+
+  /** The first known cause of the failure. */
+  #closeReason(): ConnectionError {
+    return this.#failure ?? new ConnectionError("closed", "the server closed the connection");
+  }
+}
+
+/** Redis sends these errors in place of any reply when it rejects the connection itself. */
+export function isRefusalToConnect(message: string): boolean {
+  return (
+    /max number of clients( \+ cluster connections)? reached/i.test(message) || message.startsWith("DENIED")
+  );
+}

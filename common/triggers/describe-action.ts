@@ -1,0 +1,26 @@
+import type { ActionConfig, AgentCommand } from "../config/schema/action.js";
+import { hasSecrets } from "../config/secrets/masks.js";
+import { originOf } from "./actions/without-secrets.js";
+
+/** Describes an action in one line, without secrets, for any user who may view the cluster. */
+export function describeAction(action: ActionConfig): string {
+  switch (action.type) {
+    case "shell":
+      return `shell: ${action.commands.map((command) => (hasSecrets(command) ? "(secret)" : command)).join("; ")}`;
+    case "module":
+      return `module: ${action.path}`;
+    case "webhook":
+      return `webhook: ${originOf(action.url)}`;
+    case "notify":
+      return `notify: ${action.via}`;
+  }
+}
+
+export function describeAgentCommand({ name }: AgentCommand): string {
+  return `command: ${name}`;
+}
+
+/** Whether the action only sends a message. Such an action is cheap, and safe to run with a test event. */
+export function isMessageAction({ type }: ActionConfig): boolean {
+  return type === "webhook" || type === "notify";
+}

@@ -1,0 +1,130 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
+import type { ServerStatus } from "../../../common/redis/status.js";
+import { aStatus } from "../../../test/support/failover-views.js";
+import type { ReplicationEvidence } from "../../../coordinator/state/failover/model.js";
+import { EvidenceTracker } from "./evidence.js";
+
+type Replica = (primaryOffset: number) => Partial<ServerStatus> | null;
+
+const IN_SYNC: Replica = (offset) => ({ isLinkUp: true, offset });
+
+/** A leader that observes a primary twice per second, and commits the evidence when the tracker requests it. */
+function leader(committed?: ReplicationEvidence, startMs = 0) {
+  const tracker = new EvidenceTracker("1", committed);
+  const state = { committed, commits: 0, nowMs: startMs, offset: 1_000 };
+  const watch = (
+    seconds: number,
+    replica: Replica,
+    { bytesPerSecond = 100, keys = (): number => 100 } = {},
+  ) => {
+    for (let step = 0; step < 2 * seconds; step++) {
+      state.nowMs += 500;
+      state.offset += bytesPerSecond / 2;
+      const { nowMs, offset } = state;
+      const status = replica(offset);
+      const replicas = [{ addr: "b:1", status: status === null ? null : aStatus(status) }];
+      const primary = aStatus({ role: "primary", offset, keys: keys() });
+      tracker.observe({ primary, replicas, policy: CONFIG_DEFAULTS.failover, nowMs, wallMs: nowMs, term: 1 });
+      if (!tracker.isWorthCommitting(state.committed, nowMs)) continue;
+      state.committed = tracker.evidence;
+      state.commits++;
+    }
+    return state.committed?.replicas["b:1"]?.exclusion;
+  };
+  return { tracker, state, watch };
+}
+
+test("a healthy cluster commits its evidence once, also while a queue fills and empties", () => {
+  const { state, watch } = leader();
+  let turn = 0;
+
+  assert.equal(watch(300, IN_SYNC, { keys: () => (turn++ % 2 === 0 ? 3 : 0) }), null);
+
+  assert.equal(state.commits, 1);
+});
+
+test("a replica is excluded when its lag passes max_lag, and eligible again when it catches up", () => {
+  const { watch } = leader();
+  watch(10, IN_SYNC);
+
+  assert.equal(
+    watch(20, (offset) => IN_SYNC(offset - 400)),
+    null,
+  );
+  assert.equal(
+    watch(1, (offset) => IN_SYNC(offset - 600)),
+    "lagging",
+  );
+  assert.equal(watch(1, IN_SYNC), null);
+});
+
+test("a replica of an idle primary is excluded after max_disconnect, even if the leader changes meanwhile", () => {
+  const idle = { bytesPerSecond: 0 };
+  const disconnected: Replica = (offset) => ({ offset });
+  const first = leader();
+  first.watch(2, IN_SYNC, idle);
+  assert.equal(first.watch(6, disconnected, idle), null);
+
+  const second = leader(first.state.committed, first.state.nowMs);
+
+  assert.equal(second.watch(3, disconnected, idle), null);
+  assert.equal(second.watch(2, disconnected, idle), "disconnected");
+});
+
+test("a replica in its first sync has no evidence, and one that was promoted by hand loses it", () => {
+  const { tracker, watch } = leader();
+  const syncing = { replicationId: "own", offset: 0, hasBacklog: false };
+  assert.equal(
+    watch(2, () => syncing),
+    undefined,
+  );
+  tracker.recordAttach("b:1", aStatus(syncing));
+  assert.equal(
+    watch(2, () => syncing),
+    "syncing",
+  );
+
+  const promoted = {
+    ...syncing,
+    role: "fenced",
+    replicationId: "new",
+    previous: { id: "own", endOffset: 0 },
+  } as const;
+
+  assert.equal(
+    watch(1, () => promoted),
+    undefined,
+  );
+});
+
+test("the size of an AOF counts only if a power loss cannot have reduced it", () => {
+  const sizeAfter = (seconds: number, syncsEveryWrite: boolean) => {
+    const policy = { ...CONFIG_DEFAULTS.failover, waitReplicas: 1, waitAof: true };
+    const tracker = new EvidenceTracker("1", undefined);
+    for (let nowMs = 0; nowMs <= 1_000 * seconds; nowMs += 500) {
+      const primary = aStatus({ role: "primary", hasAof: true, aofBytes: 5_000 + nowMs });
+      tracker.observe({ primary, syncsEveryWrite, replicas: [], policy, nowMs, wallMs: nowMs, term: 1 });
+    }
+    tracker.setRoster({ waitReplicas: 1, members: {}, durable: { addr: "a:1", aofBytesMin: 2_048 } });
+    tracker.recordPrimaryLoss(policy);
+    return tracker.evidence.lastSeen.aofBytes;
+  };
+
+  assert.deepEqual([sizeAfter(1, false), sizeAfter(1, true), sizeAfter(5, false)], [undefined, 5_000, 5_000]);
+});
+
+test("a replica that has copied another dataset since the primary's loss no longer counts as in sync", () => {
+  const { tracker, watch } = leader();
+  watch(10, IN_SYNC);
+  const isInSyncAfter = (status: Partial<ServerStatus>): boolean => {
+    tracker.forgetOverwritten([{ addr: "b:1", status: aStatus(status) }]);
+    return tracker.evidence?.replicas["b:1"]?.exclusion === null;
+  };
+
+  assert.ok(isInSyncAfter({ isLinkUp: false }));
+  assert.ok(isInSyncAfter({ isLinkUp: true }));
+  assert.ok(!isInSyncAfter({ isLinkUp: true, replicationId: "of another application" }));
+});

@@ -1,0 +1,449 @@
+/** Builds the `ClusterView` of one cluster from the committed state, the agents' reports and the leader's probes. */
+import { isDeepStrictEqual } from "node:util";
+import type { Clock } from "../../../common/async/clock.js";
+import { plansFailover } from "../../../common/config/cluster-types.js";
+import type { CheckConfig } from "../../../common/config/checks/index.js";
+import { nodeKey } from "../../../common/model/node.js";
+import { TIMING } from "../../../common/model/failover-timing.js";
+import { RedisDriver } from "../client/driver.js";
+import type { ConnectRedis } from "../client/driver.js";
+import type { Lineage } from "../safety/history.js";
+import type { ServerStatus } from "../../../common/redis/status.js";
+import type { Replica } from "../../../coordinator/replica/replica.js";
+import { failoverInProgress, isForeignNode } from "../../../coordinator/state/failover/failovers.js";
+import { allows } from "../../../coordinator/state/features.js";
+import type { FailoverRecord, ReplicationEvidence } from "../../../coordinator/state/failover/model.js";
+import type { NodeRecord } from "../../../coordinator/state/model.js";
+import { failoverPolicyOf, lastChange, primaryRecord } from "../../../coordinator/state/failover/primary.js";
+import { ipRoutesOf } from "../../../coordinator/state/failover/routes.js";
+import { clusterConfig, clusterNodes } from "../../../coordinator/state/state.js";
+import { isFreshAt } from "./agent-reports.js";
+import type { AgentReport } from "./agent-reports.js";
+import { isOutOfService } from "./drained-primaries.js";
+import { EvidenceTracker } from "./evidence.js";
+import type { Sampled } from "./evidence.js";
+import { identityFailure, unguardedIdentityFailure, withoutDuplicates } from "./identity.js";
+import { nextTerms } from "./lease-terms.js";
+import type { Leases } from "./leases.js";
+import { hasCurrentId } from "./lineage.js";
+import { isServing } from "./primary-health.js";
+import { Probe } from "./probe.js";
+import { cooldownUntilMs, formerPrimary, mayPredateRestore, recordsOf } from "./records.js";
+import { RosterTracker } from "./roster-tracker.js";
+import type {
+  AgentView,
+  ServerAttempts,
+  ClusterView,
+  OperatorRequest,
+  ProbeFailure,
+  ServerView,
+} from "./view.js";
+
+export type ObserverOptions = {
+  readonly cluster: string;
+  readonly replica: Pick<Replica, "state">;
+  readonly leases: Leases;
+  readonly clock: Clock;
+  readonly connect?: ConnectRedis | undefined;
+  readonly onChange: () => void;
+};
+
+const NO_ATTEMPTS: ServerAttempts = {
+  failures: 0,
+  retryAtMs: 0,
+  switchoverAtMs: 0,
+  problem: null,
+  savedDataset: "",
+  allowedOverwrite: "",
+  isBackingUp: false,
+  authenticatedMs: Number.NEGATIVE_INFINITY,
+  roleChanges: null,
+};
+
+type TrackedServer = {
+  readonly probe: Probe;
+  attempts: ServerAttempts;
+  writableMs: number | null;
+  /** The time of the report after which the agent was found absent. */
+  absentReportMs: number | null;
+  runId: string;
+  wasFoundWritable: boolean;
+};
+
+export class ClusterObserver {
+  readonly #options: ObserverOptions;
+  readonly #servers = new Map<string, TrackedServer>();
+  #checks: readonly CheckConfig[] = [];
+  #tracker: EvidenceTracker | null = null;
+  #roster = new RosterTracker();
+  /** The committed state behind the last view, and the log index up to which it is known to be unchanged. */
+  #basis = { index: -1, parts: [] as readonly unknown[] };
+
+  constructor(options: ObserverOptions) {
+    this.#options = options;
+  }
+
+  /** Probes all servers concurrently. @param deferredMs For how long the cycle has waited for its turn. */
+  async refresh(deferredMs = 0): Promise<void> {
+    this.#syncServers();
+    const { cluster, leases, clock } = this.#options;
+    // A leader elected after the loss of a host already knows that the host's agent is silent.
+    const isSuspect = (addr: string, { runId }: TrackedServer): boolean =>
+      runId === "" &&
+      clock.monotonicMs() - (leases.agentOf({ cluster, addr })?.respondedMs ?? Infinity) > TIMING.freshMs;
+    const probeAll = (waitedMs: number): Promise<boolean[]> =>
+      Promise.all(
+        [...this.#servers].map(([addr, server]) => server.probe.refresh(isSuspect(addr, server), waitedMs)),
+      );
+    if ((await probeAll(deferredMs)).includes(true)) await probeAll(0);
+    if (failoverPolicyOf(this.#options.replica.state, cluster).waitReplicas !== undefined)
+      for (const { probe } of this.#servers.values()) probe.readFsyncPolicy();
+  }
+
+  view(request: OperatorRequest | null): ClusterView {
+    const { cluster, replica, leases, clock } = this.#options;
+    const { state } = replica;
+    this.#basis = { index: state.index, parts: basisOf(state, cluster) };
+    const record = primaryRecord(state, cluster);
+    const records = recordsOf(state, cluster);
+    const aborted = records.filter(({ id, end }) => Number(id) > Number(record?.id ?? 0) && end !== null);
+    const inProgress = failoverInProgress(state, cluster);
+    if (record?.id !== this.#tracker?.recordId) {
+      this.#tracker = record === undefined ? null : new EvidenceTracker(record.id, record.replication);
+      this.#roster = new RosterTracker();
+    }
+    const probed = clusterNodes(state, cluster).flatMap((node) => this.#serverView(node, aborted) ?? []);
+    const servers = withoutDuplicates(probed, [record?.to, inProgress?.to]).map((server) =>
+      server.addr === record?.to
+        ? withSightings(server, probed, this.#tracker?.evidence, clock.monotonicMs())
+        : server,
+    );
+    const mode = clusterConfig(state, cluster)?.failover ?? "manual";
+    const wallMs = clock.wallMs();
+    const policy = failoverPolicyOf(state, cluster);
+    const primary = servers.find(({ addr }) => addr === record?.to);
+    const retired =
+      primary && servers.find((each) => each !== primary && each.addr === policy.externalPrimary);
+    const view: ClusterView = {
+      name: cluster,
+      mode: mode === "auto" && !allows(state, "bootstrap") ? "manual" : mode,
+      policy,
+      hasFailsafe: clusterConfig(state, cluster)?.failsafe !== false,
+      allowsInterim: allows(state, "safetyCore"),
+      nowMs: clock.monotonicMs(),
+      wallMs,
+      servers: servers.filter((server) => server !== retired),
+      primary,
+      retired,
+      record,
+      expiredRunId: record === undefined ? lastChange(state, cluster)?.replication?.runId : undefined,
+      mayBeRestored: record !== undefined && mayPredateRestore(state, record),
+      formerPrimary: formerPrimary(records),
+      inProgress,
+      evidence: this.#tracker?.evidence,
+      cooldownUntilMs: cooldownUntilMs(records),
+      withheldSinceMs: leases.withheldSinceMs(cluster),
+      request,
+      strangers: [],
+    };
+    return this.#updateEvidence(view);
+  }
+
+  /**
+   * Updates the figures of the last view from the agents' reports.
+   * @returns Until when the reports confirm that view. -Infinity if anything else has changed, or may have.
+   */
+  followReports(): number {
+    const { cluster, replica, leases, clock } = this.#options;
+    const [record, tracker] = [primaryRecord(replica.state, cluster), this.#tracker];
+    if (!this.#hasSameBasis() || this.#roster.hasDraft || record?.replication === undefined) return -Infinity;
+    const policy = failoverPolicyOf(replica.state, cluster);
+    let primary: Sampled | undefined;
+    const replicas: Sampled[] = [];
+    let oldestMs = Infinity;
+    for (const [addr, { probe }] of this.#servers) {
+      const report = leases.reportOf({ cluster, addr });
+      if (report === undefined || !confirms(report, probe)) return -Infinity;
+      oldestMs = Math.min(oldestMs, report.sentMs ?? -Infinity);
+      const { status, probedMs } = probe.result;
+      if (status !== null && addr === record.to) primary = { addr, status, probedMs };
+      else if (status !== null) replicas.push({ addr, status, probedMs });
+    }
+    if (primary === undefined || tracker === null) return -Infinity;
+    const nowMs = clock.monotonicMs();
+    if (!tracker.extend(primary, replicas, policy, clock.wallMs() - (nowMs - primary.probedMs)))
+      return -Infinity;
+    if (tracker.isKeyCountWorthCommitting(record.replication, nowMs)) return -Infinity;
+    // The leader's own probes must have timed out by `down_after`.
+    return oldestMs + Math.min(TIMING.freshMs, policy.downAfterMs / 2);
+  }
+
+  /** The evidence that should be committed now. Null if the committed evidence is recent enough. */
+  evidenceToCommit(view: ClusterView, { keepsTerms = false } = {}): ReplicationEvidence | null {
+    const { record, primary, mode, nowMs, mayBeRestored } = view;
+    const { state } = this.#options.replica;
+    const evidence = this.#tracker?.evidence;
+    if (record === undefined || evidence === undefined) return null;
+    const isNewlyConfirmed = mayBeRestored && evidence.term !== record.replication?.term;
+    const committed = record.replication?.terms;
+    const setsTerms =
+      plansFailover(mode) && allows(state, "leaseTerms") && primary !== undefined && isServing(view, primary);
+    const terms = setsTerms && !keepsTerms ? nextTerms(view, state.term) : committed;
+    const isWorthwhile = this.#tracker?.isWorthCommitting(record.replication, nowMs) === true;
+    if (!isWorthwhile && !isNewlyConfirmed && terms === committed) return null;
+    return terms === undefined ? evidence : { ...evidence, terms };
+  }
+
+  driverOf(addr: string): RedisDriver {
+    return (this.#servers.get(addr) as TrackedServer).probe.driver;
+  }
+
+  noteAttempt(addr: string, change: Partial<ServerAttempts>): void {
+    const server = this.#servers.get(addr);
+    if (server !== undefined) server.attempts = { ...server.attempts, ...change };
+  }
+
+  noteAttached(addr: string, status: ServerStatus): void {
+    this.#tracker?.recordAttach(addr, status);
+  }
+
+  /** Closes all connections. The next `refresh` opens them again. */
+  disconnect(): void {
+    for (const { probe } of this.#servers.values()) probe.driver.close();
+    this.#servers.clear();
+  }
+
+  #hasSameBasis(): boolean {
+    const { cluster, replica } = this.#options;
+    const { index, parts } = this.#basis;
+    if (index === replica.state.index) return true;
+    const current = basisOf(replica.state, cluster);
+    if (current.length !== parts.length || current.some((part, at) => part !== parts[at])) return false;
+    this.#basis = { index: replica.state.index, parts };
+    return true;
+  }
+
+  #updateEvidence(view: ClusterView): ClusterView {
+    const { primary, servers, policy, nowMs, wallMs } = view;
+    const tracker = this.#tracker;
+    if (primary === undefined || tracker === null) return view;
+    if (isServing(view, primary)) {
+      const replicas = servers.filter((server) => server !== primary);
+      const { term } = this.#options.replica.state;
+      const tracked = this.#servers.get(primary.addr) as TrackedServer;
+      const isAgentAbsent = tracked.absentReportMs === primary.agent?.reportedMs;
+      const { status, syncsEveryWrite } = primary;
+      tracker.observe({
+        primary: status,
+        syncsEveryWrite,
+        replicas,
+        isAgentAbsent,
+        policy,
+        nowMs,
+        wallMs,
+        term,
+      });
+      tracked.writableMs = primary.probedMs;
+      const { roster, strangers } = this.#roster.observe(view, primary, tracker.evidence as Lineage);
+      tracker.setRoster(roster);
+      return { ...view, evidence: tracker.evidence, strangers };
+    }
+    tracker.recordPrimaryLoss(policy);
+    tracker.forgetOverwritten(servers);
+    return { ...view, evidence: tracker.evidence };
+  }
+
+  #serverView(node: NodeRecord, aborted: readonly FailoverRecord[]): ServerView | undefined {
+    const { replica } = this.#options;
+    const server = this.#servers.get(node.addr);
+    // The node was added while the others were being probed.
+    if (server === undefined) return undefined;
+    const { result } = server.probe;
+    if (result.status !== null && result.status.runId !== server.runId) {
+      server.runId = result.status.runId;
+      const { role, isLoading, uptimeMs } = result.status;
+      // Redis counts its uptime in whole seconds.
+      server.wasFoundWritable = role === "primary" && !isLoading && uptimeMs > 2 * TIMING.secondMs;
+      // A restart may have fixed whatever made the last action fail.
+      server.attempts = {
+        ...server.attempts,
+        failures: 0,
+        retryAtMs: 0,
+        problem: null,
+        roleChanges: null,
+        stopAnnouncedMs: undefined,
+      };
+    }
+    const agent = this.#judgeAgent(node.addr, server);
+    const abort = aborted.findLast(({ to, end }) => to === node.addr && end?.isUntouched !== true);
+    const writable = [server.writableMs, agent?.writableMs ?? null].filter((atMs) => atMs !== null);
+    return {
+      ...result,
+      syncsEveryWrite: server.probe.syncsEveryWrite,
+      fsyncAskedMs: server.probe.fsyncAskedMs,
+      addr: node.addr,
+      node,
+      respondedMs:
+        server.runId === ""
+          ? (agent?.respondedMs ?? result.probedMs)
+          : Math.max(result.probedMs, agent?.respondedMs ?? 0),
+      writableMs: writable.length === 0 ? null : Math.max(...writable),
+      agent,
+      lastRunId: server.runId,
+      wasFoundWritable: server.wasFoundWritable,
+      isForeign: isForeignNode(replica.state, node),
+      abortedId: abort && Number(abort.id),
+      isOutOfService: isOutOfService(replica.state, nodeKey(node)),
+      attempts: server.attempts,
+    };
+  }
+
+  /**
+   * A silent agent may be partitioned, and would then fence its server. It is absent instead, until its next report, if
+   * the server kept responding for long without it. An earlier leader has committed that finding for the primary.
+   */
+  #judgeAgent(addr: string, server: TrackedServer): ReturnType<Leases["agentOf"]> {
+    const { cluster, replica, clock } = this.#options;
+    const agent = this.#agentOf(addr);
+    if (agent === null || agent.endedMs !== null) return agent;
+    const { probedMs, respondingMs } = server.probe.result;
+    const patienceMs = Number.isFinite(agent.reportedMs) ? TIMING.absentMs : TIMING.restartMs;
+    const isPrimary = addr === primaryRecord(replica.state, cluster)?.to;
+    const foundAgoMs =
+      clock.wallMs() - ((isPrimary ? this.#tracker?.evidence?.agentAbsentAtMs : undefined) ?? -Infinity);
+    if (
+      Math.min(respondingMs, probedMs - agent.reportedMs) >= patienceMs ||
+      clock.monotonicMs() - foundAgoMs > agent.reportedMs
+    )
+      server.absentReportMs = agent.reportedMs;
+    return server.absentReportMs === agent.reportedMs ? { ...agent, state: "unable" } : agent;
+  }
+
+  /** Null for a node that agents are not told to fence, because any report on it is outdated. */
+  #agentOf(addr: string): ReturnType<Leases["agentOf"]> {
+    const { cluster, replica, leases } = this.#options;
+    const isGuarded =
+      plansFailover(clusterConfig(replica.state, cluster)?.failover) &&
+      replica.state.nodes.get(nodeKey({ cluster, addr }))?.hasJoined === true &&
+      this.#servers.size > 1;
+    return isGuarded ? leases.agentOf({ cluster, addr }) : null;
+  }
+
+  #identify(addr: string, status: ServerStatus): ProbeFailure | null {
+    const { cluster, replica, clock } = this.#options;
+    const known = replica.state.nodes.get(nodeKey({ cluster, addr }));
+    // Reconfiguring the server that has taken a stopped container's address would erase its data.
+    if (known?.isStopped === true)
+      return {
+        kind: "unidentified",
+        message: "its container is not running, so another server has its address",
+      };
+    const record = primaryRecord(replica.state, cluster);
+    const evidence = record?.id === this.#tracker?.recordId ? this.#tracker?.evidence : record?.replication;
+    const node = { addr, agent: this.#agentOf(addr), lastRunId: this.#servers.get(addr)?.runId ?? "" };
+    if (node.agent === null && known !== undefined)
+      return unguardedIdentityFailure(clusterConfig(replica.state, cluster), known, status);
+    return identityFailure({ record, evidence, nowMs: clock.monotonicMs() }, node, status);
+  }
+
+  /** The primary comes first, because a replica of an address that two nodes have had replicates from that one. */
+  #routes(): Readonly<Record<string, string>> {
+    const { cluster, replica } = this.#options;
+    const { state } = replica;
+    const policy = failoverPolicyOf(state, cluster);
+    if (policy.connectBy !== "ip") return {};
+    const primary = (failoverInProgress(state, cluster) ?? primaryRecord(state, cluster))?.to;
+    const nodes = clusterNodes(state, cluster);
+    return ipRoutesOf(policy, [...nodes.filter(({ addr }) => addr === primary), ...nodes]);
+  }
+
+  #syncServers(): void {
+    const { cluster, replica, clock, connect, onChange } = this.#options;
+    const checks = clusterConfig(replica.state, cluster)?.checks ?? [];
+    if (checks !== this.#checks && !isDeepStrictEqual(checks, this.#checks)) this.disconnect();
+    this.#checks = checks;
+    const addrs = clusterNodes(replica.state, cluster).map(({ addr }) => addr);
+    for (const [addr, { probe }] of this.#servers) {
+      if (addrs.includes(addr)) continue;
+      probe.driver.close();
+      this.#servers.delete(addr);
+    }
+    for (const addr of addrs.filter((each) => !this.#servers.has(each))) {
+      const driver = new RedisDriver({
+        addr,
+        checks,
+        clock,
+        connect,
+        timeoutMs: TIMING.commandMs,
+        routes: () => this.#routes(),
+      });
+      this.#servers.set(addr, {
+        probe: new Probe(driver, clock, onChange, (status) => this.#identify(addr, status)),
+        attempts: NO_ATTEMPTS,
+        writableMs: null,
+        absentReportMs: null,
+        runId: "",
+        wasFoundWritable: false,
+      });
+    }
+  }
+}
+
+/** All that a view takes from the committed state. Records are replaced, never changed, so identity suffices. */
+function basisOf(state: Replica["state"], cluster: string): readonly unknown[] {
+  const nodes = clusterNodes(state, cluster).flatMap((node) => [node, isOutOfService(state, nodeKey(node))]);
+  return [
+    state.term,
+    state.featureLevel,
+    clusterConfig(state, cluster),
+    ...recordsOf(state, cluster),
+    ...nodes,
+  ];
+}
+
+/** Whether a report shows the server as the probe has last found it. If so, the probe gets its figures. */
+function confirms(report: AgentReport, probe: Probe): boolean {
+  const { state, liveness, sample, runId, sentMs = -Infinity } = report;
+  if (state === "unable" || report.needsRelay === true || report.isObserved === true) return false;
+  if (probe.result.status === null) return liveness?.activity === "gone";
+  if (liveness?.activity !== "responsive" || liveness.silentMs === null || sample === undefined) return false;
+  return probe.follow(runId, sample, sentMs - liveness.silentMs);
+}
+
+/** A primary is not silent while the agent of a replica sees its process as a primary, or a replica receives its writes. */
+function withSightings(
+  server: ServerView,
+  servers: readonly ServerView[],
+  evidence: ReplicationEvidence | undefined,
+  nowMs: number,
+): ServerView {
+  // Writes can arrive long after they were sent, so they do not overrule the primary's own agent.
+  const isWitnessed = isFreshAt(nowMs, server.agent);
+  const seenMs = (dateOf: (agent: AgentView) => number): number =>
+    Math.max(
+      ...servers.flatMap(({ agent, status, advancedMs }) => [
+        agent?.upstream !== undefined && agent.upstream.runId === evidence?.runId
+          ? dateOf(agent) - agent.upstream.silentMs
+          : -Infinity,
+        !isWitnessed && status?.source === server.addr && hasCurrentId({ evidence, servers }, status)
+          ? advancedMs
+          : -Infinity,
+      ]),
+    );
+  // A report that arrives late postpones a failover, but must not make the replicas look disconnected for that long.
+  const writableMs =
+    server.writableMs === null
+      ? null
+      : Math.max(
+          server.writableMs,
+          seenMs((agent) => agent.sentMs ?? agent.reportedMs),
+        );
+  return {
+    ...server,
+    respondedMs: Math.max(
+      server.respondedMs,
+      seenMs(({ reportedMs }) => reportedMs),
+    ),
+    writableMs,
+  };
+}

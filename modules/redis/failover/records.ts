@@ -1,0 +1,39 @@
+/** Derives the cooldown, the former primary and restores from a cluster's failover records. Pure. */
+import { TIMING } from "../../../common/model/failover-timing.js";
+import { TERM_JUMP } from "../../../coordinator/log/storage/restore-snapshot.js";
+import type { FailoverRecord } from "../../../coordinator/state/failover/model.js";
+import type { StateView } from "../../../coordinator/state/model.js";
+import type { PrimaryRecord } from "../../../coordinator/state/failover/primary.js";
+import { clusterFailovers } from "../../../coordinator/state/failover/failover-records.js";
+
+/** A cluster's failover records since another tool last managed its roles, oldest first. */
+export function recordsOf(state: Pick<StateView, "failovers">, cluster: string): readonly FailoverRecord[] {
+  const records = [...clusterFailovers(state, cluster)];
+  return records.slice(records.findLastIndex(({ isExpired }) => isExpired === true) + 1);
+}
+
+/** The earliest time for the next automatic failover for a stall, Unix milliseconds. The same workload would stall the next primary too. */
+export function cooldownUntilMs(records: readonly FailoverRecord[]): number {
+  const end = records.findLast((record) => record.isForStall === true && record.end?.isDone === true)?.end;
+  return end == null ? 0 : end.atMs + TIMING.calmMs;
+}
+
+/** The last primary other than the current one. */
+export function formerPrimary(records: readonly FailoverRecord[]): string | null {
+  const primaries = records.flatMap(({ from, to, end }) => (end?.isDone === true ? [from, to] : []));
+  return primaries.findLast((addr) => addr !== null && addr !== primaries.at(-1)) ?? null;
+}
+
+/**
+ * Whether the coordinators may have been restored from a backup since the record was confirmed. A restore raises the
+ * Raft term by `TERM_JUMP`, but a busy etcd can do so too, so the record must be checked against the servers.
+ */
+export function mayPredateRestore(
+  { term, events }: Pick<StateView, "term" | "events">,
+  record: PrimaryRecord,
+): boolean {
+  if (term < TERM_JUMP) return false;
+  const confirmedIn =
+    record.replication?.term ?? events.find(({ index }) => index >= Number(record.id))?.term ?? term;
+  return term - confirmedIn >= TERM_JUMP;
+}

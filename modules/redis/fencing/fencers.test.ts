@@ -1,0 +1,215 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { create } from "@bufbuild/protobuf";
+import { silentLogger } from "../../../common/logging/logger.js";
+import { nodeKey } from "../../../common/model/node.js";
+import { seededRandom } from "../../../test/support/seeded-random.js";
+import { encodeLease } from "../wire/lease.js";
+import { LeaseSchema } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
+import { VirtualClock } from "../../../test/support/virtual-clock.js";
+import type { RedisSocket } from "../../../common/redis/resp/connection.js";
+import { Fencers } from "./fencers.js";
+import type { FencingMemory } from "./memory.js";
+
+/** Fencers of writable primaries, and the addresses that they are connected to. */
+function fencersOf(memories: ReadonlyMap<string, FencingMemory> = new Map(), random = seededRandom(1)) {
+  const clock = new VirtualClock();
+  const open = new Set<string>();
+  const host = { canSave: true, peer: "local", runId: "", requests: 0 };
+  const connect = (addr: string): RedisSocket => {
+    open.add(addr);
+    let role = "role:master";
+    return {
+      isOpen: true,
+      get peer() {
+        return host.peer;
+      },
+      isEnded: false,
+      password: undefined,
+      open: async () => undefined,
+      destroy: () => void open.delete(addr),
+      abort: () => void open.delete(addr),
+      send: async (name, args) => {
+        if (name === "REPLICAOF" && args[1] === "0")
+          role = "role:slave\r\nmaster_host:127.0.0.1\r\nmaster_port:0";
+        return name === "INFO" ? `run_id:${host.runId || `run of ${addr}`}\r\n${role}` : "OK";
+      },
+    };
+  };
+  const fencers = new Fencers({
+    clock,
+    random,
+    memories,
+    connect,
+    logger: silentLogger,
+    requestLeases: () => void host.requests++,
+    onMemoryChange: async () => host.canSave,
+  });
+  const assign = (...addrs: readonly string[]): void =>
+    fencers.assign(
+      addrs.map((addr) => ({
+        node: { cluster: "cache", addr },
+        epoch: 1,
+        clusterType: "redis" as const,
+        checks: [],
+        guard: { others: [] },
+      })),
+    );
+  const respond = (response) => {
+    const { askedAtMs } = fencers.leaseRequest();
+    fencers.onLease(create(LeaseSchema, encodeLease({ askedAtMs, granted: [], refused: [], ...response })));
+  };
+  return { clock, open, host, fencers, assign, respond };
+}
+
+test("a server that is assigned while the agent stops is disconnected too", async () => {
+  const { open, fencers, assign } = fencersOf();
+  await fencers.run(AbortSignal.abort());
+  assign("a:1", "b:1");
+
+  fencers.close();
+
+  assert.deepEqual([...open], []);
+});
+
+test("the run IDs of unassigned servers are remembered, up to a limit", async () => {
+  const gone = Array.from({ length: 300 }, (_, at) => [`cache\ngone-${at}:1`, { runId: "run" }] as const);
+  const { clock, fencers, assign } = fencersOf(new Map(gone));
+
+  assign("a:1");
+  await clock.advance(1_000);
+  assign();
+
+  const key = nodeKey({ cluster: "cache", addr: "a:1" });
+  assert.equal(fencers.memories.get(key)?.runId, "run of a:1");
+  assert.ok(fencers.memories.size <= 101, `${fencers.memories.size} are remembered`);
+  fencers.close();
+});
+
+test("a lease that the agent's previous process requested is ignored", async () => {
+  const [before, now] = [fencersOf(), fencersOf(new Map(), seededRandom(2))];
+  const node = { cluster: "cache", addr: "a:1" };
+  for (const { assign } of [before, now]) assign(node.addr);
+  await before.clock.advance(120_000);
+  const { askedAtMs = 0 } = before.fencers.leaseRequest() ?? {};
+
+  await now.clock.advance(10);
+  const answer = create(LeaseSchema, encodeLease({ askedAtMs, granted: [node], refused: [] }));
+  now.fencers.onLease(answer);
+  await now.clock.advance(3_500);
+
+  assert.equal(now.fencers.leaseRequest()?.nodes?.[0]?.state, "fenced");
+  for (const { fencers } of [before, now]) fencers.close();
+});
+
+test("lease terms are acknowledged only once they are on disk", async () => {
+  const { clock, host, fencers, assign, respond } = fencersOf();
+  const node = { cluster: "cache", addr: "a:1" };
+  void fencers.run(new AbortController().signal);
+  assign(node.addr);
+  await clock.advance(10);
+  host.canSave = false;
+
+  respond({ granted: [node], terms: [{ node, id: "7", leaseMs: 60_000, watched: {} }] });
+  await clock.advance(1_000);
+  assert.equal(fencers.reports()[0].termsId, "");
+
+  host.canSave = true;
+  await clock.advance(10_000);
+  assert.equal(fencers.reports()[0].termsId, "7");
+});
+
+test("a primary is not fenced because its second address is refused the lease", async () => {
+  const { clock, host, fencers, assign, respond } = fencersOf();
+  const [byAddress, byName] = ["a:1", "name:1"].map((addr) => ({ cluster: "cache", addr }));
+  const after = async (response) => {
+    await clock.advance(10);
+    respond(response);
+    await clock.advance(500);
+    return fencers.reports().map(({ state }) => state);
+  };
+  host.runId = "same";
+  assign("a:1", "name:1");
+
+  assert.deepEqual(await after({ granted: [byAddress], refused: [byName] }), ["leading", "leading"]);
+  assert.deepEqual(await after({ refused: [byAddress, byName] }), ["fenced", "fenced"]);
+});
+
+test("a server on another host that has taken over the node's name is not reported as the node", async () => {
+  const { clock, host, fencers, assign } = fencersOf();
+  assign("a:1");
+  await clock.advance(10);
+
+  Object.assign(host, { peer: "remote", runId: "stranger" });
+  await clock.advance(500);
+
+  assert.deepEqual(
+    fencers.reports().map(({ runId, state }) => [runId, state]),
+    [["run of a:1", "leading"]],
+  );
+});
+
+test("a lease expires on time if the assignment is sent again or changed", async () => {
+  for (const checks of [[], [{ type: "tcp", options: {} }]]) {
+    const { clock, fencers, assign, respond } = fencersOf();
+    const node = { cluster: "cache", addr: "a:1" };
+    assign(node.addr);
+    await clock.advance(10);
+    respond({ granted: [node], terms: [{ node, id: "7", leaseMs: 5_000, watched: {} }] });
+    await clock.advance(4_500);
+
+    fencers.assign([{ node, epoch: 1, clusterType: "redis", checks, guard: { others: [] } }]);
+
+    await clock.advance(499);
+    assert.equal(fencers.reports()[0].state, "leading");
+    await clock.advance(2);
+    assert.equal(fencers.reports()[0].state, "fenced");
+  }
+});
+
+test("a duplicate agent cedes only the servers that the other agent fences", async () => {
+  const { clock, open, fencers, assign } = fencersOf();
+  assign("a:1", "b:1");
+  await clock.advance(10);
+
+  fencers.standBy(["run of a:1", "run on another host"]);
+  assign("a:1", "b:1");
+  await clock.advance(10_000);
+
+  assert.deepEqual([...open], ["b:1"]);
+  assert.deepEqual(
+    fencers.reports().map(({ state }) => state),
+    ["fenced"],
+  );
+  fencers.close();
+});
+
+test("lease renewal sets no timer until a server is assigned", async () => {
+  const { clock, host, fencers, assign } = fencersOf();
+  void fencers.run(new AbortController().signal);
+  await clock.advance(1_000);
+  assert.equal(clock.pendingTimers, 0);
+
+  assign("a:1");
+  await clock.advance(12_000);
+  host.requests = 0;
+  await clock.advance(3_000);
+
+  assert.equal(host.requests, 10);
+  fencers.close();
+});
+
+test("an agent asks for a relay only while the leader does not respond directly", async () => {
+  const { clock, fencers, assign, respond } = fencersOf();
+  const needsRelay = async (afterMs: number) => {
+    await clock.advance(afterMs);
+    return fencers.leaseRequest().needsRelay;
+  };
+  assign("a:1");
+
+  assert.deepEqual([await needsRelay(300), await needsRelay(300)], [false, true]);
+  respond({ isRelayed: true });
+  assert.equal(await needsRelay(300), true);
+  respond({});
+  assert.equal(await needsRelay(300), false);
+});

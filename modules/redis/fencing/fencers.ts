@@ -1,0 +1,341 @@
+import { isDeepStrictEqual } from "node:util";
+import type { ScheduledNode } from "../../../agent/checks/schedule.js";
+import type { Clock } from "../../../common/async/clock.js";
+import { Wakeup } from "../../../common/async/wakeup.js";
+import type { Logger } from "../../../common/logging/logger.js";
+import { TIMING } from "../../../common/model/failover-timing.js";
+import type { GuardedNode, LeaseRequest } from "../../../common/model/lease.js";
+import { nodeKey } from "../../../common/model/node.js";
+import type { NodeKey, NodeRef } from "../../../common/model/node.js";
+import type { Random } from "../../../common/async/random.js";
+import { decodeLease } from "../wire/lease.js";
+import type { Lease } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
+import { RedisDriver } from "../client/driver.js";
+import { Beat } from "./beat.js";
+import { Failsafe } from "./failsafe.js";
+import { FencerRunner } from "./fencer-runner.js";
+import type { FenceChange } from "./fencer-runner.js";
+import { DryRunRedis, LocalRedis } from "./local-redis.js";
+import type { LocalRedisOptions } from "./local-redis.js";
+import type { FencingMemory, FencingMemoryStore } from "./memory.js";
+import { RequestPacer } from "./request-pacer.js";
+import { UpstreamWatch } from "./upstream-watch.js";
+import { groupBy } from "../../../common/group-by.js";
+
+export type FencersOptions = Pick<LocalRedisOptions, "connect" | "findProcess"> & {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  /** Sends a lease request to all coordinators as soon as possible. */
+  readonly requestLeases: () => void;
+  readonly memories: ReadonlyMap<NodeKey, FencingMemory>;
+  /** Saves `Fencers.memories`. Resolves when they are durable, or to false if the write has failed. */
+  readonly onMemoryChange: () => Promise<unknown> | void;
+  readonly onFenceChange?: (node: NodeRef, change: FenceChange, isObserved: boolean) => void;
+};
+
+/** The upper bound of the random time origin, far longer than any process runs. */
+const TIME_ORIGIN_MAX_MS = 2 ** 40;
+/** How many unassigned servers keep their `FencingMemory`, because they may be assigned again. */
+const FORMER_SERVERS_MAX = 100;
+
+type FencerEntry = {
+  readonly node: ScheduledNode;
+  readonly fencer: FencerRunner;
+  readonly stopping: AbortController;
+};
+
+/** Runs one `FencerRunner` for each local Redis of a cluster with `failover: auto` or `observe`, and renews their leases. */
+export class Fencers {
+  readonly #options: FencersOptions;
+  readonly #beat: Beat;
+  readonly #pacer: RequestPacer;
+  readonly #requestLeases = (): void => this.#pacer.request(this.#entries.size);
+  readonly #entries = new Map<NodeKey, FencerEntry>();
+  /** The nodes that another agent with this ID fences. */
+  readonly #ceded = new Set<NodeKey>();
+  readonly #memories: Map<NodeKey, FencingMemory>;
+  /** A random origin for request times, so that a late response to the agent's previous process is not accepted. */
+  readonly #timeOriginMs: number;
+  /** The memories as they are on disk. */
+  #saved: ReadonlyMap<NodeKey, FencingMemory>;
+  #saveRetryAtMs = Infinity;
+  /** Resumes `#renew`, which sets no timer while there is no lease to renew and no save to retry. */
+  readonly #work = new Wakeup();
+  #leaderRespondedMs: number;
+  #directResponseMs: number;
+  #assigned: ReadonlyMap<NodeKey, ScheduledNode> = new Map();
+  #objections: Lease["objections"] = {};
+  /** The processes that are about to stop. */
+  readonly #stops = new Map<NodeKey, { readonly runId: string; readonly untilMs: number }>();
+
+  constructor(options: FencersOptions) {
+    this.#options = options;
+    this.#beat = new Beat(options.clock);
+    this.#pacer = new RequestPacer(options.clock, options.requestLeases);
+    this.#memories = new Map(options.memories);
+    this.#saved = new Map(options.memories);
+    this.#leaderRespondedMs = options.clock.monotonicMs();
+    this.#directResponseMs = this.#leaderRespondedMs;
+    this.#timeOriginMs = 1 + Math.floor(options.random() * TIME_ORIGIN_MAX_MS);
+  }
+
+  get memories(): ReadonlyMap<NodeKey, FencingMemory> {
+    return this.#memories;
+  }
+
+  assign(nodes: readonly ScheduledNode[]): void {
+    const wanted = new Map(
+      nodes.flatMap((node) =>
+        (node.guard ?? node.observedGuard) === undefined ? [] : [[nodeKey(node.node), node]],
+      ),
+    );
+    for (const key of this.#ceded) wanted.delete(key);
+    this.#assigned = wanted;
+    for (const [key, { node, fencer, stopping }] of new Map(this.#entries)) {
+      const next = wanted.get(key);
+      const isSameMode = next !== undefined && (next.guard === undefined) === (node.guard === undefined);
+      if (isSameMode && next.epoch === node.epoch && isDeepStrictEqual(next.checks, node.checks)) continue;
+      stopping.abort();
+      this.#entries.delete(key);
+      // Roles may change while the server is not fenced, and its terms would be outdated when it is assigned again.
+      if (!isSameMode) this.#memoryStoreFor(key).update({ terms: undefined, isOnThisHost: undefined });
+      else this.#start(key, next, fencer);
+    }
+    for (const [key, node] of wanted) {
+      const { fencer } = this.#entries.get(key) ?? this.#start(key, node);
+      const guard = node.guard ?? node.observedGuard;
+      fencer.handle({ kind: "assigned", others: guard?.peers ?? guard?.others ?? [] });
+    }
+    // A restart at a time without automatic failover is no reason for a fence when that is turned on again.
+    for (const key of nodes.map(({ node }) => nodeKey(node)))
+      if (!wanted.has(key) && (this.#memories.get(key)?.runId ?? "") !== "")
+        this.#memoryStoreFor(key).update({ runId: "" });
+    const former = [...this.#memories.keys()].filter((key) => !this.#entries.has(key));
+    for (const key of former.slice(0, -FORMER_SERVERS_MAX)) this.#memories.delete(key);
+  }
+
+  get isStandby(): boolean {
+    return this.#ceded.size > 0;
+  }
+
+  /**
+   * Leaves the servers with these run IDs to another agent, also across their restarts. A rejected duplicate gets no
+   * leases, so it would fence every new primary.
+   */
+  standBy(runIds: readonly string[]): void {
+    for (const [key, { node, fencer, stopping }] of this.#entries) {
+      if (!runIds.includes(fencer.runId)) continue;
+      stopping.abort();
+      this.#entries.delete(key);
+      this.#ceded.add(key);
+      // The run ID and lease terms would be outdated when fencing resumes.
+      this.#memories.delete(key);
+      void this.#save();
+      this.#options.logger.warn("guard.standby", {
+        addr: node.node.addr,
+        message: "Another agent with the same ID fences this server",
+      });
+    }
+  }
+
+  /** Ends `standBy`, because a coordinator has accepted this agent. */
+  resume(nodes: readonly ScheduledNode[]): void {
+    if (!this.isStandby) return;
+    this.#ceded.clear();
+    this.assign(nodes);
+  }
+
+  reports(): readonly GuardedNode[] {
+    return Array.from(this.#entries.values(), ({ node: { node }, fencer }) => {
+      const report = { node, ...fencer.report() };
+      return this.#stops.size > 0 && this.isStopping(node) ? { ...report, isStopping: true } : report;
+    });
+  }
+
+  /** Reports the node's current process as stopping in every lease request, so that a new leader knows it too. */
+  announceStop(node: NodeRef, durationMs: number): void {
+    const runId = this.#entries.get(nodeKey(node))?.fencer.runId;
+    if (runId === undefined) return;
+    this.#stops.set(nodeKey(node), { runId, untilMs: this.#options.clock.monotonicMs() + durationMs });
+    this.#requestLeases();
+  }
+
+  isStopping(node: NodeRef): boolean {
+    const stop = this.#stops.get(nodeKey(node));
+    if (stop === undefined || this.#options.clock.monotonicMs() >= stop.untilMs) return false;
+    return stop.runId === this.#entries.get(nodeKey(node))?.fencer.runId;
+  }
+
+  /** Why the leader would not promote this replica now. Null if it would, or if there is no leader. */
+  objectionTo(node: NodeRef): string | null {
+    return this.#hasLeader ? (this.#objections[nodeKey(node)] ?? null) : null;
+  }
+
+  /** Builds the lease request for all local servers, or returns null if there are none. */
+  leaseRequest(): LeaseRequest | null {
+    if (this.#entries.size === 0) return null;
+    const nowMs = this.#options.clock.monotonicMs();
+    const needsRelay = nowMs - this.#directResponseMs >= TIMING.lateMs;
+    return { askedAtMs: this.#timeOriginMs + nowMs, nodes: this.reports(), needsRelay };
+  }
+
+  /** @throws ClusterduckError INVALID_ARGUMENT for a malformed message. */
+  onLease(message: Lease): void {
+    const { refused, ...lease } = decodeLease(message);
+    const nowMs = this.#options.clock.monotonicMs();
+    const askedMs = lease.askedAtMs === 0 ? null : lease.askedAtMs - this.#timeOriginMs;
+    if (askedMs !== null && (askedMs < 0 || askedMs > nowMs)) return;
+    this.#leaderRespondedMs = nowMs;
+    if (!lease.isRelayed) this.#directResponseMs = nowMs;
+    if (askedMs !== null) this.#objections = lease.objections;
+    if (askedMs !== null) this.#beat.shortestLeaseMs = lease.shortestLeaseMs;
+    const livingRunIds = new Set(lease.livingRunIds);
+    for (const { fencer } of this.#entries.values()) fencer.onLiving(livingRunIds);
+    const byCluster = groupBy(this.#entries.values(), ({ node }) => node.node.cluster);
+    const fencersOf = ({ cluster, addr }: NodeRef): readonly FencerRunner[] =>
+      sameProcessAs(addr, byCluster.get(cluster) ?? []);
+    for (const { node, ...terms } of lease.terms)
+      for (const fencer of fencersOf(node)) fencer.handle({ kind: "granted", askedMs, terms });
+    const refusedFencers = new Set(refused.map((node) => this.#entries.get(nodeKey(node))?.fencer));
+    for (const fencers of refused.map(fencersOf)) {
+      // The leader always refuses the second address of a primary.
+      if (askedMs !== null && !fencers.every((fencer) => refusedFencers.has(fencer))) continue;
+      for (const fencer of fencers) fencer.handle({ kind: "refused", askedMs });
+    }
+    // The leader waits for the next request as the acknowledgement of an unsolicited message.
+    if (lease.askedAtMs === 0) this.#requestLeases();
+  }
+
+  /**
+   * Renews leases until `signal` aborts, and then while a server is exiting. Keep the streams open until it resolves.
+   * `onExit` is awaited for each server that has exited.
+   */
+  async run(signal: AbortSignal, onExit?: (node: ScheduledNode) => Promise<void>): Promise<void> {
+    await this.#renew(signal);
+    const exited = new AbortController();
+    void this.#renew(exited.signal);
+    await Promise.all(
+      [...this.#entries.values()].map(async ({ node, fencer }) => {
+        if (await fencer.awaitExit()) await onExit?.(node);
+      }),
+    );
+    exited.abort();
+  }
+
+  /** Stops all fencers. Do not call `assign` afterwards. */
+  close(): void {
+    for (const { stopping } of this.#entries.values()) stopping.abort();
+  }
+
+  get #hasLeader(): boolean {
+    return this.#options.clock.monotonicMs() - this.#leaderRespondedMs < TIMING.absentMs;
+  }
+
+  async #renew(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#options;
+    while (!signal.aborted) {
+      if (this.#entries.size > 0) this.#pacer.sendNow();
+      if (clock.monotonicMs() >= this.#saveRetryAtMs) void this.#save();
+      if (this.#entries.size === 0 && this.#saveRetryAtMs === Infinity) await this.#work.wait(signal);
+      await clock.sleep(this.#beat.nextAtMs - clock.monotonicMs(), signal);
+      // The request follows the beat, so that it carries the servers' replies, even if they are read late.
+      if (!signal.aborted)
+        await new Promise<void>((resolve) => void clock.deadline(TIMING.instantMs, resolve));
+    }
+  }
+
+  #start(key: NodeKey, node: ScheduledNode, previous?: FencerRunner): FencerEntry {
+    const { clock, logger, connect, findProcess } = this.#options;
+    const { addr } = node.node;
+    const { checks } = node;
+    const isObserved = node.guard === undefined;
+    const memory = this.#memoryStoreFor(key);
+    const driverFor = (peer: string, onLoss = (): void => undefined): RedisDriver =>
+      new RedisDriver({
+        addr: peer,
+        checks,
+        clock,
+        connect,
+        onLoss,
+        timeoutMs: TIMING.commandMs,
+        routes: () => ({ [addr]: addr, ...this.#assigned.get(key)?.guard?.routes }),
+        isDryRun: isObserved,
+      });
+    const fencer: FencerRunner = new FencerRunner({
+      addr,
+      clock,
+      beat: this.#beat,
+      logger,
+      memory,
+      isObserved,
+      redis: new (isObserved ? DryRunRedis : LocalRedis)({
+        addr,
+        checks,
+        clock,
+        connect,
+        findProcess,
+        memory,
+        onLoss: () => fencer.wake(),
+      }),
+      upstream: new UpstreamWatch({
+        memory,
+        connect: driverFor,
+        clock,
+        beat: this.#beat,
+        detach: (primary, options) => fencer.detachFrom(primary, options),
+        onReturn: (primary) => {
+          // A leader reconfigures replicas itself, and may rely on one staying detached.
+          if (!this.#hasLeader) void fencer.reattachTo(primary);
+        },
+      }),
+      failsafe: new Failsafe(clock, driverFor),
+      serverCount: () => this.#entries.size,
+      onChange: this.#requestLeases,
+      previous,
+      firstLeaseMs: node.guard?.firstLeaseMs,
+      onFenceChange: (change) => this.#options.onFenceChange?.(node.node, change, isObserved),
+    });
+    const entry = { node, fencer, stopping: new AbortController() };
+    this.#entries.set(key, entry);
+    this.#work.wake();
+    void fencer.run(entry.stopping.signal);
+    this.#requestLeases();
+    return entry;
+  }
+
+  #memoryStoreFor(key: NodeKey): FencingMemoryStore {
+    const read = (): FencingMemory => this.#memories.get(key) ?? { runId: "" };
+    return {
+      read,
+      update: (change) => {
+        this.#memories.set(key, { ...read(), ...change });
+        void this.#save();
+      },
+      savedTermsId: () => {
+        const id = read().terms?.id ?? "";
+        return id === this.#saved.get(key)?.terms?.id ? id : "";
+      },
+    };
+  }
+
+  async #save(): Promise<void> {
+    const { clock, onMemoryChange } = this.#options;
+    const memories = new Map(this.#memories);
+    this.#saveRetryAtMs = Infinity;
+    if ((await onMemoryChange()) === false) {
+      this.#saveRetryAtMs = clock.monotonicMs() + TIMING.restartMs;
+      this.#work.wake();
+      return;
+    }
+    this.#saved = memories;
+    this.#requestLeases();
+  }
+}
+
+/** The fencer of a cluster's node, and those of its other nodes that are the same process under another address. */
+function sameProcessAs(addr: string, cluster: readonly FencerEntry[]): readonly FencerRunner[] {
+  const own = cluster.find(({ node }) => node.node.addr === addr)?.fencer;
+  if (own === undefined || own.runId === "") return own === undefined ? [] : [own];
+  return cluster.map(({ fencer }) => fencer).filter(({ runId }) => runId === own.runId);
+}

@@ -1,0 +1,38 @@
+import { parseAddress } from "../../../../common/model/address.js";
+import { reachableFrom } from "../records.js";
+import type { SentinelPeer, SentinelTier } from "../records.js";
+import type { ReplicatedLog } from "../../../../coordinator/log/replicated-log.js";
+import type { RunningMember } from "../../../../coordinator/members/identity.js";
+import { quorumStatusOf } from "../../../../coordinator/members/tier-health.js";
+import type { TierWatch } from "../../../../coordinator/members/tier-watch.js";
+import { currentMembers } from "../../../../coordinator/state/features.js";
+import type { StateView } from "../../../../coordinator/state/model.js";
+
+/** The coordinators that serve the Sentinel protocol. */
+export function sentinelsOf(state: Pick<StateView, "members">, self: RunningMember): readonly SentinelPeer[] {
+  const others = currentMembers(state.members).filter(({ id }) => id !== self.id);
+  return [self, ...others].flatMap(({ id, networkIdentity, sentinelAddress }) => {
+    const address = sentinelAddress === undefined ? null : parseAddress(sentinelAddress);
+    return address?.kind === "tcp" ? [{ id, host: address.host, port: address.port, networkIdentity }] : [];
+  });
+}
+
+/** The coordinators as Sentinels, as seen from this one. */
+export function sentinelTierOf(options: {
+  readonly self: RunningMember;
+  readonly state: Pick<StateView, "members">;
+  readonly log: Pick<ReplicatedLog, "leadership">;
+  readonly watch: Pick<TierWatch, "members">;
+}): SentinelTier {
+  const { self, state, log, watch } = options;
+  const members = watch.members();
+  const { answering, voters, missing, needed } = quorumStatusOf(members);
+  // A follower has contact only with the leader, which implies a quorum. So count all voters not known to be missing.
+  const usable = log.leadership().leaderId === null ? answering : voters - missing;
+  const others = sentinelsOf(state, self).filter(({ id }) => id !== self.id);
+  const listed = reachableFrom(self.networkIdentity, others).map((other) => {
+    const health = members.find(({ id }) => id === other.id);
+    return { ...other, downMs: health?.state === "missing" ? (health.silentMs ?? 0) : null };
+  });
+  return { id: self.id, others: listed, quorum: needed, usable };
+}

@@ -1,0 +1,125 @@
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { invalidArgument } from "../../common/errors.js";
+import { DEFAULT_DRAIN_TIMEOUT_MS, RESTART_PARALLEL_MAX } from "../../common/model/restart.js";
+import { DAY_MS, formatDuration } from "../../common/text/duration.js";
+import type { StartRestartRequest, RestartSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import type { RestartRecord, RestartSettings } from "../../coordinator/state/restarts/model.js";
+import { newRestart, RESTART_ACTIONS } from "../../coordinator/state/restarts/restarts.js";
+import type { ControlContext, ControlHandlers } from "../../coordinator/api/context.js";
+import { requireFeature } from "../../coordinator/api/rpc/feature-gate.js";
+import { clusterFilter, requireCluster } from "../../coordinator/api/rpc/lookup.js";
+import { oncePerRequest, proposeFor, proposeOnce, requesterOf } from "../../coordinator/api/rpc/propose.js";
+import { readReason } from "../../coordinator/api/rpc/reason-and-expiry.js";
+import { drainWarnings } from "../../coordinator/api/views/drain-status.js";
+import { optionalTime } from "../../coordinator/api/views/optional-time.js";
+
+const DEFAULT_HEALTH_TIMEOUT_MS = 300_000;
+
+/** The control methods that start, pause, resume, cancel and list rolling restarts. */
+export function restartMethods(
+  context: ControlContext,
+): ControlHandlers<"startRestart" | "controlRestart" | "listRestarts"> {
+  const { replica, restarts, clock } = context;
+  const viewOf = (record: RestartRecord, details = restarts.waitingOf(record.id)) => ({
+    ...restartView(record, details),
+    warnings: record.endedAtMs === null ? drainWarnings(record.cluster, record.drainTimeoutMs, context) : [],
+  });
+  const respond = (record: RestartRecord | undefined) =>
+    record === undefined ? {} : { restart: viewOf(record) };
+  return {
+    startRestart: async (request, call) => {
+      const requester = requesterOf(request, call);
+      const settings = readSettings(request);
+      await replica.readBarrier();
+      return oncePerRequest(replica, requester, "startRestart", {
+        execute: async () => {
+          requireCluster(replica.state, settings.cluster);
+          await requireFeature(context, "restarts", "rolling restarts");
+          const { command, remarks } = await restarts.prepare(settings);
+          if (!request.isDryRun)
+            return respond(replica.state.restarts.get(String(await proposeFor(context, requester, command))));
+          const plan = newRestart(command, { index: 0, atMs: clock.wallMs(), by: requester.by });
+          return { restart: { ...viewOf(plan, remarks), id: "", status: "planned" } };
+        },
+        replay: ({ index }) => respond(replica.state.restarts.get(String(index))),
+      });
+    },
+
+    controlRestart: async (request, call) => {
+      const requester = requesterOf(request, call);
+      const { cluster } = request;
+      const action = RESTART_ACTIONS.find((each) => each === request.action);
+      if (action === undefined)
+        throw invalidArgument(
+          `action ${JSON.stringify(request.action)}`,
+          `one of ${RESTART_ACTIONS.join(", ")}`,
+        );
+      await replica.readBarrier();
+      requireCluster(replica.state, cluster);
+      await requireFeature(context, "restarts", "rolling restarts");
+      return proposeOnce(context, requester, { type: "controlRestart", cluster, action }, () =>
+        respond([...replica.state.restarts.values()].findLast((each) => each.cluster === cluster)),
+      );
+    },
+
+    listRestarts: async (request) => {
+      const matchesCluster = clusterFilter(replica.state, request.cluster);
+      const matching = [...replica.state.restarts.values()].filter(({ cluster }) => matchesCluster(cluster));
+      return { restarts: matching.reverse().map((each) => viewOf(each)) };
+    },
+  };
+}
+
+/** @throws ClusterduckError INVALID_ARGUMENT */
+function readSettings(request: StartRestartRequest): RestartSettings {
+  const { cluster, command, parallel } = request;
+  if (!/^[^\s\p{Cc}]{1,200}$/u.test(command))
+    throw invalidArgument(
+      `command ${JSON.stringify(command.slice(0, 200))}`,
+      "the name of an entry in agent.commands",
+    );
+  if (parallel > RESTART_PARALLEL_MAX)
+    throw invalidArgument(`parallel ${parallel}`, `1 to ${RESTART_PARALLEL_MAX}`);
+  return {
+    cluster,
+    command,
+    parallel: Math.max(1, parallel),
+    healthTimeoutMs: readTimeout("health timeout", request.healthTimeoutMs ?? DEFAULT_HEALTH_TIMEOUT_MS, 1),
+    drainTimeoutMs: readDrainTimeout(request),
+    reason: readReason(request),
+  };
+}
+
+/** @throws ClusterduckError INVALID_ARGUMENT */
+export function readDrainTimeout({ drainTimeoutMs }: Pick<StartRestartRequest, "drainTimeoutMs">): number {
+  return readTimeout("drain timeout", drainTimeoutMs ?? DEFAULT_DRAIN_TIMEOUT_MS, 0);
+}
+
+function readTimeout(name: string, timeoutMs: number, minSeconds: number): number {
+  if (timeoutMs >= minSeconds * 1_000 && timeoutMs <= DAY_MS) return Math.round(timeoutMs);
+  const given = Number.isFinite(timeoutMs) ? formatDuration(timeoutMs) : timeoutMs;
+  throw invalidArgument(`${name} ${given}`, `${minSeconds}s to 24h`);
+}
+
+/** Converts the record of a rolling restart to its API message. `details` replace the notes, by the node's position. */
+function restartView(
+  { startedAtMs, endedAtMs, isReplicated: _isReplicated, by, nodes, ...restart }: RestartRecord,
+  details: ReadonlyMap<number, string>,
+): MessageInitShape<typeof RestartSchema> {
+  return {
+    ...restart,
+    by: by.replace(/^api:/, ""),
+    startedAt: timestampFromMs(startedAtMs),
+    endedAt: optionalTime(endedAtMs),
+    nodes: nodes.map(({ addr, formerAddr = "", agent, phase, sinceMs, note, outcome }, at) => ({
+      addr,
+      formerAddr,
+      agent,
+      phase,
+      since: timestampFromMs(sinceMs),
+      detail: details.get(at) ?? note,
+      outputTail: phase === "failed" ? (outcome?.outputTail ?? "") : "",
+    })),
+  };
+}

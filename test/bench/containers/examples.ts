@@ -1,0 +1,12 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+
+import { blocksOf } from "../../support/docs/markdown.js";
+import { CHECKOUT } from "./lab.js";
+
+/** The code blocks of one language in a how-to page. */
+export function examples(page: string, language: string): readonly string[] {
+  return blocksOf(readFileSync(join(CHECKOUT, "docs/how-to", page), "utf8"))
+    .filter((block) => block.language === language)
+    .map(({ lines }) => `${lines.join("\n")}\n`);
+}

@@ -1,0 +1,97 @@
+/**
+ * Measures the start-up CPU time of each program, compared with a bare `node -e 0`, and the memory of idle daemons.
+ * Run `npm run build`, then: node --import tsx test/bench/startup.ts [--rounds 11] [--idle 30] [--json] [OTHER_CHECKOUT ...]
+ * Other built checkouts are measured in the same rounds.
+ */
+import { readFileSync } from "node:fs";
+import { resolve } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+
+import { median, readOptions, rounded, textTable } from "./support/figures.js";
+import { exactCpuMs, loadAverage, usageOf } from "./support/process-usage.js";
+import { timeNode } from "./support/time-node.js";
+import { startBenchTier } from "./support/tier.js";
+
+const CLUSTERS = `
+clusters:
+  web:
+    type: http
+    health_checks:
+      - { type: http, url: /health }`;
+
+// With this variable set, Node parses a certificate file at every start, which can dominate the measurement.
+delete process.env["NODE_EXTRA_CA_CERTS"];
+
+const args = process.argv.slice(2);
+const isCheckout = (arg: string): boolean => !/^(--|\d+$)/.test(arg);
+const { numbers, isJson } = readOptions(
+  args.filter((arg) => !isCheckout(arg)),
+  { rounds: 11, idle: 30 },
+);
+const checkouts = [fileURLToPath(new URL("../..", import.meta.url)), ...args.filter(isCheckout)].map((path) =>
+  resolve(path),
+);
+
+/** Samples by figure, then by checkout. */
+const samples = new Map<string, number[][]>();
+// Interleaved, so that other load on the machine affects all checkouts equally.
+for (let round = 0; round < numbers.rounds; round++)
+  for (const [column, checkout] of checkouts.entries()) record(column, await measureStart(checkout));
+for (const [column, checkout] of checkouts.entries()) record(column, await measureIdle(checkout));
+
+const rows = [...samples].map(
+  ([name, columns]) => [name, columns.map((each) => rounded(median(each)))] as const,
+);
+process.stdout.write(
+  isJson
+    ? `${JSON.stringify({ checkouts, load: loadAverage(), ...Object.fromEntries(rows) })}\n`
+    : textTable(
+        [`Median of ${numbers.rounds}, load ${loadAverage()}`, ...checkouts],
+        rows.map(([name, values]) => [name, ...values.map((value) => value.toFixed(0))]),
+      ),
+);
+
+function record(column: number, figures: Readonly<Record<string, number>>): void {
+  for (const [name, value] of Object.entries(figures)) {
+    const columns = samples.get(name) ?? checkouts.map((): number[] => []);
+    columns[column]?.push(value);
+    samples.set(name, columns);
+  }
+}
+
+/** A daemon's start ends when it logs that it has started. */
+async function measureStart(checkout: string): Promise<Record<string, number>> {
+  const tier = await startBenchTier(CLUSTERS, { checkout });
+  try {
+    const coordinatorMs = exactCpuMs(tier.coordinator.pid);
+    const agentMs = exactCpuMs((await tier.startAgent()).pid);
+    const duckctl = `${checkout}/bin/duckctl.js`;
+    return {
+      "node -e 0, ms of CPU": timeNode(["-e", "0"]).cpuMs,
+      "duck-coordinator, ms of CPU": coordinatorMs,
+      "duck-agent, ms of CPU": agentMs,
+      "duckctl version, ms of CPU": timeNode([duckctl, "version"]).cpuMs,
+      "duckctl nodes list, ms of CPU": timeNode([duckctl, "nodes", "list", "--server", tier.address]).cpuMs,
+    };
+  } finally {
+    await tier.stop();
+  }
+}
+
+/** A connected agent without checks, `--idle` seconds after its start. */
+async function measureIdle(checkout: string): Promise<Record<string, number>> {
+  const tier = await startBenchTier(CLUSTERS, { checkout });
+  try {
+    const agent = await tier.startAgent();
+    await sleep(numbers.idle * 1_000);
+    const anonymous = /^RssAnon:\s+(\d+) kB/m.exec(readFileSync(`/proc/${agent.pid}/status`, "utf8"));
+    return {
+      "idle agent, MB of RSS": usageOf(agent.pid).rssMb,
+      "idle agent, MB not shared": Number(anonymous?.[1]) / 1_024,
+      "idle coordinator, MB of RSS": usageOf(tier.coordinator.pid).rssMb,
+    };
+  } finally {
+    await tier.stop();
+  }
+}
