@@ -12,7 +12,7 @@ import type { StoredServices } from "../modules/discovery/agent/known-services.j
 import { CONFIG_DEFAULTS } from "../common/config/defaults.js";
 import type { CheckType } from "../common/config/checks/index.js";
 import type { ClusterType } from "../common/config/schema/cluster.js";
-import { FENCE_CAUSES, FENCE_OUTCOMES } from "../common/model/fence.js";
+import { FENCE_CAUSES, FENCE_OUTCOMES } from "../common/model/redis/fence.js";
 import { syncDirectory } from "../common/system/sync-directory.js";
 import type { StoredFence } from "../modules/redis/fencing/fence-log.js";
 import type { FencingMemory } from "../modules/redis/fencing/memory.js";

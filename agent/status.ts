@@ -9,7 +9,7 @@ import type { ScheduleStats, ObserverOverload } from "./checks/schedule.js";
 import { systemClock } from "../common/async/clock.js";
 import { withDeadline } from "../common/async/deadline.js";
 import { CONFIG_DEFAULTS, DEFAULT_CONFIG_PATH } from "../common/config/defaults.js";
-import { startCommandOf } from "../common/daemon/installed-service.js";
+import { startCommandOf } from "../common/daemon/systemd/installed-service.js";
 import { ClusterduckError, causedBy, hasCode, messageOf } from "../common/errors.js";
 import type { ErrorCode } from "../common/errors.js";
 import type { NodeRef } from "../common/model/node.js";

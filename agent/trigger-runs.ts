@@ -5,7 +5,7 @@ import { join } from "node:path";
 import writeFileAtomic from "write-file-atomic";
 import type { Clock } from "../common/async/clock.js";
 import { serialQueue } from "../common/async/serial-queue.js";
-import type { ShellAction } from "../common/config/schema/action.js";
+import type { ShellAction } from "../common/config/schema/triggers/action.js";
 import type { AgentCommandConfig } from "../common/config/schema/agent-commands.js";
 import { bootId } from "../common/process/processes.js";
 import { messageOf } from "../common/errors.js";

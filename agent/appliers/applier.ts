@@ -1,6 +1,6 @@
 import type { Clock } from "../../common/async/clock.js";
 import type { ProxyType } from "../../common/config/proxies/proxy-rules.js";
-import type { ProxyTargetConfig } from "../../common/config/schema/proxy-target.js";
+import type { ProxyTargetConfig } from "../../common/config/schema/balancers/proxy-target.js";
 import type { ApplyOutcome, Bundle, ProxyHealth } from "../../common/model/delivery.js";
 
 export type {

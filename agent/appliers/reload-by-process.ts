@@ -1,13 +1,13 @@
 import { readFile } from "node:fs/promises";
 
 import type { ProxyType } from "../../common/config/proxies/proxy-rules.js";
-import type { ReloadConfig } from "../../common/config/schema/proxy-target.js";
+import type { ReloadConfig } from "../../common/config/schema/balancers/proxy-target.js";
 import { PROXY_RULES } from "../../common/config/proxies/proxy-rules.js";
 import { withDeadline } from "../../common/async/deadline.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { hasCode, messageOf } from "../../common/errors.js";
 import type { ReloadContext, ReloadOutcome } from "./file/driver.js";
-import { parsePidFile } from "./file/process-table.js";
+import { parsePidFile } from "./file/health/process-table.js";
 import { runUserCommand } from "./file/user-command.js";
 
 const POLL_MS = 5;

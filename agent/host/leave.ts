@@ -5,7 +5,7 @@ import { systemClock } from "../../common/async/clock.js";
 import { readDaemonSections } from "../../common/config/load.js";
 import type { DaemonIo } from "../../common/daemon/command-line.js";
 import { messageOf } from "../../common/errors.js";
-import { TIMING } from "../../common/model/failover-timing.js";
+import { TIMING } from "../../common/model/redis/failover-timing.js";
 import { majorityOf } from "../../common/model/majority.js";
 import { requestPreStop } from "../../modules/redis/pre-stop/command.js";
 import { observeRedis, redisNodesOf } from "../../modules/redis/pre-stop/select-server.js";

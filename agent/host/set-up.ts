@@ -4,7 +4,7 @@ import { readConfigText } from "../../common/config/files/read-file.js";
 import { parseConfigText } from "../../common/config/load.js";
 import type { AgentConfig } from "../../common/config/schema/agent.js";
 import type { DaemonCommands } from "../../common/daemon/command-line.js";
-import { canUseSystemd } from "../../common/daemon/run-with-systemd.js";
+import { canUseSystemd } from "../../common/daemon/systemd/run-with-systemd.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import { TransportError } from "../../common/grpc/transport-error.js";

@@ -6,7 +6,7 @@ import { readTokenFile } from "../../common/auth/token-file.js";
 import { ClusterduckError, hasCode, messageOf } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { CallOptions, ServiceClient } from "../../common/grpc/service.js";
-import { explainTls } from "../../common/grpc/tls-connector.js";
+import { explainTls } from "../../common/grpc/sockets/tls-connector.js";
 import { TransportError } from "../../common/grpc/transport-error.js";
 import { DEFAULT_INSTALLATION, isKeyOf } from "../../common/tls/authority.js";
 import type { TlsSource } from "../../common/tls/source.js";

@@ -9,7 +9,7 @@ import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import { parseConfigText } from "../../common/config/load.js";
 import type { CommonFlags, DaemonCommands } from "../../common/daemon/command-line.js";
 import { configPathOf } from "../../common/daemon/command-line.js";
-import { isSystemdService, startCommandOf } from "../../common/daemon/installed-service.js";
+import { isSystemdService, startCommandOf } from "../../common/daemon/systemd/installed-service.js";
 import { readTokenOption, withJoinToken } from "../../common/daemon/join-token-options.js";
 import type { TokenFlags } from "../../common/daemon/join-token-options.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";

@@ -1,6 +1,6 @@
 import { DEFAULT_CONFIG_PATH } from "../../common/config/defaults.js";
 import type { DaemonCommands } from "../../common/daemon/command-line.js";
-import { canUseSystemd, runWithSystemd } from "../../common/daemon/run-with-systemd.js";
+import { canUseSystemd, runWithSystemd } from "../../common/daemon/systemd/run-with-systemd.js";
 
 /** Starts the agent, or reloads a running one. The systemd unit reads only the default file. */
 export async function startAgent(

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { ApplierFactory } from "../appliers/applier.js";
 import type { Clock } from "../../common/async/clock.js";
 import type { AgentConfig } from "../../common/config/schema/agent.js";
-import type { AgentProxyConfig } from "../../common/config/schema/proxy-target.js";
+import type { AgentProxyConfig } from "../../common/config/schema/balancers/proxy-target.js";
 import type { ProxyHealth } from "../../common/model/delivery.js";
 import { BundleDispatcher } from "./bundle-dispatcher.js";
 import type { DispatcherOptions, DeclaredProxy } from "./bundle-dispatcher.js";

@@ -11,7 +11,7 @@ import { portRange } from "../../common/config/schema/values.js";
 import type { PidFile } from "../../common/daemon/pid-file.js";
 import { isRunning, warnIfInit } from "../../common/process/processes.js";
 import { handleSignals } from "../../common/daemon/signals.js";
-import { createServiceManager } from "../../common/daemon/systemd.js";
+import { createServiceManager } from "../../common/daemon/systemd/systemd.js";
 import { formatDuration, parseDuration } from "../../common/text/duration.js";
 import { ClusterduckError, causedBy } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";

@@ -1,6 +1,6 @@
 /** The TCP side of a supervised server: whether it accepts connections, and draining them before a stop. */
 import { connect } from "node:net";
-import { readPortUsage } from "../appliers/file/connections.js";
+import { readPortUsage } from "../appliers/file/health/connections.js";
 import type { Clock } from "../../common/async/clock.js";
 import { formatDuration } from "../../common/text/duration.js";
 import type { Logger } from "../../common/logging/logger.js";

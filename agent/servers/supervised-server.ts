@@ -9,7 +9,7 @@ import type { PortRange } from "../../common/config/schema/values.js";
 import type { PidFile } from "../../common/daemon/pid-file.js";
 import { ancestorsOf, identifyProcess, isRunning, readProcess } from "../../common/process/processes.js";
 import type { ProcessId } from "../../common/process/processes.js";
-import { withoutServiceManager } from "../../common/daemon/systemd.js";
+import { withoutServiceManager } from "../../common/daemon/systemd/systemd.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError, causedBy } from "../../common/errors.js";
 import { inheritedEnvironment } from "../../common/system/inherited-environment.js";

@@ -15,7 +15,7 @@ import type { ErrorCode } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { ApplyOutcome } from "../../common/model/delivery.js";
-import type { FenceReceipt } from "../../common/model/fence.js";
+import type { FenceReceipt } from "../../common/model/redis/fence.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import type { PoolOrders } from "../../common/model/pool.js";
 import type { Random } from "../../common/async/random.js";
@@ -25,12 +25,12 @@ import { decodeScheduledNode } from "../../common/wire/assignment.js";
 import { decodePoolOrders } from "../../modules/pools/wire.js";
 import { fromDuration, fromUint64, toUint64 } from "../../common/wire/values.js";
 import { withAnySignal, untilAborted } from "../../common/async/any-signal.js";
-import type { Catalog } from "../../common/model/catalog.js";
-import { NO_SERVICES } from "../../common/model/services.js";
-import type { Services } from "../../common/model/services.js";
+import type { Catalog } from "../../common/model/discovery/catalog.js";
+import { NO_SERVICES } from "../../common/model/discovery/services.js";
+import type { Services } from "../../common/model/discovery/services.js";
 import { catalogDigest, decodeCatalog } from "../../modules/discovery/wire/catalog.js";
 import { decodeServices, servicesDigest } from "../../modules/discovery/wire/services.js";
-import type { DatasetOrder } from "../../common/model/backup.js";
+import type { DatasetOrder } from "../../common/model/redis/backup.js";
 import { decodeBackupOrder } from "../../modules/redis/wire/backup.js";
 import { decodePrimaries } from "../../modules/redis/sentinel/wire.js";
 import type { PrimariesSnapshot } from "../../modules/redis/sentinel/wire.js";
@@ -44,7 +44,7 @@ import type { FollowTlsOptions } from "./follow-tls.js";
 import { ObservationBuffer } from "./observation-buffer.js";
 import { StreamSession } from "./stream-session.js";
 import type { AgentRequest, StreamSessionOptions } from "./stream-session.js";
-import { useDirectCodec } from "../../common/grpc/direct-codec.js";
+import { useDirectCodec } from "../../common/grpc/codec/direct-codec.js";
 
 /** Opens the stream to one coordinator. Tests substitute their own. */
 export type ConnectStream = (

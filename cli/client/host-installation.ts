@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import { DEFAULT_CONFIG_PATH } from "../../common/config/defaults.js";
 import { AGENT_STATE_FILE } from "../../common/config/files/state-dir.js";
 import type { TlsConfig } from "../../common/config/schema/tls.js";
-import { asRoot, isSystemdService, startCommandOf } from "../../common/daemon/installed-service.js";
+import { asRoot, isSystemdService, startCommandOf } from "../../common/daemon/systemd/installed-service.js";
 import { tryOr } from "../../common/errors.js";
 import { isLocalAddress } from "../../common/net/loopback.js";
 import { readJsonOrNull } from "../../common/system/read-or-empty.js";

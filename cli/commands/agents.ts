@@ -1,7 +1,7 @@
 import { nodeKey } from "../../common/model/node.js";
 import { removeWithConfirmation } from "../input/confirm.js";
 
-import { quoteAddresses, validityOption, createJoinToken } from "./join-tokens.js";
+import { quoteAddresses, validityOption, createJoinToken } from "./access/join-tokens.js";
 import { AGENT_LIST } from "../output/listings.js";
 import { countOption } from "../input/options.js";
 import { printList, printRemark, printResult } from "../output/print.js";

@@ -52,7 +52,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, CommandStub>>>> = 
     },
     wait: {
       description: "wait for nodes or load balancers, in scripts",
-      load: async () => (await import("./wait.js")).defineWait,
+      load: async () => (await import("./nodes/wait.js")).defineWait,
     },
   },
   "Manage nodes and traffic:": {
@@ -89,7 +89,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, CommandStub>>>> = 
     },
     sentinels: {
       description: "migrate from Redis Sentinel, or back to it",
-      load: async () => (await import("./sentinels.js")).addSentinelCommands,
+      load: async () => (await import("./redis/sentinels.js")).addSentinelCommands,
     },
   },
   "Configure and back up:": {
@@ -122,16 +122,16 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, CommandStub>>>> = 
   "Security:": {
     tls: {
       description: "create and renew TLS certificates",
-      load: async () => (await import("./tls.js")).addTlsCommands,
+      load: async () => (await import("./access/tls.js")).addTlsCommands,
     },
     "gen-tls": {
       description: "same as tls init",
       isHidden: true,
-      load: async () => (await import("./tls.js")).defineTlsInit,
+      load: async () => (await import("./access/tls.js")).defineTlsInit,
     },
     secrets: {
       description: "create the secret files for Kubernetes or Compose",
-      load: async () => (await import("./tls.js")).addSecretCommands,
+      load: async () => (await import("./access/tls.js")).addSecretCommands,
     },
     access: {
       description: "manage access tokens",
@@ -164,7 +164,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, CommandStub>>>> = 
     contexts: {
       alias: "context",
       description: "save and switch connection settings",
-      load: async () => (await import("./contexts.js")).addContextCommands,
+      load: async () => (await import("./access/contexts.js")).addContextCommands,
     },
     completion: {
       description: "print a shell completion script",

@@ -13,7 +13,7 @@ import {
   sharedAddressWarnings,
 } from "../../common/config/proxies/balancer-conflicts.js";
 import { socketWarnings } from "../../common/config/problems/socket-warnings.js";
-import { lineWarnings } from "../../common/config/proxies/line-warnings.js";
+import { lineWarnings } from "../../common/config/proxies/lines/line-warnings.js";
 import { trafficNotes } from "../../common/config/proxies/traffic-notes.js";
 import { trafficWarnings } from "../../common/config/proxies/traffic-warnings.js";
 import { ClusterduckError } from "../../common/errors.js";
@@ -40,7 +40,7 @@ import {
 import type { Listing } from "../output/print.js";
 import type { CliSession } from "../client/session.js";
 import type { CommandContext, DuckctlCommand } from "./command.js";
-import { parseSince } from "./events.js";
+import { parseSince } from "./history/events.js";
 import { DEFAULT_CONFIG_PATH } from "../../common/config/defaults.js";
 import { optionalBigInt } from "../../common/wire/values.js";
 

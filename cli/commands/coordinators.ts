@@ -5,7 +5,7 @@ import { countVoters } from "../../common/model/majority.js";
 import { counted } from "../../common/text/plural.js";
 import { CoordinatorSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Coordinator } from "../../proto/gen/clusterduck/v1/control_pb.js";
-import { joinCommand, validityOption, createJoinToken } from "./join-tokens.js";
+import { joinCommand, validityOption, createJoinToken } from "./access/join-tokens.js";
 import { paint, paintState } from "../output/paint.js";
 import { formatTimestamp, printList, printStreamed, printRemark, printResult } from "../output/print.js";
 import type { Listing } from "../output/print.js";

@@ -3,7 +3,7 @@ import type { AttributeValue } from "../input/attributes.js";
 import { entityTree, formatTree, leafPaths, subtree } from "../output/entity-tree.js";
 import { printData } from "../output/print.js";
 import type { DuckctlCommand } from "./command.js";
-import { showNode, runAddNode, withRemoveAction } from "./nodes.js";
+import { showNode, runAddNode, withRemoveAction } from "./nodes/nodes.js";
 
 /* Commands of the original clusterduck, such as `insert-node`, kept for existing users and scripts. */
 

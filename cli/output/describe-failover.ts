@@ -7,7 +7,7 @@ import {
   formatLoss,
   stepsBesideBackups,
 } from "../../common/display/failover-text.js";
-import { BY_OBSERVATION, isAutomatic } from "../../common/model/failover.js";
+import { BY_OBSERVATION, isAutomatic } from "../../common/model/redis/failover.js";
 import type { Failover } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { stateLabel } from "./paint.js";
 

@@ -7,7 +7,7 @@ import { formatCause } from "../../common/display/cause-text.js";
 import { formatAge, formatDuration, formatOutage } from "../../common/text/duration.js";
 import { ABSTAIN_LEVEL } from "../../common/model/assignment.js";
 import { formatRole } from "../../common/display/role-text.js";
-import { BY_OBSERVATION } from "../../common/model/failover.js";
+import { BY_OBSERVATION } from "../../common/model/redis/failover.js";
 import { formatBytes } from "../../common/text/format-bytes.js";
 import { formatTimeLeft } from "../../common/tls/problems.js";
 import { enumWord } from "../../common/wire/enums.js";

@@ -4,13 +4,13 @@ import { check } from "./checks/index.js";
 import { CLUSTER_TYPES } from "./cluster-types.js";
 import type { JsonObject } from "./json.js";
 import type { ReplicatedConfig } from "./model.js";
-import { printBalancer } from "./schema/balancer.js";
+import { printBalancer } from "./schema/balancers/balancer.js";
 import { clusterKeys } from "./schema/cluster.js";
 import type { ClusterConfig } from "./schema/cluster.js";
 import { Unset, printKeys } from "./schema/keys.js";
 import type { NodeConfig } from "./schema/node.js";
-import { printReceiver } from "./schema/notify.js";
-import { trigger } from "./schema/trigger.js";
+import { printReceiver } from "./schema/triggers/notify.js";
+import { trigger } from "./schema/triggers/trigger.js";
 
 /* Converts the model back to the keys and units of the YAML file, for plans and diffs. */
 

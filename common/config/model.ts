@@ -1,8 +1,8 @@
 import type { AgentConfig } from "./schema/agent.js";
-import type { BalancerConfig } from "./schema/balancer.js";
+import type { BalancerConfig } from "./schema/balancers/balancer.js";
 import type { ClusterConfig } from "./schema/cluster.js";
 import type { CoordinatorConfig } from "./schema/coordinator.js";
-import type { SharedReceiver } from "./schema/notify.js";
+import type { SharedReceiver } from "./schema/triggers/notify.js";
 import type { ConfigWarning } from "./problems/problem.js";
 
 /*

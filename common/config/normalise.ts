@@ -6,13 +6,13 @@ import { protocolOf } from "./proxies/protocol.js";
 import { routedClustersOf } from "./proxies/route-table.js";
 import { configFile } from "./schema.js";
 import type { FileEntries } from "./schema.js";
-import type { BalancerConfig } from "./schema/balancer.js";
+import type { BalancerConfig } from "./schema/balancers/balancer.js";
 import type { ClusterConfig, ClusterEntry } from "./schema/cluster.js";
 import type { ModelOf } from "./schema/codec.js";
 import { toCoordinator } from "./schema/coordinator.js";
 import { Place } from "./schema/place.js";
 import type { LoadContext } from "./schema/place.js";
-import type { TriggerConfig } from "./schema/trigger.js";
+import type { TriggerConfig } from "./schema/triggers/trigger.js";
 
 type Sections = ModelOf<typeof configFile>;
 type Receivers = Sections["notifications"];

@@ -1,11 +1,11 @@
 import type * as z from "zod";
 import { agent } from "./schema/agent.js";
-import { namedBalancer, withNames } from "./schema/balancer.js";
+import { namedBalancer, withNames } from "./schema/balancers/balancer.js";
 import { cluster } from "./schema/cluster.js";
 import { byName, listOf } from "./schema/codec.js";
 import { coordinatorKeys, transport } from "./schema/coordinator.js";
 import { defaulted, section } from "./schema/keys.js";
-import { sharedReceivers } from "./schema/notify.js";
+import { sharedReceivers } from "./schema/triggers/notify.js";
 
 /** The whole file. `preprocess` has already moved top-level clusters under `clusters`. */
 export const configFile = section({

@@ -23,11 +23,11 @@ import { launchDaemon, LaunchFailed, logFilePath } from "./daemonize.js";
 import type { LogStream } from "./daemonize.js";
 import { keepOwnerOf } from "./file-owner.js";
 import { followFile } from "./follow-file.js";
-import { asRoot, isSystemdService, mainPidOf } from "./installed-service.js";
+import { asRoot, isSystemdService, mainPidOf } from "./systemd/installed-service.js";
 import type { ProcessId } from "../process/processes.js";
 import { requestReload } from "./reload.js";
 import { findRunningDaemon, signalDaemon, stopDaemon } from "./stop.js";
-import { supervisorOf } from "./systemd.js";
+import { supervisorOf } from "./systemd/systemd.js";
 
 export type DaemonIo = {
   readonly out: (text: string) => void;

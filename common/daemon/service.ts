@@ -10,7 +10,7 @@ import { handleReloadRequests } from "./reload.js";
 import type { ReloadConsent } from "./reload.js";
 import { handleSignals } from "./signals.js";
 import type { StopSignal } from "./signals.js";
-import { createServiceManager } from "./systemd.js";
+import { createServiceManager } from "./systemd/systemd.js";
 
 /** How long to wait until a dying watchdog releases its pid file. Exiting takes seconds with a core dump. */
 const TAKEOVER_TIMEOUT_MS = 60_000;

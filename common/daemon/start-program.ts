@@ -1,7 +1,7 @@
 import type { DaemonProgram } from "./command-line.js";
 import { readDaemonRole } from "./messages.js";
 import type { TuningGoal } from "./tune-v8.js";
-import { runWatchdog } from "./watchdog.js";
+import { runWatchdog } from "./systemd/watchdog.js";
 
 /**
  * A daemon's entry point. When re-executed by `-d`, it runs the watchdog instead. The imports are dynamic so that the

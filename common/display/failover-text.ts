@@ -1,6 +1,6 @@
 /** The wording of a failover, shared by status, notifications, the web UI, events and metrics. */
 import { formatOutage } from "../text/duration.js";
-import type { FailoverKind, FailoverReport } from "../model/failover.js";
+import type { FailoverKind, FailoverReport } from "../model/redis/failover.js";
 import { counted } from "../text/plural.js";
 import { formatBytes } from "../text/format-bytes.js";
 import { formatUtcTime } from "../text/time-format.js";

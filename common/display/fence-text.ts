@@ -1,5 +1,5 @@
 /** The wording of a fence, shared by events, notifications and both status commands. */
-import type { FenceCause, FenceReport } from "../model/fence.js";
+import type { FenceCause, FenceReport } from "../model/redis/fence.js";
 import { formatOutage } from "../text/duration.js";
 import { formatUtcTime } from "../text/time-format.js";
 import type { NoticeText } from "./incident-text.js";

@@ -9,7 +9,7 @@ import { authorise, holderRefusal } from "./authorise.js";
 import { claimedHolder, tokenOf } from "./caller.js";
 import type { TokenAuthenticator, CallTransport } from "./caller.js";
 import type { BufferLimiter } from "./buffer-limiter.js";
-import { daemonRefusal, untriedSocket } from "./plain-port.js";
+import { daemonRefusal, untriedSocket } from "./sockets/plain-port.js";
 import type { BoundService } from "./service.js";
 import { methodPath } from "./service.js";
 import { RefusalLog } from "./refusal-log.js";

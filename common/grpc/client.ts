@@ -23,10 +23,10 @@ import {
   unverifiedConnector,
   tlsConnector,
   caOnlyConnector,
-} from "./tls-connector.js";
+} from "./sockets/tls-connector.js";
 import { TransportError } from "./transport-error.js";
-import { explainWrongPort } from "./wrong-port.js";
-import { deserializeMessage, serializeMessage } from "./message-codec.js";
+import { explainWrongPort } from "./sockets/wrong-port.js";
+import { deserializeMessage, serializeMessage } from "./codec/message-codec.js";
 
 export type GrpcClientOptions = GrpcConnectionOptions & {
   /** The largest response accepted. Default: 16 MiB, because responses list whole clusters. */

@@ -20,14 +20,14 @@ import { identityAs } from "../tls/identity.js";
 import type { Certificate } from "../tls/certificate.js";
 import { GUEST_GRANT, describeCaller } from "../auth/roles.js";
 import type { Caller } from "../auth/roles.js";
-import { encodeResponse, encodeInSlices } from "./encode-response.js";
+import { encodeResponse, encodeInSlices } from "./codec/encode-response.js";
 import { USER_KEY, callerWithoutToken, claimedHolder, tokenOf } from "./caller.js";
 import type { TokenAuthenticator, CallTransport } from "./caller.js";
-import { untriedSocket } from "./plain-port.js";
+import { untriedSocket } from "./sockets/plain-port.js";
 import type { BufferLimiter } from "./buffer-limiter.js";
 import type { CallContext } from "./service.js";
 import { methodPath } from "./service.js";
-import { decodeRequest } from "./decode-request.js";
+import { decodeRequest } from "./codec/decode-request.js";
 import { statusFromError } from "./status.js";
 
 const USER_MAX_CHARS = 64;

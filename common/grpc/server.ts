@@ -18,10 +18,10 @@ import { BufferLimiter } from "./buffer-limiter.js";
 import type { BoundService } from "./service.js";
 import { grpcServiceDefinition, toGrpcHandler } from "./serve-call.js";
 import type { ServeOptions } from "./serve-call.js";
-import { listenAtSocket } from "./socket-listener.js";
-import type { SocketListener } from "./socket-listener.js";
-import { createTlsListener } from "./tls-listener.js";
-import type { StreamOffloader, TlsListenOptions, TlsListener, VouchCheck } from "./tls-listener.js";
+import { listenAtSocket } from "./sockets/socket-listener.js";
+import type { SocketListener } from "./sockets/socket-listener.js";
+import { createTlsListener } from "./sockets/tls-listener.js";
+import type { StreamOffloader, TlsListenOptions, TlsListener, VouchCheck } from "./sockets/tls-listener.js";
 
 export type GrpcServerOptions = {
   readonly listen: ListenConfig;

@@ -6,7 +6,7 @@ import type { Readable, Writable } from "node:stream";
 
 import { systemClock } from "../async/clock.js";
 import { signalGroups, stopGroups } from "./process-group.js";
-import { withoutServiceManager } from "../daemon/systemd.js";
+import { withoutServiceManager } from "../daemon/systemd/systemd.js";
 import { messageOf, tryOr } from "../errors.js";
 import { isLaunchFailure, launchAs } from "../system/users.js";
 import type { UserAccount } from "../system/users.js";

@@ -1,4 +1,4 @@
-import type { ActionConfig, AgentCommand } from "../config/schema/action.js";
+import type { ActionConfig, AgentCommand } from "../config/schema/triggers/action.js";
 import { hasSecrets } from "../config/secrets/masks.js";
 import { originOf } from "./actions/without-secrets.js";
 

@@ -1,4 +1,4 @@
-import type { ActionConfig } from "../config/schema/action.js";
+import type { ActionConfig } from "../config/schema/triggers/action.js";
 import type { RunNote } from "./run-notes.js";
 import type { ActionContext, ActionOutcome } from "./actions/action.js";
 

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import type { ShellAction } from "../config/schema/action.js";
+import type { ShellAction } from "../config/schema/triggers/action.js";
 import { silentLogger } from "../logging/logger.js";
 import { atEnd, temporaryFolder } from "../../test/support/at-end.js";
 import { longTest } from "../../test/support/effort.js";

@@ -1,6 +1,6 @@
 import type { ChildProcess } from "node:child_process";
 import type { Clock } from "../async/clock.js";
-import type { ActionConfig } from "../config/schema/action.js";
+import type { ActionConfig } from "../config/schema/triggers/action.js";
 import { signalProcesses } from "../process/process-group.js";
 import { identifyProcess, isRunning } from "../process/processes.js";
 import { messageOf } from "../errors.js";

@@ -1,4 +1,4 @@
-import type { ActionConfig } from "../config/schema/action.js";
+import type { ActionConfig } from "../config/schema/triggers/action.js";
 import type { ActionContext, ActionOutcome } from "./actions/action.js";
 import { runModuleAction } from "./actions/module.js";
 import { runShell } from "./actions/shell.js";

@@ -4,7 +4,7 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Clock } from "../../common/async/clock.js";
 import { bindService } from "../../common/grpc/service.js";
 import type { BoundService } from "../../common/grpc/service.js";
-import type { CertificateSummary } from "../../common/grpc/tls-listener.js";
+import type { CertificateSummary } from "../../common/grpc/sockets/tls-listener.js";
 import { createTokenCommand, trustsPinnedCa, verifyJoinToken } from "../../common/auth/join-token.js";
 import type { JoinToken } from "../../common/auth/join-token.js";
 import { TOKENS_PER_FILE_MAX } from "../../common/auth/token-file.js";

@@ -11,7 +11,7 @@ import type { NodeStateChange } from "./decision-queue.js";
 import { chooseNodeIp, isCounted, isUnanswered, nearestFirst, roleOf } from "./evidence.js";
 import type { Evidence } from "./evidence.js";
 import type { EvaluatedNode } from "./node-evaluator.js";
-import { agentReportedIp } from "./process-identity.js";
+import { agentReportedIp } from "./roles/process-identity.js";
 import { SILENCE_MS } from "./tally.js";
 import type { Tally } from "./tally.js";
 import type { DeciderContext, MemberVote } from "./context.js";

@@ -1,5 +1,5 @@
 import { parseHaproxyConfig } from "../../agent/appliers/haproxy/config-parser.js";
-import type { BalancerConfig } from "../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../common/config/schema/balancers/balancer.js";
 import type { Rendered } from "../render/rendering.js";
 
 /** `runtime` affects no connection. `reload` replaces the workers, and the old ones drain or time out. */

@@ -7,7 +7,7 @@ import type {
   ProxyHealth,
 } from "../../agent/appliers/applier.js";
 import type { Clock } from "../../common/async/clock.js";
-import type { BalancerConfig } from "../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../common/config/schema/balancers/balancer.js";
 import { updateTimeoutOf } from "../../common/config/proxies/update-timeout.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { displayText } from "../../common/model/file-texts.js";

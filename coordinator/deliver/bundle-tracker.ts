@@ -1,5 +1,5 @@
 import type { Bundle, FencingToken } from "../../agent/appliers/applier.js";
-import type { BalancerConfig } from "../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../common/config/schema/balancers/balancer.js";
 import { frontendOf } from "../render/balancer-view.js";
 import type { Rendered, Rendering } from "../render/rendering.js";
 

@@ -7,7 +7,7 @@ import type { Applier, ApplyOutcome, Bundle, ProxyHealth } from "../../agent/app
 import { systemClock } from "../../common/async/clock.js";
 import type { Clock } from "../../common/async/clock.js";
 import { parseConfigText } from "../../common/config/load.js";
-import type { BalancerConfig } from "../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../common/config/schema/balancers/balancer.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";

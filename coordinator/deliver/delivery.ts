@@ -1,5 +1,5 @@
 import type { ApplyOutcome } from "../../agent/appliers/applier.js";
-import type { BalancerConfig } from "../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../common/config/schema/balancers/balancer.js";
 import { messageOf } from "../../common/errors.js";
 import { systemRandom } from "../../common/async/random.js";
 import type { Random } from "../../common/async/random.js";

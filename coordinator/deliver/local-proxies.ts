@@ -1,6 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
-import { isManagedElsewhere } from "../../agent/appliers/file/file-owner.js";
+import { isManagedElsewhere } from "../../agent/appliers/file/disk/file-owner.js";
 import { compareText } from "../../common/text/compare-text.js";
 import { proxyHealthsFromWire, proxyHealthToWire } from "../../common/wire/proxy-health.js";
 import type { LocalProxy, LocalProxySchema } from "../../proto/gen/clusterduck/v1/tier_pb.js";

@@ -1,4 +1,4 @@
-import type { BalancerConfig } from "../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../common/config/schema/balancers/balancer.js";
 import { counted } from "../../common/text/plural.js";
 import type { AgentSession } from "../fleet/fleet.js";
 import type { AgentRecord } from "../state/model.js";

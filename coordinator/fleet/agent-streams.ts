@@ -9,10 +9,10 @@ import { hasSecrets } from "../../common/config/secrets/masks.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { bindService } from "../../common/grpc/service.js";
 import type { Bundle } from "../../common/model/delivery.js";
-import type { LeaseResponse } from "../../common/model/lease.js";
+import type { LeaseResponse } from "../../common/model/redis/lease.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { localAddresses } from "../../common/net/host-identity.js";
-import type { DatasetOrder } from "../../common/model/backup.js";
+import type { DatasetOrder } from "../../common/model/redis/backup.js";
 import { nodeKey } from "../../common/model/node.js";
 import { AgentService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { RunOrder } from "../../common/triggers/order.js";
@@ -37,7 +37,7 @@ import type { ObserverCandidate } from "./observers.js";
 import { watchSilence } from "./silence.js";
 import { Storm } from "./storm.js";
 import type { ServeAgent } from "./workers/relayed-call.js";
-import { useDirectCodec } from "../../common/grpc/direct-codec.js";
+import { useDirectCodec } from "../../common/grpc/codec/direct-codec.js";
 
 export type FleetOptions = PublisherOptions & {
   /** This program's version. Agents of another major version are refused. */

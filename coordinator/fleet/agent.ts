@@ -1,4 +1,4 @@
-import type { DiscoveryUsage } from "../../common/model/discovery-usage.js";
+import type { DiscoveryUsage } from "../../common/model/discovery/discovery-usage.js";
 import type { RefusedWrites } from "../../modules/discovery/consul/refused-writes-warning.js";
 import { decodeRefusedWrites } from "../../modules/discovery/wire/refused-writes.js";
 import { decodeFileTrouble } from "../../common/wire/file-trouble.js";
@@ -21,7 +21,7 @@ import type { AgentConnection, AgentResponse } from "./agent-connection.js";
 import type { AgentSession } from "./fleet.js";
 import type { AgentHello } from "./agent-hello.js";
 import { memoizeByObject } from "../../common/memoize.js";
-import type { GuardedNode } from "../../common/model/lease.js";
+import type { GuardedNode } from "../../common/model/redis/lease.js";
 
 /** A probe may start late, and it finishes the check that is in flight when its time is up. */
 const PROBE_SLACK_MS = 5_000;

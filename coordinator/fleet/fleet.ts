@@ -1,18 +1,18 @@
-import type { DiscoveryUsage } from "../../common/model/discovery-usage.js";
+import type { DiscoveryUsage } from "../../common/model/discovery/discovery-usage.js";
 import type { RefusedWrites } from "../../modules/discovery/consul/refused-writes-warning.js";
 import type { FileTrouble } from "../../common/config/files/file-trouble.js";
 import type { ApplyOutcome, Bundle } from "../../agent/appliers/applier.js";
 import type { ScheduledNode, ObserverOverload } from "../../agent/checks/schedule.js";
-import type { LeaseRequest, LeaseResponse } from "../../common/model/lease.js";
-import type { FenceBatch, FenceReceipt } from "../../common/model/fence.js";
+import type { LeaseRequest, LeaseResponse } from "../../common/model/redis/lease.js";
+import type { FenceBatch, FenceReceipt } from "../../common/model/redis/fence.js";
 import type { ProxyHealth } from "../../common/model/delivery.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import type { ObservationReport } from "../../common/model/observation.js";
-import type { SwitchoverResponse } from "../../common/model/switchover.js";
+import type { SwitchoverResponse } from "../../common/model/redis/switchover.js";
 import type { Certificate } from "../../common/tls/certificate.js";
 import type { RunEnd, RunOrder } from "../../common/triggers/order.js";
 import type { PoolServerReport } from "../../common/model/pool.js";
-import type { BackupUpdate } from "../../common/model/backup.js";
+import type { BackupUpdate } from "../../common/model/redis/backup.js";
 import type { AgentDescription } from "../state/model.js";
 import type { ObserverCandidate } from "./observers.js";
 

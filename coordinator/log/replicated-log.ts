@@ -1,5 +1,5 @@
 /** The interface between a coordinator and its replicated log, which is embedded Raft or etcd. */
-import type { Member, MembershipChange } from "./raft/membership.js";
+import type { Member, MembershipChange } from "./raft/membership/membership.js";
 
 /** One committed entry. Indexes start at 1; 0 is "before all entries". */
 export type LogEntry = {

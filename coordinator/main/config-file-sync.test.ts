@@ -9,7 +9,7 @@ import { silentLogger } from "../../common/logging/logger.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { withoutFields } from "../../test/support/cluster-config.js";
 import { machineReplica } from "../../test/support/machine-replica.js";
-import { conflictProblems } from "../api/status/balancer-problems.js";
+import { conflictProblems } from "../api/status/problems/balancer-problems.js";
 import { FEATURE_LEVEL } from "../state/features.js";
 import { ConfigFileSync } from "./config-file-sync.js";
 import { configHashOf } from "./file-config.js";

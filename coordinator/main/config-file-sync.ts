@@ -22,7 +22,7 @@ import { shellArg } from "../../common/text/shell-quote.js";
 import type { ReplicatedConfig } from "../../common/config/model.js";
 import type { NodeRecord } from "../state/model.js";
 import { formatAge } from "../../common/text/duration.js";
-import { validateModules } from "../api/methods/validate-modules.js";
+import { validateModules } from "../api/methods/config/validate-modules.js";
 import { hasHash, hashesOf, configHashOf } from "./file-config.js";
 import type { ConfigFile, ConfigFileSource } from "./file-config.js";
 import {

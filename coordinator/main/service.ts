@@ -10,7 +10,7 @@ import { initService } from "../../common/daemon/service.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { systemRandom } from "../../common/async/random.js";
-import { RejoinNeeded } from "../members/rejoin.js";
+import { RejoinNeeded } from "../members/joining/rejoin.js";
 import type { RunningCoordinator } from "./coordinator.js";
 import type { CoordinatorOptions } from "./options.js";
 import type { ConfigFile, ConfigFileSource } from "./file-config.js";

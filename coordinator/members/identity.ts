@@ -12,7 +12,7 @@ import type { CoordinatorIdentity } from "../../proto/gen/clusterduck/v1/tier_pb
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { Command } from "../state/commands.js";
 import { FEATURE_LEVEL } from "../state/features.js";
-import type { Founder } from "./bootstrap-protocol.js";
+import type { Founder } from "./joining/bootstrap-protocol.js";
 
 /** A coordinator's description of itself, as committed to the log. */
 export type TierMember = Extract<Command, { type: "setMember" }>["member"];

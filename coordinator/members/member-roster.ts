@@ -4,7 +4,7 @@ import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import type { MemberRoster } from "../log/transport/peer-auth.js";
 import type { TierFile } from "./tier-file.js";
-import type { TierPassphrase } from "./tier-passphrase.js";
+import type { TierPassphrase } from "./credentials/tier-passphrase.js";
 
 /** The key for membership proofs, derived from a secret that exists only in the replicated state. */
 export function membershipKeyOf(tierSecret: string): Uint8Array {

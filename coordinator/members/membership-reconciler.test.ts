@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { replacedMember } from "./membership-reconciler.js";
-import { memberHealthOf } from "./tier-health.js";
-import type { MemberHealth } from "./tier-health.js";
+import { memberHealthOf } from "./health/tier-health.js";
+import type { MemberHealth } from "./health/tier-health.js";
 
 const DEAD_AFTER_MS = 600_000;
 

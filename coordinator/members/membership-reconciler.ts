@@ -13,9 +13,9 @@ import { assertAccepted } from "../state/context.js";
 import type { MemberRecord } from "../state/tier/model.js";
 import type { RunningMember, TierMember } from "./identity.js";
 import { removeMember } from "./remove-member.js";
-import type { MemberHealth } from "./tier-health.js";
-import { ensureTierSecret } from "./tier-secret.js";
-import type { TierWatch } from "./tier-watch.js";
+import type { MemberHealth } from "./health/tier-health.js";
+import { ensureTierSecret } from "./credentials/tier-secret.js";
+import type { TierWatch } from "./health/tier-watch.js";
 
 type MembershipReconcilerOptions = {
   readonly self: () => RunningMember;

@@ -17,12 +17,12 @@ import { createGrpcTransport } from "../log/transport/grpc-transport.js";
 import type { GrpcTransport } from "../log/transport/grpc-transport.js";
 import { hasSegments } from "../log/storage/read-directory.js";
 import { openInEtcd } from "./open-in-etcd.js";
-import { assertNotFormerMember } from "./before-bootstrap.js";
-import { bootstrapTier } from "./bootstrap-tier.js";
-import { joinDurably } from "./join-tier.js";
-import { rejoinAfterMsOf, rejoinPeersOf, setDataAside } from "./rejoin.js";
-import type { TierPassphrase } from "./tier-passphrase.js";
-import { clusterIdOf } from "./bootstrap-protocol.js";
+import { assertNotFormerMember } from "./joining/before-bootstrap.js";
+import { bootstrapTier } from "./joining/bootstrap-tier.js";
+import { joinDurably } from "./joining/join-tier.js";
+import { rejoinAfterMsOf, rejoinPeersOf, setDataAside } from "./joining/rejoin.js";
+import type { TierPassphrase } from "./credentials/tier-passphrase.js";
+import { clusterIdOf } from "./joining/bootstrap-protocol.js";
 import {
   assertTierFileNotLost,
   localIdentityOf,

@@ -7,7 +7,7 @@ import { systemClock } from "../../common/async/clock.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
 import { openSingleMemberLog } from "../log/embedded/open-raft-log.js";
-import { foundingEntry } from "../log/raft/membership.js";
+import { foundingEntry } from "../log/raft/membership/membership.js";
 import { realDisk } from "../log/storage/disk.js";
 import { LogStorage } from "../log/storage/log-storage.js";
 import { forceNewTier } from "../offline/recover-quorum.js";

@@ -8,7 +8,7 @@ import { realDisk } from "../log/storage/disk.js";
 import { newestMembers, readDirectory, readMembersOf } from "../log/storage/read-directory.js";
 import type { LocalIdentity } from "../log/transport/peer-auth.js";
 import { quoteList } from "../state/state.js";
-import type { Founder } from "./bootstrap-protocol.js";
+import type { Founder } from "./joining/bootstrap-protocol.js";
 import { newerFormatError } from "../log/log-errors.js";
 import { syncDirectory } from "../../common/system/sync-directory.js";
 

@@ -3,7 +3,7 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { TransportError, isUnsent } from "../../common/grpc/transport-error.js";
 import type { Leadership, ReplicatedLog } from "../log/replicated-log.js";
 import type { TierCalls, MemberClients } from "./member-clients.js";
-import type { TierWatch } from "./tier-watch.js";
+import type { TierWatch } from "./health/tier-watch.js";
 
 export type LeaderCallOptions = {
   readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership">;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { systemClock } from "../../common/async/clock.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
-import { foundingEntry } from "../log/raft/membership.js";
+import { foundingEntry } from "../log/raft/membership/membership.js";
 import { realDisk } from "../log/storage/disk.js";
 import { LogStorage } from "../log/storage/log-storage.js";
 import { newTierFile, writeTierFile } from "../members/tier-file.js";

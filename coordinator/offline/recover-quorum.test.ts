@@ -4,7 +4,7 @@ import { systemClock } from "../../common/async/clock.js";
 import type { CoordinatorConfig } from "../../common/config/schema/coordinator.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
-import { encodeMembership, foundingEntry } from "../log/raft/membership.js";
+import { encodeMembership, foundingEntry } from "../log/raft/membership/membership.js";
 import { realDisk } from "../log/storage/disk.js";
 import { LogStorage } from "../log/storage/log-storage.js";
 import { readNewestMembers } from "../log/storage/read-directory.js";

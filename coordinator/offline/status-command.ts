@@ -1,6 +1,6 @@
 import { readRunningSettings } from "../../common/config/files/last-good-file.js";
 import type { CommonFlags, DaemonCommands } from "../../common/daemon/command-line.js";
-import { startCommandOf } from "../../common/daemon/installed-service.js";
+import { startCommandOf } from "../../common/daemon/systemd/installed-service.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { EXIT } from "../../common/exit-code.js";
 import { createGrpcClient } from "../../common/grpc/client.js";

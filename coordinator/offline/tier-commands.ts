@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { InvalidArgumentError } from "commander";
 
 import { systemClock } from "../../common/async/clock.js";
-import { startCommandOf } from "../../common/daemon/installed-service.js";
+import { startCommandOf } from "../../common/daemon/systemd/installed-service.js";
 import type { CoordinatorConfig } from "../../common/config/schema/coordinator.js";
 import { configPathOf } from "../../common/daemon/command-line.js";
 import type { CommonFlags, DaemonCommands } from "../../common/daemon/command-line.js";
@@ -32,12 +32,12 @@ import {
   requestRecovery,
 } from "./recover-quorum.js";
 import type { Survivor } from "./recover-quorum.js";
-import { bootstrapTier } from "../members/bootstrap-tier.js";
+import { bootstrapTier } from "../members/joining/bootstrap-tier.js";
 import { raftAddressOf } from "../members/open-log.js";
-import { joinDurably } from "../members/join-tier.js";
+import { joinDurably } from "../members/joining/join-tier.js";
 import { assertTierFileNotLost, localIdentityOf, newTierFile, readTierFile } from "../members/tier-file.js";
-import { ownCertificate } from "../members/own-certificate.js";
-import { TierPassphrase } from "../members/tier-passphrase.js";
+import { ownCertificate } from "../members/credentials/own-certificate.js";
+import { TierPassphrase } from "../members/credentials/tier-passphrase.js";
 
 const DEFAULT_RAFT_PORT = 9910;
 

@@ -1,6 +1,6 @@
 import { CLUSTER_TYPES, isRoleCheck } from "../../common/config/cluster-types.js";
 import type { CheckConfig } from "../../common/config/checks/index.js";
-import type { BalancerConfig } from "../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../common/config/schema/balancers/balancer.js";
 import type { ClusterConfig, ClusterType } from "../../common/config/schema/cluster.js";
 import { routedClustersOf } from "../../common/config/proxies/route-table.js";
 import { isLoopbackHost } from "../../common/net/loopback.js";

@@ -1,5 +1,5 @@
 import { hasInfoCheck, hasRoleCheck } from "../../common/config/cluster-types.js";
-import type { FrontendConfig } from "../../common/config/schema/frontend.js";
+import type { FrontendConfig } from "../../common/config/schema/balancers/frontend.js";
 import type { NodeAttributes, Rotation } from "../../common/model/node.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import { currentPrimary } from "../state/failover/primary.js";

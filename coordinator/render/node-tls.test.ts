@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import type { JsonObject } from "../../common/config/json.js";
-import type { BalancerConfig } from "../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../common/config/schema/balancers/balancer.js";
 import type { NodeAttributes } from "../../common/model/node.js";
 import { clusterOf } from "../../test/support/cluster-config.js";
 import { envoyConfig } from "../../test/support/envoy-golden.js";

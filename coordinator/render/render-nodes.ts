@@ -1,4 +1,4 @@
-import type { BalancerConfig } from "../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../common/config/schema/balancers/balancer.js";
 import { messageOf } from "../../common/errors.js";
 import { parseAddress } from "../../common/model/address.js";
 import type { Address } from "../../common/model/address.js";

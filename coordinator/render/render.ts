@@ -6,7 +6,7 @@ import { renderNginx } from "./nginx/render.js";
 import { renderTemplate } from "./template/render.js";
 import type { BalancerView } from "./balancer-view.js";
 import type { ProxyType } from "../../common/config/proxies/proxy-rules.js";
-import type { BalancerConfig } from "../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../common/config/schema/balancers/balancer.js";
 import type { Rendering } from "./rendering.js";
 
 const RENDERERS: Readonly<Record<ProxyType, (view: BalancerView) => Rendering>> = {

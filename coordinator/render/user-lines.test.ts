@@ -7,8 +7,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { parseConfigText } from "../../common/config/load.js";
-import { lineWarnings } from "../../common/config/proxies/line-warnings.js";
-import type { BalancerConfig } from "../../common/config/schema/balancer.js";
+import { lineWarnings } from "../../common/config/proxies/lines/line-warnings.js";
+import type { BalancerConfig } from "../../common/config/schema/balancers/balancer.js";
 import { clusterSlice, nodeSlice, viewOf } from "../../test/support/haproxy-views.js";
 import { renderedText } from "../../test/support/rendered-proxy.js";
 import type { BalancerView } from "./balancer-view.js";

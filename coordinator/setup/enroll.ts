@@ -12,7 +12,7 @@ import {
 } from "../../common/tls/pinned-authority.js";
 import { VERSION } from "../../common/version.js";
 import { EnrollService } from "../../proto/gen/clusterduck/v1/enroll_pb.js";
-import { joinedFile, joiningMemberOf } from "../members/join-tier.js";
+import { joinedFile, joiningMemberOf } from "../members/joining/join-tier.js";
 import type { TierFile } from "../members/tier-file.js";
 import type { Issuer } from "./certificates.js";
 

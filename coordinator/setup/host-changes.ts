@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { chmod, lchown, mkdir, open, rm, rmdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
-import { canUseSystemd } from "../../common/daemon/run-with-systemd.js";
+import { canUseSystemd } from "../../common/daemon/systemd/run-with-systemd.js";
 import { ClusterduckError, causedBy } from "../../common/errors.js";
 import { packageRoot } from "../../common/package-root.js";
 import { readPem, replaceFile } from "../../common/tls/files.js";

@@ -7,7 +7,7 @@ import { parseConfigText } from "../../common/config/load.js";
 import type { DaemonCommands } from "../../common/daemon/command-line.js";
 import { JOIN_TOKEN_VARIABLE, readTokenOption } from "../../common/daemon/join-token-options.js";
 import type { TokenFlags } from "../../common/daemon/join-token-options.js";
-import { supervisorOf } from "../../common/daemon/systemd.js";
+import { supervisorOf } from "../../common/daemon/systemd/systemd.js";
 import { isRootUser } from "../../common/system/current-user.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";

@@ -5,7 +5,7 @@ import { promisify } from "node:util";
 import { systemClock } from "../../common/async/clock.js";
 import type { DaemonCommands } from "../../common/daemon/command-line.js";
 import { JOIN_TOKEN_VARIABLE } from "../../common/daemon/join-token-options.js";
-import { canUseSystemd, runWithSystemd } from "../../common/daemon/run-with-systemd.js";
+import { canUseSystemd, runWithSystemd } from "../../common/daemon/systemd/run-with-systemd.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";

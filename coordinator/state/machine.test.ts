@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ReplicatedConfig } from "../../common/config/model.js";
-import type { BalancerConfig } from "../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../common/config/schema/balancers/balancer.js";
 import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import type { Transition } from "../../common/model/decision.js";
 import type { NodeState, Overlay } from "../../common/model/node.js";

@@ -4,8 +4,8 @@
  * backup, etcd or the leader. The rules are in docs/decisions/mixed-versions.md.
  */
 import type { ReplicatedConfig } from "../../common/config/model.js";
-import type { BalancerConfig } from "../../common/config/schema/balancer.js";
-import type { ProxyTargetConfig } from "../../common/config/schema/proxy-target.js";
+import type { BalancerConfig } from "../../common/config/schema/balancers/balancer.js";
+import type { ProxyTargetConfig } from "../../common/config/schema/balancers/proxy-target.js";
 import type { NodeRecord, RequestRecord } from "./model.js";
 import type { RolloutRecord } from "./proxies/model.js";
 import { firstRotation, placeOfOverlay } from "./nodes/rotation.js";

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import type { BalancerConfig } from "../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../common/config/schema/balancers/balancer.js";
 import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeState } from "../../common/model/node.js";

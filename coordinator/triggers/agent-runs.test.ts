@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { systemClock } from "../../common/async/clock.js";
-import type { RunOn } from "../../common/config/schema/trigger.js";
+import type { RunOn } from "../../common/config/schema/triggers/trigger.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { clusterOf, triggerOf } from "../../test/support/cluster-config.js";
 import { machineReplica } from "../../test/support/machine-replica.js";

@@ -1,6 +1,6 @@
 /** Derives the Alertmanager alerts to resend from the replicated state, so that a new leader can continue. Pure. */
-import type { ActionConfig } from "../../common/config/schema/action.js";
-import type { AlertmanagerAction } from "../../common/config/schema/notify.js";
+import type { ActionConfig } from "../../common/config/schema/triggers/action.js";
+import type { AlertmanagerAction } from "../../common/config/schema/triggers/notify.js";
 import {
   ALERT_VALID_MS,
   alertOf,

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { systemClock } from "../../common/async/clock.js";
-import type { ActionConfig, ShellAction } from "../../common/config/schema/action.js";
-import type { TriggerConfig } from "../../common/config/schema/trigger.js";
+import type { ActionConfig, ShellAction } from "../../common/config/schema/triggers/action.js";
+import type { TriggerConfig } from "../../common/config/schema/triggers/trigger.js";
 import type { IncidentReport } from "../../common/model/incident.js";
 import type { RunRecord } from "../state/model.js";
 import { environmentOf, eventJson, eventVariables } from "./environment.js";

@@ -1,5 +1,5 @@
-import type { ActionConfig } from "../../common/config/schema/action.js";
-import type { TriggerConfig } from "../../common/config/schema/trigger.js";
+import type { ActionConfig } from "../../common/config/schema/triggers/action.js";
+import type { TriggerConfig } from "../../common/config/schema/triggers/trigger.js";
 import { MAX_VARIABLE_BYTES } from "../../common/config/schema/values.js";
 import type { TriggerEvent } from "../../common/extension/api.js";
 import { failoverText } from "../../common/display/failover-text.js";

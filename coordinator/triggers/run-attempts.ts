@@ -1,7 +1,7 @@
 /** Looks up the actions of a run, and turns an attempt's outcome into a result or a retry. */
 import { backoffMs } from "../../common/async/backoff.js";
-import type { ActionConfig } from "../../common/config/schema/action.js";
-import type { TriggerConfig } from "../../common/config/schema/trigger.js";
+import type { ActionConfig } from "../../common/config/schema/triggers/action.js";
+import type { TriggerConfig } from "../../common/config/schema/triggers/trigger.js";
 import type { ActionOutcome } from "../../common/triggers/actions/action.js";
 import type { Replica } from "../replica/replica.js";
 import type { Command } from "../state/commands.js";

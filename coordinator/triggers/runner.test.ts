@@ -7,8 +7,8 @@ import type { TestContext } from "node:test";
 
 import { systemClock } from "../../common/async/clock.js";
 import type { Clock } from "../../common/async/clock.js";
-import type { ActionConfig } from "../../common/config/schema/action.js";
-import type { TriggerConfig } from "../../common/config/schema/trigger.js";
+import type { ActionConfig } from "../../common/config/schema/triggers/action.js";
+import type { TriggerConfig } from "../../common/config/schema/triggers/trigger.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { clusterOf, nodeOf, triggerOf } from "../../test/support/cluster-config.js";

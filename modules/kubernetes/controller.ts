@@ -1,7 +1,7 @@
 /** The entry point of this folder, imported only if `coordinator.kubernetes` is set. Failover never waits for it. */
 import { setMaxListeners } from "node:events";
 import { repeatEvery, repeatWithPause } from "../../common/async/repeat.js";
-import type { KubernetesConfig } from "../../common/config/schema/kubernetes.js";
+import type { KubernetesConfig } from "../../common/config/schema/modules/kubernetes.js";
 import { messageOf } from "../../common/errors.js";
 import type { NodeRef } from "../../common/model/node.js";
 import type { ReplicatedLog } from "../../coordinator/log/replicated-log.js";

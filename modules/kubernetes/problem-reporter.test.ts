@@ -6,7 +6,7 @@ import { repeatWithPause } from "../../common/async/repeat.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { machineReplica } from "../../test/support/machine-replica.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
-import { nextConditionCommand } from "../../coordinator/members/condition-watch.js";
+import { nextConditionCommand } from "../../coordinator/members/health/condition-watch.js";
 import { SINCE } from "../../coordinator/state/features.js";
 import { kubernetesConditions } from "../../coordinator/state/tier/conditions.js";
 import { KubernetesError } from "./api-error.js";

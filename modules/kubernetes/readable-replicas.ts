@@ -1,7 +1,7 @@
 /** Decides which servers the replica Service routes to: the rule for readers, applied to the leader's probes. Pure. */
 import { compareText } from "../../common/text/compare-text.js";
 import { readObjectionTo } from "../../common/redis/read-rule.js";
-import { summarizeReplication } from "../redis/failover/replication-summary.js";
+import { summarizeReplication } from "../redis/failover/reports/replication-summary.js";
 import { serverAt } from "../redis/failover/view.js";
 import type { ClusterView, ServerView } from "../redis/failover/view.js";
 import { heldStateOf } from "../../coordinator/state/state.js";

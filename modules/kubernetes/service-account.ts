@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { isIPv6 } from "node:net";
-import type { KubernetesConfig } from "../../common/config/schema/kubernetes.js";
+import type { KubernetesConfig } from "../../common/config/schema/modules/kubernetes.js";
 import { messageOf } from "../../common/errors.js";
 import { KubernetesError } from "./api-error.js";
 

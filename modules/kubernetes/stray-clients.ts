@@ -6,7 +6,7 @@ import { numericAddrOf } from "../../common/model/address.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { RedisDriver } from "../redis/client/driver.js";
 import { parseStatus } from "../../common/redis/status.js";
-import { TIMING } from "../../common/model/failover-timing.js";
+import { TIMING } from "../../common/model/redis/failover-timing.js";
 import { anyServerAt } from "../redis/failover/view.js";
 import { failoverInProgress } from "../../coordinator/state/failover/failovers.js";
 import { currentPrimary } from "../../coordinator/state/failover/primary.js";

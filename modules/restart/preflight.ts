@@ -4,7 +4,7 @@ import { ClusterduckError } from "../../common/errors.js";
 import { compareText } from "../../common/text/compare-text.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { commaList } from "../../common/text/name-list.js";
-import type { ReplicationSummary } from "../redis/failover/replication-summary.js";
+import type { ReplicationSummary } from "../redis/failover/reports/replication-summary.js";
 import { mayAccessCluster } from "../../coordinator/fleet/declaration-rules.js";
 import type { AgentSession } from "../../coordinator/fleet/fleet.js";
 import { SINCE } from "../../coordinator/state/features.js";

@@ -1,5 +1,5 @@
 /** The input and output of `planRestart()`. Durations count only the time that this leader has observed. */
-import type { ReplicationSummary } from "../redis/failover/replication-summary.js";
+import type { ReplicationSummary } from "../redis/failover/reports/replication-summary.js";
 import type { StateView } from "../../coordinator/state/model.js";
 import type { RestartNode, RestartRecord } from "../../coordinator/state/restarts/model.js";
 import type { RestartStep } from "../../coordinator/state/restarts/steps.js";

@@ -5,7 +5,7 @@
  * have.
  */
 import { parseHaproxyConfig } from "../../agent/appliers/haproxy/config-parser.js";
-import type { BalancerConfig } from "../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../common/config/schema/balancers/balancer.js";
 import { nodeKey } from "../../common/model/node.js";
 import { toXdsSnapshot } from "../../coordinator/deliver/envoy/snapshot.js";
 import type { XdsSnapshot } from "../../coordinator/deliver/envoy/snapshot.js";

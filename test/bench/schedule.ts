@@ -4,7 +4,7 @@
  */
 import { spreadMs } from "../../agent/checks/schedule/cadence.js";
 import { createSchedule } from "../../agent/checks/schedule/scheduler.js";
-import { OVERLOAD_DEFAULTS } from "../../agent/checks/schedule/overload.js";
+import { OVERLOAD_DEFAULTS } from "../../agent/checks/schedule/overload/overload.js";
 import type { HealthCheck } from "../../agent/checks/check.js";
 import { systemClock } from "../../common/async/clock.js";
 import type { CheckConfig } from "../../common/config/checks/index.js";

@@ -13,7 +13,7 @@ import type { ConnectResponse, HelloSchema } from "../../proto/gen/clusterduck/v
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { readStatus } from "../../agent/status.js";
 import type { AgentRequest } from "../../agent/stream/stream-session.js";
-import type { AgentProxyConfig } from "../../common/config/schema/proxy-target.js";
+import type { AgentProxyConfig } from "../../common/config/schema/balancers/proxy-target.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { ApplyOutcome, Bundle } from "../../common/model/delivery.js";
 import { longTest } from "../support/effort.js";

@@ -6,7 +6,7 @@ import { Agent } from "node:http";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import type { BalancerConfig } from "../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../common/config/schema/balancers/balancer.js";
 import { temporaryFolder } from "../support/at-end.js";
 import { PROXY_PROGRAMS, startBalancer } from "../support/conformance/balancers.js";
 import type { ProxyProgram } from "../support/conformance/balancers.js";

@@ -7,7 +7,7 @@ import { after, before, test } from "node:test";
 
 import { systemClock } from "../../common/async/clock.js";
 import { silentLogger } from "../../common/logging/logger.js";
-import { createMetrics } from "../../coordinator/api/http/metrics.js";
+import { createMetrics } from "../../coordinator/api/http/metrics/metrics.js";
 import { GUEST_GRANT } from "../../common/auth/roles.js";
 import type { HttpAuth } from "../../coordinator/api/access/http-auth.js";
 import { TokenFiles } from "../../coordinator/api/access/token-files.js";

@@ -5,7 +5,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 
-import { MassLossDetector } from "../../agent/checks/schedule/mass-loss.js";
+import { MassLossDetector } from "../../agent/checks/schedule/overload/mass-loss.js";
 import { systemClock } from "../../common/async/clock.js";
 import { readFileConfig } from "../../common/config/load.js";
 import type { TlsConfig } from "../../common/config/schema/tls.js";

@@ -17,7 +17,7 @@ import { test } from "node:test";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import { decodeJoinToken, signJoinToken } from "../../common/auth/join-token.js";
 import { packageRoot } from "../../common/package-root.js";
-import { joiningMemberOf } from "../../coordinator/members/join-tier.js";
+import { joiningMemberOf } from "../../coordinator/members/joining/join-tier.js";
 import { newTierFile, readTierFile, writeTierFile } from "../../coordinator/members/tier-file.js";
 import type { TierFile } from "../../coordinator/members/tier-file.js";
 import { EnrollService } from "../../proto/gen/clusterduck/v1/enroll_pb.js";

@@ -11,7 +11,7 @@ import type { TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
 
-import { put } from "../../coordinator/log/etcd/operations.js";
+import { put } from "../../coordinator/log/etcd/client/operations.js";
 import { atEnd } from "../support/at-end.js";
 import { createAuthority } from "../support/certificates.js";
 import { startCoordinatorTier } from "../support/coordinator-tier.js";

@@ -6,7 +6,7 @@ import { Redis } from "ioredis";
 import { systemClock } from "../../common/async/clock.js";
 import { parseConfigText } from "../../common/config/load.js";
 import { createLogger } from "../../common/logging/logger.js";
-import { BY_AUTO_FAILOVER } from "../../common/model/failover.js";
+import { BY_AUTO_FAILOVER } from "../../common/model/redis/failover.js";
 import { FailoverManager } from "../../modules/redis/failover/failover-manager.js";
 import type { FailoverOptions } from "../../modules/redis/failover/failover-manager.js";
 import { encodeCommand } from "../../coordinator/state/codec.js";

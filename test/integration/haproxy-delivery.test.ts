@@ -6,11 +6,11 @@ import { connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 
-import { childrenOf } from "../../agent/appliers/file/process-table.js";
+import { childrenOf } from "../../agent/appliers/file/health/process-table.js";
 import { reloadByMaster } from "../../agent/appliers/haproxy/master-reload.js";
 import { createAppliers } from "../../agent/appliers/registry.js";
 import { systemClock } from "../../common/async/clock.js";
-import type { BalancerConfig } from "../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../common/config/schema/balancers/balancer.js";
 import { createLogger } from "../../common/logging/logger.js";
 import { Delivery } from "../../coordinator/deliver/delivery.js";
 import type { NodeState } from "../../common/model/node.js";

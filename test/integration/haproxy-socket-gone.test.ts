@@ -8,7 +8,7 @@ import type { TestContext } from "node:test";
 import type { Applier, ApplyOutcome } from "../../agent/appliers/applier.js";
 import { createHaproxyApplier } from "../../agent/appliers/haproxy/applier.js";
 import { systemClock } from "../../common/async/clock.js";
-import type { ProxyTargetConfig, ReloadConfig } from "../../common/config/schema/proxy-target.js";
+import type { ProxyTargetConfig, ReloadConfig } from "../../common/config/schema/balancers/proxy-target.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { longTest } from "../support/effort.js";
 import { freePort } from "../support/free-port.js";

@@ -7,9 +7,9 @@ import { createServer } from "node:net";
 import { test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createHealthCheck } from "../../agent/checks/registry.js";
-import { ExitPoller, POLLED_PROCESSES_MAX } from "../../agent/checks/schedule/exit-poller.js";
-import { parseStat } from "../../agent/checks/schedule/proc-pid.js";
-import { ProcessWatcher } from "../../agent/checks/schedule/process-watcher.js";
+import { ExitPoller, POLLED_PROCESSES_MAX } from "../../agent/checks/schedule/processes/exit-poller.js";
+import { parseStat } from "../../agent/checks/schedule/processes/proc-pid.js";
+import { ProcessWatcher } from "../../agent/checks/schedule/processes/process-watcher.js";
 import { createSchedule } from "../../agent/checks/schedule/scheduler.js";
 import { systemClock } from "../../common/async/clock.js";
 import { repeatEvery } from "../../common/async/repeat.js";
@@ -209,7 +209,7 @@ longTest("another user's exit prompts a check only if it closes the port, and is
   const server = await startServer(t, port, "process.setuid(61001);");
   const unrelated = start(t, ["sleep", "600"], { uid: 61_001 });
   const script = `
-    const { ProcessWatcher } = await import("${new URL("../../agent/checks/schedule/process-watcher.ts", import.meta.url).href}");
+    const { ProcessWatcher } = await import("${new URL("../../agent/checks/schedule/processes/process-watcher.ts", import.meta.url).href}");
     process.setuid(61002);
     const watcher = new ProcessWatcher(), addr = "127.0.0.1:${port}";
     watcher.watch([addr]);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { createProxyHealthCheck } from "../../agent/appliers/file/health.js";
+import { createProxyHealthCheck } from "../../agent/appliers/file/health/health.js";
 import { haproxyDriver } from "../../agent/appliers/haproxy/applier.js";
 import { systemClock } from "../../common/async/clock.js";
 import { atEnd } from "../support/at-end.js";

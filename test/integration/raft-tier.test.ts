@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { open, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
-import type { MembershipChange } from "../../coordinator/log/raft/membership.js";
+import type { MembershipChange } from "../../coordinator/log/raft/membership/membership.js";
 import { longTest } from "../support/effort.js";
 import { RaftTier } from "../support/raft-tier.js";
 import type { RaftTierMember } from "../support/raft-tier.js";

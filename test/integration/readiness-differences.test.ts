@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { Redis } from "ioredis";
 
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
-import type { FailoverPolicy } from "../../common/config/schema/failover-policy.js";
+import type { FailoverPolicy } from "../../common/config/schema/modules/failover-policy.js";
 import type { InspectedServer } from "../../modules/redis/readiness/inspect.js";
 import { serverChecks } from "../../modules/redis/readiness/server-checks.js";
 import { atEnd } from "../support/at-end.js";

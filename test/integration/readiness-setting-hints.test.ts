@@ -4,7 +4,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 
-import type { FailoverPolicy } from "../../common/config/schema/failover-policy.js";
+import type { FailoverPolicy } from "../../common/config/schema/modules/failover-policy.js";
 import { temporaryFolder } from "../support/at-end.js";
 import { longTest } from "../support/effort.js";
 import { check, start } from "../support/readiness.js";

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { Redis } from "ioredis";
 
-import type { DatasetOrder } from "../../common/model/backup.js";
+import type { DatasetOrder } from "../../common/model/redis/backup.js";
 import { runBackupProcess } from "../../modules/redis/backup/backup-process.js";
 import { runBackup } from "../../modules/redis/backup/run-backup.js";
 import { parseInfo } from "../../common/redis/info-text.js";

@@ -5,9 +5,9 @@ import { join } from "node:path";
 
 import { systemClock } from "../../common/async/clock.js";
 import { silentLogger } from "../../common/logging/logger.js";
-import { joinDurably } from "../../coordinator/members/join-tier.js";
+import { joinDurably } from "../../coordinator/members/joining/join-tier.js";
 import { newTierFile } from "../../coordinator/members/tier-file.js";
-import { TierPassphrase } from "../../coordinator/members/tier-passphrase.js";
+import { TierPassphrase } from "../../coordinator/members/credentials/tier-passphrase.js";
 import { succeed } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
 import { atEnd } from "../support/at-end.js";

@@ -11,7 +11,7 @@ import { EXIT } from "../../common/exit-code.js";
 import { enumWord } from "../../common/wire/enums.js";
 import { toPlain } from "../../common/wire/plain.js";
 import type { ControlContext } from "../../coordinator/api/context.js";
-import { createMetrics } from "../../coordinator/api/http/metrics.js";
+import { createMetrics } from "../../coordinator/api/http/metrics/metrics.js";
 import type { RunRecord } from "../../coordinator/state/model.js";
 import { eventVariables } from "../../coordinator/triggers/environment.js";
 import { file_clusterduck_v1_control } from "../../proto/gen/clusterduck/v1/control_pb.js";

@@ -8,7 +8,7 @@ import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { test, type TestContext } from "node:test";
-import { clusterIdOf } from "../../coordinator/members/bootstrap-protocol.js";
+import { clusterIdOf } from "../../coordinator/members/joining/bootstrap-protocol.js";
 import { newTierFile, writeTierFile } from "../../coordinator/members/tier-file.js";
 import { atEnd } from "../support/at-end.js";
 import { lastDuckctlOutput } from "../support/duckctl.js";

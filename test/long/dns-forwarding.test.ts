@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { Resolver } from "node:dns/promises";
 import { test } from "node:test";
 
-import type { ServiceNode } from "../../common/model/services.js";
+import type { ServiceNode } from "../../common/model/discovery/services.js";
 import { servicesOfCluster, startDns } from "../support/dns.js";
 import { recipeOf, startResolver } from "../support/resolvers.js";
 import type { ResolverName } from "../support/resolvers.js";

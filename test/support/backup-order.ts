@@ -1,4 +1,4 @@
-import type { DatasetOrder } from "../../common/model/backup.js";
+import type { DatasetOrder } from "../../common/model/redis/backup.js";
 
 export function aBackupOrder(addr: string, changes: Partial<DatasetOrder> = {}): DatasetOrder {
   const node = { cluster: "cache", addr };

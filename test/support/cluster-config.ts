@@ -1,9 +1,9 @@
 /** Builders for parsed cluster configuration. */
 import assert from "node:assert/strict";
-import type { ActionConfig, ShellAction } from "../../common/config/schema/action.js";
+import type { ActionConfig, ShellAction } from "../../common/config/schema/triggers/action.js";
 import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import type { NodeConfig } from "../../common/config/schema/node.js";
-import type { TriggerConfig } from "../../common/config/schema/trigger.js";
+import type { TriggerConfig } from "../../common/config/schema/triggers/trigger.js";
 
 /** A cluster configuration with defaults for the fields that the test omits. */
 export function clusterOf(overrides: Partial<ClusterConfig> & Pick<ClusterConfig, "name">): ClusterConfig {

@@ -8,7 +8,7 @@ import { ClusterduckError, messageOf } from "../../common/errors.js";
 import { LaunchFailed, launchDaemon } from "../../common/daemon/daemonize.js";
 import { readDaemonRole } from "../../common/daemon/messages.js";
 import { initService } from "../../common/daemon/service.js";
-import { runWatchdog } from "../../common/daemon/watchdog.js";
+import { runWatchdog } from "../../common/daemon/systemd/watchdog.js";
 import { createLogger } from "../../common/logging/logger.js";
 
 const PROGRAM = "duck-test";

@@ -10,7 +10,7 @@ import { serveDiscovery } from "../../modules/discovery/agent/serve.js";
 import { systemClock } from "../../common/async/clock.js";
 import type { ListenConfig } from "../../common/config/schema/values.js";
 import { silentLogger } from "../../common/logging/logger.js";
-import type { ServiceNode, Services } from "../../common/model/services.js";
+import type { ServiceNode, Services } from "../../common/model/discovery/services.js";
 import { seededRandom } from "./seeded-random.js";
 import { atEnd } from "./at-end.js";
 import { freeDnsPort } from "./free-port.js";

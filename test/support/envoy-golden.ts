@@ -1,7 +1,7 @@
 /** The inputs for the golden files in test/golden/envoy. */
 import { fileURLToPath } from "node:url";
 
-import type { BalancerConfig, EnvoyConfig } from "../../common/config/schema/balancer.js";
+import type { BalancerConfig, EnvoyConfig } from "../../common/config/schema/balancers/balancer.js";
 import type { BalancerView } from "../../coordinator/render/balancer-view.js";
 import { algorithmViews, clusterSlice, haproxyConfig, nodeSlice, viewOf } from "./haproxy-views.js";
 

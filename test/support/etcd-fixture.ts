@@ -5,7 +5,7 @@ import type { TestContext } from "node:test";
 import { systemClock } from "../../common/async/clock.js";
 import type { EtcdConfig } from "../../common/config/schema/store.js";
 import { silentLogger } from "../../common/logging/logger.js";
-import { EtcdClient } from "../../coordinator/log/etcd/client.js";
+import { EtcdClient } from "../../coordinator/log/etcd/client/client.js";
 import { openEtcdLog } from "../../coordinator/log/etcd/open-etcd-log.js";
 import type { EtcdLogOptions } from "../../coordinator/log/etcd/open-etcd-log.js";
 import type { LogEntry, ReplicatedLog } from "../../coordinator/log/replicated-log.js";

@@ -1,6 +1,6 @@
 /** Builds the input of the failover planner. The defaults describe a healthy primary "a:1" with replicas in sync. */
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
-import { BY_AUTO_FAILOVER } from "../../common/model/failover.js";
+import { BY_AUTO_FAILOVER } from "../../common/model/redis/failover.js";
 import type { AgentView, ClusterView, ServerView } from "../../modules/redis/failover/view.js";
 import type { ReplicationEvidence } from "../../coordinator/state/failover/model.js";
 import type { ServerStatus } from "../../common/redis/status.js";

@@ -1,6 +1,6 @@
 import { firstRotation } from "../../coordinator/state/nodes/rotation.js";
 import { Listeners } from "../../common/async/listeners.js";
-import type { BalancerConfig } from "../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../common/config/schema/balancers/balancer.js";
 import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import type { AppliedEntry, Replica } from "../../coordinator/replica/replica.js";
 import type { Command } from "../../coordinator/state/commands.js";

@@ -1,6 +1,6 @@
 /** Builders for the input of the load balancer renderers. */
-import type { BalancerConfig } from "../../common/config/schema/balancer.js";
-import type { ProxyTargetConfig } from "../../common/config/schema/proxy-target.js";
+import type { BalancerConfig } from "../../common/config/schema/balancers/balancer.js";
+import type { ProxyTargetConfig } from "../../common/config/schema/balancers/proxy-target.js";
 import type { BalancerView, ClusterSlice, NodeSlice } from "../../coordinator/render/balancer-view.js";
 
 /** An HAProxy load balancer for the cluster "web", with the schema's defaults. */

@@ -9,7 +9,7 @@ import { openRaftLog } from "../../coordinator/log/embedded/open-raft-log.js";
 import { openEtcdLog } from "../../coordinator/log/etcd/open-etcd-log.js";
 import type { LogEntry, ReplicatedLog } from "../../coordinator/log/replicated-log.js";
 import { createGrpcTransport } from "../../coordinator/log/transport/grpc-transport.js";
-import type { Membership } from "../../coordinator/log/raft/membership.js";
+import type { Membership } from "../../coordinator/log/raft/membership/membership.js";
 import { encodeKeyValueCommand, KeyValueStore } from "../simulation/raft/key-value-store.js";
 import type { KeyValueCommand, KeyValueResult } from "../simulation/raft/key-value-store.js";
 import type { HistoryValue } from "./linearizability/history.js";

@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 
-import { childrenOf, commandLineOf } from "../../agent/appliers/file/process-table.js";
+import { childrenOf, commandLineOf } from "../../agent/appliers/file/health/process-table.js";
 import { needProgram } from "./needs.js";
 import { until } from "./until.js";
 

@@ -12,7 +12,7 @@ import { systemRandom } from "../../common/async/random.js";
 import { openRaftLog } from "../../coordinator/log/embedded/open-raft-log.js";
 import { MAX_FRAME_BYTES } from "../../coordinator/log/transport/codec.js";
 import { createGrpcTransport } from "../../coordinator/log/transport/grpc-transport.js";
-import type { Membership, MembershipChange } from "../../coordinator/log/raft/membership.js";
+import type { Membership, MembershipChange } from "../../coordinator/log/raft/membership/membership.js";
 import { decodePut, encodePut, KV_PATHS } from "./raft-kv.js";
 import type { LoadResponse, LoadRequest, KvQueryResponse } from "./raft-kv.js";
 import { concatPieces } from "./snapshots.js";

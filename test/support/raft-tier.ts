@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { RaftLogStatus } from "../../coordinator/log/embedded/raft-log-status.js";
-import type { Membership, MembershipChange } from "../../coordinator/log/raft/membership.js";
+import type { Membership, MembershipChange } from "../../coordinator/log/raft/membership/membership.js";
 import { freePorts } from "./free-port.js";
 import { encodePut, KV_PATHS, RawClient } from "./raft-kv.js";
 import type { LoadResponse, LoadRequest } from "./raft-kv.js";

@@ -5,7 +5,7 @@ import type { TestContext } from "node:test";
 import { systemClock } from "../../common/async/clock.js";
 import { CONFIG_DEFAULTS } from "../../common/config/defaults.js";
 import type { CheckConfig } from "../../common/config/checks/index.js";
-import type { FailoverPolicy } from "../../common/config/schema/failover-policy.js";
+import type { FailoverPolicy } from "../../common/config/schema/modules/failover-policy.js";
 import { inspectCluster } from "../../modules/redis/readiness/inspect.js";
 import type { InspectOptions } from "../../modules/redis/readiness/inspect.js";
 import type { CheckName, ReadinessItem } from "../../modules/redis/readiness/item.js";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 
-import type { ReplicationSummary } from "../../modules/redis/failover/replication-summary.js";
+import type { ReplicationSummary } from "../../modules/redis/failover/reports/replication-summary.js";
 import { planRestart } from "../../modules/restart/plan.js";
 import { prepareRestart } from "../../modules/restart/preflight.js";
 import type { PreflightView, PreparedRestart } from "../../modules/restart/preflight.js";

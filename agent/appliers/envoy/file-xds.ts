@@ -14,8 +14,8 @@ import {
   type ReloadOutcome,
   type RuntimeStatus,
 } from "../file/driver.js";
-import { readOrNull, stageFile } from "../file/replace-file.js";
-import { keepOriginal } from "../file/originals.js";
+import { readOrNull, stageFile } from "../file/disk/replace-file.js";
+import { keepOriginal } from "../file/disk/originals.js";
 import { createFailedHostCheck } from "./failed-hosts.js";
 import { getFromEnvoy, queryEnvoy } from "./admin.js";
 import type { EnvoyAdminStatus } from "./admin.js";

@@ -3,9 +3,9 @@ import { dirname, join } from "node:path";
 import * as z from "zod";
 
 import type { ProxyType } from "../../../common/config/proxies/proxy-rules.js";
-import type { ProxyTargetConfig } from "../../../common/config/schema/proxy-target.js";
+import type { ProxyTargetConfig } from "../../../common/config/schema/balancers/proxy-target.js";
 import { causedBy, tryOr } from "../../../common/errors.js";
-import { readOrNull, stageFile } from "./replace-file.js";
+import { readOrNull, stageFile } from "./disk/replace-file.js";
 
 /** The state file of an applier, which survives restarts. The field names are stored on disk. */
 const stateSchema = z.object({

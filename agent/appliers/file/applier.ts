@@ -5,16 +5,16 @@ import { updateProxy, updateServersOnly } from "./update-proxy.js";
 import { composeFile } from "./desired-file.js";
 import { canQuery } from "./driver.js";
 import type { ProxyDriver } from "./driver.js";
-import { createProxyHealthCheck } from "./health.js";
+import { createProxyHealthCheck } from "./health/health.js";
 import { createFaultCheck } from "./faults.js";
 import { readKeptLines } from "./takeover.js";
-import { fileOwner } from "./file-owner.js";
-import { managedFiles, pathsOf, pathMismatchOf } from "./managed-files.js";
+import { fileOwner } from "./disk/file-owner.js";
+import { managedFiles, pathsOf, pathMismatchOf } from "./disk/managed-files.js";
 import { statePathPrefix, applierStateStore } from "./applier-state.js";
 import type { ApplierState } from "./applier-state.js";
 import { isOlderToken, createApplyQueue } from "./apply-queue.js";
 import type { AttemptResult } from "./apply-job.js";
-import { isRunningStructure, parseDiskState } from "./disk-state.js";
+import { isRunningStructure, parseDiskState } from "./disk/disk-state.js";
 
 /** Each retry omits the lines that the validator rejected. It reports many per run, so a few attempts are enough. */
 const ATTEMPTS_MAX = 8;

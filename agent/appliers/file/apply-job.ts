@@ -1,10 +1,10 @@
 import type { Clock } from "../../../common/async/clock.js";
-import type { ProxyTargetConfig } from "../../../common/config/schema/proxy-target.js";
+import type { ProxyTargetConfig } from "../../../common/config/schema/balancers/proxy-target.js";
 import type { ApplyOutcome, Bundle } from "../applier.js";
 import type { DesiredFile } from "./desired-file.js";
 import type { ProxyDriver, RuntimeStatus, SocketOutage } from "./driver.js";
-import { pathsOf } from "./managed-files.js";
-import type { ManagedFiles } from "./managed-files.js";
+import { pathsOf } from "./disk/managed-files.js";
+import type { ManagedFiles } from "./disk/managed-files.js";
 import type { ApplierState, ApplierStateStore } from "./applier-state.js";
 
 /* Types and helpers shared by the two phases of an update: writing the file and reloading the proxy. */

@@ -5,8 +5,8 @@ import { PROXY_RULES } from "../../../common/config/proxies/proxy-rules.js";
 import { combinedText } from "../../../common/model/file-texts.js";
 import { generationOf } from "../../../common/model/generation.js";
 import type { ParsedProxyConfig, ProxyDriver } from "./driver.js";
-import { encodeFile } from "./file-bytes.js";
-import { readBundleBlocks, replaceBlocks } from "./marker-block.js";
+import { encodeFile } from "./disk/file-bytes.js";
+import { readBundleBlocks, replaceBlocks } from "./disk/marker-block.js";
 import type { ApplierState } from "./applier-state.js";
 
 /** The file content that a bundle should produce, or the reason why the bundle cannot be applied. */

@@ -4,7 +4,7 @@ import { raceDeadline } from "../../../common/async/deadline.js";
 import { readOrEmpty } from "../../../common/system/read-or-empty.js";
 import type { ApplierOptions } from "../applier.js";
 import type { ProxyDriver } from "./driver.js";
-import { throttleByCost } from "./health.js";
+import { throttleByCost } from "./health/health.js";
 
 /** A slower check keeps its last result, so that a hung proxy does not delay its own health report. */
 const WAIT_MS = 500;

@@ -5,7 +5,7 @@ import { systemClock } from "../../../common/async/clock.js";
 import { generationOf, markerOf } from "../../../common/model/generation.js";
 import { bundleFixture } from "../../../test/support/delivery-fixtures.js";
 import { proxyTarget } from "../../../test/support/haproxy-views.js";
-import { managedFiles } from "./managed-files.js";
+import { managedFiles } from "./disk/managed-files.js";
 import type { ApplierStateStore } from "./applier-state.js";
 import { composeFile } from "./desired-file.js";
 import { reloadAndVerify } from "./reload.js";

@@ -13,7 +13,7 @@ import {
   type AttemptResult,
 } from "./apply-job.js";
 import { checksumOf } from "./desired-file.js";
-import { parseDiskState } from "./disk-state.js";
+import { parseDiskState } from "./disk/disk-state.js";
 import { canQuery } from "./driver.js";
 import type { OwnedServer, ReloadOutcome, RuntimeStatus, SocketOutage } from "./driver.js";
 

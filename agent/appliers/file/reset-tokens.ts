@@ -5,7 +5,7 @@ import type { ProxyType } from "../../../common/config/proxies/proxy-rules.js";
 import { hasCode } from "../../../common/errors.js";
 import { replaceFile } from "../../../common/tls/files.js";
 import { parseStateFile } from "./applier-state.js";
-import { readOrNull } from "./replace-file.js";
+import { readOrNull } from "./disk/replace-file.js";
 
 const withToken = z.looseObject({ fencing: z.object({}) });
 

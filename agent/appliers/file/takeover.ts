@@ -1,8 +1,8 @@
 /* What must survive when clusterduck replaces a file that it did not write. */
 import type { ApplyJob, ApplyTools } from "./apply-job.js";
 import type { ProxyDriver } from "./driver.js";
-import { pathsOf } from "./managed-files.js";
-import { keepOriginal, readOriginals } from "./originals.js";
+import { pathsOf } from "./disk/managed-files.js";
+import { keepOriginal, readOriginals } from "./disk/originals.js";
 
 /** Ends each line that was carried over. Parsed back from files on disk, so the text must not change. */
 const KEPT_MARK = " #\tkept from the original file";

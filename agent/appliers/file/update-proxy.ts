@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { stat } from "node:fs/promises";
 
-import type { ProxyTargetConfig } from "../../../common/config/schema/proxy-target.js";
+import type { ProxyTargetConfig } from "../../../common/config/schema/balancers/proxy-target.js";
 import { generationOf, withMarker } from "../../../common/model/generation.js";
 import { counted } from "../../../common/text/plural.js";
 import { withAnySignal } from "../../../common/async/any-signal.js";
@@ -15,12 +15,12 @@ import {
   type ApplyTools,
   type AttemptResult,
 } from "./apply-job.js";
-import { probeNewBinds } from "./bind-probe.js";
+import { probeNewBinds } from "./health/bind-probe.js";
 import { checksumOf, toDesiredFile } from "./desired-file.js";
-import { isRunningStructure, parseDiskState } from "./disk-state.js";
+import { isRunningStructure, parseDiskState } from "./disk/disk-state.js";
 import { canQuery } from "./driver.js";
 import type { RuntimeStatus, SocketOutage, Validation } from "./driver.js";
-import { pathsOf } from "./managed-files.js";
+import { pathsOf } from "./disk/managed-files.js";
 import { reloadAndVerify } from "./reload.js";
 import { isForeignFile, keepOriginals } from "./takeover.js";
 

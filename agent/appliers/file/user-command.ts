@@ -1,5 +1,5 @@
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
-import type { ProxyTargetConfig } from "../../../common/config/schema/proxy-target.js";
+import type { ProxyTargetConfig } from "../../../common/config/schema/balancers/proxy-target.js";
 import { formatDuration } from "../../../common/text/duration.js";
 import { runCommand } from "../../../common/process/run-command.js";
 import type { CommandOutcome } from "../../../common/process/run-command.js";

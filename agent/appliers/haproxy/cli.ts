@@ -3,7 +3,7 @@ import { connect } from "node:net";
 
 import { systemClock } from "../../../common/async/clock.js";
 import { Deadline, withDeadline } from "../../../common/async/deadline.js";
-import type { ProxyTargetConfig } from "../../../common/config/schema/proxy-target.js";
+import type { ProxyTargetConfig } from "../../../common/config/schema/balancers/proxy-target.js";
 import { ClusterduckError } from "../../../common/errors.js";
 
 const TIMEOUT_MS = 5_000;

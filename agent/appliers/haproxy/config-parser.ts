@@ -8,11 +8,11 @@
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 
-import { HAPROXY_SECTIONS } from "../../../common/config/proxies/haproxy-directives.js";
+import { HAPROXY_SECTIONS } from "../../../common/config/proxies/lines/haproxy-directives.js";
 import { GENERATION_VARIABLE } from "../../../common/model/generation.js";
 import { haproxyWords } from "../../../common/text/haproxy-quote.js";
 import type { ParsedProxyConfig, Endpoint, OwnedServer } from "../file/driver.js";
-import { isHeaderLine, readMarker } from "../file/marker-block.js";
+import { isHeaderLine, readMarker } from "../file/disk/marker-block.js";
 
 /**
  * Parses the managed server lines: all of them, or with `markers` those inside marker blocks. The structure hash covers

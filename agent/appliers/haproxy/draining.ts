@@ -1,7 +1,7 @@
-import type { ProxyTargetConfig } from "../../../common/config/schema/proxy-target.js";
+import type { ProxyTargetConfig } from "../../../common/config/schema/balancers/proxy-target.js";
 import type { Clock } from "../../../common/async/clock.js";
 import type { LeavingServers } from "../../../common/model/delivery.js";
-import { throttleByCost } from "../file/health.js";
+import { throttleByCost } from "../file/health/health.js";
 import { queryHaproxy } from "./cli.js";
 import type { RuntimeChannel } from "./cli.js";
 import { oldWorkersIn } from "./master-reload.js";

@@ -1,7 +1,7 @@
 /* Carries the privilege settings of a hand-written file over. Without them, the workers would run as root. */
 import { haproxyWords } from "../../../common/text/haproxy-quote.js";
 import { markKept } from "../file/takeover.js";
-import { HAPROXY_SECTIONS } from "../../../common/config/proxies/haproxy-directives.js";
+import { HAPROXY_SECTIONS } from "../../../common/config/proxies/lines/haproxy-directives.js";
 
 /** The setting that each keyword controls. */
 const SETTINGS = new Map([

@@ -2,12 +2,12 @@
  * Finds HAProxy's master and workers in this host's process table. A worker ID is `pid@start` as the runtime API reports
  * it, with the start in Unix seconds.
  */
-import type { ReloadConfig } from "../../../common/config/schema/proxy-target.js";
+import type { ReloadConfig } from "../../../common/config/schema/balancers/proxy-target.js";
 import { identifyProcess, isRunning, readProcess } from "../../../common/process/processes.js";
 import type { ProcessId, ProcessInfo } from "../../../common/process/processes.js";
 import { readOrEmpty } from "../../../common/system/read-or-empty.js";
 import type { ProxyProcesses } from "../file/driver.js";
-import { TICKS_PER_SEC, childProcessesOf, parsePidFile } from "../file/process-table.js";
+import { TICKS_PER_SEC, childProcessesOf, parsePidFile } from "../file/health/process-table.js";
 
 /** HAProxy passes its stats socket from worker to worker, so a deleted socket stays missing after a reload. */
 export const SOCKET_REMEDY = "restart HAProxy (a reload does not recreate the stats socket)";

@@ -1,10 +1,13 @@
 /* Updates the servers of the running HAProxy through its runtime API, and verifies the result. */
-import type { ProxyTargetConfig, ReloadConfig } from "../../../common/config/schema/proxy-target.js";
+import type {
+  ProxyTargetConfig,
+  ReloadConfig,
+} from "../../../common/config/schema/balancers/proxy-target.js";
 import { hasCode, messageOf } from "../../../common/errors.js";
 import { identifyProcess } from "../../../common/process/processes.js";
 import { readOrEmpty } from "../../../common/system/read-or-empty.js";
 import { unknownStatus, type OwnedServer, type ProxyLink, type RuntimeStatus } from "../file/driver.js";
-import { parsePidFile } from "../file/process-table.js";
+import { parsePidFile } from "../file/health/process-table.js";
 import { linkIntoChroot } from "./chroot.js";
 import { queryHaproxy, runtimeChannelOf, masterChannel } from "./cli.js";
 import type { RuntimeChannel } from "./cli.js";

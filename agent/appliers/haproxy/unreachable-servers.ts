@@ -1,7 +1,7 @@
 import type { RuntimeChannel } from "./cli.js";
 import type { Clock } from "../../../common/async/clock.js";
 import { groupBy } from "../../../common/group-by.js";
-import { throttleByCost } from "../file/health.js";
+import { throttleByCost } from "../file/health/health.js";
 import { parseStats } from "./stats.js";
 
 /** Counts of connection attempts. */

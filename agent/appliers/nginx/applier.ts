@@ -1,7 +1,7 @@
 import { dirname, resolve } from "node:path";
 
-import { directivesOf } from "../../../common/config/proxies/nginx-directives.js";
-import type { ProxyTargetConfig } from "../../../common/config/schema/proxy-target.js";
+import { directivesOf } from "../../../common/config/proxies/lines/nginx-directives.js";
+import type { ProxyTargetConfig } from "../../../common/config/schema/balancers/proxy-target.js";
 import type { Applier, ApplierOptions } from "../applier.js";
 import { createFileApplier } from "../file/applier.js";
 import type {
@@ -12,7 +12,7 @@ import type {
   ReloadOutcome,
 } from "../file/driver.js";
 import { checksumOf } from "../file/desired-file.js";
-import { isHeaderLine } from "../file/marker-block.js";
+import { isHeaderLine } from "../file/disk/marker-block.js";
 import { reloadByProcess } from "../reload-by-process.js";
 import { replaceServerLines } from "../replace-server-lines.js";
 import { validateStagedFile, validateIncludedFile } from "./validate.js";

@@ -1,7 +1,7 @@
 import { basename, dirname, join } from "node:path";
 
-import { directivesOf } from "../../../common/config/proxies/nginx-directives.js";
-import type { ProxyTargetConfig } from "../../../common/config/schema/proxy-target.js";
+import { directivesOf } from "../../../common/config/proxies/lines/nginx-directives.js";
+import type { ProxyTargetConfig } from "../../../common/config/schema/balancers/proxy-target.js";
 import { isRootUser } from "../../../common/system/current-user.js";
 import { nginxQuote } from "../../../common/text/nginx-quote.js";
 import type { ProxyDriver } from "../file/driver.js";

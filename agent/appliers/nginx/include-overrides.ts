@@ -1,10 +1,10 @@
 /** Gives the user's included files precedence over generated lines. Only the proxy's host can read those files. */
-import { directivesOf } from "../../../common/config/proxies/nginx-directives.js";
+import { directivesOf } from "../../../common/config/proxies/lines/nginx-directives.js";
 import {
   UNLESS_INCLUDED,
   directiveKey,
   overridesOf,
-} from "../../../common/config/proxies/nginx-overrides.js";
+} from "../../../common/config/proxies/lines/nginx-overrides.js";
 import { includedDirectives } from "./included-files.js";
 
 /** Parsed back from files on disk, so the text must not change. */

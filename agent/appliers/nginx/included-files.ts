@@ -2,7 +2,7 @@
 import { readFileSync, readdirSync, statSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 
-import { directivesOf } from "../../../common/config/proxies/nginx-directives.js";
+import { directivesOf } from "../../../common/config/proxies/lines/nginx-directives.js";
 
 type Directives = readonly (readonly string[])[];
 

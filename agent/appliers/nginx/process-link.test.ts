@@ -4,7 +4,7 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import type { ProxyTargetConfig } from "../../../common/config/schema/proxy-target.js";
+import type { ProxyTargetConfig } from "../../../common/config/schema/balancers/proxy-target.js";
 import { atEnd, temporaryFolder } from "../../../test/support/at-end.js";
 import { startNginx } from "../../../test/support/nginx.js";
 import { until } from "../../../test/support/until.js";

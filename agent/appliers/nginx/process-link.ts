@@ -1,7 +1,7 @@
 import { readlink, realpath, stat } from "node:fs/promises";
 import { resolve } from "node:path";
 
-import { directivesOf } from "../../../common/config/proxies/nginx-directives.js";
+import { directivesOf } from "../../../common/config/proxies/lines/nginx-directives.js";
 import { identifyProcess } from "../../../common/process/processes.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { runCommand } from "../../../common/process/run-command.js";
@@ -14,7 +14,7 @@ import {
   areWorkersSuspended,
   parsePidFile,
   processStartMs,
-} from "../file/process-table.js";
+} from "../file/health/process-table.js";
 
 /*
  * Infers what nginx runs from its processes: it reads its files only when it starts new workers. nginx cannot report

@@ -1,6 +1,6 @@
 import { readFile, realpath } from "node:fs/promises";
 
-import type { ProxyTargetConfig } from "../../../common/config/schema/proxy-target.js";
+import type { ProxyTargetConfig } from "../../../common/config/schema/balancers/proxy-target.js";
 import { runCommand, type CommandOutcome } from "../../../common/process/run-command.js";
 import { invalid, type Validation } from "../file/driver.js";
 import { interruptedValidation, outputSuffix, validateTimeoutOf } from "../file/user-command.js";

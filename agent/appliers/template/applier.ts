@@ -3,11 +3,11 @@ import { createHash } from "node:crypto";
 import type { Applier, ApplierOptions } from "../applier.js";
 import { createFileApplier } from "../file/applier.js";
 import { invalid, unknownStatus } from "../file/driver.js";
-import { readOriginals } from "../file/originals.js";
-import { readOrNull } from "../file/replace-file.js";
+import { readOriginals } from "../file/disk/originals.js";
+import { readOrNull } from "../file/disk/replace-file.js";
 import { reloadByProcess } from "../reload-by-process.js";
 import { runUserCommand, validateTimeoutOf } from "../file/user-command.js";
-import { pathsOf } from "../file/managed-files.js";
+import { pathsOf } from "../file/disk/managed-files.js";
 import { withModule } from "./module-applier.js";
 
 const UNKNOWN = unknownStatus(

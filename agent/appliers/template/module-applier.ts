@@ -1,6 +1,6 @@
 import { isObject } from "../../../common/config/yaml/preprocess.js";
 import type { JsonValue } from "../../../common/config/json.js";
-import type { ModuleConfig } from "../../../common/config/schema/proxy-target.js";
+import type { ModuleConfig } from "../../../common/config/schema/balancers/proxy-target.js";
 import { tryOr } from "../../../common/errors.js";
 import { callModule } from "../../../common/extension/run-module.js";
 import { inheritedEnvironment } from "../../../common/system/inherited-environment.js";

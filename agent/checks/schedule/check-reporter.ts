@@ -2,7 +2,7 @@ import type { Clock } from "../../../common/async/clock.js";
 import type { CheckConfig } from "../../../common/config/checks/index.js";
 import { nodeKey, type NodeKey, type NodeRef } from "../../../common/model/node.js";
 import type { Observation, ObservationReport } from "../../../common/model/observation.js";
-import type { ProcessEvidence } from "./process-watcher.js";
+import type { ProcessEvidence } from "./processes/process-watcher.js";
 import { extendStreak, NO_STREAK, outcomeClass, type Streak } from "./streak.js";
 import { isSuspicious, isUrgent, mayBeExit, patienceMs } from "./watch-rules.js";
 

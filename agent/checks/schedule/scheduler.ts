@@ -14,13 +14,13 @@ import type { Schedule, ScheduledNode, ScheduleStats, ObserverOverload } from ".
 import { groupMsFor, spreadMs } from "./cadence.js";
 import { RecentHistogram } from "./histogram.js";
 import { addressHostOf, isLocalHost, readLocalHosts } from "./local-hosts.js";
-import { MassLossDetector, type RemoteTarget } from "./mass-loss.js";
+import { MassLossDetector, type RemoteTarget } from "./overload/mass-loss.js";
 import { runCheckOnce } from "./run-once.js";
-import { ProcessWatcher } from "./process-watcher.js";
-import { RecentStalls } from "./recent-stalls.js";
+import { ProcessWatcher } from "./processes/process-watcher.js";
+import { RecentStalls } from "./overload/recent-stalls.js";
 import { ReportBatch } from "./report-batch.js";
-import { NO_OVERLOAD, nextOverload, type OverloadRules } from "./overload.js";
-import { createHostLoadSource, type HostLoadSource } from "./host-load.js";
+import { NO_OVERLOAD, nextOverload, type OverloadRules } from "./overload/overload.js";
+import { createHostLoadSource, type HostLoadSource } from "./overload/host-load.js";
 import { Watch, type WatchHost, type WatchTarget } from "./watch.js";
 import { TimingWheel, wheelEntry } from "./wheel.js";
 

@@ -1,6 +1,6 @@
 import type { NodeAttributes } from "../../model/node.js";
 import type { ReplicatedConfig } from "../model.js";
-import type { BalancerConfig } from "../schema/balancer.js";
+import type { BalancerConfig } from "../schema/balancers/balancer.js";
 import type { ClusterConfig } from "../schema/cluster.js";
 import { protocolOf } from "../proxies/protocol.js";
 import { PROXY_RULES } from "../proxies/proxy-rules.js";

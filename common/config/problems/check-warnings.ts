@@ -7,7 +7,7 @@ import type { ReplicatedConfig } from "../model.js";
 import { checksForNode, usesTrafficPort } from "../node-checks.js";
 import { protocolOf } from "../proxies/protocol.js";
 import { trafficProxyProtocolOf } from "../proxies/proxy-protocol.js";
-import type { BalancerConfig } from "../schema/balancer.js";
+import type { BalancerConfig } from "../schema/balancers/balancer.js";
 import type { ClusterConfig } from "../schema/cluster.js";
 import type { NodeConfig } from "../schema/node.js";
 import { attributeOf } from "./attribute-warnings.js";

@@ -4,7 +4,7 @@ import { ClusterduckError } from "../../errors.js";
 import { bindListenersOf } from "./listeners.js";
 import type { BindListener } from "./listeners.js";
 import type { ReplicatedConfig } from "../model.js";
-import type { BalancerConfig } from "../schema/balancer.js";
+import type { BalancerConfig } from "../schema/balancers/balancer.js";
 import { memoizeByObject } from "../../memoize.js";
 
 /*

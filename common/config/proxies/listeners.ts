@@ -3,9 +3,9 @@ import ipaddr from "ipaddr.js";
 import { formatAddress } from "../../model/address.js";
 import { haproxyWords } from "../../text/haproxy-quote.js";
 import type { ReplicatedConfig } from "../model.js";
-import type { BalancerConfig } from "../schema/balancer.js";
-import type { FrontendConfig } from "../schema/frontend.js";
-import { serverNamesOf } from "./nginx-directives.js";
+import type { BalancerConfig } from "../schema/balancers/balancer.js";
+import type { FrontendConfig } from "../schema/balancers/frontend.js";
+import { serverNamesOf } from "./lines/nginx-directives.js";
 import { protocolOf } from "./protocol.js";
 import { effectiveBindsOf } from "./route-table.js";
 

@@ -1,6 +1,6 @@
 import { CLUSTER_TYPES } from "../cluster-types.js";
 import type { ClusterCapabilities } from "../cluster-types.js";
-import type { BalancerConfig } from "../schema/balancer.js";
+import type { BalancerConfig } from "../schema/balancers/balancer.js";
 import type { ClusterType } from "../schema/cluster.js";
 
 /** The protocol that a proxy uses with both its clients and a cluster's nodes. */

@@ -5,9 +5,9 @@ import type { ProxyProtocol } from "../../net/proxy-header.js";
 import { booleanOf, hasFlag } from "../attribute-flags.js";
 import type { ReplicatedConfig } from "../model.js";
 import { attributeOf } from "../problems/attribute-warnings.js";
-import type { BalancerConfig } from "../schema/balancer.js";
-import { sectionDirectives, serverDefaultOf } from "./haproxy-directives.js";
-import { directivesOf } from "./nginx-directives.js";
+import type { BalancerConfig } from "../schema/balancers/balancer.js";
+import { sectionDirectives, serverDefaultOf } from "./lines/haproxy-directives.js";
+import { directivesOf } from "./lines/nginx-directives.js";
 import { trafficPathsOf } from "./traffic-paths.js";
 
 /** HAProxy's server parameters. Version 2 wins if both are set. */

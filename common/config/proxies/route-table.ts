@@ -1,7 +1,7 @@
 /** Defines what a frontend's routes mean. The renderers only translate the table that this module builds. */
 import { compareText } from "../../text/compare-text.js";
 import { haproxyQuote, haproxyWords } from "../../text/haproxy-quote.js";
-import type { FrontendConfig, RouteConfig } from "../schema/frontend.js";
+import type { FrontendConfig, RouteConfig } from "../schema/balancers/frontend.js";
 
 /** A route in normal form. A request takes the first row that matches both its host and its path. */
 export type RouteRow = {

@@ -1,9 +1,9 @@
 /** Names the limits of the proxies in use. These are not warnings, because a correct configuration has them too. */
 import { alpnOf, sharedAlpnOf } from "./alpn.js";
 import type { ReplicatedConfig } from "../model.js";
-import type { BalancerConfig } from "../schema/balancer.js";
-import { directivesOf } from "./nginx-directives.js";
-import { hasInclude, overridesOf } from "./nginx-overrides.js";
+import type { BalancerConfig } from "../schema/balancers/balancer.js";
+import { directivesOf } from "./lines/nginx-directives.js";
+import { hasInclude, overridesOf } from "./lines/nginx-overrides.js";
 import { isTlsBind } from "./route-table.js";
 import { trafficPathsOf } from "./traffic-paths.js";
 import type { TrafficPath } from "./traffic-paths.js";

@@ -1,7 +1,7 @@
 import type { ReplicatedConfig } from "../model.js";
-import type { BalancerConfig } from "../schema/balancer.js";
+import type { BalancerConfig } from "../schema/balancers/balancer.js";
 import type { ClusterConfig } from "../schema/cluster.js";
-import type { FrontendConfig } from "../schema/frontend.js";
+import type { FrontendConfig } from "../schema/balancers/frontend.js";
 import { protocolOf } from "./protocol.js";
 import type { Protocol } from "./protocol.js";
 import { routedClustersOf } from "./route-table.js";

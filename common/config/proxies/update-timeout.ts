@@ -1,5 +1,5 @@
 import { CONFIG_DEFAULTS } from "../defaults.js";
-import type { ProxyTargetConfig } from "../schema/proxy-target.js";
+import type { ProxyTargetConfig } from "../schema/balancers/proxy-target.js";
 
 /** Allowance for writing the files and reporting the result. */
 const MARGIN_MS = 10_000;

@@ -2,15 +2,15 @@ import * as z from "zod";
 import { check } from "../checks/index.js";
 import type { CheckConfig } from "../checks/index.js";
 import { CONFIG_DEFAULTS } from "../defaults.js";
-import { listedBalancer, namedBalancer, withNames } from "./balancer.js";
+import { listedBalancer, namedBalancer, withNames } from "./balancers/balancer.js";
 import { Codec, byName, listOf } from "./codec.js";
 import type { ModelOf } from "./codec.js";
-import { failoverPolicy } from "./failover-policy.js";
+import { failoverPolicy } from "./modules/failover-policy.js";
 import { defaulted, key, nullable, optional, section } from "./keys.js";
 import { node } from "./node.js";
 import { tagList } from "./tags.js";
-import { trigger } from "./trigger.js";
-import type { TriggerConfig } from "./trigger.js";
+import { trigger } from "./triggers/trigger.js";
+import type { TriggerConfig } from "./triggers/trigger.js";
 import { TIMER, duration, durationOr, fraction, name, oneOrMore, timer } from "./values.js";
 
 /** The accepted values of `type`: each cluster type, and the aliases from the original clusterduck. */

@@ -1,4 +1,4 @@
-import type { AlertmanagerAction } from "../../config/schema/notify.js";
+import type { AlertmanagerAction } from "../../config/schema/triggers/notify.js";
 import { truncate } from "../../text/truncate.js";
 import { postableAlert } from "../notices/alerts.js";
 import type { Alert } from "../notices/alerts.js";

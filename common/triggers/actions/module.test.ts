@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { systemClock } from "../../async/clock.js";
-import type { ModuleAction } from "../../config/schema/action.js";
+import type { ModuleAction } from "../../config/schema/triggers/action.js";
 import { temporaryFolder } from "../../../test/support/at-end.js";
 import { longTest } from "../../../test/support/effort.js";
 import { runModuleAction } from "./module.js";

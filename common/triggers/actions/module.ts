@@ -1,5 +1,5 @@
 import type { JsonValue } from "../../config/json.js";
-import type { ModuleAction } from "../../config/schema/action.js";
+import type { ModuleAction } from "../../config/schema/triggers/action.js";
 import { messageOf } from "../../errors.js";
 import { callModule } from "../../extension/run-module.js";
 import { lookUpUser } from "../../system/users.js";

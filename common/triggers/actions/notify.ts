@@ -1,4 +1,4 @@
-import type { NotifyAction } from "../../config/schema/notify.js";
+import type { NotifyAction } from "../../config/schema/triggers/notify.js";
 import { messageOf } from "../../errors.js";
 import { alertOf } from "../notices/alerts.js";
 import { bodiesFor } from "../notices/bodies.js";

@@ -1,5 +1,5 @@
 import { requestHeaders } from "../../config/checks/http-options.js";
-import type { NotifyAction } from "../../config/schema/notify.js";
+import type { NotifyAction } from "../../config/schema/triggers/notify.js";
 import { ClusterduckError } from "../../errors.js";
 import { readSecretFile } from "../../system/secret-file.js";
 import { refusalIn } from "../notices/refusals.js";

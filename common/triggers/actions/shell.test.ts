@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { systemClock } from "../../async/clock.js";
 import type { Clock } from "../../async/clock.js";
-import type { ShellAction } from "../../config/schema/action.js";
+import type { ShellAction } from "../../config/schema/triggers/action.js";
 import { describeAction } from "../describe-action.js";
 import { longTest } from "../../../test/support/effort.js";
 import { OUTPUT_TAIL_BYTES } from "./action.js";

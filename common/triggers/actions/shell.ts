@@ -1,6 +1,6 @@
 import { stat } from "node:fs/promises";
 
-import type { ShellAction } from "../../config/schema/action.js";
+import type { ShellAction } from "../../config/schema/triggers/action.js";
 import { formatDuration } from "../../text/duration.js";
 import { runCommand } from "../../process/run-command.js";
 import type { CommandOutcome } from "../../process/run-command.js";

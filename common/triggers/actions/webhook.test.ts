@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 import { systemClock } from "../../async/clock.js";
-import type { WebhookAction } from "../../config/schema/action.js";
+import type { WebhookAction } from "../../config/schema/triggers/action.js";
 import { respondWith, startReceiver } from "../../../test/support/receiver.js";
 import type { ReceivedRequest } from "../../../test/support/receiver.js";
 import { runWebhook } from "./webhook.js";

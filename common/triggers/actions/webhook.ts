@@ -1,6 +1,6 @@
 import { createHmac } from "node:crypto";
 
-import type { WebhookAction } from "../../config/schema/action.js";
+import type { WebhookAction } from "../../config/schema/triggers/action.js";
 import { messageOf } from "../../errors.js";
 import { readSecretFile } from "../../system/secret-file.js";
 import { failedOutcome } from "./action.js";

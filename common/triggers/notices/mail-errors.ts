@@ -1,6 +1,6 @@
 /** Classifies SMTP failures and names the setting that would fix them. */
-import type { MailSettings } from "../../config/schema/mail.js";
-import { mailServerOf, mustProtectPassword } from "../../config/schema/mail.js";
+import type { MailSettings } from "../../config/schema/triggers/mail.js";
+import { mailServerOf, mustProtectPassword } from "../../config/schema/triggers/mail.js";
 import { messageOf } from "../../errors.js";
 import type { SmtpError } from "./smtp.js";
 

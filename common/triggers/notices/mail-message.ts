@@ -1,6 +1,6 @@
 /** Builds the envelope and the text of a notification mail. */
 import MailComposer from "nodemailer/lib/mail-composer";
-import type { MailSettings } from "../../config/schema/mail.js";
+import type { MailSettings } from "../../config/schema/triggers/mail.js";
 import { hintOf } from "./notice.js";
 import type { Notice } from "./notice.js";
 

@@ -1,6 +1,6 @@
-import type { MailSettings } from "../../config/schema/mail.js";
-import type { NotifyAction } from "../../config/schema/notify.js";
-import { mailServerOf } from "../../config/schema/mail.js";
+import type { MailSettings } from "../../config/schema/triggers/mail.js";
+import type { NotifyAction } from "../../config/schema/triggers/notify.js";
+import { mailServerOf } from "../../config/schema/triggers/mail.js";
 import { formatDuration } from "../../text/duration.js";
 import { formatAddress } from "../../model/address.js";
 import type { RecipientResult } from "../../model/recipient.js";

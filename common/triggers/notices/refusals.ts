@@ -1,5 +1,5 @@
 /** Detects 2xx responses whose body says that the notification was not delivered. Pure. */
-import type { NotifyAction } from "../../config/schema/notify.js";
+import type { NotifyAction } from "../../config/schema/triggers/notify.js";
 
 export type ReceiverRefusal = {
   /** Completes "returned 200 OK, but …". */

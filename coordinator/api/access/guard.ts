@@ -1,7 +1,7 @@
 import type { DescMethod, Message } from "@bufbuild/protobuf";
 import type { Caller } from "../../../common/auth/roles.js";
 import { ClusterduckError, hasCode } from "../../../common/errors.js";
-import { withSocketAdvice } from "../../../common/grpc/plain-port.js";
+import { withSocketAdvice } from "../../../common/grpc/sockets/plain-port.js";
 import type { BoundService, CallContext } from "../../../common/grpc/service.js";
 import { truncate } from "../../../common/text/truncate.js";
 import type { ControlMethod } from "../../../common/grpc/control-methods.js";

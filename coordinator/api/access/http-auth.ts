@@ -22,7 +22,7 @@ import type { CallerRateLimiter } from "./rate-limiter.js";
 import type { AuditNotes } from "./audit-notes.js";
 import { auditCallerOf, refusalNote, usageNote } from "./audit-notes.js";
 import { authorizationError } from "./authorization.js";
-import { ensureTierSecret } from "../../members/tier-secret.js";
+import { ensureTierSecret } from "../../members/credentials/tier-secret.js";
 import { callerOfSession } from "./sessions.js";
 import type { Sessions } from "./sessions.js";
 import type { CredentialWatcher } from "./credential-watcher.js";

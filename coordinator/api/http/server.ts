@@ -28,7 +28,7 @@ import type { HttpAuth } from "../access/http-auth.js";
 import type { TokenFiles } from "../access/token-files.js";
 import type { ControlContext } from "../context.js";
 import { addRestApi } from "./api.js";
-import type { Metrics } from "./metrics.js";
+import type { Metrics } from "./metrics/metrics.js";
 import { loadPublicCertificate } from "./public-certificate.js";
 import { addWebUi } from "./web-ui.js";
 import { readinessOf } from "./readiness.js";

@@ -3,7 +3,7 @@ import type { FastifyInstance } from "fastify";
 import type { Caller } from "../../../common/auth/roles.js";
 import { invalidArgument } from "../../../common/errors.js";
 import type { HttpAuth } from "../access/http-auth.js";
-import { assertKnownParameters } from "./events.js";
+import { assertKnownParameters } from "./streams/events.js";
 import { assertJsonContentType } from "./json-body.js";
 
 /** Much longer than any code or token. */

@@ -1,4 +1,4 @@
-import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../../common/config/schema/balancers/balancer.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { ProxyReload, ReloadBalancerRequest } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { LOCAL_TARGET, uniqueProxyName } from "../../deliver/sync-status.js";

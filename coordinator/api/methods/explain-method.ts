@@ -12,7 +12,7 @@ import { scopedContext } from "../access/scoped-context.js";
 import { laggingProxyNames } from "../status/consequences.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { readNodeRef, requireNode, nodesInOrder, requireCluster } from "../rpc/lookup.js";
-import { heldProblems } from "../status/node-problems.js";
+import { heldProblems } from "../status/problems/node-problems.js";
 import { poolServerTexts } from "../../../modules/pools/pool-text.js";
 import { balancerViews } from "../views/balancer.js";
 import { clusterViews } from "../views/cluster.js";

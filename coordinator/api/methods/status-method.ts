@@ -4,7 +4,7 @@ import { historyStartMs } from "../../state/availability/history.js";
 import { scopedContext } from "../access/scoped-context.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { headlineOf } from "../status/headline.js";
-import { statusProblemsOf } from "../status/problems.js";
+import { statusProblemsOf } from "../status/problems/problems.js";
 import { headlineInputOf } from "../status/headline-input.js";
 import { agentViews } from "../views/agent.js";
 import { balancerViews } from "../views/balancer.js";

@@ -1,8 +1,8 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { ulid } from "ulid";
 import type { JsonObject } from "../../../common/config/json.js";
-import type { ActionConfig } from "../../../common/config/schema/action.js";
-import type { TriggerConfig } from "../../../common/config/schema/trigger.js";
+import type { ActionConfig } from "../../../common/config/schema/triggers/action.js";
+import type { TriggerConfig } from "../../../common/config/schema/triggers/trigger.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { TriggerActionSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import {
@@ -21,7 +21,7 @@ import { requireCluster, requireTrigger, clusterFilter } from "../rpc/lookup.js"
 import { requesterOf, proposeOnce } from "../rpc/propose.js";
 import { headlineInputOf } from "../status/headline-input.js";
 import { headlineOf } from "../status/headline.js";
-import { statusProblemsOf } from "../status/problems.js";
+import { statusProblemsOf } from "../status/problems/problems.js";
 import { triggerViews, runView } from "../views/run.js";
 
 /** Timeout of a test action. It is short, because an operator is waiting. A test is not retried. */

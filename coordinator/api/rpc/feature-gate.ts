@@ -1,9 +1,9 @@
 import type { CheckConfig } from "../../../common/config/checks/index.js";
 import type { ReplicatedConfig } from "../../../common/config/model.js";
-import type { ActionConfig } from "../../../common/config/schema/action.js";
-import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
-import type { ProxyTargetConfig } from "../../../common/config/schema/proxy-target.js";
-import { usesRelaySettings } from "../../../common/config/schema/mail.js";
+import type { ActionConfig } from "../../../common/config/schema/triggers/action.js";
+import type { BalancerConfig } from "../../../common/config/schema/balancers/balancer.js";
+import type { ProxyTargetConfig } from "../../../common/config/schema/balancers/proxy-target.js";
+import { usesRelaySettings } from "../../../common/config/schema/triggers/mail.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { ELECTION_WAIT_MS } from "../../members/with-leader.js";
 import { allows, membersWithout } from "../../state/features.js";

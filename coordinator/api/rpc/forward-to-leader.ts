@@ -3,7 +3,7 @@ import type { DescMethod, Message } from "@bufbuild/protobuf";
 import { randomUUID } from "node:crypto";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { ControlMethod } from "../../../common/grpc/control-methods.js";
-import { decodeRequest } from "../../../common/grpc/decode-request.js";
+import { decodeRequest } from "../../../common/grpc/codec/decode-request.js";
 import type { BoundService, CallContext } from "../../../common/grpc/service.js";
 import {
   ControlService,
@@ -17,9 +17,9 @@ import { assertIsMember } from "../../members/identity.js";
 import type { TierCalls } from "../../members/member-clients.js";
 import { ELECTION_WAIT_MS, withLeader } from "../../members/with-leader.js";
 import type { LeaderCallOutcome, LeaderCallOptions } from "../../members/with-leader.js";
-import type { ObservedProblem } from "../../members/tier-health.js";
+import type { ObservedProblem } from "../../members/health/tier-health.js";
 import { METHOD_TABLE } from "../method-table.js";
-import { mergeProblems } from "../status/merge-problems.js";
+import { mergeProblems } from "../status/problems/merge-problems.js";
 
 type Init = Record<string, unknown>;
 export type UnaryControlHandler = (request: Message, context: CallContext) => Promise<Init>;

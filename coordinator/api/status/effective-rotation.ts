@@ -1,5 +1,5 @@
 /** Where the proxies treat a node differently from its committed rotation, the status shows what the proxies do. */
-import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../../common/config/schema/balancers/balancer.js";
 import type { Rotation, NodeRole } from "../../../common/model/node.js";
 import { NO_VERDICT_GRACE_MS } from "../../deliver/first-round.js";
 import { isReadyStandby, lastResortReplicas } from "../../render/by-role.js";

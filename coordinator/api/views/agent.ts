@@ -3,7 +3,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import type { AgentSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ControlContext } from "../context.js";
-import { nodesAtFormerAddresses } from "../status/moved-hosts.js";
+import { nodesAtFormerAddresses } from "../status/problems/moved-hosts.js";
 import { hostDrainView } from "./host-drain.js";
 import { optionalTime } from "./optional-time.js";
 

@@ -4,7 +4,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { optionalBigInt } from "../../../common/wire/values.js";
 import type { CoordinatorSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import { FEATURE_LEVEL } from "../../state/features.js";
-import { isImpaired } from "../../members/tier-health.js";
+import { isImpaired } from "../../members/health/tier-health.js";
 import type { ControlContext } from "../context.js";
 
 /** Every member of the replicated log, as this coordinator sees it. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../../common/config/schema/balancers/balancer.js";
 import { fakeReplica, nodeRecord } from "../../../test/support/fake-replica.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import type { BalancerSyncStatus } from "../../deliver/sync-status.js";

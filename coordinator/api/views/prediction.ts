@@ -1,7 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
-import { BY_OBSERVATION } from "../../../common/model/failover.js";
+import { BY_OBSERVATION } from "../../../common/model/redis/failover.js";
 import { formatOutage } from "../../../common/text/duration.js";
 import { formatUtcTime } from "../../../common/text/time-format.js";
 import type { FailoverSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";

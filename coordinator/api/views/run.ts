@@ -2,7 +2,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
-import type { TriggerConfig } from "../../../common/config/schema/trigger.js";
+import type { TriggerConfig } from "../../../common/config/schema/triggers/trigger.js";
 import type { RunSchema, TriggerSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import {
   describeAction,

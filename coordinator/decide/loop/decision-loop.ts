@@ -20,8 +20,8 @@ import {
   toBallotEvidence,
   type Evidence,
 } from "../evidence.js";
-import { certificatesOf } from "../certificates.js";
-import type { NodeCertificates } from "../certificates.js";
+import { certificatesOf } from "../conditions/certificates.js";
+import type { NodeCertificates } from "../conditions/certificates.js";
 import { describeHold, factsOf, presentCause, warningsOf } from "../explain.js";
 import { coordinatorObserverId } from "../context.js";
 import type { MemberVote, DeciderTime } from "../context.js";

@@ -18,7 +18,7 @@ import { assertCertifiedAs, decodeMember } from "../../members/identity.js";
 import type { RunningMember } from "../../members/identity.js";
 import type { StateView } from "../../state/model.js";
 import type { MemberVotes } from "./decision-loop.js";
-import type { SelfReport } from "../../members/tier-health.js";
+import type { SelfReport } from "../../members/health/tier-health.js";
 import { decodeSelfReport, decodeVote } from "./vote-wire.js";
 
 type VoteReceiverOptions = {

@@ -17,10 +17,10 @@ import type { RunningMember } from "../../members/identity.js";
 import type { MemberClients } from "../../members/member-clients.js";
 import type { StateView } from "../../state/model.js";
 import type { MemberVote } from "../context.js";
-import type { SelfReport } from "../../members/tier-health.js";
+import type { SelfReport } from "../../members/health/tier-health.js";
 import { encodeSelfReport, encodeVote } from "./vote-wire.js";
 import type { NodeVote } from "./vote-wire.js";
-import { useDirectCodec } from "../../../common/grpc/direct-codec.js";
+import { useDirectCodec } from "../../../common/grpc/codec/direct-codec.js";
 
 type VoteSenderOptions = {
   readonly self: () => RunningMember;

@@ -12,7 +12,7 @@ import type {
   ReportHeartbeatSchema,
 } from "../../../proto/gen/clusterduck/v1/tier_pb.js";
 import type { MemberTrouble } from "../../log/replicated-log.js";
-import type { SelfReport } from "../../members/tier-health.js";
+import type { SelfReport } from "../../members/health/tier-health.js";
 import type { MemberVote } from "../context.js";
 
 export type NodeVote = { readonly node: NodeRef; readonly vote: MemberVote };

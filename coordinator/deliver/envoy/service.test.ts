@@ -7,7 +7,7 @@ import { create } from "@bufbuild/protobuf";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import { ADMIN_GRANT } from "../../../common/auth/roles.js";
-import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../../common/config/schema/balancers/balancer.js";
 import type { BoundService, ServiceHandlers } from "../../../common/grpc/service.js";
 import { XDS_TYPES, TYPE_URL_PREFIX } from "../../../common/model/envoy-resources.js";
 import { DeltaDiscoveryRequestSchema } from "../../../proto/gen/envoy/service/discovery/v3/ads_pb.js";

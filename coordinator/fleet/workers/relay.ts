@@ -4,7 +4,7 @@ import { ClusterduckError } from "../../../common/errors.js";
 import type { RawCall } from "../../../common/grpc/serve-call.js";
 import { createRelayServer } from "../../../common/grpc/server.js";
 import type { RelayServer } from "../../../common/grpc/server.js";
-import type { CertificateSummary } from "../../../common/grpc/tls-listener.js";
+import type { CertificateSummary } from "../../../common/grpc/sockets/tls-listener.js";
 import { forwardingLogger } from "../../../common/logging/logger.js";
 import { readTlsMaterial } from "../../../common/tls/material.js";
 import type { TlsMaterial } from "../../../common/tls/material.js";

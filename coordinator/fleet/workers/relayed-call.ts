@@ -1,6 +1,6 @@
 import { ClusterduckError } from "../../../common/errors.js";
-import { encodeResponse } from "../../../common/grpc/encode-response.js";
-import { decodeRequest } from "../../../common/grpc/decode-request.js";
+import { encodeResponse } from "../../../common/grpc/codec/encode-response.js";
+import { decodeRequest } from "../../../common/grpc/codec/decode-request.js";
 import { errorForCaller } from "../../../common/grpc/serve-call.js";
 import type { CallContext } from "../../../common/grpc/service.js";
 import type { Logger } from "../../../common/logging/logger.js";

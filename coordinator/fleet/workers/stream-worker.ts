@@ -3,7 +3,7 @@ import type { Socket } from "node:net";
 import { systemClock } from "../../../common/async/clock.js";
 import { RunningTime } from "../../../common/async/deadline.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import type { VouchCheck, CertificateSummary } from "../../../common/grpc/tls-listener.js";
+import type { VouchCheck, CertificateSummary } from "../../../common/grpc/sockets/tls-listener.js";
 import type { Logger } from "../../../common/logging/logger.js";
 import { exitOf, forkHelper } from "../../../common/process/child.js";
 import type { TlsView } from "../../../common/tls/source.js";

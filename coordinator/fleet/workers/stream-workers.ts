@@ -2,7 +2,7 @@ import type { Socket } from "node:net";
 import { availableParallelism } from "node:os";
 import type { Clock } from "../../../common/async/clock.js";
 import { messageOf } from "../../../common/errors.js";
-import type { StreamOffloader } from "../../../common/grpc/tls-listener.js";
+import type { StreamOffloader } from "../../../common/grpc/sockets/tls-listener.js";
 import { Supervisor } from "../../../common/process/supervisor.js";
 import { StreamWorker } from "./stream-worker.js";
 import type { WorkerOptions } from "./stream-worker.js";

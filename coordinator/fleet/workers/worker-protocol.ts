@@ -5,7 +5,7 @@
 import type { TlsConfig } from "../../../common/config/schema/tls.js";
 import type { ErrorCode } from "../../../common/errors.js";
 import type { CallContext } from "../../../common/grpc/service.js";
-import type { CertificateSummary } from "../../../common/grpc/tls-listener.js";
+import type { CertificateSummary } from "../../../common/grpc/sockets/tls-listener.js";
 import type { LogFields, LogLevel } from "../../../common/logging/logger.js";
 
 /** An encoded gRPC message. If `needsAck`, the sender pauses the stream until the receiver replies `taken`. */

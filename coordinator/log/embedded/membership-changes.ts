@@ -1,7 +1,7 @@
 import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { RaftCore } from "../raft/core.js";
-import type { MembershipChange, MembershipRefusal } from "../raft/membership.js";
+import type { MembershipChange, MembershipRefusal } from "../raft/membership/membership.js";
 import type { TransferRefusal } from "../raft/ready.js";
 import { outcomeUnknownError } from "../log-errors.js";
 import type { LogPosition } from "../replicated-log.js";

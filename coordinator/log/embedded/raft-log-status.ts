@@ -2,7 +2,7 @@
 import type { Clock } from "../../../common/async/clock.js";
 import { coordinatorIdOf } from "../raft-id.js";
 import type { Position } from "../raft/entry.js";
-import type { ProgressState } from "../raft/progress.js";
+import type { ProgressState } from "../raft/replication/progress.js";
 import type { RaftRole } from "../raft/ready.js";
 import type { PeerStatus as CorePeer, RaftStatus } from "../raft/status.js";
 import type { LogStatus, MemberTrouble, MemberProblem, MemberStatus } from "../replicated-log.js";

@@ -14,7 +14,7 @@ import { concatPieces } from "../../../test/support/snapshots.js";
 import { until } from "../../../test/support/until.js";
 import { openRaftLog } from "./open-raft-log.js";
 import type { RaftLog } from "./raft-log.js";
-import type { Membership } from "../raft/membership.js";
+import type { Membership } from "../raft/membership/membership.js";
 import type { LogEntry } from "../replicated-log.js";
 import { noTransport } from "../transport/peer-transport.js";
 import type { PeerTransport, TransportHandler } from "../transport/peer-transport.js";

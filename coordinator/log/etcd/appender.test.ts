@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { ClusterduckError } from "../../../common/errors.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { Appender } from "./appender.js";
-import type { RequestLimits } from "./connection.js";
+import type { RequestLimits } from "./client/connection.js";
 import { EtcdKeys } from "./keys.js";
 
 test("a snapshot that skips entries rejects the proposals already sent, and only the others are retried", async (t) => {

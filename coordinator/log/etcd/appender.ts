@@ -5,12 +5,12 @@ import { Wakeup } from "../../../common/async/wakeup.js";
 import type { StoredEntry } from "../../../proto/gen/clusterduck/v1/store_pb.js";
 import { noLeaderError, outcomeUnknownError, overloadedError } from "../log-errors.js";
 import type { LogPosition } from "../replicated-log.js";
-import type { RequestLimits } from "./connection.js";
+import type { RequestLimits } from "./client/connection.js";
 import type { EtcdContext } from "./context.js";
-import { describeEtcdFailure, isEtcdError, hadNoEffect } from "./errors.js";
+import { describeEtcdFailure, isEtcdError, hadNoEffect } from "./client/errors.js";
 import { encodeEntry } from "./entry-cache.js";
 import type { EntryCache } from "./entry-cache.js";
-import { isAbsent, isPresent, isUnchanged, put } from "./operations.js";
+import { isAbsent, isPresent, isUnchanged, put } from "./client/operations.js";
 import { writeParts } from "./parts.js";
 import type { PartsLocation } from "./parts.js";
 

@@ -1,6 +1,6 @@
 import type { Clock } from "../../../common/async/clock.js";
 import type { Logger } from "../../../common/logging/logger.js";
-import type { EtcdClient } from "./client.js";
+import type { EtcdClient } from "./client/client.js";
 import type { EtcdKeys } from "./keys.js";
 import type { TierRecord } from "./tier-record.js";
 

@@ -1,7 +1,7 @@
 import { LeadershipListeners } from "../leadership-listeners.js";
 import type { Leadership } from "../replicated-log.js";
 import type { EtcdContext } from "./context.js";
-import { isAbsent, isPresent, put } from "./operations.js";
+import { isAbsent, isPresent, put } from "./client/operations.js";
 import type { LeaderKey } from "./tier-record.js";
 
 type ElectionOptions = EtcdContext & {

@@ -14,10 +14,10 @@ import { recordingLogger } from "../../../test/support/recording-logger.js";
 import { concatPieces } from "../../../test/support/snapshots.js";
 import { until } from "../../../test/support/until.js";
 import type { LogEntry, ReplicatedLog } from "../replicated-log.js";
-import { EtcdClient } from "./client.js";
+import { EtcdClient } from "./client/client.js";
 import { EtcdKeys } from "./keys.js";
 import { placeholderEntry } from "./entry-cache.js";
-import { put, removeAll } from "./operations.js";
+import { put, removeAll } from "./client/operations.js";
 import type { EtcdLogOptions } from "./open-etcd-log.js";
 import { restoreIntoEtcd } from "./restore-into-etcd.js";
 

@@ -11,15 +11,15 @@ import type {
   MemberTrouble,
   ReplicatedLog,
 } from "../replicated-log.js";
-import type { MembershipChange } from "../raft/membership.js";
+import type { MembershipChange } from "../raft/membership/membership.js";
 import { Appender } from "./appender.js";
 import type { EtcdContext } from "./context.js";
 import { EtcdElection } from "./election.js";
-import { describeEtcdFailure, isWriteBlocked } from "./errors.js";
+import { describeEtcdFailure, isWriteBlocked } from "./client/errors.js";
 import { EtcdMaintenance } from "./maintenance.js";
 import { changeMembership, transferLeadership } from "./members.js";
 import { EtcdMirror } from "./mirror.js";
-import { isUnchanged, remove } from "./operations.js";
+import { isUnchanged, remove } from "./client/operations.js";
 import { EtcdSession } from "./session.js";
 import { loadSnapshot, saveSnapshot } from "./snapshots.js";
 import { WriteCheck } from "./write-check.js";

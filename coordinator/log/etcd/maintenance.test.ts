@@ -10,11 +10,11 @@ import { atEnd } from "../../../test/support/at-end.js";
 import { longTest } from "../../../test/support/effort.js";
 import { openClient, openLog, startEtcd } from "../../../test/support/etcd-fixture.js";
 import { until } from "../../../test/support/until.js";
-import type { EtcdClient } from "./client.js";
-import { classifyEtcdError } from "./errors.js";
+import type { EtcdClient } from "./client/client.js";
+import { classifyEtcdError } from "./client/errors.js";
 import { EtcdKeys } from "./keys.js";
 import { EtcdMaintenance } from "./maintenance.js";
-import { put } from "./operations.js";
+import { put } from "./client/operations.js";
 
 const keys = new EtcdKeys("/clusterduck");
 

@@ -3,7 +3,7 @@ import { messageOf } from "../../../common/errors.js";
 import { formatBytes } from "../../../common/text/format-bytes.js";
 import type { MemberProblem } from "../replicated-log.js";
 import type { EtcdContext } from "./context.js";
-import { isEtcdError, NO_SPACE_HINT, QUOTA_HINT, THEN_RESTART } from "./errors.js";
+import { isEtcdError, NO_SPACE_HINT, QUOTA_HINT, THEN_RESTART } from "./client/errors.js";
 
 type MaintenanceOptions = Pick<EtcdContext, "client" | "keys" | "clock" | "logger"> & {
   /** Whether the leader compacts etcd's history. */

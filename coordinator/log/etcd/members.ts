@@ -1,8 +1,8 @@
 /** Membership changes and leadership transfer for the etcd log. */
 import { ClusterduckError } from "../../../common/errors.js";
-import type { MembershipChange } from "../raft/membership.js";
+import type { MembershipChange } from "../raft/membership/membership.js";
 import type { EtcdContext } from "./context.js";
-import { isPresent, isUnchanged, put, remove } from "./operations.js";
+import { isPresent, isUnchanged, put, remove } from "./client/operations.js";
 import type { LeaderKey } from "./tier-record.js";
 
 type LeaderContext = EtcdContext & {

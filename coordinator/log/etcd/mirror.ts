@@ -4,7 +4,7 @@ import { CommittedEntries } from "../committed-entries.js";
 import { stoppingError } from "../log-errors.js";
 import type { LogEntry } from "../replicated-log.js";
 import { largeEntryLocation } from "./appender.js";
-import type { RangeResult } from "./client.js";
+import type { RangeResult } from "./client/client.js";
 import type { EtcdContext } from "./context.js";
 import { EntryCache, type EntryListener } from "./entry-cache.js";
 import { readParts } from "./parts.js";

@@ -7,7 +7,7 @@ import { createGzip } from "node:zlib";
 import type { LogSnapshot } from "../replicated-log.js";
 import type { EtcdStore } from "./context.js";
 import type { EtcdKeys } from "./keys.js";
-import { put } from "./operations.js";
+import { put } from "./client/operations.js";
 import type { SnapshotRef, StoredValue } from "./tier-record.js";
 
 const PARTS_PER_PAGE = 16;

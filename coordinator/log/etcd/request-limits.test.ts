@@ -6,7 +6,7 @@ import { ClusterduckError } from "../../../common/errors.js";
 import { longTest } from "../../../test/support/effort.js";
 import { openClient, openLog, readEntries, startEtcd } from "../../../test/support/etcd-fixture.js";
 import { concatPieces } from "../../../test/support/snapshots.js";
-import { EtcdClient } from "./client.js";
+import { EtcdClient } from "./client/client.js";
 import { EtcdKeys } from "./keys.js";
 import { restoreIntoEtcd } from "./restore-into-etcd.js";
 import { ETCD_FORMAT, RESTORING_FORMAT, TierRecord } from "./tier-record.js";

@@ -1,7 +1,7 @@
 import { messageOf } from "../../../common/errors.js";
 import type { EtcdContext } from "./context.js";
-import { describeEtcdFailure } from "./errors.js";
-import { isPresent, put } from "./operations.js";
+import { describeEtcdFailure } from "./client/errors.js";
+import { isPresent, put } from "./client/operations.js";
 import type { EtcdFailure } from "./write-check.js";
 
 type SessionOptions = EtcdContext & {

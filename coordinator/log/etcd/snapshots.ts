@@ -4,7 +4,7 @@ import type { LogSnapshot } from "../replicated-log.js";
 import type { EtcdContext } from "./context.js";
 import type { EntryCache } from "./entry-cache.js";
 import { retryRead } from "./mirror.js";
-import { isPresent, isUnchanged, put, removeAll } from "./operations.js";
+import { isPresent, isUnchanged, put, removeAll } from "./client/operations.js";
 import { readParts, writeSnapshot } from "./parts.js";
 
 export async function loadSnapshot(context: EtcdContext): Promise<LogSnapshot | null> {

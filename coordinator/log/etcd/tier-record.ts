@@ -1,7 +1,7 @@
 import type { Event, KeyValue } from "../../../proto/gen/etcd/etcd_pb.js";
 import { Event_EventType } from "../../../proto/gen/etcd/etcd_pb.js";
 import type { LogPosition } from "../replicated-log.js";
-import type { RangeResult } from "./client.js";
+import type { RangeResult } from "./client/client.js";
 import type { EtcdKeys } from "./keys.js";
 
 /** The version of the data layout in etcd. */

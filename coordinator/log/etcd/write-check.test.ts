@@ -9,7 +9,7 @@ import { longTest } from "../../../test/support/effort.js";
 import { openClient, openLog, startEtcd } from "../../../test/support/etcd-fixture.js";
 import { until } from "../../../test/support/until.js";
 import type { ReplicatedLog } from "../replicated-log.js";
-import { EtcdClient } from "./client.js";
+import { EtcdClient } from "./client/client.js";
 import { EtcdKeys } from "./keys.js";
 
 /** Runs all periodic tasks every 100 ms. */

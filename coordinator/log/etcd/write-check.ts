@@ -3,10 +3,10 @@
  * stalled, and after it has revoked the write permission. Without this check, an idle coordinator would look healthy
  * until it has to commit.
  */
-import { LIMITS_MIN } from "./connection.js";
+import { LIMITS_MIN } from "./client/connection.js";
 import type { EtcdContext } from "./context.js";
-import { isWriteBlocked } from "./errors.js";
-import { isAbsent, isPresent, put } from "./operations.js";
+import { isWriteBlocked } from "./client/errors.js";
+import { isAbsent, isPresent, put } from "./client/operations.js";
 
 type WriteCheckOptions = EtcdContext & {
   /** Called when etcd rejects all changes until an operator acts. */

@@ -9,7 +9,7 @@ import type { RestoredState } from "./config.js";
 import { RaftCore } from "./core.js";
 import { ZERO_POSITION, entryBytes, NO_HARD_STATE } from "./entry.js";
 import { InvariantViolation } from "./invariant.js";
-import { foundingEntry } from "./membership.js";
+import { foundingEntry } from "./membership/membership.js";
 import { isIdle } from "./ready.js";
 
 const MEMBERS = ["a", "b", "c"].map((id) => ({ id, role: "voter" as const, address: "" }));

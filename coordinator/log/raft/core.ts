@@ -1,7 +1,7 @@
 import type { RaftConfig, RestoredState } from "./config.js";
 import type { RaftEntry, Position } from "./entry.js";
 import { invariant } from "./invariant.js";
-import type { Membership, MembershipChange } from "./membership.js";
+import type { Membership, MembershipChange } from "./membership/membership.js";
 import type { RaftMessage, RequestId, SnapshotMeta } from "./message.js";
 import type {
   LeadershipView,

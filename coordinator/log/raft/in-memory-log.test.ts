@@ -5,8 +5,8 @@ import { Durability } from "./durability.js";
 import { ZERO_POSITION, entryBytes, NO_HARD_STATE } from "./entry.js";
 import type { RaftEntry } from "./entry.js";
 import { InvariantViolation } from "./invariant.js";
-import { encodeMembership } from "./membership.js";
-import type { Membership } from "./membership.js";
+import { encodeMembership } from "./membership/membership.js";
+import type { Membership } from "./membership/membership.js";
 import { InMemoryLog } from "./in-memory-log.js";
 
 const FOUNDERS: Membership = [{ id: "a", role: "voter", address: "" }];

@@ -2,7 +2,7 @@ import type { Durability } from "./durability.js";
 import { entryBytes } from "./entry.js";
 import type { RaftEntry, EntryKind, Position } from "./entry.js";
 import { invariant } from "./invariant.js";
-import { MembershipHistory } from "./membership-history.js";
+import { MembershipHistory } from "./membership/membership-history.js";
 import type { SnapshotMeta } from "./message.js";
 
 /**

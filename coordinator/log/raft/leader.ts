@@ -1,12 +1,12 @@
 import { entryBytes, NO_PAYLOAD } from "./entry.js";
 import type { EntryKind, Position } from "./entry.js";
-import { encodeMembership } from "./membership.js";
-import type { MembershipChange } from "./membership.js";
+import { encodeMembership } from "./membership/membership.js";
+import type { MembershipChange } from "./membership/membership.js";
 import type { AppendReply, ForwardOutcome, HeartbeatReply, ProposalRefusal, RequestId } from "./message.js";
 import { ReadQueue } from "./read-queue.js";
 import type { PendingRead } from "./read-queue.js";
-import { validateReconfiguration } from "./reconfiguration.js";
-import { Replication } from "./replication.js";
+import { validateReconfiguration } from "./membership/reconfiguration.js";
+import { Replication } from "./replication/replication.js";
 import { requestKey } from "./forwarded-requests.js";
 import type { MembershipResult, ProposeResult, TransferResult } from "./ready.js";
 import type { LocalMember } from "./local-member.js";

@@ -1,5 +1,5 @@
-import { findMember } from "./membership.js";
-import type { Replication } from "./replication.js";
+import { findMember } from "./membership/membership.js";
+import type { Replication } from "./replication/replication.js";
 import type { TransferResult } from "./ready.js";
 import type { LocalMember } from "./local-member.js";
 

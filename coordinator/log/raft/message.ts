@@ -1,5 +1,5 @@
 import type { RaftEntry, Position } from "./entry.js";
-import type { Membership } from "./membership.js";
+import type { Membership } from "./membership/membership.js";
 
 /**
  * A message between members. Messages may be lost, duplicated, delayed and reordered, and the sender never blocks on a

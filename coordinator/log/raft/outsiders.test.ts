@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { SteppedTier } from "../../../test/support/raft/tier.js";
-import type { MembershipChange } from "./membership.js";
+import type { MembershipChange } from "./membership/membership.js";
 import type { RaftMessage, MessageBody } from "./message.js";
 
 const REQUEST = { client: "c/1", sequence: 1 };

@@ -1,5 +1,5 @@
 import type { RaftEntry, HardState, Position } from "./entry.js";
-import type { Membership, MembershipRefusal } from "./membership.js";
+import type { Membership, MembershipRefusal } from "./membership/membership.js";
 import type { ForwardOutcome, RaftMessage, ProposalRefusal, RequestId, SnapshotMeta } from "./message.js";
 
 /**

@@ -1,6 +1,6 @@
 import { handleAppend, handleSnapshot } from "./follower.js";
 import { invariant } from "./invariant.js";
-import { findMember } from "./membership.js";
+import { findMember } from "./membership/membership.js";
 import type { RaftMessage, MessageOf } from "./message.js";
 import type { ForwardedRequests } from "./forwarded-requests.js";
 import type { RoleMachine } from "./roles.js";

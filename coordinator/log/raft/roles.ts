@@ -1,6 +1,6 @@
 import { Election } from "./election.js";
 import { RaftLeader } from "./leader.js";
-import { voterIds } from "./membership.js";
+import { voterIds } from "./membership/membership.js";
 import type { ElectionResult } from "./quorum.js";
 import type { LeadershipView } from "./ready.js";
 import type { ForwardedRequests } from "./forwarded-requests.js";

@@ -1,6 +1,6 @@
 import type { Position } from "./entry.js";
-import type { Membership } from "./membership.js";
-import type { PeerProgress } from "./progress.js";
+import type { Membership } from "./membership/membership.js";
+import type { PeerProgress } from "./replication/progress.js";
 import type { LeadershipView } from "./ready.js";
 
 /** The core's internal state, for operators, metrics and tests. */

@@ -3,7 +3,7 @@ import type { Clock } from "../../../common/async/clock.js";
 import { serialQueue } from "../../../common/async/serial-queue.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { RaftEntry, HardState } from "../raft/entry.js";
-import type { Membership } from "../raft/membership.js";
+import type { Membership } from "../raft/membership/membership.js";
 import type { SnapshotMeta } from "../raft/message.js";
 import type { RaftWrite } from "../raft/ready.js";
 import { MAX_ENTRY_BYTES } from "../replicated-log.js";

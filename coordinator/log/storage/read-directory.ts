@@ -1,8 +1,8 @@
 import { join } from "node:path";
 import { NO_HARD_STATE, ZERO_POSITION } from "../raft/entry.js";
 import type { RaftEntry, HardState } from "../raft/entry.js";
-import { decodeMembership, NO_MEMBERS } from "../raft/membership.js";
-import type { Membership } from "../raft/membership.js";
+import { decodeMembership, NO_MEMBERS } from "../raft/membership/membership.js";
+import type { Membership } from "../raft/membership/membership.js";
 import type { LogPosition } from "../replicated-log.js";
 import { isTempFile, realDisk } from "./disk.js";
 import type { Disk } from "./disk.js";

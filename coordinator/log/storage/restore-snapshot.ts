@@ -2,7 +2,7 @@ import { join } from "node:path";
 import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { coordinatorIdOf } from "../raft-id.js";
-import type { Membership } from "../raft/membership.js";
+import type { Membership } from "../raft/membership/membership.js";
 import type { LogPosition } from "../replicated-log.js";
 import { createAtomically, realDisk } from "./disk.js";
 import type { Disk } from "./disk.js";

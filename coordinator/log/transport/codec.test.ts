@@ -8,12 +8,12 @@ import { RaftEnvelopeSchema, RaftMessageSchema } from "../../../proto/gen/cluste
 import type { ProposalRefusal } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import { fc, runs } from "../../../test/support/properties.js";
 import type { RaftEntry, Position } from "../raft/entry.js";
-import { encodeMembership } from "../raft/membership.js";
-import type { Member, Membership } from "../raft/membership.js";
+import { encodeMembership } from "../raft/membership/membership.js";
+import type { Member, Membership } from "../raft/membership/membership.js";
 import type { RaftMessage, MessageBody } from "../raft/message.js";
 import { decodeEnvelopeBytes, encodeEnvelopeBytes } from "../../../test/support/raft/envelope-bytes.js";
 import { decodeEnvelope, encodeEnvelope } from "./codec.js";
-import { directCodec } from "../../../common/grpc/direct-codec.js";
+import { directCodec } from "../../../common/grpc/codec/direct-codec.js";
 
 const index = fc.oneof(fc.nat(5), fc.nat(), fc.constant(Number.MAX_SAFE_INTEGER - 10));
 const positiveIndex = index.map((value) => value + 1);

@@ -4,8 +4,8 @@ import { fromName, fromUint64, invalidMessage } from "../../../common/wire/value
 import { EntryKind, MemberRole, ProposalRefusal } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type * as Wire from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type { RaftEntry, Position } from "../raft/entry.js";
-import { decodeMembership } from "../raft/membership.js";
-import type { Member, Membership } from "../raft/membership.js";
+import { decodeMembership } from "../raft/membership/membership.js";
+import type { Member, Membership } from "../raft/membership/membership.js";
 import type { ForwardOutcome, RaftMessage, MessageBody, RequestId, SnapshotMeta } from "../raft/message.js";
 
 const ENTRY_KINDS: Readonly<Partial<Record<EntryKind, RaftEntry["kind"]>>> = {

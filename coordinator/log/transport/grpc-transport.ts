@@ -1,5 +1,5 @@
 import type { Clock } from "../../../common/async/clock.js";
-import { useDirectCodec } from "../../../common/grpc/direct-codec.js";
+import { useDirectCodec } from "../../../common/grpc/codec/direct-codec.js";
 import { RefusalLog } from "../../../common/grpc/refusal-log.js";
 import { bindService } from "../../../common/grpc/service.js";
 import type { BoundService, CallContext } from "../../../common/grpc/service.js";

@@ -1,7 +1,7 @@
 import { parseAlgorithm } from "../../../common/config/proxies/algorithm.js";
 import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
 import type { JsonObject } from "../../../common/config/json.js";
-import type { BalancerConfig, EnvoyConfig } from "../../../common/config/schema/balancer.js";
+import type { BalancerConfig, EnvoyConfig } from "../../../common/config/schema/balancers/balancer.js";
 import type { Protocol } from "../../../common/config/proxies/protocol.js";
 import type { BalancerView, ClusterSlice } from "../balancer-view.js";
 import { lbSettingsOf, toProtoDuration } from "./balance.js";

@@ -2,7 +2,7 @@ import ipaddr from "ipaddr.js";
 
 import type { CheckConfig } from "../../../common/config/checks/index.js";
 import type { JsonObject } from "../../../common/config/json.js";
-import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../../common/config/schema/balancers/balancer.js";
 import type { Address } from "../../../common/model/address.js";
 import { attributeOf } from "../../../common/config/problems/attribute-warnings.js";
 import { PROXY_RULES } from "../../../common/config/proxies/proxy-rules.js";

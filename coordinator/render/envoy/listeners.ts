@@ -2,7 +2,7 @@ import { alpnOf } from "../../../common/config/proxies/alpn.js";
 import { parseBind } from "../../../common/config/proxies/bind.js";
 import type { Bind, BindAddress } from "../../../common/config/proxies/bind.js";
 import type { JsonObject } from "../../../common/config/json.js";
-import type { EnvoyConfig } from "../../../common/config/schema/balancer.js";
+import type { EnvoyConfig } from "../../../common/config/schema/balancers/balancer.js";
 import { toProtoDuration } from "./balance.js";
 import type { ClusterPlan } from "./clusters.js";
 import { proxiedRouteName } from "./routes.js";

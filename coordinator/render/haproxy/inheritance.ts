@@ -7,8 +7,8 @@ import {
   sectionDirectives,
   settingOf,
   withoutConditionals,
-} from "../../../common/config/proxies/haproxy-directives.js";
-import type { Directive } from "../../../common/config/proxies/haproxy-directives.js";
+} from "../../../common/config/proxies/lines/haproxy-directives.js";
+import type { Directive } from "../../../common/config/proxies/lines/haproxy-directives.js";
 import type { BalancerView } from "../balancer-view.js";
 
 /** The user's directives that generated frontends, backends and servers inherit. */

@@ -1,4 +1,4 @@
-import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../../common/config/schema/balancers/balancer.js";
 import { assertNever } from "../../../common/errors.js";
 import type { RenderedFile } from "../../../agent/appliers/applier.js";
 import { withAlpn } from "../../../common/config/proxies/alpn.js";

@@ -1,5 +1,5 @@
 import { withAlpn } from "../../../common/config/proxies/alpn.js";
-import { sectionDirectives } from "../../../common/config/proxies/haproxy-directives.js";
+import { sectionDirectives } from "../../../common/config/proxies/lines/haproxy-directives.js";
 import { haproxyQuote } from "../../../common/text/haproxy-quote.js";
 import { isTlsBind } from "../../../common/config/proxies/route-table.js";
 import type { RouteRow, RoutedFrontend } from "../../../common/config/proxies/route-table.js";

@@ -1,7 +1,7 @@
 import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
 import { DEFAULT_ALGORITHM } from "../../../common/config/defaults.js";
 import type { Protocol } from "../../../common/config/proxies/protocol.js";
-import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../../common/config/schema/balancers/balancer.js";
 import { isTlsBind } from "../../../common/config/proxies/route-table.js";
 import { haproxyQuote } from "../../../common/text/haproxy-quote.js";
 import { GENERATION_VARIABLE } from "../../../common/model/generation.js";

@@ -1,10 +1,10 @@
 import { createHash } from "node:crypto";
 
 import { DEFAULT_SLOW_START_MS } from "../../../common/config/defaults.js";
-import { serverDefaultOf } from "../../../common/config/proxies/haproxy-directives.js";
-import type { Directive } from "../../../common/config/proxies/haproxy-directives.js";
+import { serverDefaultOf } from "../../../common/config/proxies/lines/haproxy-directives.js";
+import type { Directive } from "../../../common/config/proxies/lines/haproxy-directives.js";
 import type { Protocol } from "../../../common/config/proxies/protocol.js";
-import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../../common/config/schema/balancers/balancer.js";
 import { formatAddress, publicHost, resolvedAddressOf, type Address } from "../../../common/model/address.js";
 import { booleanOf, commentOf, integerOf, warnInvalid, type Warn } from "../attribute-values.js";
 import { userLinesOf, type NodeSlice } from "../balancer-view.js";

@@ -1,6 +1,10 @@
 /** Prevents generated names in an nginx main file from colliding with each other or with the user's. */
-import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
-import { directivesOf, isCatchAll, serverNamesOf } from "../../../common/config/proxies/nginx-directives.js";
+import type { BalancerConfig } from "../../../common/config/schema/balancers/balancer.js";
+import {
+  directivesOf,
+  isCatchAll,
+  serverNamesOf,
+} from "../../../common/config/proxies/lines/nginx-directives.js";
 import { uniqueNames } from "../unique-names.js";
 import { userLinesOf } from "../balancer-view.js";
 import { mayContain } from "./lines.js";

@@ -2,12 +2,12 @@
  * An nginx block inherits a setting only if it has no such directive itself, and headers and error pages count as one
  * setting each. These functions keep generated lines from hiding the user's lines of an outer block.
  */
-import { directivesOf, outerDirectivesOf } from "../../../common/config/proxies/nginx-directives.js";
+import { directivesOf, outerDirectivesOf } from "../../../common/config/proxies/lines/nginx-directives.js";
 import {
   UNLESS_INCLUDED,
   allowsResending,
   directiveKey,
-} from "../../../common/config/proxies/nginx-overrides.js";
+} from "../../../common/config/proxies/lines/nginx-overrides.js";
 import { indented, isHeaderDirective, optionalLines } from "./lines.js";
 
 type Levels = { readonly hasLegacyProtocols: boolean; readonly hasLegacyPrecedence: boolean };

@@ -1,10 +1,10 @@
-import { directivesOf } from "../../../common/config/proxies/nginx-directives.js";
+import { directivesOf } from "../../../common/config/proxies/lines/nginx-directives.js";
 import {
   UNLESS_INCLUDED,
   directiveKey,
   hasInclude,
   overridesOf,
-} from "../../../common/config/proxies/nginx-overrides.js";
+} from "../../../common/config/proxies/lines/nginx-overrides.js";
 
 /** Returns the `defaults` that the user's lines do not set, because nginx rejects most duplicate directives. */
 export function unlessSet(userLines: readonly string[], defaults: readonly string[]): readonly string[] {

@@ -1,5 +1,5 @@
 /** The directives of a `server` block that pass its traffic to the upstream. */
-import { directivesOf } from "../../../common/config/proxies/nginx-directives.js";
+import { directivesOf } from "../../../common/config/proxies/lines/nginx-directives.js";
 import { NO_RETRY_COMMENT, TUNNEL_COMMENT } from "./comments.js";
 import { repeatedLines, specialLocations } from "./inheritance.js";
 import { unlessSet, indented, isHeaderDirective, optionalLines, requiredLines } from "./lines.js";

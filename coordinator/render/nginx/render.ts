@@ -1,5 +1,5 @@
 import type { RenderedFile } from "../../../agent/appliers/applier.js";
-import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../../common/config/schema/balancers/balancer.js";
 import { assertNever } from "../../../common/errors.js";
 import { generationOf } from "../../../common/model/generation.js";
 import { frontendOf } from "../balancer-view.js";

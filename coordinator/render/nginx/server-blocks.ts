@@ -2,7 +2,7 @@ import { sharedAlpnOf } from "../../../common/config/proxies/alpn.js";
 import { nginxQuote } from "../../../common/text/nginx-quote.js";
 import { parseBind } from "../../../common/config/proxies/bind.js";
 import type { Bind, BindAddress } from "../../../common/config/proxies/bind.js";
-import { directivesOf } from "../../../common/config/proxies/nginx-directives.js";
+import { directivesOf } from "../../../common/config/proxies/lines/nginx-directives.js";
 import { routedFrontendsOf } from "../../../common/config/proxies/route-table.js";
 import { unlessSet, indented, optionalLines } from "./lines.js";
 import { FORWARDING_MAPS, proxyPassLines } from "./proxy-pass.js";

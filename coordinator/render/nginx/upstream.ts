@@ -1,7 +1,7 @@
 import { parseAlgorithm } from "../../../common/config/proxies/algorithm.js";
 import type { HashKey } from "../../../common/config/proxies/algorithm.js";
-import { directivesOf } from "../../../common/config/proxies/nginx-directives.js";
-import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
+import { directivesOf } from "../../../common/config/proxies/lines/nginx-directives.js";
+import type { BalancerConfig } from "../../../common/config/schema/balancers/balancer.js";
 import { protocolOf } from "../../../common/config/proxies/protocol.js";
 import type { Protocol } from "../../../common/config/proxies/protocol.js";
 import { resolvedAddressOf } from "../../../common/model/address.js";

@@ -11,7 +11,7 @@ import { clusterConfig, clusterNodes, heldStateOf, isActive, quoteList } from ".
 
 /*
  * Drains a whole host for maintenance. All nodes on it are drained immediately, except primaries, which first switch
- * over to another host (modules/redis/failover/drained-primaries.ts). The overrides are tagged with the agent's ID, so
+ * over to another host (modules/redis/failover/switchover/drained-primaries.ts). The overrides are tagged with the agent's ID, so
  * that undraining removes only those and keeps other overrides.
  */
 

@@ -1,5 +1,5 @@
 /** The content and the receivers of notifications about lost agents. */
-import type { NotifyAction } from "../../../common/config/schema/notify.js";
+import type { NotifyAction } from "../../../common/config/schema/triggers/notify.js";
 import type { AgentList, LostAgentsReport } from "../../../common/model/lost-agents.js";
 import type { StateView } from "../model.js";
 import type { LostAgentsCondition } from "../tier/model.js";

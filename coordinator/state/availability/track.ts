@@ -1,5 +1,5 @@
 /** Appends the status changes that a log entry caused to the availability histories. */
-import { BY_ROLLING_RESTART } from "../../../common/model/failover.js";
+import { BY_ROLLING_RESTART } from "../../../common/model/redis/failover.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { MAX_AVAILABILITY_SIZE, OWN_AVAILABILITY_SIZE, SHARED_AVAILABILITY_SIZE } from "../bounds.js";
 import type { Command } from "../commands.js";

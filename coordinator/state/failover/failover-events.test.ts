@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { parseConfigText } from "../../../common/config/load.js";
-import { BY_ADOPTION, BY_INITIAL_PRIMARY } from "../../../common/model/failover.js";
-import type { ConfirmedWrites } from "../../../common/model/failover.js";
+import { BY_ADOPTION, BY_INITIAL_PRIMARY } from "../../../common/model/redis/failover.js";
+import type { ConfirmedWrites } from "../../../common/model/redis/failover.js";
 import { MAX_PENDING_TRIGGER_RUNS } from "../bounds.js";
 import { encodeCommand } from "../codec.js";
 import type { Command } from "../commands.js";

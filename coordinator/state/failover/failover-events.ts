@@ -1,7 +1,7 @@
 /** The events and trigger runs that report a change of the primary. */
 import { failoverText } from "../../../common/display/failover-text.js";
-import { BY_OBSERVATION } from "../../../common/model/failover.js";
-import type { FailoverReport } from "../../../common/model/failover.js";
+import { BY_OBSERVATION } from "../../../common/model/redis/failover.js";
+import type { FailoverReport } from "../../../common/model/redis/failover.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { formatBytes } from "../../../common/text/format-bytes.js";
 import type { ApplyContext } from "../context.js";

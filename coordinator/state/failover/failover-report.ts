@@ -1,6 +1,6 @@
 /** Turns failover records into reports. The outcomes are stored: "under way" is in progress, "undone" is aborted. */
-import { BY_ADOPTION, BY_INITIAL_PRIMARY, BY_OBSERVATION } from "../../../common/model/failover.js";
-import type { FailoverKind, FailoverReport } from "../../../common/model/failover.js";
+import { BY_ADOPTION, BY_INITIAL_PRIMARY, BY_OBSERVATION } from "../../../common/model/redis/failover.js";
+import type { FailoverKind, FailoverReport } from "../../../common/model/redis/failover.js";
 import type { FailoverRecord } from "./model.js";
 import type { StateView } from "../model.js";
 import { clusterFailovers } from "./failover-records.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import type { FenceOutcome, LoggedFence } from "../../../common/model/fence.js";
+import type { FenceOutcome, LoggedFence } from "../../../common/model/redis/fence.js";
 import { reportOf, SCRIPT_START_MS, ScriptedState } from "../../../test/support/scripted-state.js";
 import { compactHistory, NO_HISTORY, periodsOf } from "../availability/history.js";
 import { MAX_FENCES_PER_PRIMARY } from "../bounds.js";

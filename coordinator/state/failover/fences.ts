@@ -3,7 +3,7 @@
  * next change of the primary ends it. Agents repeat their reports, and a repeat changes nothing.
  */
 import { FENCE_CAUSE_TEXTS, fenceText } from "../../../common/display/fence-text.js";
-import type { FenceReport, LoggedFence } from "../../../common/model/fence.js";
+import type { FenceReport, LoggedFence } from "../../../common/model/redis/fence.js";
 import { formatUtcTime } from "../../../common/text/time-format.js";
 import { MAX_FENCES_PER_PRIMARY } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";

@@ -1,8 +1,8 @@
 /** The stored records of failovers, fences and replication evidence. The rules in ../model.ts apply. */
-import type { ConfirmedWrites } from "../../../common/model/failover.js";
-import type { FenceCause } from "../../../common/model/fence.js";
-import type { CommittedTerms } from "../../../common/model/lease.js";
-import type { Roster } from "../../../common/model/roster.js";
+import type { ConfirmedWrites } from "../../../common/model/redis/failover.js";
+import type { FenceCause } from "../../../common/model/redis/fence.js";
+import type { CommittedTerms } from "../../../common/model/redis/lease.js";
+import type { Roster } from "../../../common/model/redis/roster.js";
 
 /** A change of a cluster's primary, such as a failover or a switchover. */
 export type FailoverRecord = {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { BY_OBSERVATION } from "../../../common/model/failover.js";
+import { BY_OBSERVATION } from "../../../common/model/redis/failover.js";
 import { reportOf, SCRIPT_START_MS, ScriptedState } from "../../../test/support/scripted-state.js";
 import { predictionView } from "../../api/views/prediction.js";
 import { MAX_PREDICTIONS } from "../bounds.js";

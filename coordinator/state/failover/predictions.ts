@@ -1,6 +1,6 @@
 /** Commands that record what automatic failover would have done under `failover: observe`, and what happened instead. */
 import { FENCE_CAUSE_TEXTS } from "../../../common/display/fence-text.js";
-import type { LoggedFence } from "../../../common/model/fence.js";
+import type { LoggedFence } from "../../../common/model/redis/fence.js";
 import { MAX_PREDICTIONS, trimFairly } from "../bounds.js";
 import { ACCEPTED } from "../context.js";
 import type { ApplyContext } from "../context.js";

@@ -1,7 +1,7 @@
 /** The one rule for which node is the primary of a cluster. Routing, discovery and failover all use it. */
 import { hasRoleCheck } from "../../../common/config/cluster-types.js";
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
-import type { FailoverPolicy } from "../../../common/config/schema/failover-policy.js";
+import type { FailoverPolicy } from "../../../common/config/schema/modules/failover-policy.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import type { FailoverEnd, FailoverRecord, FenceRecord } from "./model.js";

@@ -1,7 +1,7 @@
 /** `failover_policy.connect_by: ip`: DNS may return a replaced pod's old address, but its agent knows the new one. */
 import { numericAddrOf, parseAddress } from "../../../common/model/address.js";
 import { isLoopbackHost } from "../../../common/net/loopback.js";
-import type { FailoverPolicy } from "../../../common/config/schema/failover-policy.js";
+import type { FailoverPolicy } from "../../../common/config/schema/modules/failover-policy.js";
 import type { NodeRecord } from "../model.js";
 
 /** The IP address that replaces the node's host name. Undefined if the node is reached at its configured address. */

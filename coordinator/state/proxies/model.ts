@@ -1,5 +1,5 @@
 /** The stored records of deliveries and rollouts. The rules in ../model.ts apply. */
-import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../../common/config/schema/balancers/balancer.js";
 
 /** The committed delivery status of one proxy (`target`), so that a new leader knows it. */
 export type DeliveryRecord = {

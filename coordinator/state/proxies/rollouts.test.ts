@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../../common/config/schema/balancers/balancer.js";
 import { clusterOf } from "../../../test/support/cluster-config.js";
 import { haproxyConfig } from "../../../test/support/haproxy-views.js";
 import { restoreMachine, snapshotOf } from "../../../test/support/snapshots.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { BY_ROLLING_RESTART } from "../../../common/model/failover.js";
+import { BY_ROLLING_RESTART } from "../../../common/model/redis/failover.js";
 import {
   ALL_WELL,
   DRAINED,

@@ -1,4 +1,4 @@
-import { BY_ROLLING_RESTART } from "../../../common/model/failover.js";
+import { BY_ROLLING_RESTART } from "../../../common/model/redis/failover.js";
 import type { StateView } from "../model.js";
 import { clusterNodes } from "../state.js";
 

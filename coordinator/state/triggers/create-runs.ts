@@ -1,7 +1,7 @@
 /** Creates runs (executions of triggers) for events. Deterministic, so every coordinator has the same runs. */
-import type { TriggerConfig } from "../../../common/config/schema/trigger.js";
-import type { FailoverReport } from "../../../common/model/failover.js";
-import type { FenceReport } from "../../../common/model/fence.js";
+import type { TriggerConfig } from "../../../common/config/schema/triggers/trigger.js";
+import type { FailoverReport } from "../../../common/model/redis/failover.js";
+import type { FenceReport } from "../../../common/model/redis/fence.js";
 import type { LostAgentsReport } from "../../../common/model/lost-agents.js";
 import type { IncidentReport } from "../../../common/model/incident.js";
 import type { CertificateReport } from "../../../common/model/node-certificate.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ReplicatedConfig } from "../../../common/config/model.js";
-import type { RunOn, TriggerConfig } from "../../../common/config/schema/trigger.js";
+import type { RunOn, TriggerConfig } from "../../../common/config/schema/triggers/trigger.js";
 import { clusterOf, triggerOf } from "../../../test/support/cluster-config.js";
 import { encodeCommand } from "../codec.js";
 import type { Command } from "../commands.js";

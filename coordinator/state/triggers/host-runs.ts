@@ -1,5 +1,5 @@
-import type { AgentCommand } from "../../../common/config/schema/action.js";
-import type { TriggerConfig } from "../../../common/config/schema/trigger.js";
+import type { AgentCommand } from "../../../common/config/schema/triggers/action.js";
+import type { TriggerConfig } from "../../../common/config/schema/triggers/trigger.js";
 import type { ApplyContext } from "../context.js";
 import { allows, currentMembers } from "../features.js";
 import type { AgentRecord, RunHost, RunRecord, StateView } from "../model.js";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
-import type { TriggerConfig } from "../../../common/config/schema/trigger.js";
+import type { TriggerConfig } from "../../../common/config/schema/triggers/trigger.js";
 import type { NodeState } from "../../../common/model/node.js";
 import { clusterOf, nodeOf } from "../../../test/support/cluster-config.js";
 import { IncidentTier } from "../../../test/support/incident-tier.js";

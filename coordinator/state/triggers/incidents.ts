@@ -5,7 +5,7 @@
 import { hasRoleCheck } from "../../../common/config/cluster-types.js";
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import type { IncidentTimes } from "../../../common/config/schema/cluster.js";
-import type { TriggerConfig } from "../../../common/config/schema/trigger.js";
+import type { TriggerConfig } from "../../../common/config/schema/triggers/trigger.js";
 import type { AffectedCluster, IncidentReport, IncidentPhase } from "../../../common/model/incident.js";
 import { incidentText } from "../../../common/display/incident-text.js";
 import { MAX_CLOSED_INCIDENTS, MAX_INCIDENT_NOTIFICATIONS } from "../bounds.js";

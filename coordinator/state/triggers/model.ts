@@ -1,6 +1,6 @@
 /** The stored records of trigger events and incidents. The rules in ../model.ts apply. */
-import type { FailoverReport } from "../../../common/model/failover.js";
-import type { FenceReport } from "../../../common/model/fence.js";
+import type { FailoverReport } from "../../../common/model/redis/failover.js";
+import type { FenceReport } from "../../../common/model/redis/fence.js";
 import type {
   Acknowledgement,
   AffectedCluster,

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from "node:http";
 import type { Clock } from "../../../common/async/clock.js";
-import type { DiscoveryUsage } from "../../../common/model/discovery-usage.js";
+import type { DiscoveryUsage } from "../../../common/model/discovery/discovery-usage.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { DAY_MS } from "../../../common/text/duration.js";
 import type { KnownServices } from "./known-services.js";

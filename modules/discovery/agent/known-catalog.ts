@@ -1,6 +1,6 @@
 import { memoizeByObject } from "../../../common/memoize.js";
-import { reuseUnchanged } from "../../../common/model/catalog.js";
-import type { Catalog, CatalogCluster } from "../../../common/model/catalog.js";
+import { reuseUnchanged } from "../../../common/model/discovery/catalog.js";
+import type { Catalog, CatalogCluster } from "../../../common/model/discovery/catalog.js";
 import type { FencingToken } from "../../../common/model/delivery.js";
 import { DiscoveryCache } from "./discovery-cache.js";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ServiceNodes, Services } from "../../../common/model/services.js";
+import type { ServiceNodes, Services } from "../../../common/model/discovery/services.js";
 import { KnownServices } from "./known-services.js";
 
 test("a cluster's index changes only when its nodes do, and survives a restart", () => {

@@ -1,6 +1,6 @@
 import type { FencingToken } from "../../../common/model/delivery.js";
-import { NO_SERVICES } from "../../../common/model/services.js";
-import type { ServiceNode, ServiceNodes, Services } from "../../../common/model/services.js";
+import { NO_SERVICES } from "../../../common/model/discovery/services.js";
+import type { ServiceNode, ServiceNodes, Services } from "../../../common/model/discovery/services.js";
 import { isSameNodes } from "../wire/services.js";
 import { DiscoveryCache } from "./discovery-cache.js";
 import { KnownCatalog } from "./known-catalog.js";

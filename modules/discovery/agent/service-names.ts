@@ -2,7 +2,7 @@
 import { isIPv4, isIPv6 } from "node:net";
 import ipaddr from "ipaddr.js";
 import { memoizeByObject } from "../../../common/memoize.js";
-import type { ServiceNodes, Services } from "../../../common/model/services.js";
+import type { ServiceNodes, Services } from "../../../common/model/discovery/services.js";
 import type { ServiceRole } from "./known-services.js";
 
 export type Domain = "duck" | "consul";

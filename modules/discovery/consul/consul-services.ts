@@ -1,5 +1,5 @@
 import type { Clock } from "../../../common/async/clock.js";
-import type { Catalog, CatalogCluster, CatalogNode } from "../../../common/model/catalog.js";
+import type { Catalog, CatalogCluster, CatalogNode } from "../../../common/model/discovery/catalog.js";
 import { compareText } from "../../../common/text/compare-text.js";
 import { consulInstanceOf } from "./instance.js";
 import type { ConsulInstance } from "./instance.js";

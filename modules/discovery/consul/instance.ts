@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { isIP } from "node:net";
 import { parseAddress, publicHost } from "../../../common/model/address.js";
-import type { CatalogNode } from "../../../common/model/catalog.js";
+import type { CatalogNode } from "../../../common/model/discovery/catalog.js";
 import { effectiveTags } from "../../../common/model/tags.js";
 import { compareText } from "../../../common/text/compare-text.js";
 

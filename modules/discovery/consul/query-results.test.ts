@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nextTurn } from "../../../common/async/next-turn.js";
-import type { CatalogCluster } from "../../../common/model/catalog.js";
+import type { CatalogCluster } from "../../../common/model/discovery/catalog.js";
 import { catalogClusterOf } from "../../../test/support/consul-api.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import type { CatalogQuery } from "./catalog-query.js";

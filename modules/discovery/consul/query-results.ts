@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import type { Clock } from "../../../common/async/clock.js";
-import type { Catalog } from "../../../common/model/catalog.js";
+import type { Catalog } from "../../../common/model/discovery/catalog.js";
 import { renderQuery } from "./catalog-query.js";
 import type { CatalogQuery } from "./catalog-query.js";
 import type { ConsulServices } from "./consul-services.js";

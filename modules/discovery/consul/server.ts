@@ -1,7 +1,7 @@
 /** Serves the discovery reads of Consul's HTTP API from the agent's catalog (`docs/how-to/consul.md`). */
 import { createServer } from "node:http";
 import type { Clock } from "../../../common/async/clock.js";
-import type { ConsulApiConfig } from "../../../common/config/schema/consul-api.js";
+import type { ConsulApiConfig } from "../../../common/config/schema/modules/consul-api.js";
 import { causedBy } from "../../../common/errors.js";
 import { FailureLogThrottle } from "../../../common/logging/failure-log-throttle.js";
 import type { Logger } from "../../../common/logging/logger.js";

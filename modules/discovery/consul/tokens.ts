@@ -1,6 +1,6 @@
 import type { Clock } from "../../../common/async/clock.js";
 import { isSameSecret } from "../../../common/auth/same-secret.js";
-import type { ConsulApiConfig } from "../../../common/config/schema/consul-api.js";
+import type { ConsulApiConfig } from "../../../common/config/schema/modules/consul-api.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { readSecretFile } from "../../../common/system/secret-file.js";
 

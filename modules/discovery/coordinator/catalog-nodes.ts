@@ -1,8 +1,8 @@
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { withoutSecretValues } from "./private-attributes.js";
 import { publicAttributes } from "../../../common/config/secrets/public-attributes.js";
-import type { CatalogCluster, CatalogNode } from "../../../common/model/catalog.js";
-import type { ServiceNodes } from "../../../common/model/services.js";
+import type { CatalogCluster, CatalogNode } from "../../../common/model/discovery/catalog.js";
+import type { ServiceNodes } from "../../../common/model/discovery/services.js";
 import { ownTags } from "../../../common/model/tags.js";
 import { networkScopeOf } from "../../../coordinator/fleet/assignment.js";
 import type { NodeRecord } from "../../../coordinator/state/model.js";

@@ -4,8 +4,8 @@ import type { FastifyInstance } from "fastify";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import { targetGroupsOf } from "./prometheus-targets.js";
-import { assertKnownParameters, readSubscription } from "../../../coordinator/api/http/events.js";
-import type { EventRoutesOptions } from "../../../coordinator/api/http/events.js";
+import { assertKnownParameters, readSubscription } from "../../../coordinator/api/http/streams/events.js";
+import type { EventRoutesOptions } from "../../../coordinator/api/http/streams/events.js";
 import { freshnessHeaders } from "../../../coordinator/api/http/freshness-headers.js";
 
 /** Nodes per turn of the event loop, so that a large list does not delay decisions. */

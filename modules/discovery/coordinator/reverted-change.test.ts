@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 
 import { KnownServices } from "../agent/known-services.js";
-import type { Catalog } from "../../../common/model/catalog.js";
-import type { Services } from "../../../common/model/services.js";
+import type { Catalog } from "../../../common/model/discovery/catalog.js";
+import type { Services } from "../../../common/model/discovery/services.js";
 import { catalogDigest, decodeCatalog } from "../wire/catalog.js";
 import { decodeServices, servicesDigest } from "../wire/services.js";
 import { ConnectResponseSchema } from "../../../proto/gen/clusterduck/v1/agent_pb.js";

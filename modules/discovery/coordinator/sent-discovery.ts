@@ -1,7 +1,7 @@
-import { markShared } from "../../../common/grpc/encode-response.js";
-import type { CatalogCluster } from "../../../common/model/catalog.js";
+import { markShared } from "../../../common/grpc/codec/encode-response.js";
+import type { CatalogCluster } from "../../../common/model/discovery/catalog.js";
 import type { FencingToken } from "../../../common/model/delivery.js";
-import type { ServiceNodes } from "../../../common/model/services.js";
+import type { ServiceNodes } from "../../../common/model/discovery/services.js";
 import { catalogDigest, emptyCatalogUpdate, encodeCatalog } from "../wire/catalog.js";
 import { encodeServices, hasServiceChanges, servicesDigest } from "../wire/services.js";
 import type { AgentResponse } from "../../../coordinator/fleet/agent-connection.js";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ServiceNode, ServiceNodes, Services } from "../../../common/model/services.js";
+import type { ServiceNode, ServiceNodes, Services } from "../../../common/model/discovery/services.js";
 import { servicesDigest } from "../wire/services.js";
 import { SERVICES_FORMAT, SentDiscovery } from "./sent-discovery.js";
 

@@ -1,6 +1,6 @@
 import { hasRoles } from "../../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
-import type { ServiceNode, ServiceNodes } from "../../../common/model/services.js";
+import type { ServiceNode, ServiceNodes } from "../../../common/model/discovery/services.js";
 import { ownTags } from "../../../common/model/tags.js";
 import { NO_VERDICT_GRACE_MS } from "../../../coordinator/deliver/first-round.js";
 import { networkScopeOf } from "../../../coordinator/fleet/assignment.js";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { CHECKING_DISABLED, DNSSEC_OK, decode, encode } from "dns-packet";
 import type { Answer, DecodedPacket, RecordType } from "dns-packet";
 import { silentLogger } from "../../../common/logging/logger.js";
-import type { Services } from "../../../common/model/services.js";
+import type { Services } from "../../../common/model/discovery/services.js";
 import { seededRandom } from "../../../test/support/seeded-random.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import {

@@ -4,7 +4,7 @@ import type { Answer, Question } from "dns-packet";
 import { memoizeByObject } from "../../../common/memoize.js";
 import { assertNever } from "../../../common/errors.js";
 import { parseAddress } from "../../../common/model/address.js";
-import type { ServiceNode } from "../../../common/model/services.js";
+import type { ServiceNode } from "../../../common/model/discovery/services.js";
 import type { Random } from "../../../common/async/random.js";
 import type { DnsReply } from "./dns-message.js";
 import { preferredNodes } from "../agent/known-services.js";

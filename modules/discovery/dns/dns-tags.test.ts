@@ -4,7 +4,7 @@ import { decode } from "dns-packet";
 import type { RecordType } from "dns-packet";
 import { seededRandom } from "../../../test/support/seeded-random.js";
 import { silentLogger } from "../../../common/logging/logger.js";
-import type { Services } from "../../../common/model/services.js";
+import type { Services } from "../../../common/model/discovery/services.js";
 import { knownServices, query, rcodeOf, servicesOfCluster } from "../../../test/support/dns.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { DnsResponder } from "./dns-responder.js";

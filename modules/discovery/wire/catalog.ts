@@ -2,8 +2,8 @@
 import type { MessageInitShape as Init } from "@bufbuild/protobuf";
 import type * as pb from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { memoizeByObject } from "../../../common/memoize.js";
-import { isSameCatalogNode } from "../../../common/model/catalog.js";
-import type { Catalog, CatalogCluster, CatalogNode } from "../../../common/model/catalog.js";
+import { isSameCatalogNode } from "../../../common/model/discovery/catalog.js";
+import type { Catalog, CatalogCluster, CatalogNode } from "../../../common/model/discovery/catalog.js";
 import type { FencingToken } from "../../../common/model/delivery.js";
 import { isSameTags } from "../../../common/model/tags.js";
 import { compareText } from "../../../common/text/compare-text.js";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { ServicesSchema } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { fc } from "../../../test/support/properties.js";
-import type { ServiceNode, Services } from "../../../common/model/services.js";
+import type { ServiceNode, Services } from "../../../common/model/discovery/services.js";
 import { decodeServices, servicesDigest, encodeServices, hasServiceChanges } from "./services.js";
 
 const node = fc.record(

@@ -4,7 +4,7 @@ import type { MessageInitShape as Init } from "@bufbuild/protobuf";
 import type * as pb from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { memoizeByObject } from "../../../common/memoize.js";
 import type { FencingToken } from "../../../common/model/delivery.js";
-import type { ServiceNode, ServiceNodes, Services } from "../../../common/model/services.js";
+import type { ServiceNode, ServiceNodes, Services } from "../../../common/model/discovery/services.js";
 import { isSameTags, tagsField } from "../../../common/model/tags.js";
 import { fromName, fromUint64, toUint64 } from "../../../common/wire/values.js";
 

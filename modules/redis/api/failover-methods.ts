@@ -1,6 +1,6 @@
 import { ClusterduckError } from "../../../common/errors.js";
 import { Wakeup } from "../../../common/async/wakeup.js";
-import { TIMING } from "../../../common/model/failover-timing.js";
+import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { optionalBigInt } from "../../../common/wire/values.js";
 import type { Replica } from "../../../coordinator/replica/replica.js";

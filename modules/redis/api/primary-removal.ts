@@ -4,7 +4,7 @@ import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import type { Switchover } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import { isOutOfService } from "../failover/drained-primaries.js";
+import { isOutOfService } from "../failover/switchover/drained-primaries.js";
 import { fencingAgentOf } from "../../../coordinator/state/agents/agents.js";
 import type { NodeRecord } from "../../../coordinator/state/model.js";
 import { currentPrimary } from "../../../coordinator/state/failover/primary.js";

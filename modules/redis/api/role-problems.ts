@@ -2,7 +2,7 @@ import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { FENCE_CAUSE_TEXTS } from "../../../common/display/fence-text.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { FENCE_ADDR } from "../../../common/redis/status.js";
-import { fencedPrimary } from "../failover/problems.js";
+import { fencedPrimary } from "../failover/reports/problems.js";
 import { currentPrimary, openFenceOf, primaryRecord } from "../../../coordinator/state/failover/primary.js";
 import type { NodeRecord } from "../../../coordinator/state/model.js";
 import type { ControlContext, Problem } from "../../../coordinator/api/context.js";

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { access, constants, lstat, readdir, rename, rm } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { messageOf } from "../../../common/errors.js";
-import type { DatasetOrder } from "../../../common/model/backup.js";
+import type { DatasetOrder } from "../../../common/model/redis/backup.js";
 import { syncDirectory } from "../../../common/system/sync-directory.js";
 
 export const PARTIAL_BACKUP_SUFFIX = ".partial";

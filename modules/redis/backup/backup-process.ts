@@ -3,8 +3,8 @@ import type { ChildProcess } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { constants, setPriority } from "node:os";
-import { isBackupRunning } from "../../../common/model/backup.js";
-import type { BackupOutcome, BackupProgress, BackupState } from "../../../common/model/backup.js";
+import { isBackupRunning } from "../../../common/model/redis/backup.js";
+import type { BackupOutcome, BackupProgress, BackupState } from "../../../common/model/redis/backup.js";
 import { exitOf, forkHelper } from "../../../common/process/child.js";
 import type { BackupTask } from "./run-backup.js";
 

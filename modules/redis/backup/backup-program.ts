@@ -1,6 +1,6 @@
 /** The child process that runs backups, one at a time. See backup-process.ts. */
 import { rmSync } from "node:fs";
-import type { BackupState } from "../../../common/model/backup.js";
+import type { BackupState } from "../../../common/model/redis/backup.js";
 import { runBackup } from "./run-backup.js";
 import type { BackupTask } from "./run-backup.js";
 

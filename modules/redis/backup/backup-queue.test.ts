@@ -5,7 +5,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 
 import { silentLogger } from "../../../common/logging/logger.js";
-import type { BackupOutcome } from "../../../common/model/backup.js";
+import type { BackupOutcome } from "../../../common/model/redis/backup.js";
 import { temporaryFolder } from "../../../test/support/at-end.js";
 import { aBackupOrder } from "../../../test/support/backup-order.js";
 import { until } from "../../../test/support/until.js";

@@ -8,7 +8,7 @@ import type {
   BackupProgress,
   DatasetComparison,
   DatasetOrder,
-} from "../../../common/model/backup.js";
+} from "../../../common/model/redis/backup.js";
 import { numberOf } from "../../../common/redis/info-text.js";
 import { isHangUp } from "../../../common/redis/resp/connection-error.js";
 import { datasetId, parseStatus } from "../../../common/redis/status.js";

@@ -4,7 +4,7 @@
  */
 import type { Clock } from "../../../common/async/clock.js";
 import { TokenBucket } from "../../../common/async/rate-limit.js";
-import { TIMING } from "../../../common/model/failover-timing.js";
+import { TIMING } from "../../../common/model/redis/failover-timing.js";
 
 /** Cycles per second. Each kind has its own budget, so clusters that work never delay those that do not. */
 const RATES = {

@@ -1,8 +1,8 @@
 /** Turns observations of a working primary into the evidence that decides, after its loss, which replicas are eligible. */
 import { isDeepStrictEqual } from "node:util";
-import type { FailoverPolicy } from "../../../common/config/schema/failover-policy.js";
-import { TIMING } from "../../../common/model/failover-timing.js";
-import type { Roster } from "../../../common/model/roster.js";
+import type { FailoverPolicy } from "../../../common/config/schema/modules/failover-policy.js";
+import { TIMING } from "../../../common/model/redis/failover-timing.js";
+import type { Roster } from "../../../common/model/redis/roster.js";
 import type { ServerStatus } from "../../../common/redis/status.js";
 import type { ReplicaEvidence, ReplicationEvidence } from "../../../coordinator/state/failover/model.js";
 import { divergedBytes, epochsOf, hasEpoch, hasUnrecordedPromotion, reachedIn } from "../safety/history.js";

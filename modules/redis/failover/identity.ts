@@ -1,6 +1,6 @@
 /** An address is not an identity: decides whether the process that responds at a node's address is that node. Pure. */
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
-import { TIMING } from "../../../common/model/failover-timing.js";
+import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import type { ServerStatus } from "../../../common/redis/status.js";
 import type { NodeRecord } from "../../../coordinator/state/model.js";
 import type { AgentView, ClusterView, FailoverProblem, ProbeFailure, ServerView } from "./view.js";

@@ -4,7 +4,7 @@ import type { Clock } from "../../../common/async/clock.js";
 import { plansFailover } from "../../../common/config/cluster-types.js";
 import type { CheckConfig } from "../../../common/config/checks/index.js";
 import { nodeKey } from "../../../common/model/node.js";
-import { TIMING } from "../../../common/model/failover-timing.js";
+import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import { RedisDriver } from "../client/driver.js";
 import type { ConnectRedis } from "../client/driver.js";
 import type { Lineage } from "../safety/history.js";
@@ -17,19 +17,19 @@ import type { NodeRecord } from "../../../coordinator/state/model.js";
 import { failoverPolicyOf, lastChange, primaryRecord } from "../../../coordinator/state/failover/primary.js";
 import { ipRoutesOf } from "../../../coordinator/state/failover/routes.js";
 import { clusterConfig, clusterNodes } from "../../../coordinator/state/state.js";
-import { isFreshAt } from "./agent-reports.js";
-import type { AgentReport } from "./agent-reports.js";
-import { isOutOfService } from "./drained-primaries.js";
+import { isFreshAt } from "./leases/agent-reports.js";
+import type { AgentReport } from "./leases/agent-reports.js";
+import { isOutOfService } from "./switchover/drained-primaries.js";
 import { EvidenceTracker } from "./evidence.js";
 import type { Sampled } from "./evidence.js";
 import { identityFailure, unguardedIdentityFailure, withoutDuplicates } from "./identity.js";
-import { nextTerms } from "./lease-terms.js";
-import type { Leases } from "./leases.js";
-import { hasCurrentId } from "./lineage.js";
-import { isServing } from "./primary-health.js";
+import { nextTerms } from "./leases/lease-terms.js";
+import type { Leases } from "./leases/leases.js";
+import { hasCurrentId } from "./datasets/lineage.js";
+import { isServing } from "./plan/primary-health.js";
 import { Probe } from "./probe.js";
 import { cooldownUntilMs, formerPrimary, mayPredateRestore, recordsOf } from "./records.js";
-import { RosterTracker } from "./roster-tracker.js";
+import { RosterTracker } from "./leases/roster-tracker.js";
 import type {
   AgentView,
   ServerAttempts,

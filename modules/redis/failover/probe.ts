@@ -2,14 +2,14 @@ import { findingOfError } from "../../../agent/checks/redis/replies.js";
 import type { Clock } from "../../../common/async/clock.js";
 import { raceDeadline } from "../../../common/async/deadline.js";
 import { messageOf } from "../../../common/errors.js";
-import { TIMING } from "../../../common/model/failover-timing.js";
+import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import { driverCause, replyErrorOf } from "../client/driver.js";
 import type { RedisDriver } from "../client/driver.js";
 import { isLoginFailure } from "../../../common/redis/login-failure.js";
 import { isHangUp, isConnectionRefused } from "../../../common/redis/resp/connection-error.js";
 import type { ServerStatus } from "../../../common/redis/status.js";
 import type { ProbeFailure, ServerView } from "./view.js";
-import type { ServerSample } from "../../../common/model/lease.js";
+import type { ServerSample } from "../../../common/model/redis/lease.js";
 import { outlineOf } from "../client/sampler.js";
 
 export type ProbeResult = Pick<

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { BY_AUTO_FAILOVER } from "../../../common/model/failover.js";
+import { BY_AUTO_FAILOVER } from "../../../common/model/redis/failover.js";
 import { someEvidence } from "../../../test/support/failover-views.js";
 import { termBeyond } from "../../../coordinator/log/storage/restore-snapshot.js";
 import type { EventRecord } from "../../../coordinator/state/model.js";

@@ -1,5 +1,5 @@
 /** Derives the cooldown, the former primary and restores from a cluster's failover records. Pure. */
-import { TIMING } from "../../../common/model/failover-timing.js";
+import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import { TERM_JUMP } from "../../../coordinator/log/storage/restore-snapshot.js";
 import type { FailoverRecord } from "../../../coordinator/state/failover/model.js";
 import type { StateView } from "../../../coordinator/state/model.js";

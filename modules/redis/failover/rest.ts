@@ -3,7 +3,7 @@
  * any report that does not confirm the last view ends the rest, and the loop queries the servers itself.
  */
 import type { Clock } from "../../../common/async/clock.js";
-import { TIMING } from "../../../common/model/failover-timing.js";
+import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import type { CyclePacer } from "./cycle-pacer.js";
 import type { ClusterObserver } from "./observer.js";
 import { isLive } from "./view.js";

@@ -1,7 +1,7 @@
 /** Backs off when something else keeps undoing the role that the leader gives a server. Pure. */
 import { backoffMs } from "../../../common/async/backoff.js";
-import { TIMING } from "../../../common/model/failover-timing.js";
-import { isAgentLate } from "./primary-health.js";
+import { TIMING } from "../../../common/model/redis/failover-timing.js";
+import { isAgentLate } from "./plan/primary-health.js";
 import type { ClusterView, FailoverProblem, ServerAttempts, ServerView } from "./view.js";
 
 /** This many repeats need no explanation: a flaky network causes them too. */

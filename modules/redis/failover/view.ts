@@ -1,6 +1,6 @@
 /** The input and output of `plan()`. Times are on the leader's monotonic clock unless a name says otherwise. */
-import type { FailoverPolicy } from "../../../common/config/schema/failover-policy.js";
-import type { FencingReport } from "../../../common/model/lease.js";
+import type { FailoverPolicy } from "../../../common/config/schema/modules/failover-policy.js";
+import type { FencingReport } from "../../../common/model/redis/lease.js";
 import type { Clearance } from "../safety/gate.js";
 import type { ServerStatus } from "../../../common/redis/status.js";
 import type {

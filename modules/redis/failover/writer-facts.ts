@@ -1,11 +1,11 @@
 /** Turns the view into the facts that the gate needs: which servers may accept writes, and what would stop them. Pure. */
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
-import { TIMING } from "../../../common/model/failover-timing.js";
+import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import type { Witness, Writer, WriterFacts } from "../safety/gate.js";
 import { holdsAllOf } from "../safety/history.js";
-import { confirmationFacts } from "./confirmed-writes.js";
-import { isPromotable } from "./lease-terms.js";
-import { hasFreshReport, hasProcessExited, hasRestarted } from "./primary-health.js";
+import { confirmationFacts } from "./datasets/confirmed-writes.js";
+import { isPromotable } from "./leases/lease-terms.js";
+import { hasFreshReport, hasProcessExited, hasRestarted } from "./plan/primary-health.js";
 import { isForeignPrimary, isLive, serverAt } from "./view.js";
 import type { ClusterView, LiveServer, ServerView } from "./view.js";
 

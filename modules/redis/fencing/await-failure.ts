@@ -1,6 +1,6 @@
 import type { Schedule, ScheduledNode } from "../../../agent/checks/schedule.js";
 import type { Clock } from "../../../common/async/clock.js";
-import { TIMING } from "../../../common/model/failover-timing.js";
+import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { ObservationReport } from "../../../common/model/observation.js";
 

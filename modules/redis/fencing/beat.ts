@@ -1,6 +1,6 @@
 import type { Clock } from "../../../common/async/clock.js";
 import { nextRoundMs } from "../../../common/async/repeat.js";
-import { TIMING } from "../../../common/model/failover-timing.js";
+import { TIMING } from "../../../common/model/redis/failover-timing.js";
 
 /** One server may be polled without a pause. Each further one lengthens the pause of all by this much. */
 const SPIN_SHARE_MS = 4 * TIMING.spinMs;

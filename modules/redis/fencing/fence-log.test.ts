@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { MAX_LOGGED_FENCES } from "../../../common/model/fence.js";
-import type { Activity, FencingState } from "../../../common/model/lease.js";
+import { MAX_LOGGED_FENCES } from "../../../common/model/redis/fence.js";
+import type { Activity, FencingState } from "../../../common/model/redis/lease.js";
 import { FenceLog } from "./fence-log.js";
 import type { StoredFence } from "./fence-log.js";
 

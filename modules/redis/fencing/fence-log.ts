@@ -4,9 +4,14 @@
  */
 import { randomUUID } from "node:crypto";
 import type { Clock } from "../../../common/async/clock.js";
-import { MAX_LOGGED_FENCES } from "../../../common/model/fence.js";
-import type { FenceCause, FenceOutcome, FenceReceipt, LoggedFence } from "../../../common/model/fence.js";
-import type { GuardedNode } from "../../../common/model/lease.js";
+import { MAX_LOGGED_FENCES } from "../../../common/model/redis/fence.js";
+import type {
+  FenceCause,
+  FenceOutcome,
+  FenceReceipt,
+  LoggedFence,
+} from "../../../common/model/redis/fence.js";
+import type { GuardedNode } from "../../../common/model/redis/lease.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../../common/model/node.js";
 import type { FenceChange } from "./fencer-runner.js";

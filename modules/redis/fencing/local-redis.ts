@@ -1,8 +1,8 @@
 /** Observes and fences the Redis server on the agent's host, and diagnoses why it does not respond. */
 import type { Clock } from "../../../common/async/clock.js";
 import { ClusterduckError } from "../../../common/errors.js";
-import { TIMING } from "../../../common/model/failover-timing.js";
-import type { Activity, Liveness, ServerSample } from "../../../common/model/lease.js";
+import { TIMING } from "../../../common/model/redis/failover-timing.js";
+import type { Activity, Liveness, ServerSample } from "../../../common/model/redis/lease.js";
 import { parseAddress } from "../../../common/model/address.js";
 import { ACL_HINT, RedisDriver, driverCause, isForbidden, replyErrorOf } from "../client/driver.js";
 import type { DriverOptions } from "../client/driver.js";

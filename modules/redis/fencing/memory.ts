@@ -1,4 +1,4 @@
-import type { FollowedPrimary } from "../../../common/model/lease.js";
+import type { FollowedPrimary } from "../../../common/model/redis/lease.js";
 import type { StoredTerms } from "../safety/permit.js";
 
 /** What the agent stores about one local Redis server, so that fencing survives an agent restart. */

@@ -3,9 +3,9 @@
  * address, even an empty server. The agent therefore polls the primary: a power loss closes no connection.
  */
 import type { Clock } from "../../../common/async/clock.js";
-import { TIMING } from "../../../common/model/failover-timing.js";
-import { FOLLOWED_IDS_MAX } from "../../../common/model/lease.js";
-import type { FencingReport } from "../../../common/model/lease.js";
+import { TIMING } from "../../../common/model/redis/failover-timing.js";
+import { FOLLOWED_IDS_MAX } from "../../../common/model/redis/lease.js";
+import type { FencingReport } from "../../../common/model/redis/lease.js";
 import { driverCause } from "../client/driver.js";
 import type { RedisDriver } from "../client/driver.js";
 import { isHangUp, isConnectionRefused } from "../../../common/redis/resp/connection-error.js";

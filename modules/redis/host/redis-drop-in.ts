@@ -1,8 +1,8 @@
 /** The systemd drop-in that starts a Redis server fenced, and switches over before it stops. */
 import { mkdir, rm } from "node:fs/promises";
 import { basename, dirname } from "node:path";
-import { mainPidOf } from "../../../common/daemon/installed-service.js";
-import { systemctl, unitArgument, unitCommandOf } from "../../../common/daemon/run-with-systemd.js";
+import { mainPidOf } from "../../../common/daemon/systemd/installed-service.js";
+import { systemctl, unitArgument, unitCommandOf } from "../../../common/daemon/systemd/run-with-systemd.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { readProcFile } from "../../../common/system/read-or-empty.js";
 import { readPem, replaceFile } from "../../../common/tls/files.js";

@@ -6,7 +6,7 @@ import { copyFile, lchown, constants, readFile, stat } from "node:fs/promises";
 import type { ScheduledNode } from "../../../agent/checks/schedule.js";
 import { systemClock } from "../../../common/async/clock.js";
 import { ClusterduckError, causedBy, hasCode } from "../../../common/errors.js";
-import { TIMING } from "../../../common/model/failover-timing.js";
+import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import { counted } from "../../../common/text/plural.js";
 import { loadConfFile } from "../../../common/redis/conf-file.js";
 import type { RedisDriver } from "../client/driver.js";

@@ -1,6 +1,6 @@
 /** A switchover needs a replica and a leader. Without either, waiting only prolongs the outage of a shutdown. */
 import { ClusterduckError } from "../../../common/errors.js";
-import { TIMING } from "../../../common/model/failover-timing.js";
+import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import { majorityOf } from "../../../common/model/majority.js";
 import type { ScheduledNode } from "../../../agent/checks/schedule.js";
 import { observeRedis } from "./select-server.js";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { systemClock } from "../../../common/async/clock.js";
-import type { SwitchoverResponse } from "../../../common/model/switchover.js";
+import type { SwitchoverResponse } from "../../../common/model/redis/switchover.js";
 import { aStatus } from "../../../test/support/failover-views.js";
 import { preparePodStop } from "./pod-stop.js";
 

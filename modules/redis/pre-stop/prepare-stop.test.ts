@@ -5,7 +5,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { Redis } from "ioredis";
 
 import { systemClock } from "../../../common/async/clock.js";
-import type { SwitchoverResponse } from "../../../common/model/switchover.js";
+import type { SwitchoverResponse } from "../../../common/model/redis/switchover.js";
 import { atEnd } from "../../../test/support/at-end.js";
 import { startRedis } from "../../../test/support/redis-server.js";
 import type { RedisServer } from "../../../test/support/redis-server.js";

@@ -3,7 +3,7 @@ import { withAnySignal } from "../../../common/async/any-signal.js";
 import { withDeadline } from "../../../common/async/deadline.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { NodeRef } from "../../../common/model/node.js";
-import type { SwitchoverResponse } from "../../../common/model/switchover.js";
+import type { SwitchoverResponse } from "../../../common/model/redis/switchover.js";
 import { formatDuration } from "../../../common/text/duration.js";
 import { untilWaitIsFutile } from "./futile-wait.js";
 import { parsePreStopQuery } from "./query.js";

@@ -1,6 +1,6 @@
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../../common/model/node.js";
-import type { SwitchoverResponse } from "../../../common/model/switchover.js";
+import type { SwitchoverResponse } from "../../../common/model/redis/switchover.js";
 import { fromNodeRef } from "../../../common/wire/values.js";
 import type { SwitchoverResult } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 

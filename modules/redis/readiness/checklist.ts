@@ -1,6 +1,6 @@
 /** Builds the failover checklist of one cluster, as if it had `failover: auto`. Changes nothing. */
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
-import type { FailoverPolicy } from "../../../common/config/schema/failover-policy.js";
+import type { FailoverPolicy } from "../../../common/config/schema/modules/failover-policy.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { FailoverManager } from "../failover/failover-manager.js";
 import type { Fleet } from "../../../coordinator/fleet/fleet.js";
@@ -9,7 +9,7 @@ import { failoverPolicyOf } from "../../../coordinator/state/failover/primary.js
 import { SAVE_ACL } from "../../../common/redis/save-hints.js";
 import type { Inspection } from "./inspect.js";
 import type { ReadinessItem, CheckFinding } from "./item.js";
-import { STOP_SENTINELS_HINT } from "../failover/problems.js";
+import { STOP_SENTINELS_HINT } from "../failover/reports/problems.js";
 import { advice, blocker, passed, warning } from "./item.js";
 import { serverChecks } from "./server-checks.js";
 import { toleranceChecks } from "./tolerance-checks.js";

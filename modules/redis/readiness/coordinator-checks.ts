@@ -1,8 +1,8 @@
 /** The readiness check of the coordinators: any of them can become the leader, with its own files and network. */
-import type { FailoverPolicy } from "../../../common/config/schema/failover-policy.js";
+import type { FailoverPolicy } from "../../../common/config/schema/modules/failover-policy.js";
 import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import { isUnimplemented } from "../../../common/grpc/status.js";
-import type { MemberHealth } from "../../../coordinator/members/tier-health.js";
+import type { MemberHealth } from "../../../coordinator/members/health/tier-health.js";
 import type { HostProbe, ServerProbe } from "./host-probe.js";
 import { AFFECTED, advice, blocker, checkEach, passed, warning } from "./item.js";
 import type { CheckFinding, ReadinessItem } from "./item.js";

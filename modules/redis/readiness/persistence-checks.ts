@@ -1,7 +1,7 @@
 /** The readiness check of what survives when all servers restart. Pure. */
 import { hasInfoCheck } from "../../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
-import type { FailoverPolicy } from "../../../common/config/schema/failover-policy.js";
+import type { FailoverPolicy } from "../../../common/config/schema/modules/failover-policy.js";
 import { BEFORE_REWRITE } from "../../../common/redis/save-hints.js";
 import type { InspectedServer } from "./inspect.js";
 import { AFFECTED, advice, checkEach, grant, setEverywhere, warning } from "./item.js";

@@ -5,7 +5,7 @@ import { silentLogger } from "../../../common/logging/logger.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { clusterOf, nodeOf } from "../../../test/support/cluster-config.js";
 import { machineReplica } from "../../../test/support/machine-replica.js";
-import type { Assessment } from "../failover/assessment.js";
+import type { Assessment } from "../failover/reports/assessment.js";
 import type { AgentSession } from "../../../coordinator/fleet/fleet.js";
 import type { Inspection } from "./inspect.js";
 import { Readiness } from "./readiness.js";

@@ -1,6 +1,6 @@
 /** The readiness checks that follow from the Redis servers' versions, settings and ACL rules. Pure. */
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
-import type { FailoverPolicy } from "../../../common/config/schema/failover-policy.js";
+import type { FailoverPolicy } from "../../../common/config/schema/modules/failover-policy.js";
 import { parseAddress } from "../../../common/model/address.js";
 import { groupBy } from "../../../common/group-by.js";
 import { LOGIN_HINT } from "../client/driver.js";

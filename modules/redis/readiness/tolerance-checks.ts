@@ -1,7 +1,7 @@
 /** The readiness check of `wait_replicas`: which losses the cluster can survive at present. Pure. */
 import { counted } from "../../../common/text/plural.js";
-import type { Assessment } from "../failover/assessment.js";
-import type { Tolerance } from "../failover/confirmed-writes.js";
+import type { Assessment } from "../failover/reports/assessment.js";
+import type { Tolerance } from "../failover/datasets/confirmed-writes.js";
 import { advice, blocker, passed } from "./item.js";
 import type { CheckFinding, ReadinessItem } from "./item.js";
 

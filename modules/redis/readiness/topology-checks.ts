@@ -1,9 +1,9 @@
 /** The readiness checks that follow from replication and from the agents. Pure. */
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
-import type { FailoverPolicy } from "../../../common/config/schema/failover-policy.js";
+import type { FailoverPolicy } from "../../../common/config/schema/modules/failover-policy.js";
 import { formatDuration } from "../../../common/text/duration.js";
 import { commandCounts } from "../../../common/redis/info-text.js";
-import type { Assessment } from "../failover/assessment.js";
+import type { Assessment } from "../failover/reports/assessment.js";
 import type { AgentRecord } from "../../../coordinator/state/model.js";
 import { BEFORE_REWRITE, SAVE_ACL, SET_AND_SAVE } from "../../../common/redis/save-hints.js";
 import type { Inspection } from "./inspect.js";

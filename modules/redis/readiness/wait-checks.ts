@@ -1,5 +1,5 @@
 /** The readiness check of the server settings that `wait_replicas` and `wait_aof` depend on. Pure. */
-import type { FailoverPolicy } from "../../../common/config/schema/failover-policy.js";
+import type { FailoverPolicy } from "../../../common/config/schema/modules/failover-policy.js";
 import { SET_AND_SAVE } from "../../../common/redis/save-hints.js";
 import type { InspectedServer } from "./inspect.js";
 import { AFFECTED, advice, blocker, checkEach, setEverywhere } from "./item.js";

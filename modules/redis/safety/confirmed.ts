@@ -2,7 +2,7 @@
  * Proves that a server has every write that clients confirmed with `WAIT N`. Such a write has reached the primary and N
  * replicas, so any set that leaves out at most N servers includes one of them. No clock is involved.
  */
-import type { Roster, RosterMember } from "../../../common/model/roster.js";
+import type { Roster, RosterMember } from "../../../common/model/redis/roster.js";
 import type { ServerStatus } from "../../../common/redis/status.js";
 import { hasUnrecordedPromotion, holdsAllOf, positionIn, reachedIn } from "./history.js";
 import type { Lineage } from "./history.js";

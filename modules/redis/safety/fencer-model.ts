@@ -1,5 +1,5 @@
 /** The states, events and effects of `stepFencer`. Times are on the agent's monotonic clock. */
-import type { LeaseTerms } from "../../../common/model/lease.js";
+import type { LeaseTerms } from "../../../common/model/redis/lease.js";
 import type { ServerStatus } from "../../../common/redis/status.js";
 import type { PeerReply, Permit } from "./permit.js";
 

@@ -14,7 +14,7 @@
  * 6. A server that may have been promoted since its last reply is fenced like a primary.
  */
 import { assertNever } from "../../../common/errors.js";
-import { TIMING } from "../../../common/model/failover-timing.js";
+import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import type { ServerStatus } from "../../../common/redis/status.js";
 import type {
   EventOf,

@@ -6,7 +6,7 @@
  * A primary's agent stops it once its lease has expired and one watched replica has not confirmed it for as long
  * (permit.ts). The leader controls both: it withholds the lease, and it detaches the replica.
  */
-import { TIMING } from "../../../common/model/failover-timing.js";
+import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import { proveConfirmed } from "./confirmed.js";
 import type { ConfirmationFacts, Proof, Unproven } from "./confirmed.js";
 

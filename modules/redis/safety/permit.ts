@@ -2,8 +2,8 @@
  * How long a primary may accept writes: until its lease expires, or for longer by the failsafe. The failsafe holds while
  * every replica that a leader may promote confirms that it replicates from this server. Pure.
  */
-import { TIMING } from "../../../common/model/failover-timing.js";
-import type { LeaseTerms } from "../../../common/model/lease.js";
+import { TIMING } from "../../../common/model/redis/failover-timing.js";
+import type { LeaseTerms } from "../../../common/model/redis/lease.js";
 import type { ServerStatus } from "../../../common/redis/status.js";
 
 /** `promotionId` is the replication ID before the server's last promotion. It names the period as primary. */

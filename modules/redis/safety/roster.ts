@@ -1,5 +1,5 @@
 /** Keeps the invariant of the `Roster` while servers restart, join and leave, and across promotions. Pure. */
-import type { Roster, RosterMember } from "../../../common/model/roster.js";
+import type { Roster, RosterMember } from "../../../common/model/redis/roster.js";
 import type { ServerStatus } from "../../../common/redis/status.js";
 import type { Holder } from "./confirmed.js";
 import { positionIn, reachedIn } from "./history.js";

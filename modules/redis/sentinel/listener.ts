@@ -5,7 +5,7 @@ import { createServer as createTlsServer } from "node:tls";
 
 import type { Clock } from "../../../common/async/clock.js";
 import { repeatEvery } from "../../../common/async/repeat.js";
-import type { SentinelConfig } from "../../../common/config/schema/sentinel.js";
+import type { SentinelConfig } from "../../../common/config/schema/modules/sentinel.js";
 import { causedBy } from "../../../common/errors.js";
 
 /** How often the certificate files are reloaded, so that a renewal needs no restart. */

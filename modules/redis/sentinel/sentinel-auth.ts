@@ -1,5 +1,5 @@
 import { isSameSecret } from "../../../common/auth/same-secret.js";
-import type { SentinelConfig } from "../../../common/config/schema/sentinel.js";
+import type { SentinelConfig } from "../../../common/config/schema/modules/sentinel.js";
 import { readSecretFile } from "../../../common/system/secret-file.js";
 
 /** The user for AUTH without a username. */

@@ -2,7 +2,7 @@ import { setMaxListeners } from "node:events";
 import type { Socket } from "node:net";
 
 import type { Clock } from "../../../common/async/clock.js";
-import type { SentinelConfig } from "../../../common/config/schema/sentinel.js";
+import type { SentinelConfig } from "../../../common/config/schema/modules/sentinel.js";
 import { causedBy } from "../../../common/errors.js";
 import { limitConnections } from "../../../common/net/connection-limit.js";
 import { peerIpOf } from "../../../common/net/dual-stack.js";

@@ -1,6 +1,6 @@
 import type { MessageInitShape as Init } from "@bufbuild/protobuf";
 import type * as pb from "../../../proto/gen/clusterduck/v1/agent_pb.js";
-import type { BackupState, BackupUpdate, DatasetOrder } from "../../../common/model/backup.js";
+import type { BackupState, BackupUpdate, DatasetOrder } from "../../../common/model/redis/backup.js";
 import { fromNodeRef, fromUint64, invalidMessage, toUint64 } from "../../../common/wire/values.js";
 
 /** Linux's limit for a path. Paths are committed to the log, and messages are shown in the status. */

@@ -1,8 +1,8 @@
 /** Fences travel with their age instead of a timestamp, so the hosts' clocks need not agree. `nowMs` is monotonic. */
 import type { MessageInitShape as Init } from "@bufbuild/protobuf";
 import type * as pb from "../../../proto/gen/clusterduck/v1/agent_pb.js";
-import { FENCE_CAUSES, FENCE_OUTCOMES, MAX_LOGGED_FENCES } from "../../../common/model/fence.js";
-import type { FenceBatch } from "../../../common/model/fence.js";
+import { FENCE_CAUSES, FENCE_OUTCOMES, MAX_LOGGED_FENCES } from "../../../common/model/redis/fence.js";
+import type { FenceBatch } from "../../../common/model/redis/fence.js";
 import { fromDuration, fromName, fromNodeRef } from "../../../common/wire/values.js";
 
 export function encodeFences(

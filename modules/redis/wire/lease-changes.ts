@@ -4,7 +4,12 @@
  */
 import type { MessageInitShape as Init } from "@bufbuild/protobuf";
 import type * as pb from "../../../proto/gen/clusterduck/v1/agent_pb.js";
-import type { GuardedNode, LeaseRequest, LeaseResponse, ServerSample } from "../../../common/model/lease.js";
+import type {
+  GuardedNode,
+  LeaseRequest,
+  LeaseResponse,
+  ServerSample,
+} from "../../../common/model/redis/lease.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import { decodeFigures, decodeLeaseRequest, encodeLease, encodeLeaseRequest } from "./lease.js";
 import { fromDuration, invalidMessage } from "../../../common/wire/values.js";

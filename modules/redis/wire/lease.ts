@@ -1,8 +1,8 @@
 /** Converts the lease requests and responses of Redis fencing to and from protobuf. */
 import type { MessageInitShape as Init } from "@bufbuild/protobuf";
 import type * as pb from "../../../proto/gen/clusterduck/v1/agent_pb.js";
-import { TIMING } from "../../../common/model/failover-timing.js";
-import { FOLLOWED_IDS_MAX } from "../../../common/model/lease.js";
+import { TIMING } from "../../../common/model/redis/failover-timing.js";
+import { FOLLOWED_IDS_MAX } from "../../../common/model/redis/lease.js";
 import type {
   Activity,
   FencingState,
@@ -10,7 +10,7 @@ import type {
   LeaseRequest,
   LeaseResponse,
   ServerSample,
-} from "../../../common/model/lease.js";
+} from "../../../common/model/redis/lease.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { fromDuration, fromNodeRef, invalidMessage } from "../../../common/wire/values.js";
 

@@ -11,7 +11,7 @@ import { createGrpcClient } from "../../../common/grpc/client.js";
 import { silentLogger } from "../../../common/logging/logger.js";
 import type { Address } from "../../../common/model/address.js";
 import type { NodeRef } from "../../../common/model/node.js";
-import type { Services } from "../../../common/model/services.js";
+import type { Services } from "../../../common/model/discovery/services.js";
 import { systemRandom } from "../../../common/async/random.js";
 import { STREAM_PROTOCOL } from "../../../common/tls/client-hello.js";
 import { KEY_EXCHANGES } from "../../../common/tls/material.js";

@@ -4,7 +4,7 @@ import type { CheckConfig } from "../../../common/config/checks/index.js";
 import { decodeLeaseRequest, encodeLease, encodeLeaseRequest } from "../../../modules/redis/wire/lease.js";
 import type { FenceChange } from "../../../modules/redis/fencing/fencer-runner.js";
 import { Fencers } from "../../../modules/redis/fencing/fencers.js";
-import type { LeaseRequest, LeaseResponse } from "../../../common/model/lease.js";
+import type { LeaseRequest, LeaseResponse } from "../../../common/model/redis/lease.js";
 import { LeaseRequestSchema, LeaseSchema } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { SimulatedRedisConnection } from "./redis-connection.js";
 import type { FailoverNetwork } from "./network.js";

@@ -1,7 +1,7 @@
 /** Plays the schedules of test/chaos/ in virtual time, on the real failover and fencing code. Only that judge applies here. */
 import { nextTurn } from "../../../common/async/next-turn.js";
 import type { ControlContext } from "../../../coordinator/api/context.js";
-import { nodeProblems } from "../../../coordinator/api/status/node-problems.js";
+import { nodeProblems } from "../../../coordinator/api/status/problems/node-problems.js";
 import { NO_PROBLEMS } from "../../chaos/history.js";
 import type { Lab, LabClient, Link, Run, StatusOutput } from "../../chaos/lab.js";
 import { play } from "../../chaos/play.js";

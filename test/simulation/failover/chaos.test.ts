@@ -25,7 +25,7 @@ const BUGS = [
 /** Not among `MUTANTS`, because the scenarios do not run `status`. */
 const STATUS_MUTANT = [
   "status ignores the nodes",
-  "coordinator/api/status/node-problems.ts",
+  "coordinator/api/status/problems/node-problems.ts",
   "if (nodes.length === 0) return needed",
   "if (true) return needed",
 ] as const;

@@ -1,6 +1,6 @@
 import type { Logger } from "../../../common/logging/logger.js";
 import type { Transition } from "../../../common/model/decision.js";
-import type { LeaseRequest, LeaseResponse } from "../../../common/model/lease.js";
+import type { LeaseRequest, LeaseResponse } from "../../../common/model/redis/lease.js";
 import type { NodeRef, NodeRole, NodeState } from "../../../common/model/node.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { VERSION } from "../../../common/version.js";

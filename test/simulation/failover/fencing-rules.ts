@@ -1,5 +1,5 @@
 import type { NodeRef } from "../../../common/model/node.js";
-import type { LeaseResponse } from "../../../common/model/lease.js";
+import type { LeaseResponse } from "../../../common/model/redis/lease.js";
 import { must } from "../raft/violation.js";
 import type { SimulatedAgent } from "./agent.js";
 import type { SimulatedProcess } from "./process.js";

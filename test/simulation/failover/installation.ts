@@ -1,7 +1,7 @@
 /** The simulated programs: servers with a local agent each, and the coordinators. It has no clients, faults or rules. */
 import type { CheckConfig } from "../../../common/config/checks/index.js";
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
-import type { FailoverPolicy } from "../../../common/config/schema/failover-policy.js";
+import type { FailoverPolicy } from "../../../common/config/schema/modules/failover-policy.js";
 import { silentLogger } from "../../../common/logging/logger.js";
 import type { LogFields, Logger } from "../../../common/logging/logger.js";
 import { VERSION } from "../../../common/version.js";

@@ -1,4 +1,4 @@
-import type { FailoverPolicy } from "../../../common/config/schema/failover-policy.js";
+import type { FailoverPolicy } from "../../../common/config/schema/modules/failover-policy.js";
 import type { FailoverRecord } from "../../../coordinator/state/failover/model.js";
 import { must } from "../raft/violation.js";
 import type { Exemptions } from "./exemptions.js";

@@ -1,7 +1,7 @@
 /** The setup and the assertions that the scenarios share. */
 import assert from "node:assert/strict";
 
-import type { FailoverPolicy } from "../../../common/config/schema/failover-policy.js";
+import type { FailoverPolicy } from "../../../common/config/schema/modules/failover-policy.js";
 import type { SimulatedRedis } from "./redis.js";
 import { setUpReplication } from "./run.js";
 import { FailoverWorld } from "./world.js";

@@ -1,6 +1,6 @@
 import { leavesRolesAlone } from "../../../common/config/cluster-types.js";
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
-import type { FailoverPolicy } from "../../../common/config/schema/failover-policy.js";
+import type { FailoverPolicy } from "../../../common/config/schema/modules/failover-policy.js";
 import type { LogFields } from "../../../common/logging/logger.js";
 import { nextTurn } from "../../../common/async/next-turn.js";
 import { seededRandom } from "../../support/seeded-random.js";

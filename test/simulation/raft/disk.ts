@@ -1,6 +1,6 @@
 import { ZERO_POSITION, NO_HARD_STATE } from "../../../coordinator/log/raft/entry.js";
 import type { RaftEntry, HardState, Position } from "../../../coordinator/log/raft/entry.js";
-import { NO_MEMBERS } from "../../../coordinator/log/raft/membership.js";
+import { NO_MEMBERS } from "../../../coordinator/log/raft/membership/membership.js";
 import type { SnapshotMeta } from "../../../coordinator/log/raft/message.js";
 import type { RaftWrite } from "../../../coordinator/log/raft/ready.js";
 

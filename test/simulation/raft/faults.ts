@@ -1,5 +1,5 @@
-import { voterIds } from "../../../coordinator/log/raft/membership.js";
-import type { MembershipChange } from "../../../coordinator/log/raft/membership.js";
+import { voterIds } from "../../../coordinator/log/raft/membership/membership.js";
+import type { MembershipChange } from "../../../coordinator/log/raft/membership/membership.js";
 import type { Random } from "../../../common/async/random.js";
 import { encodeKeyValueCommand } from "./key-value-store.js";
 import type { SimulatedRaftMember } from "./member.js";

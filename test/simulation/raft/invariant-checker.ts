@@ -1,6 +1,6 @@
-import { findMember, voterIds } from "../../../coordinator/log/raft/membership.js";
+import { findMember, voterIds } from "../../../coordinator/log/raft/membership/membership.js";
 import type { RaftEntry, Position } from "../../../coordinator/log/raft/entry.js";
-import type { Membership } from "../../../coordinator/log/raft/membership.js";
+import type { Membership } from "../../../coordinator/log/raft/membership/membership.js";
 import type { RaftMessage } from "../../../coordinator/log/raft/message.js";
 import type { RaftRole, RaftWrite } from "../../../coordinator/log/raft/ready.js";
 import type { MemberDisk } from "./disk.js";

@@ -23,7 +23,9 @@ export type Mutant = {
 
 /** Null if `from` does not occur exactly once, which means that the mutant is out of date. */
 export function mutate({ from, to }: Mutant): MutatedSource | null {
-  const core = readdirSync(join(ROOT, CORE)).filter((file) => file.endsWith(".ts"));
+  const core = readdirSync(join(ROOT, CORE), { recursive: true, encoding: "utf8" }).filter((file) =>
+    file.endsWith(".ts"),
+  );
   const sources = [...core.map((file) => join(CORE, file)), MAJORITY].map((file) => ({
     file,
     text: readFileSync(join(ROOT, file), "utf8"),

@@ -1,5 +1,5 @@
-import { foundingEntry, voterIds } from "../../../coordinator/log/raft/membership.js";
-import type { Membership } from "../../../coordinator/log/raft/membership.js";
+import { foundingEntry, voterIds } from "../../../coordinator/log/raft/membership/membership.js";
+import type { Membership } from "../../../coordinator/log/raft/membership/membership.js";
 import { RAFT_DEFAULTS } from "../../../coordinator/log/raft/config.js";
 import type { RaftConfig } from "../../../coordinator/log/raft/config.js";
 import { seededRandom } from "../../support/seeded-random.js";

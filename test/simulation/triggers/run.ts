@@ -1,5 +1,5 @@
-import type { ActionConfig } from "../../../common/config/schema/action.js";
-import type { RunOn, TriggerConfig } from "../../../common/config/schema/trigger.js";
+import type { ActionConfig } from "../../../common/config/schema/triggers/action.js";
+import type { RunOn, TriggerConfig } from "../../../common/config/schema/triggers/trigger.js";
 import { silentLogger } from "../../../common/logging/logger.js";
 import { seededRandom } from "../../support/seeded-random.js";
 import { VERSION } from "../../../common/version.js";

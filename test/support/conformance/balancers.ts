@@ -7,7 +7,7 @@ import type { TestContext } from "node:test";
 
 import { staticConfig } from "../../../agent/appliers/envoy/validate.js";
 import { hostLines } from "../../../agent/appliers/nginx/host-lines.js";
-import type { BalancerConfig } from "../../../common/config/schema/balancer.js";
+import type { BalancerConfig } from "../../../common/config/schema/balancers/balancer.js";
 import type { EnvoyResources } from "../../../common/model/envoy-resources.js";
 import type { BalancerView, ClusterSlice } from "../../../coordinator/render/balancer-view.js";
 import { renderEnvoy } from "../../../coordinator/render/envoy/render.js";

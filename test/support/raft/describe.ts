@@ -1,7 +1,7 @@
 /** Formats Raft members, messages and events for the output of scripts (see script.ts). */
 import type { RaftEntry } from "../../../coordinator/log/raft/entry.js";
-import { decodeMembership } from "../../../coordinator/log/raft/membership.js";
-import type { Membership } from "../../../coordinator/log/raft/membership.js";
+import { decodeMembership } from "../../../coordinator/log/raft/membership/membership.js";
+import type { Membership } from "../../../coordinator/log/raft/membership/membership.js";
 import type { RaftMessage, RequestId } from "../../../coordinator/log/raft/message.js";
 import type { ForwardResult } from "../../../coordinator/log/raft/ready.js";
 import type { CoreEvent, SteppedMember } from "./member.js";

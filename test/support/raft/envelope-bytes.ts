@@ -1,9 +1,9 @@
 /** Serializes Raft envelopes as the gRPC transport does. */
-import { decodeRequest } from "../../../common/grpc/decode-request.js";
-import { registerCodec, serializeMessage } from "../../../common/grpc/message-codec.js";
+import { decodeRequest } from "../../../common/grpc/codec/decode-request.js";
+import { registerCodec, serializeMessage } from "../../../common/grpc/codec/message-codec.js";
 import { decodeEnvelope, encodeEnvelope } from "../../../coordinator/log/transport/codec.js";
 import type { ReceivedEnvelope } from "../../../coordinator/log/transport/codec.js";
-import { directCodec } from "../../../common/grpc/direct-codec.js";
+import { directCodec } from "../../../common/grpc/codec/direct-codec.js";
 import { RaftEnvelopeSchema } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 import type { RaftEnvelope } from "../../../proto/gen/clusterduck/v1/raft_pb.js";
 

@@ -3,7 +3,7 @@ import type { RaftConfig } from "../../../coordinator/log/raft/config.js";
 import { RaftCore } from "../../../coordinator/log/raft/core.js";
 import { ZERO_POSITION, NO_HARD_STATE } from "../../../coordinator/log/raft/entry.js";
 import type { RaftEntry, HardState } from "../../../coordinator/log/raft/entry.js";
-import type { Membership } from "../../../coordinator/log/raft/membership.js";
+import type { Membership } from "../../../coordinator/log/raft/membership/membership.js";
 import type { RaftMessage, SnapshotMeta } from "../../../coordinator/log/raft/message.js";
 import type {
   ForwardResult,

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { MembershipChange } from "../../../coordinator/log/raft/membership.js";
+import type { MembershipChange } from "../../../coordinator/log/raft/membership/membership.js";
 import type { RaftMessage, MessageOf } from "../../../coordinator/log/raft/message.js";
 import {
   describeMemberEvent,

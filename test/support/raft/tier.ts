@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { RaftConfig } from "../../../coordinator/log/raft/config.js";
 import type { RaftCore } from "../../../coordinator/log/raft/core.js";
-import type { Membership } from "../../../coordinator/log/raft/membership.js";
+import type { Membership } from "../../../coordinator/log/raft/membership/membership.js";
 import type { RaftMessage } from "../../../coordinator/log/raft/message.js";
 import { SteppedMember } from "./member.js";
 

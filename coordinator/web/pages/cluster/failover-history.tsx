@@ -10,7 +10,7 @@ import {
   BY_AUTO_FAILOVER,
   BY_INITIAL_PRIMARY,
   BY_OBSERVATION,
-} from "../../../../common/model/failover.js";
+} from "../../../../common/model/redis/failover.js";
 import { formatOutage } from "../../../../common/text/duration.js";
 import { tooltipHandlers } from "../../charts/tooltip.js";
 import { Badge } from "../../components/badge.js";

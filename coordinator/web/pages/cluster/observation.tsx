@@ -1,4 +1,4 @@
-import { BY_OBSERVATION } from "../../../../common/model/failover.js";
+import { BY_OBSERVATION } from "../../../../common/model/redis/failover.js";
 import { counted } from "../../../../common/text/plural.js";
 import { Badge } from "../../components/badge.js";
 import type { Tone } from "../../components/badge.js";

@@ -1,6 +1,6 @@
 /** Which server the other tool has made the primary. Pure. */
 import { numericAddrOf } from "../../../../common/model/address.js";
-import { isServing } from "../primary-health.js";
+import { isServing } from "../plan/primary-health.js";
 import { isLive } from "../view.js";
 import type { ClusterView, LiveServer } from "../view.js";
 

@@ -1,12 +1,12 @@
 /** The leader's work for `failover: observe`. It has no way to change a server: it gets views, and commits records. */
-import { BY_OBSERVATION } from "../../../../common/model/failover.js";
+import { BY_OBSERVATION } from "../../../../common/model/redis/failover.js";
 import type { NodeRef } from "../../../../common/model/node.js";
-import { TIMING } from "../../../../common/model/failover-timing.js";
+import { TIMING } from "../../../../common/model/redis/failover-timing.js";
 import type { Replica } from "../../../../coordinator/replica/replica.js";
 import { isNewPrediction, openDecision } from "../../../../coordinator/state/failover/predictions.js";
 import { clusterConfig } from "../../../../coordinator/state/state.js";
 import type { Journal } from "../journal.js";
-import { isSeenServing, isServing } from "../primary-health.js";
+import { isSeenServing, isServing } from "../plan/primary-health.js";
 import { isLive, serverAt } from "../view.js";
 import type { ClusterView, FailoverProblem, LiveServer } from "../view.js";
 import { Announcements } from "./announcements.js";

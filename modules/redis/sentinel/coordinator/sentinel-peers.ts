@@ -3,8 +3,8 @@ import { reachableFrom } from "../records.js";
 import type { SentinelPeer, SentinelTier } from "../records.js";
 import type { ReplicatedLog } from "../../../../coordinator/log/replicated-log.js";
 import type { RunningMember } from "../../../../coordinator/members/identity.js";
-import { quorumStatusOf } from "../../../../coordinator/members/tier-health.js";
-import type { TierWatch } from "../../../../coordinator/members/tier-watch.js";
+import { quorumStatusOf } from "../../../../coordinator/members/health/tier-health.js";
+import type { TierWatch } from "../../../../coordinator/members/health/tier-watch.js";
 import { currentMembers } from "../../../../coordinator/state/features.js";
 import type { StateView } from "../../../../coordinator/state/model.js";
 

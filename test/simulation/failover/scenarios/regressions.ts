@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { FENCE_ADDR } from "../../../../common/redis/status.js";
 import { nodeKey } from "../../../../common/model/node.js";
 import { encodeCommand } from "../../../../coordinator/state/codec.js";
-import { BY_AUTO_FAILOVER } from "../../../../common/model/failover.js";
+import { BY_AUTO_FAILOVER } from "../../../../common/model/redis/failover.js";
 import { failoverInProgress } from "../../../../coordinator/state/failover/failovers.js";
 import { primaryRecord } from "../../../../coordinator/state/failover/primary.js";
 import { effort } from "../../../support/effort.js";

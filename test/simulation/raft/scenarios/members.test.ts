@@ -5,8 +5,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { effort } from "../../../support/effort.js";
-import { voterIds } from "../../../../coordinator/log/raft/membership.js";
-import type { MembershipChange } from "../../../../coordinator/log/raft/membership.js";
+import { voterIds } from "../../../../coordinator/log/raft/membership/membership.js";
+import type { MembershipChange } from "../../../../coordinator/log/raft/membership/membership.js";
 import { SteppedTier as HandledTier } from "../../../support/raft/tier.js";
 import { SimulatedRaftGroup } from "../tier.js";
 import { awaitLeader, discardEvents, messageKinds, leaderIds, tierWithLeader } from "./helpers.js";

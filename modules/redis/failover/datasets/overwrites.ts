@@ -1,0 +1,30 @@
+/** Which datasets a sync may overwrite. Pure. */
+import { divergedBytes } from "../../safety/history.js";
+import { datasetId } from "../../../../common/redis/status.js";
+import type { ServerStatus } from "../../../../common/redis/status.js";
+import type { ClusterView, LiveServer } from "../view.js";
+
+/** A backup is skipped only on proof that the primary has all that the server has, or all but `max_discard`. */
+export function needsBackup(view: ClusterView, server: LiveServer): boolean {
+  const { evidence, policy, primary } = view;
+  const { addr, status, abortedId } = server;
+  const entry = evidence?.replicas[addr];
+  if (status.keys === 0 || mayOverwrite(view, server) || entry?.releasedId === status.replicationId)
+    return false;
+  const bytes = divergedBytes(evidence, status);
+  // Offsets alone never justify replacing data by nothing.
+  if (bytes !== null && primary?.status?.keys !== 0) return bytes > policy.maxDiscardBytes;
+  // A replica of this primary process holds nothing else, even if a restart has erased its offset.
+  return entry === undefined || abortedId !== undefined;
+}
+
+/** Whether the server's present dataset has a backup, or this leader has allowed the current primary to overwrite it. */
+export function mayOverwrite(view: ClusterView, { status, attempts }: LiveServer): boolean {
+  const saved = [attempts.savedDataset, ...(view.record?.backups ?? []).map((backup) => backup.datasetId)];
+  return saved.includes(datasetId(status)) || attempts.allowedOverwrite === overwriteId(view, status);
+}
+
+/** Names a dataset together with the primary that may overwrite it. The next primary may lack writes that this one has. */
+export function overwriteId({ evidence }: ClusterView, status: ServerStatus): string {
+  return `${datasetId(status)} by ${evidence?.runId}/${evidence?.history[0]?.id}`;
+}

@@ -1,0 +1,154 @@
+/** The newest report of each Redis server's agent. Followers collect them too, so that a new leader starts with them. */
+import type { Clock } from "../../../../common/async/clock.js";
+import { TIMING } from "../../../../common/model/redis/failover-timing.js";
+import type { GuardedNode } from "../../../../common/model/redis/lease.js";
+import { nodeKey } from "../../../../common/model/node.js";
+import type { NodeKey, NodeRef } from "../../../../common/model/node.js";
+import { AGENT_GRACE_MS } from "../../../../coordinator/decide/housekeeping.js";
+import type { Replica } from "../../../../coordinator/replica/replica.js";
+import { fencingAgentOf, knownAgentOf } from "../../../../coordinator/state/agents/agents.js";
+import type { AgentView } from "../view.js";
+
+export type AgentReport = Omit<AgentView, "zone" | "leaseUntilMs"> & {
+  readonly agentId: string;
+  /** When the agent sent the report, by its own clock. */
+  readonly askedAtMs?: number;
+  readonly needsRelay?: boolean | undefined;
+  /** When the server last responded to its agent, and when it last did so as a writable primary. */
+  readonly respondedMs: number | null;
+  readonly writableMs: number | null;
+};
+
+/** Who sent a report and when, and which coordinator passed it on. */
+export type ReportOrigin = Pick<AgentReport, "agentId" | "needsRelay" | "relayedBy"> & {
+  readonly askedAtMs: number;
+};
+
+/** Allows for an agent whose clock runs slower than ours. */
+const CLOCK_DRIFT = 1.01;
+/** Reports of removed nodes are deleted once this many reports are stored. */
+const PRUNE_THRESHOLD = 100;
+
+/** Whether a report still describes the present. */
+export function isFreshAt(nowMs: number, report: Pick<AgentView, "reportedMs"> | null): boolean {
+  return report !== null && nowMs - report.reportedMs < TIMING.freshMs;
+}
+
+export class AgentReports {
+  readonly #replica: Pick<Replica, "state">;
+  readonly #clock: Clock;
+  readonly #reports = new Map<NodeKey, AgentReport>();
+  readonly #startedMs: number;
+  #pruneThreshold = PRUNE_THRESHOLD;
+
+  constructor(replica: Pick<Replica, "state">, clock: Clock) {
+    this.#replica = replica;
+    this.#clock = clock;
+    this.#startedMs = clock.monotonicMs();
+  }
+
+  received(node: NodeRef): AgentReport | undefined {
+    return this.#reports.get(nodeKey(node));
+  }
+
+  /** The agent's last report, or a placeholder if the agent has been unreachable since this coordinator started. */
+  of(node: NodeRef): AgentReport | undefined {
+    const { state } = this.#replica;
+    const report = this.received(node);
+    const agentId = report === undefined ? knownAgentOf(state, node) : undefined;
+    if (agentId === undefined) return report;
+    const hasEnded = fencingAgentOf(state, node) === undefined;
+    const lostAgoMs = this.#clock.wallMs() - (state.agents.get(agentId)?.sinceMs ?? 0) + AGENT_GRACE_MS;
+    return {
+      agentId,
+      state: hasEnded ? "unable" : "leading",
+      endedMs: hasEnded ? this.#clock.monotonicMs() - lostAgoMs : null,
+      isResumable: false,
+      liveness: null,
+      reportedMs: Number.NEGATIVE_INFINITY,
+      awaitedSinceMs: this.#startedMs,
+      respondedMs: null,
+      writableMs: null,
+    };
+  }
+
+  /** Returns whether the report may change a plan. One that a newer report has overtaken on another route is dropped. */
+  store(origin: ReportOrigin, report: GuardedNode): boolean {
+    const key = nodeKey(report.node);
+    const before = this.#reports.get(key);
+    // A restarted agent has another, random time origin.
+    const elapsedMs = origin.askedAtMs - (before?.askedAtMs ?? -Infinity);
+    if (elapsedMs < 0 && elapsedMs > -TIMING.calmMs) return false;
+    const reportedMs = this.#clock.monotonicMs();
+    const silentMs = report.liveness?.silentMs ?? null;
+    const respondedMs = silentMs === null ? (before?.respondedMs ?? null) : reportedMs - silentMs;
+    const sentMs = Math.min(
+      reportedMs,
+      elapsedMs < 0 ? Infinity : (before?.sentMs ?? Infinity) + elapsedMs * CLOCK_DRIFT,
+    );
+    const writableMs =
+      report.state === "leading" && silentMs !== null ? sentMs - silentMs : (before?.writableMs ?? null);
+    // An agent that has just started reports a stored run ID, which it has not seen itself.
+    const isSameAgent = elapsedMs >= 0 && elapsedMs < TIMING.rareMs && before?.liveness?.silentMs != null;
+    const formerRunId = isSameAgent
+      ? before?.runId === report.runId
+        ? before?.formerRunId
+        : before?.runId
+      : undefined;
+    // Requests may still arrive directly although the responses do not.
+    const relayedBy = origin.relayedBy ?? (origin.needsRelay === true ? before?.relayedBy : undefined);
+    // Every field is named, because spreads would be the largest cost of a report.
+    this.#reports.set(key, {
+      state: report.state,
+      isResumable: report.isResumable,
+      liveness: report.liveness,
+      runId: report.runId,
+      termsId: report.termsId,
+      upstream: report.upstream,
+      followed: report.followed,
+      isObserved: report.isObserved,
+      isStopping: report.isStopping,
+      sample: report.sample,
+      agentId: origin.agentId,
+      askedAtMs: origin.askedAtMs,
+      needsRelay: origin.needsRelay,
+      relayedBy,
+      formerRunId,
+      reportedMs,
+      sentMs,
+      endedMs: null,
+      respondedMs,
+      writableMs,
+    } satisfies Record<keyof Omit<AgentReport, "awaitedSinceMs">, unknown>);
+    if (this.#reports.size >= this.#pruneThreshold) this.#pruneRemovedNodes();
+    return (
+      report.state !== before?.state ||
+      report.runId !== before.runId ||
+      report.termsId !== before.termsId ||
+      report.isStopping !== before.isStopping ||
+      report.liveness?.isProcessVisible !== before.liveness?.isProcessVisible ||
+      report.liveness?.activity !== before.liveness?.activity
+    );
+  }
+
+  /** The agent's stream was closed, not timed out, so the agent has probably exited. Returns its servers' clusters. */
+  onEnded(agentId: string): readonly string[] {
+    const reports = [...this.#reports].filter(([, report]) => report.agentId === agentId);
+    for (const [key, report] of reports) {
+      const endedMs = report.state === "unable" ? null : this.#clock.monotonicMs();
+      this.#reports.set(key, { ...report, state: "unable", endedMs });
+    }
+    return reports.flatMap(([key]) => this.#replica.state.nodes.get(key)?.cluster ?? []);
+  }
+
+  /** Discards the reports of an agent that was removed. Its servers then count as having no agent. */
+  forget(agentId: string): void {
+    for (const [key, report] of this.#reports) if (report.agentId === agentId) this.#reports.delete(key);
+  }
+
+  #pruneRemovedNodes(): void {
+    for (const key of this.#reports.keys())
+      if (!this.#replica.state.nodes.has(key)) this.#reports.delete(key);
+    this.#pruneThreshold = Math.max(PRUNE_THRESHOLD, 2 * this.#reports.size);
+  }
+}

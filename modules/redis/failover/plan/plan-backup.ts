@@ -1,0 +1,41 @@
+/** Decides how the dataset of a fenced server is protected before its resync. Pure. */
+import type { DatasetComparison, DatasetOrder } from "../../../../common/model/redis/backup.js";
+import { divergedBytes, hasEpoch } from "../../safety/history.js";
+import { datasetId } from "../../../../common/redis/status.js";
+import { ipRoutesOf } from "../../../../coordinator/state/failover/routes.js";
+import { isLive } from "../view.js";
+import type { ClusterView, LiveServer } from "../view.js";
+
+export function planBackup(view: ClusterView, server: LiveServer): Omit<DatasetOrder, "id"> {
+  const { name, record, evidence, policy } = view;
+  const { addr, status } = server;
+  const isReplaced = addr !== record?.to && addr === record?.replaced;
+  return {
+    node: { cluster: name, addr },
+    datasetId: datasetId(status),
+    kind: isReplaced || divergedBytes(evidence, status) !== null ? "diverged" : "precaution",
+    filesMax: backupLimitReason(view) === null ? policy.backups : 0,
+    fileBytesMax: policy.maxBackupBytes,
+    comparison: planComparison(view, server),
+  };
+}
+
+/** Why no further file may be saved, or null. Pruning must not displace a file of the same failover. */
+export function backupLimitReason({ policy: { backups }, record, servers }: ClusterView): string | null {
+  const running = servers.filter(({ attempts }) => attempts.isBackingUp).length;
+  if ((record?.backups?.length ?? 0) + running < backups) return null;
+  return `failover_policy.backups is ${backups}${backups === 0 ? "" : ", and this failover has reached that limit"}`;
+}
+
+/** Null if the offsets already show how much the server has diverged. */
+export function planComparison(
+  { primary, evidence, policy }: ClusterView,
+  { status }: LiveServer,
+): DatasetComparison | null {
+  const history = evidence?.history ?? [];
+  if (!isLive(primary) || hasEpoch(history, status.replicationId)) return null;
+  // An offset that grew after a restart counts either expired keys, or writes that exceed max_discard.
+  const discardBytesMax = divergedBytes(evidence, status) === null ? policy.maxDiscardBytes : 0;
+  const addr = ipRoutesOf(policy, [primary.node])[primary.addr] ?? primary.addr;
+  return { primary: addr, runId: primary.status.runId, discardBytesMax };
+}
