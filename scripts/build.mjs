@@ -15,8 +15,8 @@ const root = fileURLToPath(new URL("..", import.meta.url));
 /** Main source file by program name. */
 export const PROGRAMS = {
   duckctl: "cli/program.ts",
-  "duck-agent": "agent/program.ts",
-  "duck-coordinator": "coordinator/program.ts",
+  "duck-agent": "bin/src/agent-program.ts",
+  "duck-coordinator": "bin/src/coordinator-program.ts",
   // Internal helper programs, which operators do not start.
   "duck-trigger-keeper": "common/triggers/keeper-program.ts",
   "duck-stream-worker": "coordinator/fleet/workers/worker-program.ts",

@@ -66,6 +66,7 @@ function isBuilt() {
   const built = join(root, "dist", "duck-coordinator.js");
   const sources = [
     "agent",
+    "bin/src",
     "cli",
     "common",
     "coordinator",

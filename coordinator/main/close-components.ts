@@ -1,7 +1,7 @@
 import type { Clock } from "../../common/async/clock.js";
 import { repeatEvery } from "../../common/async/repeat.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
-import type { Closers } from "./closers.js";
+import type { Closers } from "../../common/async/closers.js";
 
 const LEADER_POLL_MS = 1_000;
 

@@ -34,7 +34,7 @@ import { AgentRunDispatcher } from "../triggers/agent-runs.js";
 import { AlertResender } from "../triggers/alert-resender.js";
 import { ownerOfRun } from "../triggers/run-owners.js";
 import { startTriggerRunner } from "../triggers/runner.js";
-import type { Closers } from "./closers.js";
+import type { Closers } from "../../common/async/closers.js";
 import type { OpenedState } from "./open-state.js";
 import type { CoordinatorOptions } from "./options.js";
 

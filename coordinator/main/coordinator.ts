@@ -19,7 +19,7 @@ import { OwnIdentity } from "../members/identity.js";
 import { writeTierFile } from "../members/tier-file.js";
 import type { TierFile } from "../members/tier-file.js";
 import { closeComponents } from "./close-components.js";
-import { Closers } from "./closers.js";
+import { Closers } from "../../common/async/closers.js";
 import { ConfigFileSync } from "./config-file-sync.js";
 import type { AppliedFile } from "./config-file-sync.js";
 import type { ConfigFile } from "./file-config.js";

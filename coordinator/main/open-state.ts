@@ -20,7 +20,7 @@ import { memberRosterOf } from "../members/member-roster.js";
 import { ownCertificate } from "../members/credentials/own-certificate.js";
 import { TierPassphrase } from "../members/credentials/tier-passphrase.js";
 import { TierWatch } from "../members/health/tier-watch.js";
-import type { Closers } from "./closers.js";
+import type { Closers } from "../../common/async/closers.js";
 import { leaderClock, steadyClock } from "./leader-clock.js";
 import type { CoordinatorOptions } from "./options.js";
 

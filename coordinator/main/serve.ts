@@ -25,7 +25,7 @@ import { drainStatusOf } from "../api/views/drain-status.js";
 import { RestartLoop } from "../../modules/restart/restart-loop.js";
 import { sentinelOperations } from "../../modules/redis/sentinel/coordinator/operations.js";
 import { sentinelTierOf } from "../../modules/redis/sentinel/coordinator/sentinel-peers.js";
-import type { Closers } from "./closers.js";
+import type { Closers } from "../../common/async/closers.js";
 import { bootId } from "../../common/process/processes.js";
 import { withCommittedRecords } from "../deliver/sync-status.js";
 import type { BalancerSyncStatus } from "../deliver/sync-status.js";

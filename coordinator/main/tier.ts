@@ -22,7 +22,7 @@ import { VoteSender } from "../decide/loop/vote-sender.js";
 import { probeFromThisHost } from "../../modules/redis/readiness/host-probe.js";
 import { enrollService } from "../setup/enroll-service.js";
 import type { ReportedProxies } from "../decide/loop/vote-receiver.js";
-import type { Closers } from "./closers.js";
+import type { Closers } from "../../common/async/closers.js";
 import type { TierHooks } from "./control-loops.js";
 import type { OpenedState } from "./open-state.js";
 import type { RunningServers, ServerOptions } from "./serve.js";
