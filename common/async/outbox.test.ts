@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { Outbox } from "./outbox.js";
+import { NamedLanes, Outbox } from "./outbox.js";
 
 /** Consumes an outbox in the background. The returned function resolves to the messages since its last call. */
 function consume(messages: AsyncIterable<string>): () => Promise<string[]> {
@@ -115,4 +115,16 @@ test("a lane that becomes due while a later lane is built is sent", async (t) =>
   sendNothing();
 
   assert.deepEqual(await consume(outbox.messages(t.signal))(), ["urgent"]);
+});
+
+test("named lanes send in the order of their table, whenever they were added", async () => {
+  const outbox = new Outbox<string>();
+  const lanes = new NamedLanes(outbox, ["lease", "bundle", "heartbeat"]);
+  for (const name of ["unlisted", "heartbeat", "lease", "bundle"]) lanes.addFlag(name, () => name)();
+  outbox.end();
+
+  const sent: string[] = [];
+  for await (const message of outbox.messages(new AbortController().signal)) sent.push(message);
+
+  assert.deepEqual(sent, ["lease", "bundle", "heartbeat", "unlisted"]);
 });

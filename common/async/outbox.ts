@@ -2,11 +2,11 @@
 type Lane<Message> = () => Message | null;
 
 /**
- * The sending side of a stream. Each kind of message has a lane, and a lane that was added earlier has priority. A
- * message is built only when the consumer requests it, so a slow peer gets newer state instead of a longer queue.
+ * The sending side of a stream. Each kind of message has a lane, and a lane with a lower rank, or else an earlier one, has
+ * priority. A message is built only when the consumer requests it, so a slow peer gets newer state instead of a longer queue.
  */
 export class Outbox<Message> {
-  readonly #lanes: Lane<Message>[] = [];
+  readonly #lanes: { readonly take: Lane<Message>; readonly rank: number }[] = [];
   /** Resumes the consumer, if it waits for a message. */
   #resume: (() => void) | null = null;
   #isPaused: boolean;
@@ -27,19 +27,19 @@ export class Outbox<Message> {
   }
 
   /** Adds a lane whose content the caller stores. Call the returned function when there is new content. */
-  addLane(take: Lane<Message>): () => void {
-    this.#lanes.push(take);
+  addLane(take: Lane<Message>, rank = 0): () => void {
+    this.#lanes.splice(this.#lanes.findLastIndex((lane) => lane.rank <= rank) + 1, 0, { take, rank });
     return this.#wake;
   }
 
   /** Adds a lane with one message. The returned function marks it as due; calls before it is sent are coalesced. */
-  addFlag(build: Lane<Message>): () => void {
+  addFlag(build: Lane<Message>, rank = 0): () => void {
     let isDue = false;
-    this.#lanes.push(() => {
+    this.addLane(() => {
       if (!isDue) return null;
       isDue = false;
       return build();
-    });
+    }, rank);
     return () => {
       isDue = true;
       this.#wake();
@@ -47,15 +47,15 @@ export class Outbox<Message> {
   }
 
   /** Adds a lane with one message per key. A newer value replaces the unsent one and keeps its place in the queue. */
-  addKeyed<Value>(encode: (value: Value) => Message): KeyedLane<Value> {
+  addKeyed<Value>(encode: (value: Value) => Message, rank = 0): KeyedLane<Value> {
     const unsent = new Map<string, Value>();
-    this.#lanes.push(() => {
+    this.addLane(() => {
       for (const [key, value] of unsent) {
         unsent.delete(key);
         return encode(value);
       }
       return null;
-    });
+    }, rank);
     const set = (key: string, value: Value): void => {
       unsent.set(key, value);
       this.#wake();
@@ -94,7 +94,7 @@ export class Outbox<Message> {
   };
 
   #next(): Message | null {
-    for (const take of this.#lanes) {
+    for (const { take } of this.#lanes) {
       const message = take();
       if (message !== null) return message;
     }
@@ -102,4 +102,35 @@ export class Outbox<Message> {
   }
 }
 
-type KeyedLane<Value> = { set(key: string, value: Value): void; readonly unsent: ReadonlyMap<string, Value> };
+/** Adds lanes by the name of their message, so that one table holds the priorities of the core and of all modules. */
+export class NamedLanes<Message, Name> {
+  readonly #outbox: Outbox<Message>;
+  readonly #priorities: readonly Name[];
+
+  /** @param priorities Highest first. A message that is not listed comes last. */
+  constructor(outbox: Outbox<Message>, priorities: readonly Name[]) {
+    this.#outbox = outbox;
+    this.#priorities = priorities;
+  }
+
+  addLane(name: Name, take: Lane<Message>): () => void {
+    return this.#outbox.addLane(take, this.#rankOf(name));
+  }
+
+  addFlag(name: Name, build: Lane<Message>): () => void {
+    return this.#outbox.addFlag(build, this.#rankOf(name));
+  }
+
+  addKeyed<Value>(name: Name, encode: (value: Value) => Message): KeyedLane<Value> {
+    return this.#outbox.addKeyed(encode, this.#rankOf(name));
+  }
+
+  #rankOf(name: Name): number {
+    return this.#priorities.includes(name) ? this.#priorities.indexOf(name) : this.#priorities.length;
+  }
+}
+
+export type KeyedLane<Value> = {
+  set(key: string, value: Value): void;
+  readonly unsent: ReadonlyMap<string, Value>;
+};
