@@ -5,7 +5,7 @@ import type { Clock } from "../../../common/async/clock.js";
 import type { Environment } from "../../../common/config/yaml/expand.js";
 import { attributeEntry, isMaskable } from "../../../common/config/secrets/variables.js";
 import type { NodeAttributes } from "../../../common/model/node.js";
-import { secretValuesOf } from "../../../modules/discovery/coordinator/private-attributes.js";
+import { secretValuesOf } from "./private-attributes.js";
 import type { Replica } from "../../replica/replica.js";
 import type { StateView } from "../../state/model.js";
 import { formsOf, INFIX_LENGTH_MIN, SecretFinder } from "./secret-finder.js";

@@ -1,5 +1,5 @@
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
-import { withoutSecretValues } from "./private-attributes.js";
+import { withoutSecretValues } from "../../../coordinator/api/access/private-attributes.js";
 import { publicAttributes } from "../../../common/config/secrets/public-attributes.js";
 import type { CatalogCluster, CatalogNode } from "../../../common/model/discovery/catalog.js";
 import type { ServiceNodes } from "../../../common/model/discovery/services.js";

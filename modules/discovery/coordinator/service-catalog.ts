@@ -1,7 +1,7 @@
 import type { Clock } from "../../../common/async/clock.js";
 import { Listeners } from "../../../common/async/listeners.js";
 import type { Environment } from "../../../common/config/yaml/expand.js";
-import { secretValuesOf } from "./private-attributes.js";
+import { secretValuesOf } from "../../../coordinator/api/access/private-attributes.js";
 import { reuseUnchanged } from "../../../common/model/discovery/catalog.js";
 import type { Catalog, CatalogCluster } from "../../../common/model/discovery/catalog.js";
 import { NO_SERVICES } from "../../../common/model/discovery/services.js";

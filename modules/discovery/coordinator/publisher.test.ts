@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { VirtualClock } from "../../test/support/virtual-clock.js";
-import { AgentPublisher } from "./agent-publisher.js";
+import { VirtualClock } from "../../../test/support/virtual-clock.js";
+import { AgentPublisher } from "../../../coordinator/fleet/agent-publisher.js";
 
 /** A publisher with 1,000 agents. `updates` counts the service lists that the first agent is sent. */
 async function startPublisher() {

@@ -4,8 +4,8 @@ import {
   isDistinctive,
   secretVariableValues,
 } from "../../../common/config/secrets/variables.js";
-import type { FormerConfig } from "../../../coordinator/state/config/model.js";
-import type { NodeRecord } from "../../../coordinator/state/model.js";
+import type { FormerConfig } from "../../state/config/model.js";
+import type { NodeRecord } from "../../state/model.js";
 
 const cache = new WeakMap<FormerConfig, readonly string[]>();
 
