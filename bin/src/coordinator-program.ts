@@ -1,3 +1,3 @@
 import { startProgram } from "../../common/daemon/start-program.js";
 
-await startProgram(async () => (await import("../../coordinator/main/daemon.js")).coordinatorDaemon);
+await startProgram(async () => (await import("./coordinator-daemon.js")).COORDINATOR_DAEMON);

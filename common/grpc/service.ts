@@ -81,6 +81,17 @@ export function bindService<S extends DescService>(
   return { desc, handlers, allowedRoles, selfCallable };
 }
 
+/** Joins the handlers of a service that several parts implement. A method without a handler is a bug. */
+export function joinHandlers<S extends DescService>(
+  desc: S,
+  parts: readonly (Partial<ServiceHandlers<S>> | undefined)[],
+): ServiceHandlers<S> {
+  const handlers = Object.assign({}, ...parts) as ServiceHandlers<S>;
+  const missing = desc.methods.find(({ localName }) => !(localName in handlers));
+  if (missing !== undefined) throw new Error(`${methodPath(missing)} has no handler`);
+  return handlers;
+}
+
 export function methodPath(method: DescMethod): string {
   return `/${method.parent.typeName}/${method.name}`;
 }

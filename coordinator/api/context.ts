@@ -1,8 +1,9 @@
+import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import type { Requester } from "../state/requests.js";
 import type { LogTail } from "../../common/logging/log-tail.js";
 import type { FileTrouble } from "../../common/config/files/file-trouble.js";
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import type { ControlService, ProblemSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
+import type { ControlService, ProblemSchema, Switchover } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Schedule } from "../../agent/checks/schedule.js";
 import type { Clock } from "../../common/async/clock.js";
 import type { FileConfig } from "../../common/config/model.js";
@@ -15,7 +16,6 @@ import type { TlsSource } from "../../common/tls/source.js";
 import type { Doubt } from "../decide/doubt.js";
 import type { RenderedHistory } from "../deliver/rendered-history.js";
 import type { BalancerSyncStatus } from "../deliver/sync-status.js";
-import type { FailoverManager } from "../../modules/redis/failover/failover-manager.js";
 import type { Declarations } from "../fleet/declarations.js";
 import type { Fleet } from "../fleet/fleet.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
@@ -23,13 +23,12 @@ import type { MeasurementStore } from "../measurements/measurement-store.js";
 import type { MemberReadiness } from "../members/health/member-readiness.js";
 import type { TierWatch } from "../members/health/tier-watch.js";
 import type { Replica } from "../replica/replica.js";
-import type { Readiness } from "../../modules/redis/readiness/readiness.js";
-import type { RestartLoop } from "../../modules/restart/restart-loop.js";
 import type { JoinTokenRecord } from "../state/access/model.js";
-import type { NodeRecord } from "../state/model.js";
+import type { NodeRecord, StateView } from "../state/model.js";
 import type { AlertResender } from "../triggers/alert-resender.js";
 import type { KnownSecrets } from "./access/known-secrets.js";
 import type { Sessions } from "./access/sessions.js";
+import type { ConfigPreview } from "./methods/config/config-effects.js";
 
 /** The handlers of the named control methods; by default, of all of them. */
 export type ControlHandlers<Names extends ControlMethod = ControlMethod> = Pick<
@@ -57,9 +56,7 @@ export type ControlContext = {
     MeasurementStore,
     "seriesOf" | "lagBytesOf" | "recentChecksOf" | "latencyTotalsOf"
   >;
-  readonly failovers: Pick<FailoverManager, "promote" | "preview" | "resync" | "assess" | "problemsOf">;
-  readonly restarts: Pick<RestartLoop, "prepare" | "waitingOf">;
-  readonly readiness: Pick<Readiness, "check" | "problemsOf" | "uncheckedClusters">;
+  readonly modules: ApiModules;
   /** Failures to resend alerts to Alertmanager. Absent if no resender is running. */
   readonly alerts?: Pick<AlertResender, "failures" | "resend">;
   readonly balancers: BalancerLedger;
@@ -87,10 +84,44 @@ export type ControlContext = {
   readonly logTail: LogTail;
   /** Where this coordinator serves Sentinel clients. Empty if it does not. */
   readonly sentinelAddress: () => string;
-  /** Whether a Kubernetes Service routes to the cluster's replicas. */
-  readonly hasReplicaService?: (cluster: string) => boolean;
   /** Where this coordinator serves the web UI. */
   readonly webUi: () => { readonly httpAddress: string; readonly isHttps: boolean };
+};
+
+export type ApiModules = {
+  readonly running: readonly ApiHooks[];
+  /** Starts the modules that a state needs. Null if they are running. */
+  startForState(state: StateView): Promise<unknown> | null;
+};
+
+/** What a running module adds to the core's methods. A `context` has only the clusters that the caller may see. */
+export type ApiHooks = {
+  readonly problems?: (context: ControlContext) => readonly Problem[];
+  /** Listed with the cluster's other problems. `nodes` are those without an override. */
+  readonly clusterProblems?: (
+    subject: {
+      readonly cluster: ClusterConfig;
+      readonly nodes: readonly NodeRecord[];
+      readonly hasOutage: boolean;
+    },
+    context: ControlContext,
+  ) => readonly Problem[];
+  /** Lines for `duckctl explain CLUSTER`. */
+  readonly explainCluster?: (cluster: string, context: ControlContext) => readonly string[];
+  /** Lines for the plan of a configuration change. */
+  readonly configEffects?: (preview: ConfigPreview) => readonly string[];
+  /** Whether the module routes reads to the cluster's replicas. */
+  readonly routesReads?: (cluster: string) => boolean;
+  /** Moves primaries away from a node or an agent. @throws ClusterduckError to refuse its removal. */
+  readonly beforeRemoval?: (request: RemovalRequest) => Promise<Omit<Switchover, "$typeName">[]>;
+};
+
+export type RemovalRequest = {
+  readonly target: NodeRef | { readonly agentId: string };
+  readonly isForced: boolean;
+  /** Switchovers are only planned. If there are any, nothing is removed. */
+  readonly needsConfirmation: boolean;
+  readonly by: string;
 };
 
 /** Changes the membership of the coordinators for operators. */

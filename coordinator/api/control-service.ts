@@ -1,4 +1,4 @@
-import { bindService } from "../../common/grpc/service.js";
+import { bindService, joinHandlers } from "../../common/grpc/service.js";
 import type { BoundService } from "../../common/grpc/service.js";
 import { ControlService } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import { accessMethods } from "./access/methods.js";
@@ -12,11 +12,9 @@ import { explainMethod, explainClusterMethod } from "./methods/explain-method.js
 import { nodeMethods } from "./methods/node-methods.js";
 import { coordinatorMethods } from "./methods/coordinator-methods.js";
 import { eventMethods } from "./methods/event-methods.js";
-import { failoverMethods } from "../../modules/redis/api/failover-methods.js";
 import { incidentMethods } from "./methods/incident-methods.js";
 import { measurementsMethod } from "./methods/measurements-method.js";
 import { renderedConfigMethod } from "./methods/rendered-config-method.js";
-import { restartMethods } from "../../modules/restart/restart-methods.js";
 import { statusMethod } from "./methods/status-method.js";
 import { triggerMethods } from "./methods/trigger-methods.js";
 import { uptimeMethod } from "./methods/uptime-method.js";
@@ -24,9 +22,12 @@ import { withReadBarriers } from "./rpc/read-barrier.js";
 import { clusterViews } from "./views/cluster.js";
 
 /** The service behind duckctl and the REST API. Reads see all acknowledged writes, unless `isStale` is set. */
-export function controlService(context: ControlContext): BoundService {
+export function controlService(
+  context: ControlContext,
+  ofModules: readonly (Partial<ControlHandlers> | undefined)[],
+): BoundService {
   const { replica } = context;
-  const handlers: ControlHandlers = {
+  const own: Partial<ControlHandlers> = {
     ...nodeMethods(context),
     ...configMethods(context),
     ...configHistoryMethods(context),
@@ -36,8 +37,6 @@ export function controlService(context: ControlContext): BoundService {
     ...balancerMethods(context),
     ...checkMethods(context),
     ...triggerMethods(context),
-    ...failoverMethods(context),
-    ...restartMethods(context),
     ...incidentMethods(context),
     ...eventMethods(context),
     getStatus: statusMethod(context),
@@ -59,5 +58,6 @@ export function controlService(context: ControlContext): BoundService {
       for await (const chunk of context.takeSnapshot()) yield { chunk };
     },
   };
+  const handlers = joinHandlers(ControlService, [own, ...ofModules]);
   return bindService(ControlService, withReadBarriers(replica, handlers), ["client"], ["getStatus"]);
 }

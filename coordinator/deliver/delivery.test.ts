@@ -455,6 +455,7 @@ function fakeFleet() {
       updateTimeouts?: AgentSession["updateTimeouts"],
     ) => {
       const session: AgentSession = {
+        process: {},
         id,
         bootId: "1",
         zone: "",

@@ -12,6 +12,7 @@ import { untilAborted } from "../../common/async/any-signal.js";
 import { invalidMessage } from "../../common/wire/values.js";
 import type { ConnectRequest } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { Replica } from "../replica/replica.js";
+import type { LinkModules } from "./agent-link.js";
 import type { FleetAgent } from "./agent.js";
 import { decodeHello } from "./agent-hello.js";
 import type { AgentHello } from "./agent-hello.js";
@@ -26,6 +27,7 @@ type AgentAdmissionOptions = {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly tuning: FleetTuning;
+  readonly modules: LinkModules;
   /** Aborts when the coordinator stops. */
   readonly stopping: AbortSignal;
 };
@@ -88,6 +90,7 @@ export class AgentAdmission {
       );
     }
     this.#refuseForeignAgent(hello);
+    await this.#options.modules.startForMessage(first.message);
     if (context.signal.aborted || stopping.aborted) {
       throw new ClusterduckError("STOPPING", "The stream ended before it was admitted");
     }

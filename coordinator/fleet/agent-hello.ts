@@ -44,22 +44,14 @@ export type AgentHello = AgentDescription &
     readonly firstSequence: number;
     /** The ID of the installation that the agent belongs to. Empty if it has not connected to one yet. */
     readonly clusterId: string;
-    /** The agent serves the Sentinel protocol, so it needs the Redis primaries. */
-    readonly answersSentinel: boolean;
     /** Names of the commands that triggers may run on the agent's host. */
     readonly commands: readonly string[];
     /** Names of the commands with which the agent may start pool servers. */
     readonly serverCommands: readonly string[];
-    /** The agent serves service discovery, so it needs the service lists. */
-    readonly answersDiscovery: boolean;
-    /** Digest of the service lists that the agent already has. Empty if it has none. */
-    readonly servicesDigest: string;
-    /** Digest of the catalog that the agent already has. Empty if it has none, absent if it does not want one. */
-    readonly catalogDigest?: string;
     /** The agent has left its Redis servers to another agent with this ID. */
     readonly isStandby?: boolean;
-    /** Absent for older agents. */
-    readonly runsBackups?: true;
+    /** The message without its nodes and proxies. Modules read their own fields from it. */
+    readonly wire: Hello;
   };
 
 const AGENT_ID = /^[A-Za-z0-9][A-Za-z0-9._:@-]{0,127}$/;
@@ -80,13 +72,7 @@ export function decodeHello(wire: Hello): AgentHello {
   assertAtMost(Object.keys(wire.labels).length, LIST_MAX, "labels");
   assertAtMost(wire.serverCommands.length, LIST_MAX, "commands");
   for (const text of [
-    wire.host,
-    wire.zone,
-    wire.version,
-    wire.clusterId,
-    wire.networkIdentity,
-    wire.servicesDigest,
-    wire.catalogDigest,
+    ...Object.values(wire).filter((value) => typeof value === "string"),
     ...wire.addresses,
     ...wire.formerAddresses,
     ...wire.commands,
@@ -121,14 +107,10 @@ export function decodeHello(wire: Hello): AgentHello {
     assignmentRevision: fromUint64(wire.assignmentRevision, "the assignment's revision"),
     firstSequence: Math.max(1, fromUint64(wire.firstSequence, "the first sequence number")),
     clusterId: wire.clusterId,
-    answersSentinel: wire.answersSentinel,
     commands: wire.commands,
     serverCommands: wire.serverCommands,
-    answersDiscovery: wire.answersDiscovery,
-    servicesDigest: wire.servicesDigest,
-    ...(wire.runsBackups ? { runsBackups: true } : {}),
     ...(wire.isStandby ? { isStandby: true } : {}),
-    ...(wire.wantsCatalog ? { catalogDigest: wire.catalogDigest } : {}),
+    wire: { ...wire, nodes: [], proxies: [], sourceProblems: [] },
   };
 }
 

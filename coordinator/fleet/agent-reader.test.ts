@@ -4,6 +4,7 @@ import { setImmediate as settled } from "node:timers/promises";
 import { create } from "@bufbuild/protobuf";
 import { silentLogger } from "../../common/logging/logger.js";
 import { ConnectRequestSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import { runningModules } from "../../test/support/running-modules.js";
 import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { PER_AGENT_RATE } from "./agent-admission.js";
 import type { AgentConnection } from "./agent-connection.js";
@@ -14,7 +15,11 @@ test("declarations on an open stream have the rate limit of hellos", async () =>
   const clock = new VirtualClock();
   const stop = new AbortController();
   const agent = { hello: { id: "a1" }, toPlannedAgent: () => ({ id: "a1" }) } as FleetAgent;
-  const connection = { ended: stop.signal, end: (_error) => stop.abort() } as AgentConnection;
+  const connection = {
+    ended: stop.signal,
+    receivers: [],
+    end: () => stop.abort(),
+  } as unknown as AgentConnection;
   async function* flood() {
     for (let sent = 0; sent < 1_000; sent++)
       yield create(ConnectRequestSchema, { message: { case: "declaration", value: {} } });
@@ -22,7 +27,8 @@ test("declarations on an open stream have the rate limit of hellos", async () =>
   let declared = 0;
 
   const reading = readAgentMessages(agent, connection, flood(), {
-    plan: { localAgentOf: () => null, isAssigned: () => false },
+    modules: runningModules(),
+    plan: { isAssigned: () => false },
     listeners: new Set(),
     tuning: { acknowledgeEvery: 1 },
     onDeclared: () => void (declared += 1),

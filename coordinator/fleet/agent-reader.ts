@@ -1,26 +1,26 @@
-/** The inbound half of an agent's stream: decodes its messages and passes them to the fleet's listeners. */
+/** The inbound half of an agent's stream: decodes its messages and passes them to the modules and the fleet's listeners. */
 import { TokenBucket } from "../../common/async/rate-limit.js";
 import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { nodeKey } from "../../common/model/node.js";
 import { decodeApplyOutcome } from "../../common/wire/bundle.js";
-import { decodeFences } from "../../modules/redis/wire/fences.js";
-import { fromNodeRef, invalidMessage } from "../../common/wire/values.js";
-import { decodeBackupReport } from "../../modules/redis/wire/backup.js";
+import { invalidMessage } from "../../common/wire/values.js";
 import type { ConnectRequest } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { decodeRunEnd } from "../../common/triggers/order.js";
 import { PER_AGENT_RATE } from "./agent-admission.js";
 import type { AgentConnection } from "./agent-connection.js";
 import { decodeDeclaration } from "./agent-hello.js";
 import type { AgentDeclaration } from "./agent-hello.js";
+import type { LinkModules } from "./agent-link.js";
 import type { Declarer } from "./declaration-rules.js";
 import type { FleetAgent } from "./agent.js";
 import type { AssignmentPlan } from "./assignment.js";
 import type { FleetListener, FleetTuning } from "./fleet.js";
 
 type ReaderOptions = {
-  readonly plan: Pick<AssignmentPlan, "localAgentOf" | "isAssigned">;
+  readonly plan: Pick<AssignmentPlan, "isAssigned">;
+  readonly modules: LinkModules;
   readonly listeners: ReadonlySet<FleetListener>;
   readonly tuning: Pick<FleetTuning, "acknowledgeEvery">;
   readonly onDeclared: (agent: Declarer, declaration: AgentDeclaration) => void;
@@ -44,6 +44,8 @@ export async function readAgentMessages(
         const waitMs = declarations.reserve(clock.monotonicMs(), Infinity) ?? 0;
         if (waitMs > 0) await clock.sleep(waitMs, connection.ended);
       }
+      const starting = next.done === true ? null : options.modules.startForMessage(next.value.message);
+      if (starting !== null) await starting;
       if (connection.ended.aborted) return;
       if (next.done === true) throw new ClusterduckError("STOPPING", "the agent stopped");
       handleMessage(agent, connection, next.value, options);
@@ -66,6 +68,10 @@ function handleMessage(
   const { plan, listeners, tuning, clock, logger } = options;
   const { id } = agent.hello;
   agent.lastMessageAtMs = clock.monotonicMs();
+  // A newer agent may send message types that this version does not know.
+  if (message.case === undefined) return;
+  for (const receivers of connection.receivers)
+    receivers[message.case]?.(message.value as never, agent.lastMessageAtMs);
   switch (message.case) {
     case "observations": {
       const batch = agent.receiveBatch(message.value, agent.lastMessageAtMs, tuning.acknowledgeEvery);
@@ -87,32 +93,6 @@ function handleMessage(
       for (const listener of listeners) listener.onApplied?.(id, outcome);
       return;
     }
-    case "leaseRequest": {
-      const request = connection.leases.decode(message.value);
-      const local = request.nodes.filter(({ node }) => plan.localAgentOf(node) === id);
-      agent.receiveGuards(local);
-      for (const listener of listeners) listener.onLeaseRequest?.(id, { ...request, nodes: local });
-      return;
-    }
-    case "fences": {
-      const batch = decodeFences(message.value, agent.lastMessageAtMs);
-      for (const listener of listeners)
-        listener.onFences?.(id, batch, (receipt) => agent.connection?.fenceReceipts.set("", receipt));
-      return;
-    }
-    case "backupReport": {
-      const update = decodeBackupReport(message.value);
-      for (const listener of listeners) listener.onBackupReport?.(id, update);
-      return;
-    }
-    case "switchoverRequest": {
-      const node = fromNodeRef(message.value.node);
-      for (const listener of listeners)
-        listener.onSwitchoverRequest?.(id, node, (response) =>
-          connection.sendSwitchoverResult(node, response),
-        );
-      return;
-    }
     case "runEnded": {
       const end = decodeRunEnd(message.value);
       for (const listener of listeners) listener.onRunEnded?.(id, end);
@@ -124,6 +104,6 @@ function handleMessage(
     case "hello":
       throw invalidMessage("a second hello on one stream");
     default:
-    // A newer agent may send message types that this version does not know.
+    // The other types belong to modules.
   }
 }

@@ -9,18 +9,15 @@ import { hasSecrets } from "../../common/config/secrets/masks.js";
 import { ClusterduckError } from "../../common/errors.js";
 import { bindService } from "../../common/grpc/service.js";
 import type { Bundle } from "../../common/model/delivery.js";
-import type { LeaseResponse } from "../../common/model/redis/lease.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { localAddresses } from "../../common/net/host-identity.js";
-import type { DatasetOrder } from "../../common/model/redis/backup.js";
-import { nodeKey } from "../../common/model/node.js";
 import { AgentService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { RunOrder } from "../../common/triggers/order.js";
 import type { AppliedEntry, Replica } from "../replica/replica.js";
 import { AgentAdmission, assertMayConnect } from "./agent-admission.js";
 import { AgentConnection } from "./agent-connection.js";
-import type { AgentResponse } from "./agent-connection.js";
 import type { AgentDeclaration, AgentHello } from "./agent-hello.js";
+import type { AgentResponse, LinkHooks, LinkModules } from "./agent-link.js";
 import { verifyLocation } from "./agent-location.js";
 import type { HostLocation, VerifiedLocation } from "./agent-location.js";
 import { AgentPublisher } from "./agent-publisher.js";
@@ -47,6 +44,7 @@ export type FleetOptions = PublisherOptions & {
   readonly replica: Pick<Replica, "onApplied" | "onReplaced">;
   /** Called at every hello and declaration. The leader proposes `declareNodes` if the nodes differ from the committed ones. */
   readonly onDeclared: (agent: Declarer, declaration: AgentDeclaration) => void;
+  readonly modules: LinkModules;
   readonly tuning?: Partial<FleetTuning>;
 };
 
@@ -94,6 +92,11 @@ export class FleetServer implements Fleet {
       replica.onApplied((applied) => this.#onStateChange(applied)),
       replica.onReplaced(() => this.#onStateChange(null)),
     ];
+  }
+
+  /** The number of sessions. */
+  get size(): number {
+    return this.#agents.size;
   }
 
   sessions(): readonly AgentSession[] {
@@ -144,17 +147,9 @@ export class FleetServer implements Fleet {
     return connection !== null;
   }
 
-  /** Orders a backup of a Redis server from its agent. The response arrives at `onBackupReport`. */
-  backUp(agentId: string, order: DatasetOrder): "sent" | "disconnected" | "unsupported" {
-    const agent = this.#agents.get(agentId);
-    if (agent !== undefined && agent.hello.runsBackups !== true) return "unsupported";
-    const connection = this.#connectionOf(agentId);
-    connection?.backups.set(nodeKey(order.node), order);
-    return connection === null ? "disconnected" : "sent";
-  }
-
-  lease(agentId: string, lease: LeaseResponse): void {
-    this.#connectionOf(agentId)?.lease(lease);
+  /** Connects a module that has just started to the open streams. */
+  attach(module: LinkHooks): void {
+    for (const agent of this.#agents.values()) agent.attach(module);
   }
 
   listen(listener: FleetListener): () => void {
@@ -237,7 +232,7 @@ export class FleetServer implements Fleet {
     const agent = existing ?? new FleetAgent(hello, location, nowMs);
     this.#connects.recordArrival();
     const connection = new AgentConnection({
-      ...this.#publisher.sourcesFor(agent, hello, location),
+      ...this.#publisher.sourcesFor(agent),
       grantSlowHeartbeatMs: () => this.#grantSlowHeartbeatMs(agent),
     });
     const previous = agent.connection;
@@ -255,7 +250,8 @@ export class FleetServer implements Fleet {
     this.#publisher.sendAssignments(this.#plan.setAgent(id, agent.toPlannedAgent()));
     this.#options.logger.info("agent.connected", { agent: id, host, boot: bootId, version });
     connection.acknowledge(lastSequence);
-    this.#publisher.sendInitialState(hello, connection);
+    connection.sendTls();
+    for (const module of this.#options.modules.running) agent.attach(module);
     this.#notifyConnected(agent, hasChanged);
     return { agent, connection };
   }

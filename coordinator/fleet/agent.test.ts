@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
+import { create } from "@bufbuild/protobuf";
 import { test } from "node:test";
 
+import { HelloSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { AgentConnection } from "./agent-connection.js";
 import { FleetAgent } from "./agent.js";
 import type { AgentHello } from "./agent-hello.js";
@@ -19,10 +21,8 @@ const HELLO: AgentHello = {
   assignmentRevision: 0,
   firstSequence: 1,
   clusterId: "",
-  answersSentinel: false,
-  answersDiscovery: false,
   formerAddresses: [],
-  servicesDigest: "",
+  wire: create(HelloSchema),
   commands: [],
   serverCommands: [],
 };

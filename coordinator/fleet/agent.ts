@@ -1,6 +1,3 @@
-import type { DiscoveryUsage } from "../../common/model/discovery/discovery-usage.js";
-import type { RefusedWrites } from "../../modules/discovery/consul/refused-writes-warning.js";
-import { decodeRefusedWrites } from "../../modules/discovery/wire/refused-writes.js";
 import { decodeFileTrouble } from "../../common/wire/file-trouble.js";
 import type { FileTrouble } from "../../common/config/files/file-trouble.js";
 import type { ScheduledNode, ObserverOverload } from "../../agent/checks/schedule.js";
@@ -8,20 +5,17 @@ import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey } from "../../common/model/node.js";
 import type { ProxyHealth } from "../../common/model/delivery.js";
 import type { ObservationReport } from "../../common/model/observation.js";
-import type { PoolServerReport } from "../../common/model/pool.js";
 import { encodeScheduledNode } from "../../common/wire/assignment.js";
-import { decodePoolReports } from "../../modules/pools/wire.js";
 import { proxyHealthsFromWire } from "../../common/wire/proxy-health.js";
 import { fromText, fromDuration, fromUint64, toUint64 } from "../../common/wire/values.js";
 import type { Heartbeat, ObservationBatch } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import type { AgentResponse, LinkHooks } from "./agent-link.js";
 import type { VerifiedLocation } from "./agent-location.js";
 import type { PlannedAgent } from "./assignment.js";
 import { diffAssignments } from "./assignment.js";
-import type { AgentConnection, AgentResponse } from "./agent-connection.js";
-import type { AgentSession } from "./fleet.js";
+import type { AgentConnection } from "./agent-connection.js";
+import type { AgentSession, AgentFacts } from "./fleet.js";
 import type { AgentHello } from "./agent-hello.js";
-import { memoizeByObject } from "../../common/memoize.js";
-import type { GuardedNode } from "../../common/model/redis/lease.js";
 
 /** A probe may start late, and it finishes the check that is in flight when its time is up. */
 const PROBE_SLACK_MS = 5_000;
@@ -37,14 +31,9 @@ export class FleetAgent {
   hasGoneSilent = false;
   selfDoubt: ObserverOverload = NOT_OVERLOADED;
   fileTrouble: FileTrouble | null = null;
-  discoveryUsage: DiscoveryUsage | undefined;
-  refusedWrites: RefusedWrites | null = null;
   proxyHealth: ReadonlyMap<string, ProxyHealth> = new Map();
-  /** The agent's last reports on its Redis servers. Null until it has sent any. */
-  #guarded: readonly GuardedNode[] | null = null;
-  #guardsReportedMs = 0;
-  /** The state of the agent's pool servers, by server ID. Undefined until its first report since it started. */
-  poolServers: ReadonlyMap<string, PoolServerReport> | undefined;
+  process = {};
+  readonly facts: AgentFacts = {};
   lastMessageAtMs: number;
   /** `onFound` was called for this agent, and `onLost` has not been called since. */
   isAnnounced = false;
@@ -82,12 +71,12 @@ export class FleetAgent {
     if (!isSameBoot) {
       this.#recordReplacedBoot(this.hello.bootId);
       // An agent that has no Redis servers to fence sends no lease request that would clear the list.
-      this.#guarded = [];
-      this.poolServers = undefined;
+      this.facts.guards = [];
+      this.facts.guardedRunIds = [];
+      this.process = {};
       // The problems of the previous process must not be shown until the first heartbeat replaces them.
       this.selfDoubt = NOT_OVERLOADED;
       this.fileTrouble = null;
-      this.refusedWrites = null;
     }
     if (receivedSequence === 0) this.lastSequence = hello.firstSequence - 1;
     // A diff is only valid if the agent has exactly the assignment that was sent last.
@@ -104,6 +93,16 @@ export class FleetAgent {
     this.#unacknowledged = 0;
     this.#hasConnected = true;
     return receivedSequence;
+  }
+
+  /** Connects a module to the open stream, if there is one. */
+  attach({ connect }: LinkHooks): void {
+    const { connection, hello, location: access, process, facts } = this;
+    if (connect === undefined || connection === null) return;
+    const { lanes, ended } = connection;
+    connection.receivers.push(
+      connect({ id: hello.id, hello: hello.wire, access, process, facts, lanes, ended }),
+    );
   }
 
   #recordReplacedBoot(bootId: string): void {
@@ -143,21 +142,13 @@ export class FleetAgent {
       cpuPressure: heartbeat.cpuPressure,
     };
     this.fileTrouble = decodeFileTrouble(heartbeat, this.lastMessageAtMs);
-    this.discoveryUsage = heartbeat.discoveryUsage;
-    this.refusedWrites = decodeRefusedWrites(heartbeat.refusedConsulWrites, this.lastMessageAtMs);
     this.proxyHealth = proxyHealthsFromWire(heartbeat.proxies, this.lastMessageAtMs);
-    this.poolServers = decodePoolReports(heartbeat.poolWords);
     this.acknowledge();
-  }
-
-  receiveGuards(reports: readonly GuardedNode[]): void {
-    this.#guarded = reports;
-    this.#guardsReportedMs = this.lastMessageAtMs;
   }
 
   /** The run IDs of the Redis servers that the agent can fence. Empty for an older agent. */
   get guardedRunIds(): readonly string[] {
-    return (this.#guarded ?? []).flatMap(({ runId, state }) => (state === "unable" ? [] : runId || []));
+    return this.facts.guardedRunIds ?? [];
   }
 
   acknowledge(): void {
@@ -233,15 +224,14 @@ export class FleetAgent {
       lastHeartbeatMs: this.lastMessageAtMs,
       selfDoubt: this.selfDoubt,
       fileTrouble: this.fileTrouble,
-      discoveryUsage: this.discoveryUsage,
-      servesConsul: this.hello.catalogDigest !== undefined,
-      refusedWrites: this.refusedWrites,
+      discoveryUsage: this.facts.discoveryUsage,
+      servesConsul: this.facts.servesConsul ?? false,
       proxies: proxies.map(({ balancer }) => balancer),
       commands,
       proxyHealth: this.proxyHealth,
-      guards: this.#guarded && fencedKeysOf(this.#guarded),
-      guardsReportedMs: this.#guardsReportedMs,
-      servesSentinel: this.hello.answersSentinel,
+      guards: this.facts.guards ?? null,
+      process: this.process,
+      servesSentinel: this.facts.servesSentinel ?? false,
       serverCommands: this.hello.serverCommands,
       updateTimeouts: this.hello.updateTimeouts,
       addresses: this.hello.addresses,
@@ -249,18 +239,10 @@ export class FleetAgent {
     };
     // Conditional spreads are several times slower, and thousands of sessions are built per second.
     if (clusters !== undefined) session.clusters = clusters;
-    if (this.poolServers !== undefined) session.poolServers = this.poolServers;
     if (this.certificate !== undefined) session.certificate = this.certificate;
     return session;
   }
 }
-
-/** The Redis servers that an agent can fence. */
-const fencedKeysOf = memoizeByObject((reports: readonly GuardedNode[]): readonly NodeKey[] =>
-  reports
-    .filter(({ state, isObserved }) => state !== "unable" && isObserved !== true)
-    .map(({ node }) => nodeKey(node)),
-);
 
 /** The fields of a hello that listeners see. If one of them changes, `onFound` is called again. */
 export function announcedFieldsOf(hello: AgentHello): unknown {

@@ -1,66 +1,63 @@
 import type { DiscoveryUsage } from "../../common/model/discovery/discovery-usage.js";
-import type { RefusedWrites } from "../../modules/discovery/consul/refused-writes-warning.js";
 import type { FileTrouble } from "../../common/config/files/file-trouble.js";
 import type { ApplyOutcome, Bundle } from "../../agent/appliers/applier.js";
 import type { ScheduledNode, ObserverOverload } from "../../agent/checks/schedule.js";
-import type { LeaseRequest, LeaseResponse } from "../../common/model/redis/lease.js";
-import type { FenceBatch, FenceReceipt } from "../../common/model/redis/fence.js";
 import type { ProxyHealth } from "../../common/model/delivery.js";
 import type { NodeKey, NodeRef } from "../../common/model/node.js";
 import type { ObservationReport } from "../../common/model/observation.js";
-import type { SwitchoverResponse } from "../../common/model/redis/switchover.js";
 import type { Certificate } from "../../common/tls/certificate.js";
 import type { RunEnd, RunOrder } from "../../common/triggers/order.js";
-import type { PoolServerReport } from "../../common/model/pool.js";
-import type { BackupUpdate } from "../../common/model/redis/backup.js";
 import type { AgentDescription } from "../state/model.js";
 import type { ObserverCandidate } from "./observers.js";
 
-/** This coordinator's current view of an agent. The committed record is in the replicated state. */
-export type AgentSession = AgentDescription & {
-  /** Equal for processes that share a loopback interface. */
-  readonly networkIdentity: string;
-  /** How long an update of each proxy may take. Key: balancer. Milliseconds. */
-  readonly updateTimeouts?: ReadonlyMap<string, number> | undefined;
-  /** The addresses of the agent's host as it reports them, unverified: they give it no rights over any node. */
-  readonly addresses?: readonly string[];
-  readonly formerAddresses?: readonly string[];
-  readonly isConnected: boolean;
-  /** Why the stream ended, for display. Empty while the agent is connected. */
-  readonly lostCause: string;
-  /** The stream timed out instead of closing, so the agent may be partitioned but still running. */
-  readonly hasGoneSilent?: boolean;
-  /** The time of the agent's last message of any kind, on this coordinator's monotonic clock. */
-  readonly lastHeartbeatMs: number;
-  /** Whether the agent is overloaded and has extended its check timeouts. */
-  readonly selfDoubt: ObserverOverload;
-  /** The problem that the agent reports with its configuration file, if any. */
-  readonly fileTrouble?: FileTrouble | null;
-  /** Undefined for an older agent, and before the first heartbeat. */
-  readonly discoveryUsage?: DiscoveryUsage | undefined;
-  readonly servesConsul?: boolean;
-  /** The writes that the agent's Consul API has refused, if any. */
-  readonly refusedWrites?: RefusedWrites | null;
-  /** The certificate of the agent's connection. Absent without TLS. */
-  readonly certificate?: Pick<Certificate, "notBeforeMs" | "notAfterMs">;
-  /** Whether the agent connected over TLS. `clusters`: those that its certificate covers, absent if all. */
-  readonly isCertified?: boolean;
-  readonly clusters?: readonly string[];
-  readonly proxies: readonly string[];
-  /** Names of the commands that triggers may run on the agent's host. */
-  readonly commands?: readonly string[];
-  /** The health of the agent's proxies, as last reported. Key: balancer. */
-  readonly proxyHealth?: ReadonlyMap<string, ProxyHealth>;
-  /** The Redis servers that the agent can fence. Null or absent until it has reported them. */
-  readonly guards?: readonly NodeKey[] | null;
-  /** When the last lease request listed `guards`, on the clock of `lastHeartbeatMs`. */
-  readonly guardsReportedMs?: number;
-  readonly servesSentinel?: boolean;
-  /** Names of the commands with which the agent may start pool servers. */
-  readonly serverCommands?: readonly string[];
-  /** The reported state of the agent's pool servers. Absent until the first report. Key: server ID. */
-  readonly poolServers?: ReadonlyMap<string, PoolServerReport>;
+/** What modules know about an agent and the rules of the core depend on. A module keeps everything else to itself. */
+export type AgentFacts = {
+  /** The servers that the agent can fence, for its stored record. Null or absent until it has reported them. */
+  guards?: readonly NodeKey[] | null;
+  /** Their run IDs. Such an agent keeps its fast heartbeat, and a duplicate of it must leave these servers alone. */
+  guardedRunIds?: readonly string[];
+  /** A drain waits for these clients. Undefined for an older agent, and before the first heartbeat. */
+  discoveryUsage?: DiscoveryUsage | undefined;
+  servesConsul?: boolean;
+  servesSentinel?: boolean;
 };
+
+/** This coordinator's current view of an agent. The committed record is in the replicated state. */
+export type AgentSession = AgentDescription &
+  Readonly<Omit<AgentFacts, "guardedRunIds">> & {
+    /** Identifies the agent's process. A WeakMap with this key keeps a report until the agent restarts or is forgotten. */
+    readonly process: object;
+    /** Equal for processes that share a loopback interface. */
+    readonly networkIdentity: string;
+    /** How long an update of each proxy may take. Key: balancer. Milliseconds. */
+    readonly updateTimeouts?: ReadonlyMap<string, number> | undefined;
+    /** The addresses of the agent's host as it reports them, unverified: they give it no rights over any node. */
+    readonly addresses?: readonly string[];
+    readonly formerAddresses?: readonly string[];
+    readonly isConnected: boolean;
+    /** Why the stream ended, for display. Empty while the agent is connected. */
+    readonly lostCause: string;
+    /** The stream timed out instead of closing, so the agent may be partitioned but still running. */
+    readonly hasGoneSilent?: boolean;
+    /** The time of the agent's last message of any kind, on this coordinator's monotonic clock. */
+    readonly lastHeartbeatMs: number;
+    /** Whether the agent is overloaded and has extended its check timeouts. */
+    readonly selfDoubt: ObserverOverload;
+    /** The problem that the agent reports with its configuration file, if any. */
+    readonly fileTrouble?: FileTrouble | null;
+    /** The certificate of the agent's connection. Absent without TLS. */
+    readonly certificate?: Pick<Certificate, "notBeforeMs" | "notAfterMs">;
+    /** Whether the agent connected over TLS. `clusters`: those that its certificate covers, absent if all. */
+    readonly isCertified?: boolean;
+    readonly clusters?: readonly string[];
+    readonly proxies: readonly string[];
+    /** Names of the commands that triggers may run on the agent's host. */
+    readonly commands?: readonly string[];
+    /** The health of the agent's proxies, as last reported. Key: balancer. */
+    readonly proxyHealth?: ReadonlyMap<string, ProxyHealth>;
+    /** Names of the commands with which the agent may start pool servers. */
+    readonly serverCommands?: readonly string[];
+  };
 
 export type FleetListener = {
   /** `takenAtMs` is on this coordinator's monotonic clock: the time of arrival minus the report's age. */
@@ -70,19 +67,8 @@ export type FleetListener = {
   readonly onFound?: (session: AgentSession) => void;
   readonly onLost?: (session: AgentSession, cause: string) => void;
   readonly onApplied?: (agentId: string, outcome: ApplyOutcome) => void;
-  /** An agent requests write leases for Redis servers. It lists only those whose local agent is the sender. */
-  readonly onLeaseRequest?: (agentId: string, request: LeaseRequest) => void;
-  /** An agent reports fences, on any nodes. Their times are on this coordinator's monotonic clock. */
-  readonly onFences?: (agentId: string, batch: FenceBatch, respond: (receipt: FenceReceipt) => void) => void;
   /** Called for each new stream, even one that replaces another. Messages in flight on the old stream may be lost. */
   readonly onStream?: (agentId: string) => void;
-  readonly onBackupReport?: (agentId: string, update: BackupUpdate) => void;
-  /** An agent's Redis server is about to stop. The listener must verify that the node belongs to this agent. */
-  readonly onSwitchoverRequest?: (
-    agentId: string,
-    node: NodeRef,
-    respond: (response: SwitchoverResponse) => void,
-  ) => void;
   readonly onRunEnded?: (agentId: string, end: RunEnd) => void;
 };
 
@@ -99,8 +85,6 @@ export interface Fleet {
   probe(agentId: string, node: ScheduledNode, durationMs: number): void;
   /** Sends an agent rendered proxy files. False if it is not connected. The outcome arrives at `onApplied`. */
   apply(agentId: string, bundle: Bundle): boolean;
-  /** Tells an agent which of its Redis servers may accept writes. Does nothing if it is not connected. */
-  lease(agentId: string, lease: LeaseResponse): void;
   /** Sends an agent a trigger run. False if it is not connected. The result arrives at `onRunEnded`. */
   run(agentId: string, order: RunOrder): boolean;
   listen(listener: FleetListener): () => void;

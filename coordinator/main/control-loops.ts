@@ -2,21 +2,13 @@ import { join } from "node:path";
 import { createAppliers } from "../../agent/appliers/registry.js";
 import { createHealthCheck } from "../../agent/checks/registry.js";
 import { createSchedule } from "../../agent/checks/schedule/scheduler.js";
-import { TIMING } from "../../common/model/redis/failover-timing.js";
 import type { NodeRef } from "../../common/model/node.js";
-import { decodeLease, encodeLeaseRequest } from "../../modules/redis/wire/lease.js";
 import { coordinatorObserverId } from "../decide/context.js";
+import type { ChoreInput } from "../decide/loop/chore-runner.js";
 import { DecisionLoop } from "../decide/loop/decision-loop.js";
 import type { MemberPresence } from "../decide/loop/vote-receiver.js";
 import { Delivery } from "../deliver/delivery.js";
 import { EnvoyService } from "../deliver/envoy/service.js";
-import { ServiceCatalog } from "../../modules/discovery/coordinator/service-catalog.js";
-import { BackupDispatcher } from "../../modules/redis/failover/datasets/backups.js";
-import { listenToSentinels } from "../../common/redis/sentinel-hellos.js";
-import { FailoverManager } from "../../modules/redis/failover/failover-manager.js";
-import type { LeaseRelayOptions } from "../../modules/redis/failover/leases/lease-relay.js";
-import { servePlannedStops } from "../../modules/redis/failover/switchover/planned-stops.js";
-import { FenceRecorder } from "../../modules/redis/failover/leases/fence-recorder.js";
 import { runOwnerOf } from "../members/identity.js";
 import type { OwnIdentity } from "../members/identity.js";
 import { FleetServer } from "../fleet/agent-streams.js";
@@ -25,20 +17,17 @@ import { realDisk } from "../log/storage/disk.js";
 import { MeasurementStore } from "../measurements/measurement-store.js";
 import { MeasurementUpkeep } from "../measurements/upkeep.js";
 import type { MemberClients } from "../members/member-clients.js";
-import type { CoordinatorProber } from "../../modules/redis/readiness/coordinator-checks.js";
-import { probeFromThisHost } from "../../modules/redis/readiness/host-probe.js";
-import { Readiness } from "../../modules/redis/readiness/readiness.js";
-import { primariesSource, RedisClusters } from "../../modules/redis/sentinel/coordinator/redis-clusters.js";
 import type { RunRecord } from "../state/model.js";
 import { AgentRunDispatcher } from "../triggers/agent-runs.js";
 import { AlertResender } from "../triggers/alert-resender.js";
 import { ownerOfRun } from "../triggers/run-owners.js";
 import { startTriggerRunner } from "../triggers/runner.js";
 import type { Closers } from "../../common/async/closers.js";
+import type { CoordinatorModules } from "./modules.js";
 import type { OpenedState } from "./open-state.js";
 import type { CoordinatorOptions } from "./options.js";
 
-/** A coordinator's ongoing work: agent streams, checks, decisions, delivery to proxies, failovers and triggers. */
+/** A coordinator's ongoing work: agent streams, checks, decisions, delivery to proxies and triggers. */
 export type ControlLoops = Readonly<ReturnType<typeof startControlLoops>>;
 
 /** What the loops need from the services of a tier member. */
@@ -58,11 +47,11 @@ type ControlLoopOptions = {
   readonly tier: () => TierHooks | null;
   /** The web UI's status headline. A function, because the servers that compute it start after the loops. */
   readonly headline: (afterIndex: number) => string;
-  readonly stoppingWith: (node: NodeRef) => Promise<readonly string[]>;
+  readonly modules: CoordinatorModules;
 };
 
 export function startControlLoops(parts: ControlLoopOptions, closers: Closers) {
-  const { options, opened, tier } = parts;
+  const { options, opened, tier, modules } = parts;
   const { clock, random, logger, env, file } = options;
   const { coordinator: config, agent: agentConfig } = file.config;
   const { log, replica, clock: logClock } = opened;
@@ -84,10 +73,7 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers) {
   closers.add((outcome) => upkeep.close(outcome));
   const declarations = closers.own(new Declarations(base("agents")));
   let decisions: DecisionLoop | null = null;
-  const redisClusters = closers.own(new RedisClusters({ replica, checks: () => decisions, clock }));
-  const { networkIdentity } = parts.identity.self();
-  const services = closers.own(new ServiceCatalog({ replica, log, networkIdentity, clock, env }));
-  const fleet = closers.own(startFleet(parts, declarations, redisClusters, services));
+  const fleet = closers.own(startFleet(parts, declarations));
 
   closers.add(fleet.listen({ onReports: (agentId, reports) => measurements.record(agentId, reports) }));
   const ownObserverId = coordinatorObserverId(config.id);
@@ -105,27 +91,17 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers) {
   closers.own(schedule);
   const onVoted = (nodes: readonly NodeRef[]): void => {
     tier()?.voted(nodes);
-    redisClusters.refresh(nodes);
+    for (const module of modules.running) module.onVoted?.(nodes);
   };
+  const moduleChores = (input: ChoreInput) => modules.running.flatMap(({ chores }) => chores?.(input) ?? []);
   const loop = closers.own(
-    new DecisionLoop({ ...base("health"), fleet, schedule, clock: logClock, onVoted }),
+    new DecisionLoop({ ...base("health"), fleet, schedule, clock: logClock, onVoted, moduleChores }),
   );
   decisions = loop;
 
   const envoys = closers.own(new EnvoyService(base("envoy")));
   const createApplier = createAppliers({ stateDir: dataDir, clock });
   const delivery = closers.own(new Delivery({ ...base("delivery"), envoys, fleet, createApplier }));
-
-  const checkNow = (nodes: readonly NodeRef[]): void => loop.checkNow(nodes);
-  const forFailover = { ...base("failover"), fleet, checkNow };
-  const { saveDataset } = closers.own(new BackupDispatcher({ ...forFailover, dataDir }));
-  const failovers = closers.own(
-    new FailoverManager({ ...forFailover, saveDataset, listenToSentinels, relayLease: leaseRelay(parts) }),
-  );
-  closers.own(new FenceRecorder({ ...forFailover, clock: logClock }));
-  closers.add(servePlannedStops({ fleet, failovers, stoppingWith: parts.stoppingWith, isLeader }));
-  const coordinators = coordinatorProber(parts);
-  const readiness = closers.own(new Readiness({ ...base("readiness"), coordinators, fleet, failovers }));
 
   const owner = runOwnerOf(parts.identity.self());
   const forTriggers = { ...base("triggers"), clock: logClock, owner, headline: parts.headline };
@@ -152,46 +128,12 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers) {
     triggers,
     alerts,
     declarations,
-    failovers,
-    readiness,
-    redisClusters,
-  };
-}
-
-function leaseRelay({ options, tier }: ControlLoopOptions): LeaseRelayOptions["relayLease"] {
-  const relayedBy = options.file.config.coordinator.id;
-  return async (leaderId, agentId, request) => {
-    const call = { agentId, relayedBy, request: encodeLeaseRequest(request) };
-    const response = await tier()?.clients.to(leaderId).relayLease(call, { timeoutMs: TIMING.commandMs });
-    return response?.lease === undefined ? null : decodeLease(response.lease);
-  };
-}
-
-/** Longer than the other coordinator waits for a Redis server. */
-const PROBE_TIMEOUT_MS = 3_500;
-
-function coordinatorProber({ options, opened, tier }: ControlLoopOptions): CoordinatorProber {
-  const { id: ownId, dataDir } = options.file.config.coordinator;
-  const { replica, watch } = opened;
-  return {
-    members: () => [
-      { id: ownId, state: "answers" },
-      ...(tier() === null ? [] : watch.members().filter(({ isSelf }) => !isSelf)),
-    ],
-    probe: (id, cluster, signal) => {
-      const other = id === ownId ? undefined : tier()?.clients.to(id);
-      return other === undefined
-        ? probeFromThisHost(cluster, { state: replica.state, dataDir, clock: options.clock, signal })
-        : other.probeCluster({ cluster }, { signal, timeoutMs: PROBE_TIMEOUT_MS });
-    },
   };
 }
 
 function startFleet(
-  { options, opened, identity }: ControlLoopOptions,
+  { options, opened, identity, modules }: ControlLoopOptions,
   declarations: Declarations,
-  clusters: RedisClusters,
-  services: ServiceCatalog,
 ): FleetServer {
   const { replica, log } = opened;
   const { id, version, networkIdentity } = identity.self();
@@ -208,8 +150,7 @@ function startFleet(
       );
       return [{ id, agentAddress: identity.agentAddress }, ...others];
     },
-    primaries: primariesSource({ clusters, replica, log, identity, clock: options.clock }),
-    services,
+    modules,
     hasLeader: () => log.leadership().leaderId !== null,
     onDeclared: (agent, declaration) => declarations.declare(agent, declaration),
     clock: options.clock,

@@ -11,7 +11,6 @@ import { LostAgentWatch } from "../decide/conditions/lost-agent-watch.js";
 import { NodeCertificateWatch } from "../decide/conditions/certificate-watch.js";
 import { ensureInitialised, raiseFeatureLevel } from "../replica/log-replica.js";
 import type { Declarations } from "../fleet/declarations.js";
-import type { KubernetesController } from "../../modules/kubernetes/controller.js";
 import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
 import { watchConditions } from "../members/health/condition-watch.js";
@@ -23,6 +22,7 @@ import { Closers } from "../../common/async/closers.js";
 import { ConfigFileSync } from "./config-file-sync.js";
 import type { AppliedFile } from "./config-file-sync.js";
 import type { ConfigFile } from "./file-config.js";
+import { CoordinatorModules } from "./modules.js";
 import { openState } from "./open-state.js";
 import type { CoordinatorOptions } from "./options.js";
 import { startServers } from "./serve.js";
@@ -57,7 +57,7 @@ export type RunningCoordinator = {
 };
 
 /**
- * Starts a coordinator: its state, its control loops, its servers, and last the services for other coordinators.
+ * Starts a coordinator: its state, its control loops, its modules and servers, and last the services for other coordinators.
  * @throws ClusterduckError LOG_LOCKED, LOG_CORRUPT, DISK_FAILED, LISTEN_FAILED, after stopping what it started.
  */
 export async function startCoordinator(options: CoordinatorOptions): Promise<RunningCoordinator> {
@@ -109,12 +109,10 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
   });
   let tier: TierServices | null = null;
   let servers: RunningServers | null = null;
-  let kubernetes: KubernetesController | undefined;
-  const stoppingWith = async (node: NodeRef): Promise<readonly string[]> =>
-    kubernetes?.stoppingWith(node) ?? [];
+  const modules = new CoordinatorModules(options);
   const headline = (afterIndex: number): string => servers?.headline(afterIndex) ?? "";
   const loops = startControlLoops(
-    { options, opened, identity, tier: () => tier, headline, stoppingWith },
+    { options, opened, identity, tier: () => tier, headline, modules },
     closers,
   );
   declarations = loops.declarations;
@@ -124,25 +122,19 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
     return new Map([...(own === null ? [] : [[config.id, own] as const]), ...(tier?.fileTroubles() ?? [])]);
   };
   const localProxies = (): ReadonlyMap<string, ReportedProxies> => tier?.localProxies() ?? new Map();
-  servers = await startServers({ options, opened, loops, identity, fileTroubles, localProxies }, closers);
+  const peers = () => tier?.clients ?? null;
+  servers = await startServers(
+    { options, opened, loops, modules, peers, identity, fileTroubles, localProxies },
+    closers,
+  );
   if (membership !== null) {
-    tier = await startTier({ options, opened, membership, loops, servers, identity, fileTrouble }, closers);
+    tier = await startTier(
+      { options, opened, membership, loops, modules, servers, identity, fileTrouble },
+      closers,
+    );
     if (options.isLastGoodCopy !== true) void configSync.applyAtStart(file);
     persistClusterId(config.dataDir, membership.file, replica, logger);
   }
-  if (config.kubernetes !== undefined)
-    kubernetes = (await import("../../modules/kubernetes/controller.js")).startKubernetes({
-      id: config.id,
-      config: config.kubernetes,
-      env: options.env,
-      log,
-      replica,
-      viewOf: (cluster) => loops.failovers.viewOf(cluster),
-      addressesOf: (agentId) => loops.fleet.sessions().find(({ id }) => id === agentId)?.addresses ?? [],
-      clock,
-      logger: logger.child("kubernetes"),
-    });
-  closers.add(() => kubernetes?.close());
   const agents = () => loops.fleet.sessions();
   const nodeCertificates = new NodeCertificateWatch((node) => loops.decisions.certificatesOf(node));
   closers.add(
@@ -152,7 +144,7 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
       agents,
       nodeCertificates,
       lostAgents: new LostAgentWatch(),
-      hasKubernetes: kubernetes !== undefined,
+      hasKubernetes: config.kubernetes !== undefined,
       logger: logger.child("tier"),
     }),
   );
@@ -185,7 +177,7 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
       logger.info("coordinator.stopping", { id: config.id });
       stopping.abort();
       if (membership !== null) {
-        await kubernetes?.beforeStop();
+        for (const { beforeStop } of modules.running) await beforeStop?.();
         // Record the trigger runs while still the leader, then transfer leadership before anything stops.
         await loops.triggers.stop(config.triggerStopTimeoutMs);
         await transferLeadership(log, logger);

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 
+import { COORDINATOR_DAEMON } from "../../bin/src/coordinator-daemon.js";
 import { runDaemonCli } from "../../common/daemon/command-line.js";
 import { temporaryFolder } from "../../test/support/at-end.js";
-import { coordinatorDaemon } from "./daemon.js";
 
 test("validate summarizes a valid file, and reports the line of an error", async (t) => {
   const { file, run } = await setUp(t);
@@ -47,7 +47,7 @@ async function setUp(t: TestContext) {
   );
   const run = async (...args: readonly string[]) => {
     let [out, err] = ["", ""];
-    const code = await runDaemonCli(coordinatorDaemon, [...args, "-c", file], {
+    const code = await runDaemonCli(COORDINATOR_DAEMON, [...args, "-c", file], {
       out: (text) => void (out += text),
       err: (text) => void (err += text),
       signal: t.signal,

@@ -8,6 +8,7 @@ import type { DaemonProgram, RunRequest } from "../../common/daemon/command-line
 import { addGenTlsCommand } from "../../common/daemon/gen-tls.js";
 import { parseAddress } from "../../common/model/address.js";
 import { counted } from "../../common/text/plural.js";
+import type { CoordinatorModule } from "../module.js";
 import { addMaintenanceCommands } from "../offline/maintenance-commands.js";
 import { addStatusCommand } from "../offline/status-command.js";
 import { addTierCommands } from "../offline/tier-commands.js";
@@ -15,8 +16,13 @@ import { addSetupCommands } from "../setup/commands.js";
 
 const PROGRAM = "duck-coordinator";
 
+/** Loads the lists of modules, which only a running coordinator needs. */
+export type ModuleLists = {
+  readonly coordinator: () => Promise<readonly CoordinatorModule[]>;
+};
+
 /** The command line of duck-coordinator. */
-export const coordinatorDaemon: DaemonProgram = {
+export const coordinatorDaemon = (lists: ModuleLists): DaemonProgram => ({
   name: PROGRAM,
   description:
     "The clusterduck coordinator: stores the replicated state, decides node health, runs Redis failovers and updates load balancers",
@@ -41,7 +47,7 @@ export const coordinatorDaemon: DaemonProgram = {
   runOptions: [new Option("--dev", "also run an agent in this process; without -c, run the demo")],
   needsNoFile: (options) =>
     options["dev"] === true && !process.argv.some((argument) => /^(-c|--config)/.test(argument)),
-  run,
+  run: (request) => run(request, lists),
   addCommands: (context) => {
     addSetupCommands(context);
     addStatusCommand(context);
@@ -59,19 +65,21 @@ export const coordinatorDaemon: DaemonProgram = {
       }),
     });
   },
-};
+});
 
 /** Imports the coordinator lazily, because `status`, `reload` and the other commands do not need it. */
-async function run({ file, start, pidFile, logger, options }: RunRequest): Promise<void> {
+async function run({ file, start, pidFile, logger, options }: RunRequest, lists: ModuleLists): Promise<void> {
+  const modules = await lists.coordinator();
   if (start === null) {
     const { runExample } = await import("./dev/run-example.js");
-    await runExample(PROGRAM, pidFile);
+    await runExample(PROGRAM, pidFile, modules);
     return;
   }
   const hasAgent = options["dev"] === true;
   const { configSource, runCoordinatorService } = await import("./service.js");
   await runCoordinatorService({
     program: PROGRAM,
+    modules,
     config: { source: configSource(file), start },
     env: process.env,
     pidFile,

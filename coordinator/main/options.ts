@@ -2,10 +2,12 @@ import type { Clock } from "../../common/async/clock.js";
 import type { FileTrouble } from "../../common/config/files/file-trouble.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { Random } from "../../common/async/random.js";
+import type { CoordinatorModule } from "../module.js";
 import type { ConfigFile, ConfigFileSource } from "./file-config.js";
 
 /** What `startCoordinator` needs: the configuration and the process's dependencies. */
 export type CoordinatorOptions = {
+  readonly modules: readonly CoordinatorModule[];
   readonly file: ConfigFile;
   /** Where `file` came from. Absent for the demo. */
   readonly source?: ConfigFileSource;

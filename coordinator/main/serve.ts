@@ -14,23 +14,21 @@ import { isLoopbackHost } from "../../common/net/loopback.js";
 import { agentJoinService, isJoinedAgent } from "../api/agent-join-service.js";
 import { createHttpAuth, tokenAuthenticator } from "../api/access/http-auth.js";
 import { CallerRateLimiter } from "../api/access/rate-limiter.js";
-import { AuditNotes, auditCallerOf } from "../api/access/audit-notes.js";
+import { AuditNotes } from "../api/access/audit-notes.js";
 import { guardService } from "../api/access/guard.js";
 import { Sessions } from "../api/access/sessions.js";
 import { TokenFiles } from "../api/access/token-files.js";
 import { CredentialWatcher } from "../api/access/credential-watcher.js";
 import type { ControlContext } from "../api/context.js";
 import { controlService } from "../api/control-service.js";
-import { drainStatusOf } from "../api/views/drain-status.js";
-import { RestartLoop } from "../../modules/restart/restart-loop.js";
-import { sentinelOperations } from "../../modules/redis/sentinel/coordinator/operations.js";
-import { sentinelTierOf } from "../../modules/redis/sentinel/coordinator/sentinel-peers.js";
 import type { Closers } from "../../common/async/closers.js";
 import { bootId } from "../../common/process/processes.js";
 import { withCommittedRecords } from "../deliver/sync-status.js";
 import type { BalancerSyncStatus } from "../deliver/sync-status.js";
 import { withProxiesOfPeers } from "../deliver/local-proxies.js";
+import type { CoordinatorCore } from "../module.js";
 import { exportSnapshot } from "../replica/replica-snapshots.js";
+import type { CoordinatorModules } from "./modules.js";
 import type { OpenedState } from "./open-state.js";
 import { createMetrics } from "../api/http/metrics/metrics.js";
 import { startHttpServer } from "../api/http/server.js";
@@ -50,7 +48,7 @@ import type { OwnIdentity } from "../members/identity.js";
 import type { ControlLoops } from "./control-loops.js";
 import type { ReportedProxies } from "../decide/loop/vote-receiver.js";
 
-/** The servers for agents, operators and monitoring: gRPC, HTTP and Sentinel. */
+/** The servers for agents, operators and monitoring: gRPC and HTTP. */
 export type RunningServers = {
   readonly grpcAddress: string;
   /** Null if HTTP is off. */
@@ -73,6 +71,8 @@ export type ServerOptions = {
   readonly options: CoordinatorOptions;
   readonly opened: OpenedState;
   readonly loops: ControlLoops;
+  readonly modules: CoordinatorModules;
+  readonly peers: CoordinatorCore["peers"];
   /** Receives the advertised addresses once the servers listen. */
   readonly identity: OwnIdentity;
   /** Problems with configuration files. Key: coordinator ID. */
@@ -84,9 +84,9 @@ export type ServerOptions = {
 /** Allowance for the fields of a message other than the configuration text. */
 const MESSAGE_FRAME_BYTES = 64 * 1024;
 
-/** Starts the gRPC, HTTP and Sentinel servers. @throws ClusterduckError LISTEN_FAILED. */
+/** Starts the modules, then the gRPC and HTTP servers. @throws ClusterduckError LISTEN_FAILED. */
 export async function startServers(parts: ServerOptions, closers: Closers): Promise<RunningServers> {
-  const { options, opened, loops, identity } = parts;
+  const { options, opened, loops, identity, modules } = parts;
   const { logger } = options;
   const { coordinator: config } = options.file.config;
   const { tls, log, replica, installationId, watch, clock } = opened;
@@ -114,20 +114,13 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
     const viewer = { isLeader, coordinatorId: config.id, nowMs: clock.wallMs() };
     return withCommittedRecords(loops.delivery.balancers(), replica.state, viewer);
   };
-  const restarts: RestartLoop = new RestartLoop({
-    replica,
-    log,
-    fleet: loops.fleet,
-    failovers: loops.failovers,
-    drainOf: (node) => drainStatusOf(node, context),
-    clock: options.clock,
-    logger: logger.child("restart"),
-  });
-  closers.own(restarts);
   const secrets = new KnownSecrets(replica.state, options.env);
   closers.add(secrets.follow(replica, options.clock));
-  const context = controlContext(parts, { secrets, sessions, restarts }, syncStatuses);
-  const control = reloadEverywhere(controlService(context), { id: config.id, log, clients });
+  const context = controlContext(parts, { secrets, sessions, modules }, syncStatuses);
+  const core = coreOf(parts, context);
+  await modules.open(core, closers);
+  const moduleMethods = modules.list.map(({ methods }) => methods?.(core));
+  const control = reloadEverywhere(controlService(context, moduleMethods), { id: config.id, log, clients });
   const observedProblems = (): readonly ObservedProblem[] => observedProblemsOf(context);
   const forwarding = forwardToLeader(control, {
     observedProblems,
@@ -174,10 +167,12 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
     hostAddresses: localAddresses(),
   });
   const metrics = createMetrics(context);
+  for (const module of modules.list) module.metrics?.(metrics.registry, core);
   const access = createHttpAuth({ ...guards, id: config.id });
   let httpAddress: string | null = null;
   if (config.http !== null) {
-    const httpOptions = { context, metrics, control: guardedControl, access, tokenFiles, tls };
+    const moduleRoutes = modules.list.flatMap(({ routes }) => routes ?? []);
+    const httpOptions = { context, moduleRoutes, metrics, control: guardedControl, access, tokenFiles, tls };
     const http = closers.own(
       await startHttpServer(config.http, { ...httpOptions, publicTls: config.httpTls }),
     );
@@ -189,7 +184,7 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
       agentAddress: identity.agentAddress,
     });
   }
-  identity.sentinelAddress = await serveSentinel(parts, { control: guardedControl, notes }, closers);
+  for (const { serve } of modules.running) await serve?.({ control: guardedControl, notes }, closers);
   return {
     grpcAddress: server.address,
     httpAddress,
@@ -218,44 +213,31 @@ function cachedHeadline(context: ControlContext): RunningServers["headline"] {
   };
 }
 
-/** Starts the Sentinel server. Returns its advertised address, or "" if it is off. */
-async function serveSentinel(
-  { options, opened, loops, identity }: ServerOptions,
-  { control, notes }: { readonly control: BoundService; readonly notes: AuditNotes },
-  closers: Closers,
-): Promise<string> {
-  const { sentinel: config, advertise } = options.file.config.coordinator;
-  if (config === null) return "";
-  const { replica, log, watch } = opened;
-  const { startSentinel } = await import("../../modules/redis/sentinel/server.js");
-  const server = await startSentinel({
-    config,
-    clusters: loops.redisClusters.known,
-    clock: options.clock,
-    tier: () => sentinelTierOf({ self: identity.self(), state: replica.state, log, watch }),
-    operations: sentinelOperations({
-      state: replica.state,
-      control,
-      audit: (caller, what, why) => notes.add({ by: auditCallerOf(caller), what, why, isRefused: false }),
-      checkNow: (nodes) => loops.decisions.checkNow(nodes),
-    }),
-  });
-  closers.own(server);
-  const { port } = server;
-  return advertisedAddress({
-    listen: config.listen,
-    port,
-    hostAddresses: localAddresses(),
-    // Use the advertised host name, because the certificate may be valid only for that.
-    advertise: isLoopbackHost(config.listen.host)
-      ? null
-      : (advertise?.replace(/(?<=:)\d+$/, String(port)) ?? null),
-  });
+function coreOf({ options, opened, loops, identity, modules, peers }: ServerOptions, api: ControlContext) {
+  const { file, env, clock, logger } = options;
+  const { log, replica, watch, clock: logClock } = opened;
+  const { fleet, decisions } = loops;
+  return {
+    config: file.config.coordinator,
+    env,
+    identity,
+    log,
+    replica,
+    fleet,
+    decisions,
+    api,
+    watch,
+    peers,
+    modules,
+    clock,
+    logClock,
+    logger,
+  };
 }
 
 function controlContext(
   { options, opened, loops, identity, fileTroubles, localProxies }: ServerOptions,
-  parts: Pick<ControlContext, "secrets" | "sessions" | "restarts">,
+  parts: Pick<ControlContext, "secrets" | "sessions" | "modules">,
   syncStatuses: () => readonly BalancerSyncStatus[],
 ): ControlContext {
   const { id } = options.file.config.coordinator;
@@ -295,10 +277,6 @@ function controlContext(
     logTail: options.logger.tail,
     takeSnapshot: () => exportSnapshot(replica, log, { memberId: id, clock: options.clock }),
     sentinelAddress: () => identity.sentinelAddress,
-    hasReplicaService: (name) =>
-      options.file.config.coordinator.kubernetes?.clusters.some(
-        ({ cluster, replicaService }) => cluster === name && replicaService !== null,
-      ) === true,
     webUi: () => {
       const { http } = options.file.config.coordinator;
       return { httpAddress: identity.httpAddress, isHttps: http !== null && !isLoopbackHost(http.host) };

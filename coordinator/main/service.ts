@@ -21,6 +21,7 @@ const STOP_MARGIN_MS = 25_000;
 
 export type ServiceRequest = {
   readonly program: string;
+  readonly modules: CoordinatorOptions["modules"];
   /** A file that is reloaded on SIGHUP, or the demo's fixed configuration. */
   readonly config: { readonly source: ConfigFileSource; readonly start: StartFile } | ConfigFile;
   /** For `${VAR}` in configurations that come through the API, and for triggers. */
@@ -75,6 +76,7 @@ export async function runCoordinatorService(request: ServiceRequest): Promise<vo
     });
     const running = new AbortController();
     coordinator = await request.start({
+      modules: request.modules,
       file,
       ...("source" in config && { source: config.source, isLastGoodCopy: isLastGoodCopy(config.start) }),
       pendingChange: () => reloader?.watch.pending ?? null,

@@ -1,15 +1,15 @@
 import type { FileTrouble } from "../../common/config/files/file-trouble.js";
 import { CONFIG_LIMITS } from "../../common/config/defaults.js";
 import { createGrpcServer } from "../../common/grpc/server.js";
-import { bindService } from "../../common/grpc/service.js";
-import { decodeLeaseRequest, encodeLease } from "../../modules/redis/wire/lease.js";
+import { bindService, joinHandlers } from "../../common/grpc/service.js";
+import type { ServiceHandlers } from "../../common/grpc/service.js";
 import { TierService } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import { MAX_FRAME_BYTES } from "../log/transport/codec.js";
 import type { Peer } from "../log/transport/peer-transport.js";
 import { handleJoin } from "../members/joining/join-handler.js";
 import { handleForwarded } from "../api/rpc/forward-to-leader.js";
 import type { FoundingView } from "../members/joining/bootstrap-protocol.js";
-import { assertIsMember, founderOf } from "../members/identity.js";
+import { founderOf } from "../members/identity.js";
 import { bootId } from "../../common/process/processes.js";
 import { localProxiesToWire } from "../deliver/local-proxies.js";
 import { LeaderHistory } from "../members/health/leader-history.js";
@@ -19,7 +19,6 @@ import { rejoinAfterMsOf } from "../members/joining/rejoin.js";
 import { MembershipReconciler } from "../members/membership-reconciler.js";
 import { VoteReceiver } from "../decide/loop/vote-receiver.js";
 import { VoteSender } from "../decide/loop/vote-sender.js";
-import { probeFromThisHost } from "../../modules/redis/readiness/host-probe.js";
 import { enrollService } from "../setup/enroll-service.js";
 import type { ReportedProxies } from "../decide/loop/vote-receiver.js";
 import type { Closers } from "../../common/async/closers.js";
@@ -27,7 +26,7 @@ import type { TierHooks } from "./control-loops.js";
 import type { OpenedState } from "./open-state.js";
 import type { RunningServers, ServerOptions } from "./serve.js";
 
-type TierOptions = Pick<ServerOptions, "options" | "opened" | "loops" | "identity"> & {
+type TierOptions = Pick<ServerOptions, "options" | "opened" | "loops" | "modules" | "identity"> & {
   readonly membership: NonNullable<OpenedState["membership"]>;
   readonly servers: RunningServers;
   /** The problem with this coordinator's configuration file, if any. */
@@ -47,10 +46,10 @@ export type TierServices = TierHooks & {
  * @throws ClusterduckError LISTEN_FAILED.
  */
 export async function startTier(parts: TierOptions, closers: Closers): Promise<TierServices> {
-  const { options, opened, membership, identity, fileTrouble } = parts;
+  const { options, opened, membership, identity, fileTrouble, modules } = parts;
   const { id, raft, caKey } = options.file.config.coordinator;
   const { tls, passphrase, log, replica, watch, clock } = opened;
-  const { decisions, envoys, failovers } = parts.loops;
+  const { decisions, envoys } = parts.loops;
   const { clients, control, rateLimiter, notes, syncStatuses } = parts.servers;
   const { clusterId, incarnation, founders } = membership.file;
   const logger = options.logger.child("tier");
@@ -101,35 +100,20 @@ export async function startTier(parts: TierOptions, closers: Closers): Promise<T
     );
   const rejoin = { founders, diskIdAt, rejoinAfterMs: rejoinAfterMsOf(options.file.config.coordinator) };
   const joinOptions = { ...opened, ...rejoin, self, clusterId, incarnation, reconciler, clients, logger };
-  const service = bindService(
-    TierService,
-    {
-      report: (requests, context) => receiver.serve(requests, context),
-      forwardCall: handleForwarded(control, log),
-      introduce: introduceHandler({
-        view: (caller) => foundingViewOf(parts, caller),
-        onView: () => undefined,
-        version: self().version,
-        passphrase,
-      }),
-      challenge: async () => passphrase.challenge(),
-      join: (request, context) => handleJoin(joinOptions, request, context),
-      probeCluster: async ({ cluster }, { signal }) => {
-        // The leader may have just changed the password in the configuration.
-        await replica.readBarrier();
-        const { dataDir } = options.file.config.coordinator;
-        return probeFromThisHost(cluster, { state: replica.state, dataDir, clock, signal });
-      },
-      relayLease: async ({ agentId, request, relayedBy }, { identity: caller }) => {
-        assertIsMember(log, caller);
-        const lease =
-          request &&
-          (await failovers.onRelayedLease(agentId, decodeLeaseRequest(request), caller?.name ?? relayedBy));
-        return lease == null ? {} : { lease: encodeLease(lease) };
-      },
-    },
-    ["member"],
-  );
+  const own: Partial<ServiceHandlers<typeof TierService>> = {
+    report: (requests, context) => receiver.serve(requests, context),
+    forwardCall: handleForwarded(control, log),
+    introduce: introduceHandler({
+      view: (caller) => foundingViewOf(parts, caller),
+      onView: () => undefined,
+      version: self().version,
+      passphrase,
+    }),
+    challenge: async () => passphrase.challenge(),
+    join: (request, context) => handleJoin(joinOptions, request, context),
+  };
+  const ofModules = modules.list.map(({ peerMethods }) => peerMethods?.(modules.core));
+  const service = bindService(TierService, joinHandlers(TierService, [own, ...ofModules]), ["member"]);
   const services = membership.transport === null ? [service] : [membership.transport.service, service];
   if (tls !== null && caKey !== null)
     services.push(enrollService({ ...joinOptions, tls, caKey, rateLimiter, notes }));

@@ -1,4 +1,4 @@
-/** The entry point of this folder, imported only if `coordinator.kubernetes` is set. Failover never waits for it. */
+/** Runs the tasks that update Kubernetes objects while this coordinator is the leader. Failover never waits for it. */
 import { setMaxListeners } from "node:events";
 import { repeatEvery, repeatWithPause } from "../../common/async/repeat.js";
 import type { KubernetesConfig } from "../../common/config/schema/modules/kubernetes.js";

@@ -10,7 +10,7 @@ import {
   poolServersOf,
   poolCapacity,
 } from "../../coordinator/state/nodes/pool-servers.js";
-import { quoteList, sparesMissing } from "../../coordinator/state/state.js";
+import { quoteList } from "../../coordinator/state/state.js";
 import type { ControlContext, Problem } from "../../coordinator/api/context.js";
 
 const PHASE_LABELS: Readonly<Record<PoolServerRecord["phase"], string>> = {
@@ -32,29 +32,23 @@ export function poolServerTexts(name: string, { replica, clock }: ControlContext
   });
 }
 
-/** Reports clusters with too few nodes or spares. Unhealthy nodes are reported separately. */
+/** Reports pools with too few nodes. Unhealthy nodes are reported separately. */
 export function poolProblems(context: ControlContext): readonly Problem[] {
   const { state } = context.replica;
   return Object.values(state.config.value.clusters).flatMap((cluster): readonly Problem[] => {
-    const { name, pool, minActiveNodes, minSpareNodes } = cluster;
+    const { name, pool, minActiveNodes } = cluster;
     const subject = `cluster ${name}`;
-    if (pool !== undefined) {
-      const { have, spare, wanted, servers } = poolCapacity(state, cluster);
-      const starting = servers.filter(({ server }) => server.phase === "starting").length;
-      if (have - starting >= wanted) return [];
-      const severity = have - spare < minActiveNodes ? "error" : "warning";
-      const { reason, hint } =
-        starting > 0
-          ? { reason: `starting ${counted(starting, "server")}`, hint: waitHint(name) }
-          : startBlocker(name, pool, context);
-      const message = `The pool has ${have - starting} of ${counted(wanted, "required node")}: ${reason}`;
-      return [{ severity, subject, message, hint }];
-    }
-    const lacking = sparesMissing(state, name);
-    if (lacking === 0) return [];
-    const message = `The cluster has ${minSpareNodes - lacking} of ${counted(minSpareNodes, "required spare node")}`;
-    const hint = `Add a node: duckctl nodes add ${name} ADDRESS. Then hold it in reserve: duckctl nodes spare ${name} ADDRESS`;
-    return [{ severity: "warning", subject, message, hint }];
+    if (pool === undefined) return [];
+    const { have, spare, wanted, servers } = poolCapacity(state, cluster);
+    const starting = servers.filter(({ server }) => server.phase === "starting").length;
+    if (have - starting >= wanted) return [];
+    const severity = have - spare < minActiveNodes ? "error" : "warning";
+    const { reason, hint } =
+      starting > 0
+        ? { reason: `starting ${counted(starting, "server")}`, hint: waitHint(name) }
+        : startBlocker(name, pool, context);
+    const message = `The pool has ${have - starting} of ${counted(wanted, "required node")}: ${reason}`;
+    return [{ severity, subject, message, hint }];
   });
 }
 

@@ -3,6 +3,7 @@ import type { Clock } from "../../common/async/clock.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import { compareStarts } from "../../common/triggers/order.js";
 import type { RunEnd } from "../../common/triggers/order.js";
+import type { DrainStatus } from "../../coordinator/api/views/drain-status.js";
 import type { AgentSession, Fleet } from "../../coordinator/fleet/fleet.js";
 import type { Replica } from "../../coordinator/replica/replica.js";
 import type { NodeRecord } from "../../coordinator/state/model.js";
@@ -11,7 +12,7 @@ import { isBeingRestarted, restartedNode } from "../../coordinator/state/restart
 import { clusterConfig } from "../../coordinator/state/state.js";
 import { restartRunStart } from "./order.js";
 import { restartAgentProblem } from "./preflight.js";
-import type { DrainStatus, NodeObservation, RestartView } from "./view.js";
+import type { NodeObservation, RestartView } from "./view.js";
 
 export type RestartObserverOptions = {
   readonly replica: Pick<Replica, "state">;

@@ -1,6 +1,6 @@
 /** Runs one control loop per unfinished rolling restart while this coordinator is the leader: observe, plan, execute. */
 import type { Clock } from "../../common/async/clock.js";
-import { hasRoles } from "../../common/config/cluster-types.js";
+import { hasRoles, hasRoleCheck } from "../../common/config/cluster-types.js";
 import { messageOf } from "../../common/errors.js";
 import { RepeatFilter } from "../../common/logging/failure-log-throttle.js";
 import type { Logger } from "../../common/logging/logger.js";
@@ -14,6 +14,7 @@ import type { NodeRecord } from "../../coordinator/state/model.js";
 import type { RestartRecord, RestartSettings } from "../../coordinator/state/restarts/model.js";
 import { isBeingRestarted } from "../../coordinator/state/restarts/rules.js";
 import { clusterConfig } from "../../coordinator/state/state.js";
+import { summarizeCheckedRoles } from "./checked-roles.js";
 import { localAgentId, RestartObserver } from "./observer.js";
 import type { RestartObserverOptions } from "./observer.js";
 import { restartOrder } from "./order.js";
@@ -180,6 +181,7 @@ export class RestartLoop {
   async #replicationOf(cluster: string): Promise<ReplicationSummary | null> {
     const { replica, failovers } = this.#options;
     const config = clusterConfig(replica.state, cluster);
+    if (hasRoleCheck(config)) return summarizeCheckedRoles(replica.state, cluster);
     return config !== undefined && hasRoles(config) ? failovers.replicationOf(cluster) : null;
   }
 }

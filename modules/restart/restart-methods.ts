@@ -1,8 +1,8 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { invalidArgument } from "../../common/errors.js";
-import { DEFAULT_DRAIN_TIMEOUT_MS, RESTART_PARALLEL_MAX } from "../../common/model/restart.js";
-import { DAY_MS, formatDuration } from "../../common/text/duration.js";
+import { RESTART_PARALLEL_MAX } from "../../common/model/restart.js";
+import { readDrainTimeout, readTimeout } from "../../coordinator/api/rpc/timeouts.js";
 import type { StartRestartRequest, RestartSchema } from "../../proto/gen/clusterduck/v1/control_pb.js";
 import type { RestartRecord, RestartSettings } from "../../coordinator/state/restarts/model.js";
 import { newRestart, RESTART_ACTIONS } from "../../coordinator/state/restarts/restarts.js";
@@ -13,14 +13,16 @@ import { oncePerRequest, proposeFor, proposeOnce, requesterOf } from "../../coor
 import { readReason } from "../../coordinator/api/rpc/reason-and-expiry.js";
 import { drainWarnings } from "../../coordinator/api/views/drain-status.js";
 import { optionalTime } from "../../coordinator/api/views/optional-time.js";
+import type { RestartLoop } from "./restart-loop.js";
 
 const DEFAULT_HEALTH_TIMEOUT_MS = 300_000;
 
 /** The control methods that start, pause, resume, cancel and list rolling restarts. */
 export function restartMethods(
   context: ControlContext,
+  restarts: Pick<RestartLoop, "prepare" | "waitingOf">,
 ): ControlHandlers<"startRestart" | "controlRestart" | "listRestarts"> {
-  const { replica, restarts, clock } = context;
+  const { replica, clock } = context;
   const viewOf = (record: RestartRecord, details = restarts.waitingOf(record.id)) => ({
     ...restartView(record, details),
     warnings: record.endedAtMs === null ? drainWarnings(record.cluster, record.drainTimeoutMs, context) : [],
@@ -89,17 +91,6 @@ function readSettings(request: StartRestartRequest): RestartSettings {
     drainTimeoutMs: readDrainTimeout(request),
     reason: readReason(request),
   };
-}
-
-/** @throws ClusterduckError INVALID_ARGUMENT */
-export function readDrainTimeout({ drainTimeoutMs }: Pick<StartRestartRequest, "drainTimeoutMs">): number {
-  return readTimeout("drain timeout", drainTimeoutMs ?? DEFAULT_DRAIN_TIMEOUT_MS, 0);
-}
-
-function readTimeout(name: string, timeoutMs: number, minSeconds: number): number {
-  if (timeoutMs >= minSeconds * 1_000 && timeoutMs <= DAY_MS) return Math.round(timeoutMs);
-  const given = Number.isFinite(timeoutMs) ? formatDuration(timeoutMs) : timeoutMs;
-  throw invalidArgument(`${name} ${given}`, `${minSeconds}s to 24h`);
 }
 
 /** Converts the record of a rolling restart to its API message. `details` replace the notes, by the node's position. */

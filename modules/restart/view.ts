@@ -1,4 +1,5 @@
 /** The input and output of `planRestart()`. Durations count only the time that this leader has observed. */
+import type { DrainStatus } from "../../coordinator/api/views/drain-status.js";
 import type { ReplicationSummary } from "../redis/failover/reports/replication-summary.js";
 import type { StateView } from "../../coordinator/state/model.js";
 import type { RestartNode, RestartRecord } from "../../coordinator/state/restarts/model.js";
@@ -30,18 +31,6 @@ export type NodeObservation = {
   readonly outcome: NonNullable<RestartNode["outcome"]> | null;
   /** In phase `recovering`: every health check has passed `rise` times since the command ended. */
   readonly hasFreshPasses: boolean;
-};
-
-export type DrainStatus = {
-  /** The proxies that may still send new traffic to the node. */
-  readonly unconfirmed: readonly string[];
-  /** A discovery client may still have the node in its cache. That ends by itself, so it never stops a restart. */
-  readonly isCached?: boolean;
-  /** The node left rotation long enough ago for the proxies' statuses to reflect it. */
-  readonly isSettled: boolean;
-  readonly connections: number;
-  /** When the oldest count was taken, on the monotonic clock. -Infinity unless the counts cover all requests. */
-  readonly countedAtMs: number;
 };
 
 type DrainObservation = Omit<DrainStatus, "countedAtMs"> & {

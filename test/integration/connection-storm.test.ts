@@ -4,6 +4,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { CoordinatorStream } from "../../agent/stream/stream.js";
+import { RedisFleet } from "../../modules/redis/failover/redis-fleet.js";
 import { fleetHelloOf } from "../bench/support/fleet-agent.js";
 import { silentLogger } from "../../common/logging/logger.js";
 import { VERSION } from "../../common/version.js";
@@ -11,6 +12,7 @@ import { FleetServer } from "../../coordinator/fleet/agent-streams.js";
 import { ConnectRequestSchema, ConnectResponseSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import { longTest } from "../support/effort.js";
 import { ManualState } from "../support/fleet-harness.js";
+import { runningModules } from "../support/running-modules.js";
 import { VirtualClock } from "../support/virtual-clock.js";
 
 const ignore = () => undefined;
@@ -29,13 +31,13 @@ function startFleet(t: TestContext, count: number) {
     replica: { state, onApplied: () => ignore, onReplaced: () => ignore } as never,
     members: () => [],
     hasLeader: () => true,
-    primaries: {} as never,
-    services: {} as never,
+    modules: runningModules({ connect: (link) => redis.connect(link) }),
     onDeclared: ignore,
     clock,
     logger: silentLogger,
     tuning: { heartbeatMinMs: 1_000, heartbeatMaxMs: 1_000 },
   });
+  const redis: RedisFleet = new RedisFleet(fleet);
   const [lost, beats, muted] = [[] as string[], [] as string[], new Set<string>()];
   fleet.listen({ onLost: ({ id }) => lost.push(id), onHeartbeat: (id) => beats.push(id) });
   const leaseRequest = {

@@ -6,6 +6,7 @@ import type { TestContext } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 
 import { readStatus } from "../../agent/status.js";
+import { COORDINATOR_MODULES } from "../../bin/src/coordinator-modules.js";
 import { systemClock } from "../../common/async/clock.js";
 import { systemRandom } from "../../common/async/random.js";
 import { silentLogger } from "../../common/logging/logger.js";
@@ -131,6 +132,7 @@ async function assertOpens(t: TestContext, host: Host, shown: Shown): Promise<vo
   atEnd(t, () => process.chdir(previousFolder));
   const source = configSource("clusterduck.yaml");
   const coordinator = await startCoordinator({
+    modules: COORDINATOR_MODULES,
     file: await source.read(),
     source,
     clock: { ...systemClock, wallMs: () => Date.now() + host.clockShiftMs },

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { create } from "@bufbuild/protobuf";
 
+import { COORDINATOR_MODULES } from "../../bin/src/coordinator-modules.js";
 import { configJsonSchema } from "../../common/config/json-schema.js";
 import { EVENTS } from "../../common/events/catalogue.js";
 import { EXIT } from "../../common/exit-code.js";
@@ -12,6 +13,7 @@ import { enumWord } from "../../common/wire/enums.js";
 import { toPlain } from "../../common/wire/plain.js";
 import type { ControlContext } from "../../coordinator/api/context.js";
 import { createMetrics } from "../../coordinator/api/http/metrics/metrics.js";
+import type { CoordinatorCore } from "../../coordinator/module.js";
 import type { RunRecord } from "../../coordinator/state/model.js";
 import { eventVariables } from "../../coordinator/triggers/environment.js";
 import { file_clusterduck_v1_control } from "../../proto/gen/clusterduck/v1/control_pb.js";
@@ -65,6 +67,7 @@ function jsonMessages(): Entries {
 function metrics(): Entries {
   const context = { version: "0", tls: {}, replica: { onApplied: () => undefined } };
   const { registry } = createMetrics(context as unknown as ControlContext);
+  for (const module of COORDINATOR_MODULES) module.metrics?.(registry, context as unknown as CoordinatorCore);
   return registry.getMetricsAsArray().flatMap((metric) => {
     const { labelNames } = metric as unknown as { readonly labelNames: readonly string[] };
     return [`${metric.name}: ${metric.type}`, ...labelNames.map((label) => `${metric.name}{${label}}`)];

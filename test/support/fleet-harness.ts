@@ -25,6 +25,7 @@ import type { AppliedEntry } from "../../coordinator/replica/replica.js";
 import type { NodeRecord, StateView } from "../../coordinator/state/model.js";
 import { atEnd, temporaryFolder } from "./at-end.js";
 import { freePort } from "./free-port.js";
+import { runningModules } from "./running-modules.js";
 import { until } from "./until.js";
 
 export { until };
@@ -174,8 +175,7 @@ export async function startCoordinator(
     replica: state,
     members: options.members ?? (() => [{ id, agentAddress: `127.0.0.1:${port}` }]),
     hasLeader: options.hasLeader ?? (() => true),
-    primaries: { current: () => ({}), onChange: () => () => undefined },
-    services: { current: () => new Map(), catalog: () => new Map(), onChange: () => () => undefined },
+    modules: runningModules(),
     onDeclared: ({ id: agentId }, { nodes }) => heard.declared.push({ agentId, nodes }),
     clock: systemClock,
     logger: createLogger({ program: "test", level: "error", write: (line) => heard.errors.push(line) }),

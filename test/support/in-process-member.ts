@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import type { TestContext } from "node:test";
 
+import { COORDINATOR_MODULES } from "../../bin/src/coordinator-modules.js";
 import { systemClock } from "../../common/async/clock.js";
 import type { Clock } from "../../common/async/clock.js";
 import { systemRandom } from "../../common/async/random.js";
@@ -29,6 +30,7 @@ export function inProcess(t: TestContext, member: TierProcess, clock: Clock = sy
     await stop();
     const text = readFileSync(member.file, "utf8");
     running = await startCoordinator({
+      modules: COORDINATOR_MODULES,
       file: { text, config: parseConfigText(text, member.file, {}) },
       clock,
       random: systemRandom,

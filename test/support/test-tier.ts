@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 
+import { COORDINATOR_MODULES } from "../../bin/src/coordinator-modules.js";
 import { systemClock } from "../../common/async/clock.js";
 import { parseConfigText } from "../../common/config/load.js";
 import { createLogger } from "../../common/logging/logger.js";
@@ -98,6 +99,7 @@ agent: {id: a1, state_dir: ${folder}/agent, ${(options.agent ?? "").replaceAll("
 `;
   const env = options.env ?? { PATH: process.env["PATH"] };
   const coordinatorOptions: CoordinatorOptions = {
+    modules: COORDINATOR_MODULES,
     file: { text, config: parseConfigText(text, join(folder, "clusterduck.yaml"), env) },
     clock: systemClock,
     random: systemRandom,

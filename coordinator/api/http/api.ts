@@ -25,7 +25,6 @@ import { addLogRoute } from "./streams/log.js";
 import { freshnessHeaders } from "./freshness-headers.js";
 import { toProtoRequest } from "./parse-request.js";
 import { sendProblem } from "./problem-details.js";
-import { addPrometheusDiscovery } from "../../../modules/discovery/coordinator/prometheus-discovery.js";
 import { ROUTES, methodOf } from "./routes.js";
 import type { Route } from "./routes.js";
 import { addSessionRoutes } from "./session.js";
@@ -37,7 +36,15 @@ export type RestApiOptions = {
   /** The control service, including forwarding to the leader. */
   readonly control: BoundService;
   readonly access: HttpAuth;
+  readonly moduleRoutes?: readonly AddRoutes[];
 };
+
+/** Adds routes that are not control methods. `authorizeAs` gives a route the permissions and limits of a method. */
+export type AddRoutes = (
+  server: FastifyInstance,
+  context: ControlContext,
+  authorizeAs: (method: ControlMethod) => (request: FastifyRequest, reply: FastifyReply) => Caller,
+) => void;
 
 /** JSON escaping turns a newline into two characters and leaves most others unchanged. */
 const CONFIG_BYTES_MAX = 2 * CONFIG_LIMITS.fileBytes;
@@ -78,7 +85,8 @@ export function addRestApi(server: FastifyInstance, options: RestApiOptions): vo
   const status: EventFeedOptions["status"] = async (clusters) => fetchStatus(clusters, options);
   addEventRoutes(server, { context, authorize: authorizeFor("watchEvents"), credentialWatcher, status });
   addLogRoute(server, { context, authorize: authorizeFor("watchLog"), credentialWatcher });
-  addPrometheusDiscovery(server, { context, authorize: authorizeFor("listNodes", false) });
+  for (const addRoutes of options.moduleRoutes ?? [])
+    addRoutes(server, context, (method) => authorizeFor(method, false));
   let openApiJson: string | undefined;
   server.get("/openapi.json", async (_request, reply) => {
     const { openApiOf } = await import("./openapi.js");

@@ -28,6 +28,7 @@ import type { HttpAuth } from "../access/http-auth.js";
 import type { TokenFiles } from "../access/token-files.js";
 import type { ControlContext } from "../context.js";
 import { addRestApi } from "./api.js";
+import type { RestApiOptions } from "./api.js";
 import type { Metrics } from "./metrics/metrics.js";
 import { loadPublicCertificate } from "./public-certificate.js";
 import { addWebUi } from "./web-ui.js";
@@ -57,7 +58,7 @@ const HANDSHAKE_TIMEOUT_MS = 10_000;
 /** Maximum length of a path parameter. The longest is a Unix socket address. */
 const PARAM_CHARS_MAX = 500;
 
-export type HttpServerOptions = {
+export type HttpServerOptions = Pick<RestApiOptions, "moduleRoutes"> & {
   readonly context: ControlContext;
   readonly metrics: Metrics;
   /** The control service, including authorization and forwarding to the leader. */

@@ -8,11 +8,11 @@ import type { ControlContext, ControlHandlers } from "../context.js";
 import { requireFeature } from "../rpc/feature-gate.js";
 import { requesterOf, oncePerRequest, proposeFor } from "../rpc/propose.js";
 import { readExpiry, readReason } from "../rpc/reason-and-expiry.js";
+import { removeAfterSwitchovers } from "../rpc/removal.js";
+import { readDrainTimeout } from "../rpc/timeouts.js";
 import { agentViews } from "../views/agent.js";
 import { drainWarnings } from "../views/drain-status.js";
 import { drainedNodeView } from "../views/host-drain.js";
-import { agentRemoval, removeAfterSwitchovers } from "../../../modules/redis/api/primary-removal.js";
-import { readDrainTimeout } from "../../../modules/restart/restart-methods.js";
 
 type AgentMethods = ControlHandlers<"listAgents" | "removeAgent" | "drainAgent" | "undrainAgent">;
 
@@ -36,13 +36,13 @@ export function agentMethods(context: ControlContext): AgentMethods {
           await replica.readBarrier();
           // A removal that the state machine will refuse must not cause a switchover.
           if (!isRemovable(replica.state, command)) return { index: BigInt(await remove()) };
-          const removal = agentRemoval(context, request.id);
+          const removal = { ...request, target: { agentId: request.id }, by: requester.by };
           const nodes = declaredNodes(replica.state, request.id).map(({ cluster, addr }) => ({
             cluster,
             addr,
           }));
           return {
-            ...(await removeAfterSwitchovers(context, removal, { ...request, by: requester.by }, remove)),
+            ...(await removeAfterSwitchovers(context, removal, remove)),
             nodes,
           };
         },

@@ -13,7 +13,6 @@ import { laggingProxyNames } from "../status/consequences.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { readNodeRef, requireNode, nodesInOrder, requireCluster } from "../rpc/lookup.js";
 import { heldProblems } from "../status/problems/node-problems.js";
-import { poolServerTexts } from "../../../modules/pools/pool-text.js";
 import { balancerViews } from "../views/balancer.js";
 import { clusterViews } from "../views/cluster.js";
 import { decisionView, eventView } from "../views/event.js";
@@ -136,7 +135,7 @@ function safeguardTexts(name: string, context: ControlContext): string[] {
   return [
     ...(hasLeader ? [] : ["No leader is elected, so node states cannot change"]),
     ...(panic === undefined ? [] : [`In panic mode since ${formatUtcTime(panic.sinceMs, clock.wallMs())}`]),
-    ...poolServerTexts(name, context),
+    ...context.modules.running.flatMap(({ explainCluster }) => explainCluster?.(name, context) ?? []),
     ...heldProblems(clusterNodes(state, name), context).map(({ message }) => message ?? ""),
   ];
 }

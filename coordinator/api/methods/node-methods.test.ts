@@ -3,6 +3,7 @@ import { test } from "node:test";
 import type { CallContext } from "../../../common/grpc/service.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { Overlay } from "../../../common/model/node.js";
+import { runningModules } from "../../../test/support/running-modules.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { fakeReplica, nodeRecord } from "../../../test/support/fake-replica.js";
 import type { FakeReplica } from "../../../test/support/fake-replica.js";
@@ -109,6 +110,7 @@ function lagging(catchUp: (nodes: FakeReplica["nodes"]) => unknown) {
     replica,
     clock: new VirtualClock(),
     knowledge: { evidenceOf: () => [], factsOf: () => ({}), warningsOf: () => [] },
+    modules: runningModules(),
     fleet: { localAgentOf: () => null },
   } as unknown as ControlContext;
   return { methods: nodeMethods(context), replica };

@@ -11,10 +11,10 @@ import type { Requester } from "../../state/requests.js";
 import { clusterNodes } from "../../state/state.js";
 import type { ControlContext, ControlHandlers } from "../context.js";
 import { selectNodes, readNodeRef, requireCluster, requireNode } from "../rpc/lookup.js";
-import { nodeRemoval, removeAfterSwitchovers } from "../../../modules/redis/api/primary-removal.js";
 import { requesterOf, oncePerRequest, proposeFor } from "../rpc/propose.js";
 import { readExpiry, readReason } from "../rpc/reason-and-expiry.js";
 import { requireFeature } from "../rpc/feature-gate.js";
+import { removeAfterSwitchovers } from "../rpc/removal.js";
 import { nodeView } from "../views/node.js";
 import { lookUpWithBarrier } from "../rpc/read-barrier.js";
 
@@ -86,8 +86,7 @@ export function nodeMethods(context: ControlContext): NodeMethods {
         execute: async () => {
           await lookUpWithBarrier(replica, () => requireNode(replica.state, node));
           const remove = () => proposeFor(context, requester, command);
-          const removal = nodeRemoval(context, node);
-          return removeAfterSwitchovers(context, removal, { ...request, by: requester.by }, remove);
+          return removeAfterSwitchovers(context, { ...request, target: node, by: requester.by }, remove);
         },
         replay: ({ index }) => ({ index: BigInt(index) }),
       });

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { runningModules } from "../../../test/support/running-modules.js";
 import { ScriptedState } from "../../../test/support/scripted-state.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
 import { clusterNodes } from "../../state/state.js";
@@ -32,6 +33,7 @@ function readsIn({ frontends, isStandby = true, agent = {}, context }: Scene): r
     fleet: { sessions: () => [agent] },
     clock: new VirtualClock(),
     sentinelAddress: () => "",
+    modules: runningModules(),
     ...context,
   } as unknown as ControlContext;
   return clusterNodes(script.state, "cache").map((node) => replicaReadsOf(node, whole));
@@ -47,7 +49,7 @@ test("a replica gets reads only through a frontend or a Service that includes it
     [{ frontends: "{cache: {bind: 6379}}", isStandby: false }, "routed"],
     [{ frontends: "{}", isStandby: false }, "routed"],
     [{ frontends: withReaders }, "routed"],
-    [{ context: { hasReplicaService: (cluster) => cluster === "cache" } }, "routed"],
+    [{ context: { modules: runningModules({ routesReads: (cluster) => cluster === "cache" }) } }, "routed"],
   ];
 
   for (const [scene, reads] of scenes)

@@ -10,10 +10,7 @@ import { clusterConfig } from "../../state/state.js";
 import type { ControlContext } from "../context.js";
 import { getsTraffic, routedRole } from "./effective-rotation.js";
 
-type ReadsContext = Pick<
-  ControlContext,
-  "replica" | "fleet" | "clock" | "sentinelAddress" | "hasReplicaService"
->;
+type ReadsContext = Pick<ControlContext, "replica" | "fleet" | "clock" | "sentinelAddress" | "modules">;
 
 /** Null unless the node is a replica that may serve reads. */
 export function replicaReadsOf(node: NodeRecord, context: ReadsContext): ReplicaReads | null {
@@ -26,7 +23,7 @@ export function replicaReadsOf(node: NodeRecord, context: ReadsContext): Replica
   );
   const roles = balancers.flatMap((balancer) => frontendRolesOf(balancer, node.cluster));
   if (roles.includes("replica") || (isInRotation && roles.includes(null))) return "routed";
-  if (context.hasReplicaService?.(node.cluster) === true) return "routed";
+  if (context.modules.running.some(({ routesReads }) => routesReads?.(node.cluster))) return "routed";
   const { hasSentinel, discovered } = clientsOf(context);
   const speaksResp = CLUSTER_TYPES[clusterConfig(state, node.cluster)?.type ?? "tcp"].speaksResp;
   // A template sees the role of every node.

@@ -5,7 +5,6 @@ import { nodeKey } from "../../../common/model/node.js";
 import { formatDuration } from "../../../common/text/duration.js";
 import type { AgentSession } from "../../fleet/fleet.js";
 import { serverName } from "../../render/haproxy/server-line.js";
-import type { DrainStatus } from "../../../modules/restart/view.js";
 import type { NodeRecord } from "../../state/model.js";
 import { clusterConfig, clusterNodes } from "../../state/state.js";
 import type { ControlContext } from "../context.js";
@@ -15,6 +14,18 @@ import { laggingProxyNames, balancerStatusesOf } from "../status/consequences.js
 const SETTLED_MS = 3_000;
 
 type DrainContext = Pick<ControlContext, "replica" | "balancers" | "fleet" | "clock">;
+
+export type DrainStatus = {
+  /** The proxies that may still send new traffic to the node. */
+  readonly unconfirmed: readonly string[];
+  /** A discovery client may still have the node in its cache. That ends by itself, so it never stops a restart. */
+  readonly isCached?: boolean;
+  /** The node left rotation long enough ago for the proxies' statuses to reflect it. */
+  readonly isSettled: boolean;
+  readonly connections: number;
+  /** When the oldest count was taken, on the monotonic clock. -Infinity unless the counts cover all requests. */
+  readonly countedAtMs: number;
+};
 
 type DrainProgress = DrainStatus & {
   /** At least one proxy reports connections. */

@@ -1,16 +1,26 @@
-/** Proposes the leader's housekeeping commands for agents, pools and nodes, and retries those that fail. */
+/** Proposes the leader's housekeeping commands for agents, modules and nodes, and retries those that fail. */
 import type { Clock } from "../../../common/async/clock.js";
 import { messageOf } from "../../../common/errors.js";
 import type { Logger } from "../../../common/logging/logger.js";
 import type { Replica } from "../../replica/replica.js";
 import { scanPauseMs } from "../../fleet/fleet.js";
-import type { Fleet } from "../../fleet/fleet.js";
+import type { Fleet, AgentSession } from "../../fleet/fleet.js";
+import type { StateView } from "../../state/model.js";
 import { agentChores, nodeChores } from "../housekeeping.js";
 import type { Chore } from "../housekeeping.js";
-import { poolChores } from "../../../modules/pools/plan.js";
 import type { AgentAbsences } from "./agent-absences.js";
 
-type ChoreRunnerOptions = {
+export type ChoreInput = {
+  readonly state: StateView;
+  readonly agents: readonly AgentSession[];
+  /** How long an agent has been disconnected. */
+  readonly awayMs: (agentId: string) => number;
+  /** The leader's Unix time. */
+  readonly nowMs: number;
+};
+
+export type ChoreRunnerOptions = {
+  readonly moduleChores?: (input: ChoreInput) => readonly Chore[];
   readonly replica: Replica;
   readonly fleet: Fleet;
   readonly absences: AgentAbsences;
@@ -62,7 +72,7 @@ export class ChoreRunner {
     const awayMs = (id: string): number => nowMs - (lostAtMs.get(id) ?? startedAtMs + STARTUP_GRACE_MS);
     const chores = [
       ...agentChores(state, agents, (id) => lostAtMs.get(id) ?? allExpectedAtMs, nowMs),
-      ...poolChores({ state, agents, nowMs: leaderNowMs, awayMs }),
+      ...(this.#options.moduleChores?.({ state, agents, nowMs: leaderNowMs, awayMs }) ?? []),
     ];
     if (nowMs >= this.#nodeChoresAtMs) {
       this.#nodeChoresAtMs = nowMs + NODE_CHORES_MS;

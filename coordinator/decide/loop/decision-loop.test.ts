@@ -77,6 +77,7 @@ class Fixture {
 
   connect(isConnected: boolean): void {
     const session: AgentSession = {
+      process: {},
       id: "a1",
       bootId: "boot1",
       zone: "z1",
@@ -142,7 +143,6 @@ class Fixture {
       probe: (agent) => void this.probedAgents.push(agent),
       apply: () => false,
       run: () => false,
-      lease: () => undefined,
       listen: (listener) => {
         this.#listener = listener;
         return () => (this.#listener = {});

@@ -33,8 +33,9 @@ import { CheckDispatcher } from "./check-dispatcher.js";
 import { ChoreRunner } from "./chore-runner.js";
 import { hasResponded } from "../report-store.js";
 import type { Command } from "../../state/commands.js";
+import type { ChoreRunnerOptions } from "./chore-runner.js";
 
-export type DecisionLoopOptions = {
+export type DecisionLoopOptions = Pick<ChoreRunnerOptions, "moduleChores"> & {
   readonly coordinatorId: string;
   readonly replica: Replica;
   readonly fleet: Fleet;

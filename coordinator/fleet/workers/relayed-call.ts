@@ -6,7 +6,7 @@ import type { CallContext } from "../../../common/grpc/service.js";
 import type { Logger } from "../../../common/logging/logger.js";
 import { AgentService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { ConnectRequest } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
-import type { AgentResponse } from "../agent-connection.js";
+import type { AgentResponse } from "../agent-link.js";
 import { FlowWindow } from "./worker-protocol.js";
 import type { Batcher, ToWorker } from "./worker-protocol.js";
 

@@ -2,6 +2,7 @@ import { join, relative } from "node:path";
 
 import { CONFIG_DEFAULTS } from "../../../common/config/defaults.js";
 import { packageRoot } from "../../../common/package-root.js";
+import type { CoordinatorModule } from "../../module.js";
 import type { RunningCoordinator } from "../coordinator.js";
 import { runCoordinatorService } from "../service.js";
 import { createDemoLogger } from "./demo-log.js";
@@ -13,7 +14,11 @@ import { greeting } from "./greeting.js";
 import { waitForDemo } from "./readiness.js";
 
 /** Runs `duck-coordinator --dev` without a configuration file. */
-export async function runExample(program: string, pidFile: string | null): Promise<void> {
+export async function runExample(
+  program: string,
+  pidFile: string | null,
+  modules: readonly CoordinatorModule[],
+): Promise<void> {
   const root = packageRoot();
   // The coordinator also runs HAProxy, to validate its configuration.
   process.env["PATH"] = withSbin(process.env["PATH"]);
@@ -42,6 +47,7 @@ export async function runExample(program: string, pidFile: string | null): Promi
     };
     await runCoordinatorService({
       program,
+      modules,
       config: example.file,
       env: example.env,
       pidFile,

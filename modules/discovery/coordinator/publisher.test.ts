@@ -1,35 +1,30 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
-import { AgentPublisher } from "../../../coordinator/fleet/agent-publisher.js";
+import { DiscoveryPublisher } from "./publisher.js";
 
 /** A publisher with 1,000 agents. `updates` counts the service lists that the first agent is sent. */
 async function startPublisher() {
   const clock = new VirtualClock();
   const fleet = { clock, updates: 0, change: (): void => undefined };
-  const hello = { id: "a", answersDiscovery: true, serverCommands: [] };
-  const connection = {
-    sendTls: () => undefined,
-    sendPoolOrders: () => undefined,
-    sendServices: () => fleet.updates++,
+  let onApplied = (_applied: unknown): void => undefined;
+  const replica = {
+    state: { nodes: new Map(), agents: new Map() },
+    onApplied: (listener: typeof onApplied) => (onApplied = listener),
   };
-  const agents = new Map(
-    Array.from({ length: 1_000 }, (_, at) => [at, { hello, connection: at === 0 ? connection : null }]),
-  );
-  const state = { nodes: new Map(), agents: new Map(), poolServers: new Map() };
   const services = { onChange: (listener: () => void) => (fleet.change = listener) };
-  const publisher = new AgentPublisher(
-    { replica: { state }, services, clock } as never,
-    {} as never,
-    agents as never,
+  const publisher = new DiscoveryPublisher(
+    { replica, fleet: { size: 1_000 }, clock } as never,
+    services as never,
   );
-  publisher.sendInitialState(hello as never, connection as never);
+  const lanes = { addFlag: () => () => fleet.updates++ };
+  publisher.connect({ hello: {}, lanes, ended: new AbortController().signal } as never);
   await clock.advance(1);
   fleet.updates = 0;
   return Object.assign(fleet, {
     join: (count: number): void => {
       const applied = { command: { type: "agentFound" }, result: { isAccepted: true } };
-      for (let joined = 0; joined < count; joined++) publisher.onStateChange(applied as never);
+      for (let joined = 0; joined < count; joined++) onApplied(applied);
     },
     changeFiveTimes: async (): Promise<void> => {
       for (let changes = 0; changes < 5; changes++) {

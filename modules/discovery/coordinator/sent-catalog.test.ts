@@ -1,13 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fromBinary } from "@bufbuild/protobuf";
+import type { AgentResponse } from "../../../coordinator/fleet/agent-link.js";
 import { KnownCatalog } from "../agent/known-catalog.js";
 import { encodeResponse } from "../../../common/grpc/codec/encode-response.js";
 import type { Catalog, CatalogCluster, CatalogNode } from "../../../common/model/discovery/catalog.js";
 import { catalogDigest, decodeCatalog } from "../wire/catalog.js";
 import { ConnectResponseSchema } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { VirtualClock } from "../../../test/support/virtual-clock.js";
-import { AgentPublisher } from "../../../coordinator/fleet/agent-publisher.js";
+import { DiscoveryPublisher } from "./publisher.js";
 import { CATALOG_FORMAT, SentDiscovery } from "./sent-discovery.js";
 
 const position = { term: 1, index: 5 };
@@ -118,15 +119,29 @@ test("an agent ignores stale and repeated catalogs, and hides other hosts' loopb
 });
 
 test("no catalog is sent before the first configuration", () => {
-  const state = { ...position, config: { revision: 0 } };
-  const services = { catalog: () => new Map() };
-  const options = { replica: { state }, services, hasLeader: () => true, clock: new VirtualClock() };
-  const publisher = new AgentPublisher(options as never, {} as never, new Map());
-  const sources = publisher.sourcesFor({} as never, {} as never, {});
+  const state = { ...position, config: { revision: 0 }, nodes: new Map(), agents: new Map() };
+  const services = { catalog: () => new Map(), onChange: () => undefined };
+  const core = {
+    replica: { state, onApplied: () => undefined },
+    log: { leadership: () => ({ leaderId: "c1" }) },
+    clock: new VirtualClock(),
+  };
+  const builders = new Map<string, () => AgentResponse | null>();
+  const addFlag = (name: string, build: () => AgentResponse | null) => {
+    builders.set(name, build);
+    return () => undefined;
+  };
+  const link = {
+    hello: { wantsCatalog: true, catalogDigest: "" },
+    access: {},
+    lanes: { addFlag },
+    ended: new AbortController().signal,
+  };
+  new DiscoveryPublisher(core as never, services as never).connect(link as never);
 
-  assert.equal(sources.catalog(), null);
+  assert.equal(builders.get("catalog")?.(), null);
   state.config.revision = 1;
-  assert.equal(sources.catalog()?.message?.case, "catalog");
+  assert.equal(builders.get("catalog")?.()?.message?.case, "catalog");
 });
 
 function receive(sent: SentDiscovery<CatalogCluster>, known: Catalog | null, all: Catalog) {

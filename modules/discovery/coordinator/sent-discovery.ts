@@ -2,9 +2,9 @@ import { markShared } from "../../../common/grpc/codec/encode-response.js";
 import type { CatalogCluster } from "../../../common/model/discovery/catalog.js";
 import type { FencingToken } from "../../../common/model/delivery.js";
 import type { ServiceNodes } from "../../../common/model/discovery/services.js";
+import type { AgentResponse } from "../../../coordinator/fleet/agent-link.js";
 import { catalogDigest, emptyCatalogUpdate, encodeCatalog } from "../wire/catalog.js";
 import { encodeServices, hasServiceChanges, servicesDigest } from "../wire/services.js";
-import type { AgentResponse } from "../../../coordinator/fleet/agent-connection.js";
 import { mayAccessCluster } from "../../../coordinator/fleet/declaration-rules.js";
 import type { Declarer } from "../../../coordinator/fleet/declaration-rules.js";
 

@@ -10,7 +10,6 @@ import { isSameNodes } from "../wire/services.js";
 import { clustersToRender } from "../../../coordinator/deliver/delivery.js";
 import type { ReplicatedLog } from "../../../coordinator/log/replicated-log.js";
 import type { AppliedEntry, Replica } from "../../../coordinator/replica/replica.js";
-import type { ServicesSource } from "../../../coordinator/fleet/agent-publisher.js";
 import { clusterNodes } from "../../../coordinator/state/state.js";
 import { catalogClusterOf } from "./catalog-nodes.js";
 import { serviceNodesOf } from "./service-nodes.js";
@@ -28,7 +27,7 @@ type Options = {
 const GRACE_POLL_MS = 1_000;
 
 /** The services and the catalog, for the agents' service discovery. Computed lazily, per cluster. */
-export class ServiceCatalog implements ServicesSource {
+export class ServiceCatalog {
   readonly #options: Options;
   readonly #listeners = new Listeners();
   readonly onChange = this.#listeners.add;

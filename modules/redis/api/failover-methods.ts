@@ -1,6 +1,5 @@
 import { ClusterduckError } from "../../../common/errors.js";
 import { Wakeup } from "../../../common/async/wakeup.js";
-import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { optionalBigInt } from "../../../common/wire/values.js";
 import type { Replica } from "../../../coordinator/replica/replica.js";
@@ -9,20 +8,27 @@ import { clusterNodes } from "../../../coordinator/state/state.js";
 import { scopedContext } from "../../../coordinator/api/access/scoped-context.js";
 import type { ControlContext, ControlHandlers } from "../../../coordinator/api/context.js";
 import { requireFeature } from "../../../coordinator/api/rpc/feature-gate.js";
-import {
-  clusterFilter,
-  readNodeRef,
-  requireNode,
-  requireCluster,
-} from "../../../coordinator/api/rpc/lookup.js";
+import { readNodeRef, requireNode, requireCluster } from "../../../coordinator/api/rpc/lookup.js";
 import { requesterOf, oncePerRequest } from "../../../coordinator/api/rpc/propose.js";
-import { failoverHistory, failoverView } from "../../../coordinator/api/views/failover.js";
+import { failoverView } from "../../../coordinator/api/views/failover.js";
+import type { FailoverManager } from "../failover/failover-manager.js";
+import type { RedisFleet } from "../failover/redis-fleet.js";
+import type { Readiness } from "../readiness/readiness.js";
 
-type FailoverMethods = ControlHandlers<"promoteNode" | "resyncNode" | "listFailovers" | "checkFailover">;
+type Parts = {
+  readonly failovers: Pick<FailoverManager, "promote" | "preview" | "resync">;
+  readonly readiness: Pick<Readiness, "check">;
+  readonly fleet: Pick<RedisFleet, "guardedNodes">;
+};
 
-/** The control methods that promote or resync a Redis node, list failovers, and check whether one would work. */
-export function failoverMethods(context: ControlContext): FailoverMethods {
-  const { replica, failovers } = context;
+export type FailoverMethods = ControlHandlers<"promoteNode" | "resyncNode" | "checkFailover">;
+
+/** The control methods that promote or resync a Redis node, and check whether one would work. */
+export function failoverMethods(
+  context: ControlContext,
+  { failovers, readiness, fleet }: Parts,
+): FailoverMethods {
+  const { replica } = context;
   return {
     promoteNode: async (request, call) => {
       const requester = requesterOf(request, call);
@@ -73,22 +79,20 @@ export function failoverMethods(context: ControlContext): FailoverMethods {
       return { ...result, keys: BigInt(keys) };
     },
 
-    listFailovers: async (request) => {
-      const matchesCluster = clusterFilter(replica.state, request.cluster);
-      return { failovers: failoverHistory(context, matchesCluster) };
-    },
-
     checkFailover: async (request, { who }) => {
       await replica.readBarrier();
       const cluster = requireCluster(scopedContext(who, context).replica.state, request.cluster);
-      const { primary, wouldPromote, items } = await context.readiness.check(cluster);
+      const { primary, wouldPromote, items } = await readiness.check(cluster);
+      const guarded = fleet.guardedNodes();
       return {
         cluster: cluster.name,
         mode: cluster.failover ?? "manual",
         isReady: items.every(({ result }) => result !== "failed"),
         primary: primary ?? "",
         wouldPromote: wouldPromote ?? "",
-        guardedNodes: guardedNodes(context, cluster.name),
+        guardedNodes: clusterNodes(replica.state, cluster.name).flatMap((node) =>
+          guarded.has(nodeKey(node)) ? node.addr : [],
+        ),
         items: items.map((item) => ({ ...item, nodes: [...item.nodes] })),
       };
     },
@@ -113,19 +117,4 @@ async function waitForFailoverEnd(
   } finally {
     unsubscribe();
   }
-}
-
-/** An agent that fences nothing sends no lease requests. Its other messages distinguish it from a partitioned agent. */
-function guardedNodes({ fleet, replica }: ControlContext, cluster: string): string[] {
-  const guarded = new Set(
-    fleet
-      .sessions()
-      .filter(
-        ({ lastHeartbeatMs, guardsReportedMs = 0 }) => lastHeartbeatMs - guardsReportedMs < TIMING.leaseMinMs,
-      )
-      .flatMap(({ guards }) => guards ?? []),
-  );
-  return clusterNodes(replica.state, cluster).flatMap((node) =>
-    guarded.has(nodeKey(node)) ? node.addr : [],
-  );
 }

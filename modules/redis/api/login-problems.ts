@@ -1,4 +1,3 @@
-import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { LOGIN_WARNINGS, isLoginFailure } from "../../../common/redis/login-failure.js";
 import type { NodeRecord } from "../../../coordinator/state/model.js";
@@ -7,11 +6,10 @@ import { listAddresses } from "../../../coordinator/api/status/problems/outage-p
 
 /** Health checks whose login fails on every Redis server, or on a primary that automatic failover has to protect. */
 export function checkLoginProblems(
-  { name, type, failover }: ClusterConfig,
+  { name, failover }: ClusterConfig,
   nodes: readonly NodeRecord[],
   { knowledge }: ControlContext,
 ): Problem[] {
-  if (!CLUSTER_TYPES[type].hasFailover) return [];
   const isAuto = failover === "auto";
   const { missing, failed, unneeded } = LOGIN_WARNINGS;
   // The check tolerates a server without a password, but a replica that sends one cannot replicate from it.

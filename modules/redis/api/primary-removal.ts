@@ -4,18 +4,21 @@ import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import type { Switchover } from "../../../proto/gen/clusterduck/v1/control_pb.js";
+import type { FailoverManager } from "../failover/failover-manager.js";
 import { isOutOfService } from "../failover/switchover/drained-primaries.js";
 import { fencingAgentOf } from "../../../coordinator/state/agents/agents.js";
 import type { NodeRecord } from "../../../coordinator/state/model.js";
 import { currentPrimary } from "../../../coordinator/state/failover/primary.js";
 import { clusterConfig, clusterNodes } from "../../../coordinator/state/state.js";
-import type { ControlContext } from "../../../coordinator/api/context.js";
+import type { ControlContext, RemovalRequest } from "../../../coordinator/api/context.js";
 import { requireFeature } from "../../../coordinator/api/rpc/feature-gate.js";
 
 /** `to` is the replica to promote. It is empty if none can take over; `problem` then gives the reason. */
 type PlannedSwitchover = Omit<Switchover, "$typeName">;
 
-export type RemovalTarget = {
+type RemovalContext = ControlContext & { readonly failovers: Pick<FailoverManager, "assess" | "promote"> };
+
+type RemovalTarget = {
   /** For messages, such as `agent "a1"`. */
   readonly subject: string;
   /** The working primaries that must be replaced first. */
@@ -24,7 +27,7 @@ export type RemovalTarget = {
   readonly affects: (node: NodeRecord) => boolean;
 };
 
-export function agentRemoval(context: ControlContext, agentId: string): RemovalTarget {
+function agentRemoval(context: ControlContext, agentId: string): RemovalTarget {
   const { replica, fleet } = context;
   const { state } = replica;
   const affects = (node: NodeRecord): boolean =>
@@ -40,7 +43,7 @@ export function agentRemoval(context: ControlContext, agentId: string): RemovalT
   return { subject: `agent "${agentId}"`, primaries, affects };
 }
 
-export function nodeRemoval(context: ControlContext, node: NodeRef): RemovalTarget {
+function nodeRemoval(context: ControlContext, node: NodeRef): RemovalTarget {
   const isNeeded =
     workingPrimary(context, node.cluster)?.addr === node.addr && hasReplica(context, node.cluster);
   return {
@@ -63,16 +66,15 @@ function hasReplica({ replica: { state } }: ControlContext, cluster: string): bo
 }
 
 /**
- * Switches over from the affected primaries, then calls `remove`. With `needsConfirmation` it only returns the plan,
- * unless no primary is affected.
+ * Switches over from the affected primaries. With `needsConfirmation` it only returns the plan.
  * @throws ClusterduckError CONFLICT if a switchover is impossible or fails and the request is not forced.
  */
-export async function removeAfterSwitchovers(
-  context: ControlContext,
-  removal: RemovalTarget,
-  request: { readonly isForced: boolean; readonly needsConfirmation: boolean; readonly by: string },
-  remove: () => Promise<number>,
-): Promise<{ index: bigint; switchovers: PlannedSwitchover[]; isConfirmationNeeded: boolean }> {
+export async function switchOverBeforeRemoval(
+  context: RemovalContext,
+  request: RemovalRequest,
+): Promise<PlannedSwitchover[]> {
+  const { target } = request;
+  const removal = "agentId" in target ? agentRemoval(context, target.agentId) : nodeRemoval(context, target);
   const refuseUnlessForced = ({ cluster, from, problem }: PlannedSwitchover): void => {
     if (problem === "" || request.isForced) return;
     const message = `Cannot remove ${removal.subject}: ${from} is the primary of cluster "${cluster}" and cannot be replaced: ${problem}`;
@@ -83,19 +85,18 @@ export async function removeAfterSwitchovers(
     removal.primaries.map((primary) => planSwitchover(context, removal, primary)),
   );
   plan.forEach(refuseUnlessForced);
-  if (request.needsConfirmation && plan.length > 0)
-    return { index: 0n, switchovers: plan, isConfirmationNeeded: true };
+  if (request.needsConfirmation) return plan;
   const switchovers: PlannedSwitchover[] = [];
   for (const planned of plan) {
     const outcome = planned.to === "" ? planned : await switchOver(context, planned, request.by);
     refuseUnlessForced(outcome);
     switchovers.push(outcome);
   }
-  return { index: BigInt(await remove()), switchovers, isConfirmationNeeded: false };
+  return switchovers;
 }
 
 async function planSwitchover(
-  { replica, failovers }: ControlContext,
+  { replica, failovers }: RemovalContext,
   { affects }: RemovalTarget,
   { cluster, addr: from }: NodeRef,
 ): Promise<PlannedSwitchover> {
@@ -116,7 +117,7 @@ async function planSwitchover(
 }
 
 async function switchOver(
-  context: ControlContext,
+  context: RemovalContext,
   planned: PlannedSwitchover,
   by: string,
 ): Promise<PlannedSwitchover> {

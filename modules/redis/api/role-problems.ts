@@ -1,17 +1,42 @@
+import { CLUSTER_TYPES, plansFailover } from "../../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { FENCE_CAUSE_TEXTS } from "../../../common/display/fence-text.js";
-import { nodeKey } from "../../../common/model/node.js";
 import { FENCE_ADDR } from "../../../common/redis/status.js";
+import { commaList } from "../../../common/text/name-list.js";
+import { isReporting } from "../../../coordinator/api/status/problems/replica-problems.js";
+import type { FailoverManager } from "../failover/failover-manager.js";
 import { fencedPrimary } from "../failover/reports/problems.js";
 import { currentPrimary, openFenceOf, primaryRecord } from "../../../coordinator/state/failover/primary.js";
-import type { NodeRecord } from "../../../coordinator/state/model.js";
-import type { ControlContext, Problem } from "../../../coordinator/api/context.js";
-import { roleAnomalyOf } from "../../../coordinator/api/status/role-anomaly.js";
+import type { ControlContext, Problem, ApiHooks } from "../../../coordinator/api/context.js";
+import type { Readiness } from "../readiness/readiness.js";
+import { checkLoginProblems } from "./login-problems.js";
+
+const LISTED_NAMES_MAX = 3;
+
+/** The status problems of Redis clusters. */
+export function redisProblemHooks(
+  failovers: Pick<FailoverManager, "problemsOf">,
+  readiness: Pick<Readiness, "problemsOf" | "uncheckedClusters">,
+): ApiHooks {
+  return {
+    problems: (context) => uncheckedFailoverProblems(context, readiness),
+    clusterProblems: ({ cluster, nodes, hasOutage }, context) => {
+      if (!CLUSTER_TYPES[cluster.type].hasFailover) return [];
+      const fences = fenceProblems(cluster, context);
+      return [
+        ...failoverProblems(cluster, failovers, hasOutage || fences.length > 0),
+        ...fences,
+        ...checkLoginProblems(cluster, nodes, context),
+        ...readinessProblems(cluster, readiness),
+      ];
+    },
+  };
+}
 
 /** Failovers that are waiting for an operator, with the reason and the options, and running backups. */
-export function failoverProblems(
+function failoverProblems(
   { name }: ClusterConfig,
-  { failovers }: ControlContext,
+  failovers: Pick<FailoverManager, "problemsOf">,
   hasOutage: boolean,
 ): Problem[] {
   return failovers
@@ -40,18 +65,37 @@ export function fenceProblems({ name }: ClusterConfig, { replica, knowledge }: C
   return [{ severity: "error", subject: `cluster ${name}`, message: message + reason, hint }];
 }
 
-/** Replicas that do not replicate directly from the primary. A failover would skip them. */
-export function replicaProblems(nodes: readonly NodeRecord[], context: ControlContext): Problem[] {
-  return nodes.flatMap((node): Problem[] => {
-    const anomaly = node.role === "replica" && isReporting(node) ? roleAnomalyOf(node, context) : null;
-    if (anomaly === null || anomaly.remedy === "") return [];
-    const message = `Misconfigured: it is a replica ${anomaly.text}`;
-    const hint = `If it does not belong to this cluster: duckctl nodes remove ${node.cluster} ${node.addr}. Otherwise attach it to the primary, which erases any data that the primary lacks: ${anomaly.remedy}`;
-    return [{ severity: "warning", subject: `node ${nodeKey(node)}`, message, hint }];
-  });
+/** Problems that would prevent an automatic failover. */
+function readinessProblems(
+  { name, failover }: ClusterConfig,
+  readiness: Pick<Readiness, "problemsOf">,
+): Problem[] {
+  if (!plansFailover(failover)) return [];
+  return readiness.problemsOf(name).map(({ message, hint }) => ({
+    severity: "warning",
+    subject: `cluster ${name}`,
+    message,
+    hint,
+    consequence: `For the full checklist, run duckctl failovers check ${name}`,
+  }));
 }
 
-/** The facts of any other node are from before it failed or its observers left. */
-function isReporting({ state }: NodeRecord): boolean {
-  return state === "healthy" || state === "degraded";
+/** Clusters whose failover checklist a new leader has not evaluated yet. */
+function uncheckedFailoverProblems(
+  { replica }: ControlContext,
+  readiness: Pick<Readiness, "uncheckedClusters">,
+): Problem[] {
+  // The state has only the clusters that the caller may see.
+  const names = readiness
+    .uncheckedClusters()
+    .filter((name) => Object.hasOwn(replica.state.config.value.clusters, name));
+  if (names.length === 0) return [];
+  return [
+    {
+      severity: "warning",
+      subject: "coordinators",
+      message: `The new leader has not checked yet whether ${commaList(names, LISTED_NAMES_MAX)} can fail over`,
+      hint: `Wait a few seconds, or check now: duckctl failovers check ${names[0]}`,
+    },
+  ];
 }

@@ -5,12 +5,12 @@ import type { LeaseRequest, LeaseResponse } from "../../../common/model/redis/le
 import type { NodeRef } from "../../../common/model/node.js";
 import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import type { ReplicatedLog } from "../../../coordinator/log/replicated-log.js";
-import type { Fleet } from "../../../coordinator/fleet/fleet.js";
 import type { Command } from "../../../coordinator/state/commands.js";
 import type { FailoverRecord } from "../../../coordinator/state/failover/model.js";
 import { currentPrimary, primaryRecord } from "../../../coordinator/state/failover/primary.js";
 import type { Requester } from "../../../coordinator/state/requests.js";
 import { clusterConfig } from "../../../coordinator/state/state.js";
+import type { RedisFleet } from "./redis-fleet.js";
 import { assess } from "./reports/assessment.js";
 import type { Assessment } from "./reports/assessment.js";
 import { knownLossBytes } from "./plan/candidates.js";
@@ -24,7 +24,7 @@ import { isServing } from "./plan/primary-health.js";
 import { failoverConflict } from "./reports/problems.js";
 import { Reconciler } from "./reconciler.js";
 import type { ReconcilerOptions } from "./reconciler.js";
-import { summarizeCheckedRoles, summarizeReplication } from "./reports/replication-summary.js";
+import { summarizeReplication } from "./reports/replication-summary.js";
 import type { ReplicationSummary } from "./reports/replication-summary.js";
 import { serverAt } from "./view.js";
 import type { FailoverAction, ClusterView, FailoverProblem, OperatorRequest } from "./view.js";
@@ -33,7 +33,7 @@ import { CyclePacer } from "./cycle-pacer.js";
 export type FailoverOptions = Omit<ReconcilerOptions, "cluster" | "leases" | "log" | "handover" | "pacer"> &
   Pick<LeaseRelayOptions, "relayLease"> & {
     readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership" | "transferLeadership">;
-    readonly fleet: Pick<Fleet, "lease" | "listen">;
+    readonly fleet: Pick<RedisFleet, "lease" | "listen">;
   };
 
 export type ResyncResult = { readonly primary: string; readonly keys: number; readonly isUnchanged: boolean };
@@ -153,8 +153,6 @@ export class FailoverManager {
 
   /** The current primary and the replicas that are in sync with it. Works in every mode, and changes nothing. */
   async replicationOf(cluster: string): Promise<ReplicationSummary> {
-    const { state } = this.#options.replica;
-    if (hasRoleCheck(clusterConfig(state, cluster))) return summarizeCheckedRoles(state, cluster);
     const view = await this.#reconcilerOf(cluster).inspect();
     return summarizeReplication(view, currentPrimary(this.#options.replica.state, cluster)?.node.addr);
   }

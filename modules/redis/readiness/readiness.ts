@@ -17,6 +17,8 @@ import { TokenBucket } from "../../../common/async/rate-limit.js";
 export type ReadinessOptions = Omit<MonitorOptions, "replica" | "signal"> & {
   readonly replica: Pick<Replica, "state" | "onApplied">;
   readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership">;
+  /** The coordinator has been running without Redis clusters, so no earlier leader has reported on them. */
+  readonly isLate?: boolean;
 };
 
 /** An inspection opens connections from every coordinator, so those after a mass failure must not compete with it. */
@@ -45,7 +47,7 @@ export class Readiness {
         if (command !== null && result.isAccepted) this.#onCommand(command);
       }),
     ];
-    this.#syncMonitors(true);
+    this.#syncMonitors(options.isLate !== true);
   }
 
   /** Evaluates a cluster now, with every probe. Status shows the result too. */

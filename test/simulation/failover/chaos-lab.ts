@@ -2,11 +2,13 @@
 import { nextTurn } from "../../../common/async/next-turn.js";
 import type { ControlContext } from "../../../coordinator/api/context.js";
 import { nodeProblems } from "../../../coordinator/api/status/problems/node-problems.js";
+import { redisProblemHooks } from "../../../modules/redis/api/role-problems.js";
 import { NO_PROBLEMS } from "../../chaos/history.js";
 import type { Lab, LabClient, Link, Run, StatusOutput } from "../../chaos/lab.js";
 import { play } from "../../chaos/play.js";
 import { LAYOUTS, SAVE_EVERY_MS, SETTINGS, programsOn, waitOf, zoneOf } from "../../chaos/schedule.js";
 import type { Host, Layout, Program, Schedule, Setup } from "../../chaos/schedule.js";
+import { runningModules } from "../../support/running-modules.js";
 import { seededRandom } from "../../support/seeded-random.js";
 import { VirtualClock } from "../../support/virtual-clock.js";
 import { SimulatedClient } from "./chaos-client.js";
@@ -227,8 +229,9 @@ class SimulatedLab implements Lab {
     const context = {
       replica: member.replica,
       clock: member.process,
-      failovers,
-      readiness: { problemsOf: () => [] },
+      modules: runningModules(
+        redisProblemHooks(failovers, { problemsOf: () => [], uncheckedClusters: () => [] }),
+      ),
       balancers: { balancers: () => [] },
       knowledge: {
         factsOf: () => ({}),

@@ -6,9 +6,7 @@ import { isHeld } from "../../../state/nodes/rotation.js";
 import { isActive } from "../../../state/state.js";
 import type { AppliedEntry } from "../../../replica/replica.js";
 import { quorumStatusOf } from "../../../members/health/tier-health.js";
-import { kubernetesConditions } from "../../../state/tier/conditions.js";
 import type { ControlContext } from "../../context.js";
-import { addFailoverMetrics } from "../../../../modules/redis/api/failover-metrics.js";
 import { gaugesIn, METRIC_PREFIX } from "./gauges.js";
 import { addMeasurementMetrics } from "./measurement-metrics.js";
 
@@ -27,8 +25,6 @@ export function createMetrics(context: ControlContext): Metrics {
   addAgentGauges(registry, context);
   addDeliveryGauges(registry, context);
   addEntryCounters(registry, context);
-  addFailoverMetrics(registry, context);
-  addKubernetesMetrics(registry, context);
   addMeasurementMetrics(registry, context);
   addCertificateGauge(registry, context);
   const help = "0 while the configuration file is rejected, otherwise 1";
@@ -144,11 +140,6 @@ function addAgentGauges(registry: Registry, context: ControlContext): void {
     for (const { id, selfDoubt } of fleet.sessions()) self.set({ observer: id }, selfDoubt.level);
     self.set({ observer: `coordinator:${context.coordinatorId}` }, context.schedule.selfDoubt().level);
   });
-  const refusedHelp = "Writes that an agent's read-only Consul API has refused since the agent started";
-  labelled("consul_refused_writes", refusedHelp, ["agent"], (self) => {
-    for (const { id, refusedWrites = null } of fleet.sessions())
-      if (refusedWrites !== null) self.set({ agent: id }, refusedWrites.count);
-  });
 }
 
 function addDeliveryGauges(registry: Registry, { balancers }: ControlContext): void {
@@ -168,16 +159,6 @@ function addDeliveryGauges(registry: Registry, { balancers }: ControlContext): v
     "Duration of a proxy's last configuration update in seconds",
     ({ durationMs }) => durationMs / 1000,
   );
-}
-
-function addKubernetesMetrics(registry: Registry, { replica }: ControlContext): void {
-  const help =
-    "Kubernetes objects that the leader cannot read or update; error: a primary Service may be misrouted";
-  gaugesIn(registry).labelled("kubernetes_problems", help, ["level"], (self) => {
-    const conditions = kubernetesConditions(replica.state);
-    for (const level of ["warning", "error"])
-      self.set({ level }, conditions.filter(({ severity }) => severity === level).length);
-  });
 }
 
 function addCertificateGauge(registry: Registry, { tls }: ControlContext): void {

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { poolConfigEffects } from "../../../../modules/pools/config-effects.js";
 import { nodeRecord } from "../../../../test/support/fake-replica.js";
 import type { BalancerSyncStatus } from "../../../deliver/sync-status.js";
 import type { PoolServerRecord } from "../../../state/model.js";
@@ -14,7 +15,7 @@ test("a long plan names the primary first, and the pool servers and proxies that
   const server = { id: "cache-1", cluster: "cache", phase: "serving" } as PoolServerRecord;
   const proxies = ["a1", "a2"].map((target) => ({ target, health: { connections: 7 } }));
 
-  const effects = configEffectsOf({
+  const preview = {
     before: {
       ...emptyState(),
       nodes: new Map(nodes.map((node) => [`cache/${node.addr}`, node])),
@@ -24,7 +25,8 @@ test("a long plan names the primary first, and the pool servers and proxies that
     admitted: [],
     evicted: [],
     balancers: [{ name: "edge", proxies } as unknown as BalancerSyncStatus],
-  });
+  };
+  const effects = configEffectsOf(preview, poolConfigEffects(preview));
 
   assert.equal(effects[0], "node cache/10.0.0.9:6379 is removed: primary, healthy, in rotation");
   assert.deepEqual(effects.slice(-3), [

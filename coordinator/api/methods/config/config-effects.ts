@@ -1,18 +1,15 @@
 /** What a configuration does to the running installation, which a comparison of two files cannot show. */
 import type { ConfigChange } from "../../../../common/config/diff.js";
 import { formatPath } from "../../../../common/config/problems/problem.js";
-import type { ClusterConfig } from "../../../../common/config/schema/cluster.js";
 import { groupBy } from "../../../../common/group-by.js";
 import { nodeKey } from "../../../../common/model/node.js";
 import type { NodeRef } from "../../../../common/model/node.js";
 import { commaList } from "../../../../common/text/name-list.js";
 import { counted } from "../../../../common/text/plural.js";
-import { removableServers } from "../../../../modules/pools/plan.js";
 import type { BalancerSyncStatus } from "../../../deliver/sync-status.js";
 import type { DeclarationEffects } from "../../../fleet/declarations.js";
 import type { NodeRecord, StateView } from "../../../state/model.js";
-import { poolCapacity } from "../../../state/nodes/pool-servers.js";
-import { clusterConfig, clusterNodes, isActive } from "../../../state/state.js";
+import { clusterNodes, isActive } from "../../../state/state.js";
 
 export type ConfigPreview = DeclarationEffects & {
   readonly before: StateView;
@@ -24,7 +21,7 @@ export type ConfigPreview = DeclarationEffects & {
 const NODES_SHOWN = 8;
 
 /** One sentence per effect, without a final period. */
-export function configEffectsOf(preview: ConfigPreview): string[] {
+export function configEffectsOf(preview: ConfigPreview, ofModules: readonly string[]): string[] {
   return [
     ...removalEffects(preview),
     ...overlapEffects(preview),
@@ -33,10 +30,7 @@ export function configEffectsOf(preview: ConfigPreview): string[] {
       "added by agents",
       (node) => `is added: agent ${node.agentId} declares it`,
     ),
-    ...poolEffects(preview),
-    ...Object.values(preview.after.config.value.clusters).flatMap((cluster) =>
-      resizeEffects(preview, cluster),
-    ),
+    ...ofModules,
     ...balancerEffects(preview),
   ];
 }
@@ -86,38 +80,6 @@ function configuredNodes({ config }: StateView): ReadonlyMap<string, NodeRef> {
     listed.map(({ addr }) => ({ cluster: name, addr })),
   );
   return new Map(nodes.map((node) => [nodeKey(node), node]));
-}
-
-function poolEffects({ before, after }: ConfigPreview): string[] {
-  const orphans = [...before.poolServers.values()].filter(
-    ({ cluster, phase }) =>
-      phase !== "stopping" && phase !== "failed" && clusterConfig(after, cluster)?.pool === undefined,
-  );
-  return [...groupBy(orphans, ({ cluster }) => cluster)].map(
-    ([cluster, servers]) => `cluster ${cluster} stops its ${counted(servers.length, "pool server")}`,
-  );
-}
-
-/** What the pool does to reach a changed size. Its sizes count the other nodes of the cluster too. */
-function resizeEffects({ before, after }: ConfigPreview, cluster: ClusterConfig): string[] {
-  const { name, pool, minActiveNodes, minSpareNodes } = cluster;
-  if (pool === undefined) return [];
-  const { servers, have, spare, wanted } = poolCapacity(after, cluster);
-  const former = clusterConfig(before, name);
-  const isSameSize = former?.minActiveNodes === minActiveNodes && former.minSpareNodes === minSpareNodes;
-  if (isSameSize && former.pool !== undefined && poolCapacity(before, former).have === have) return [];
-  if (have < wanted) return [`cluster ${name} needs ${counted(wanted - have, "more pool server")}`];
-  const removable = removableServers(servers, clusterNodes(after, name)).length;
-  const stopped = Math.min(have - wanted, removable);
-  const parked = Math.min(have - spare - minActiveNodes, minSpareNodes - spare, removable - stopped);
-  return [
-    ...(stopped > 0
-      ? [`cluster ${name} stops ${stopped} of its ${counted(servers.length, "pool server")}`]
-      : []),
-    ...(parked > 0
-      ? [`cluster ${name} takes ${counted(parked, "pool server")} out of rotation, as spare capacity`]
-      : []),
-  ];
 }
 
 function balancerEffects({ after, balancers }: ConfigPreview): string[] {

@@ -126,6 +126,8 @@ async function apply(
   const changes = diffConfig(before.value, replicated);
   assertNoNewConflicts(replicated, before.value);
   await validateModules(context, replicated);
+  // The plan includes the effects on a module that only the new configuration needs.
+  await context.modules.startForState({ ...replica.state, config: { ...before, value: replicated } });
   const command = {
     type: "applyConfig",
     config: replicated,
@@ -163,7 +165,10 @@ function planOf(
       ...configChangeView(change),
       summary: clusterSummary(change, preview),
     })),
-    effects: configEffectsOf(preview),
+    effects: configEffectsOf(
+      preview,
+      context.modules.running.flatMap(({ configEffects }) => configEffects?.(preview) ?? []),
+    ),
     losses: [...configLossesOf(before, after.config.value)],
     risks: configRisksOf(before, after.config.value, declared.evicted),
     balancers: balancerChanges(before, after, withRendered).map((change) => ({

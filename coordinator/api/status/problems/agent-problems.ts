@@ -1,6 +1,5 @@
 /** The problems of agents. A report counts only while its agent is connected, because nothing else would withdraw it. */
 import { groupBy } from "../../../../common/group-by.js";
-import { refusedWritesWarning } from "../../../../modules/discovery/consul/refused-writes-warning.js";
 import { describeObstacle } from "../../../fleet/declaration-rules.js";
 import { counted } from "../../../../common/text/plural.js";
 import type { AgentRecord } from "../../../state/model.js";
@@ -40,13 +39,5 @@ export function pendingNodeProblems({ replica, fleet, declarations }: ControlCon
       subject: `agent ${id}`,
       ...describeObstacle(replica.state, obstacle, session, nodes),
     }));
-  });
-}
-
-/** Reports clients that try to register through an agent's Consul API. They may not report the refusal themselves. */
-export function consulProblems({ fleet, clock }: ControlContext): Problem[] {
-  return fleet.sessions().flatMap(({ id, isConnected, refusedWrites = null }): Problem[] => {
-    const warning = isConnected ? refusedWritesWarning(refusedWrites, clock.monotonicMs()) : null;
-    return warning === null ? [] : [{ severity: "warning", subject: `agent ${id}`, ...warning }];
   });
 }

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { summarizeCheckedRoles } from "../../../../modules/restart/checked-roles.js";
 import { ALL_WELL, ScriptedRestart } from "../../../../test/support/scripted-restart.js";
 import { ScriptedState } from "../../../../test/support/scripted-state.js";
-import { summarizeCheckedRoles } from "../../../../modules/redis/failover/reports/replication-summary.js";
 import { placeNodesByRole } from "../../../render/by-role.js";
 import { clusterAvailability } from "../../../state/availability/status.js";
 import { clusterNodes } from "../../../state/state.js";

@@ -1,5 +1,4 @@
-/** Host drains and rolling restarts that cannot continue. */
-import { clusterNodes } from "../../../state/state.js";
+/** Host drains that cannot continue. */
 import type { ControlContext, Problem } from "../../context.js";
 import { sinceField } from "../since-field.js";
 
@@ -17,16 +16,4 @@ export function drainProblems({ replica }: ControlContext): Problem[] {
           },
     ),
   );
-}
-
-export function restartProblems({ replica }: ControlContext): Problem[] {
-  return [...replica.state.restarts.values()]
-    .filter(({ status }) => status === "stopped")
-    .map(({ cluster, problem }) => ({
-      severity: "warning",
-      subject: `cluster ${cluster}`,
-      message: `The rolling restart stopped: ${problem}`,
-      hint: `Fix the cause and run duckctl restarts resume ${cluster}, or run duckctl restarts cancel ${cluster}`,
-      consequence: `${clusterNodes(replica.state, cluster).every(({ state }) => state === "healthy") ? "All nodes are healthy now. " : ""}The remaining nodes are not restarted`,
-    }));
 }

@@ -2,25 +2,20 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 
 import { groupBy } from "../../../../common/group-by.js";
 import { formatCause } from "../../../../common/display/cause-text.js";
-import { CLUSTER_TYPES, hasRoleCheck, plansFailover } from "../../../../common/config/cluster-types.js";
+import { hasRoleCheck } from "../../../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../../../common/config/schema/cluster.js";
 import { counted } from "../../../../common/text/plural.js";
 import type { BallotEvidence } from "../../../../common/model/decision.js";
 import type { CheckReason } from "../../../../common/model/observation.js";
 import type { NodeRecord } from "../../../state/model.js";
 import { isHeld } from "../../../state/nodes/rotation.js";
-import { heldStateOf, isActive, nodeCounts } from "../../../state/state.js";
+import { heldStateOf, isActive, nodeCounts, sparesMissing } from "../../../state/state.js";
 import { checkedRoleProblems } from "./checked-role-problems.js";
 import { consequenceOfState } from "../consequences.js";
 import type { ControlContext, Problem } from "../../context.js";
-import { checkLoginProblems } from "../../../../modules/redis/api/login-problems.js";
-import {
-  failoverProblems,
-  fenceProblems,
-  replicaProblems,
-} from "../../../../modules/redis/api/role-problems.js";
 import { listAddresses, outageProblemsOf, splitBrainProblems } from "./outage-problems.js";
 import { rotationReasonText } from "../rotation-text.js";
+import { replicaProblems } from "./replica-problems.js";
 import { unconfirmedNodeProblems } from "./unobserved-problems.js";
 import { currentCauseOf } from "../../views/node.js";
 
@@ -43,16 +38,12 @@ export function nodeProblems(context: ControlContext): Problem[] {
     if (nodes.length === 0) return needed.has(cluster.name) ? [emptyProblem(cluster)] : [];
     const inUse = nodes.filter((node) => node.overlay === null);
     const outages = outageProblemsOf(cluster, nodes, context);
-    const { hasFailover } = CLUSTER_TYPES[cluster.type];
-    const fences = hasFailover ? fenceProblems(cluster, context) : [];
+    const subject = { cluster, nodes: inUse, hasOutage: outages.length > 0 };
     return [
       ...outages,
-      ...(hasFailover ? failoverProblems(cluster, context, outages.length + fences.length > 0) : []),
-      ...fences,
+      ...context.modules.running.flatMap(({ clusterProblems }) => clusterProblems?.(subject, context) ?? []),
       ...(cluster.failover === "auto" ? [] : splitBrainProblems(cluster, inUse)),
       ...(hasRoleCheck(cluster) ? checkedRoleProblems(context.replica.state, cluster.name) : []),
-      ...checkLoginProblems(cluster, inUse, context),
-      ...readinessProblems(cluster, context),
       ...replicaProblems(inUse, context),
       ...heldProblems(nodes, context),
       ...stateProblems(inUse, context),
@@ -63,16 +54,16 @@ export function nodeProblems(context: ControlContext): Problem[] {
   });
 }
 
-/** Problems that would prevent an automatic failover. */
-function readinessProblems({ name, failover }: ClusterConfig, { readiness }: ControlContext): Problem[] {
-  if (!plansFailover(failover)) return [];
-  return readiness.problemsOf(name).map(({ message, hint }) => ({
-    severity: "warning",
-    subject: `cluster ${name}`,
-    message,
-    hint,
-    consequence: `For the full checklist, run duckctl failovers check ${name}`,
-  }));
+/** Clusters with too few spare nodes. A pool starts its own, and reports on that. */
+export function spareProblems({ replica: { state } }: ControlContext): Problem[] {
+  return Object.values(state.config.value.clusters).flatMap(({ name, pool, minSpareNodes }): Problem[] => {
+    if (pool !== undefined) return [];
+    const lacking = sparesMissing(state, name);
+    if (lacking === 0) return [];
+    const message = `The cluster has ${minSpareNodes - lacking} of ${counted(minSpareNodes, "required spare node")}`;
+    const hint = `Add a node: duckctl nodes add ${name} ADDRESS. Then hold it in reserve: duckctl nodes spare ${name} ADDRESS`;
+    return [{ severity: "warning", subject: `cluster ${name}`, message, hint }];
+  });
 }
 
 function emptyProblem({ name }: ClusterConfig): Problem {

@@ -6,6 +6,7 @@ import { clusterOf, nodeOf, triggerOf } from "../../../../test/support/cluster-c
 import { fakeReplica, nodeRecord } from "../../../../test/support/fake-replica.js";
 import { haproxyConfig } from "../../../../test/support/haproxy-views.js";
 import { IncidentTier } from "../../../../test/support/incident-tier.js";
+import { runningModules } from "../../../../test/support/running-modules.js";
 import { ScriptedState } from "../../../../test/support/scripted-state.js";
 import { VirtualClock } from "../../../../test/support/virtual-clock.js";
 import { poolChores } from "../../../../modules/pools/plan.js";
@@ -72,6 +73,7 @@ test("an empty cluster is a problem unless its load balancer may be empty", () =
     const context = {
       replica,
       clock: new VirtualClock(),
+      modules: runningModules(),
       knowledge: { currentEvidenceOf: () => [], warningsOf: () => [], doubtOf: () => null },
     };
     return nodeProblems(context as unknown as ControlContext).map(({ hint }) => hint);

@@ -1,22 +1,18 @@
-import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-
 import { ABSTAIN_LEVEL } from "../../../../common/model/assignment.js";
 import type { Schedule } from "../../../../agent/checks/schedule.js";
 import type { ObservedProblem } from "../../../members/health/tier-health.js";
-import { kubernetesConditions } from "../../../state/tier/conditions.js";
 import type { ControlContext, Problem } from "../../context.js";
 import { balancerProblems, conflictProblems, rollbackProblems } from "./balancer-problems.js";
 import { ownCertificateProblems, peerCertificateProblems } from "./certificate-problems.js";
-import { drainProblems, restartProblems } from "./maintenance-problems.js";
+import { drainProblems } from "./maintenance-problems.js";
 import { mergeProblems } from "./merge-problems.js";
 import { movedHostProblems } from "./moved-hosts.js";
-import { nodeProblems } from "./node-problems.js";
-import { poolProblems } from "../../../../modules/pools/pool-text.js";
+import { nodeProblems, spareProblems } from "./node-problems.js";
 import { sinceField } from "../since-field.js";
 import { uncheckableNodeProblems } from "./uncheckable-nodes.js";
-import { uncheckedFailoverProblems, unreportedProblems } from "./unobserved-problems.js";
+import { unreportedProblems } from "./unobserved-problems.js";
 import { sourceProblems } from "./source-problems.js";
-import { agentProblems, consulProblems, pendingNodeProblems } from "./agent-problems.js";
+import { agentProblems, pendingNodeProblems } from "./agent-problems.js";
 import { leadershipProblems, memberProblems, refusedPeerProblems } from "./coordinator-problems.js";
 import { resendProblems, runProblems } from "./trigger-problems.js";
 
@@ -29,19 +25,16 @@ export function statusProblemsOf(context: ControlContext): Problem[] {
     ...uncheckableNodeProblems(context),
     ...nodeProblems(context),
     ...context.balancers.balancers().flatMap((status) => balancerProblems(status, context)),
-    ...kubernetesProblems(context),
     ...conflictProblems(context),
     ...rollbackProblems(context),
     ...agentProblems(context),
     ...unreportedProblems(context),
-    ...uncheckedFailoverProblems(context),
     ...movedHostProblems(context),
     ...drainProblems(context),
-    ...restartProblems(context),
     ...pendingNodeProblems(context),
     ...sourceProblems(context),
-    ...consulProblems(context),
-    ...poolProblems(context),
+    ...context.modules.running.flatMap((module) => module.problems?.(context) ?? []),
+    ...spareProblems(context),
     ...runProblems(context),
     ...resendProblems(context),
     ...context.fleet
@@ -103,18 +96,4 @@ function overloadProblems(
       consequence: "It cannot detect nodes that hang; responses and refused connections still count",
     },
   ];
-}
-
-/** The Kubernetes objects that the leader cannot read or update. */
-function kubernetesProblems({ replica }: ControlContext): Problem[] {
-  return kubernetesConditions(replica.state).map(
-    ({ severity, object, message, consequence, hint, sinceMs }) => ({
-      severity,
-      subject: object,
-      message,
-      consequence,
-      hint,
-      since: timestampFromMs(sinceMs),
-    }),
-  );
 }

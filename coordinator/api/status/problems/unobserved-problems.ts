@@ -68,20 +68,3 @@ export function unreportedProblems({ log, tier, fleet, replica }: ControlContext
       hint: "Wait a few seconds. If this lasts, read the log on those hosts",
     }));
 }
-
-/** Clusters whose failover checklist a new leader has not evaluated yet. */
-export function uncheckedFailoverProblems({ readiness, replica }: ControlContext): Problem[] {
-  // The state has only the clusters that the caller may see.
-  const names = readiness
-    .uncheckedClusters()
-    .filter((name) => Object.hasOwn(replica.state.config.value.clusters, name));
-  if (names.length === 0) return [];
-  return [
-    {
-      severity: "warning",
-      subject: "coordinators",
-      message: `The new leader has not checked yet whether ${commaList(names, LISTED_NAMES_MAX)} can fail over`,
-      hint: `Wait a few seconds, or check now: duckctl failovers check ${names[0]}`,
-    },
-  ];
-}

@@ -7,8 +7,8 @@ import { nodeKey } from "../../../../common/model/node.js";
 import { atEnd, temporaryFolder } from "../../../../test/support/at-end.js";
 import { aBackupOrder } from "../../../../test/support/backup-order.js";
 import { VirtualClock } from "../../../../test/support/virtual-clock.js";
-import type { FleetListener } from "../../../../coordinator/fleet/fleet.js";
 import type { StateView } from "../../../../coordinator/state/model.js";
+import type { RedisFleetListener } from "../redis-fleet.js";
 import { BackupDispatcher } from "./backups.js";
 
 /** Where a backup runs after `elapsedMs`. Its agent is known only from the committed state. */
@@ -26,7 +26,7 @@ async function hostAfter(
     agents,
     config: { value: { clusters: {} } },
   } as unknown as StateView;
-  let listener: FleetListener = {};
+  let listener: RedisFleetListener = {};
   const dispatcher = new BackupDispatcher({
     coordinatorId: "c1",
     dataDir: await temporaryFolder(t),

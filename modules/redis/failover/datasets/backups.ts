@@ -8,12 +8,12 @@ import { isBackupRunning } from "../../../../common/model/redis/backup.js";
 import type { BackupProgress, BackupState, DatasetOrder } from "../../../../common/model/redis/backup.js";
 import { TIMING } from "../../../../common/model/redis/failover-timing.js";
 import { BackupQueue } from "../../backup/backup-queue.js";
-import type { FleetServer } from "../../../../coordinator/fleet/agent-streams.js";
 import type { Replica } from "../../../../coordinator/replica/replica.js";
 import { knownAgentOf } from "../../../../coordinator/state/agents/agents.js";
 import { allows } from "../../../../coordinator/state/features.js";
 import type { DatasetBackup } from "../../../../coordinator/state/failover/model.js";
 import { clusterConfig } from "../../../../coordinator/state/state.js";
+import type { RedisFleet } from "../redis-fleet.js";
 
 type BackupHost = Pick<DatasetBackup, "coordinator" | "agent">;
 
@@ -31,7 +31,7 @@ type BackupDispatcherOptions = {
   readonly coordinatorId: string;
   readonly dataDir: string;
   readonly replica: Pick<Replica, "state">;
-  readonly fleet: Pick<FleetServer, "localAgentOf" | "backUp" | "listen">;
+  readonly fleet: Pick<RedisFleet, "localAgentOf" | "backUp" | "listen">;
   readonly clock: Clock;
   readonly logger: Logger;
 };

@@ -8,9 +8,9 @@ import { decodeFences, encodeFences } from "../../wire/fences.js";
 import { FencesSchema } from "../../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { SCRIPT_START_MS, ScriptedState } from "../../../../test/support/scripted-state.js";
 import { VirtualClock } from "../../../../test/support/virtual-clock.js";
-import type { FleetListener } from "../../../../coordinator/fleet/fleet.js";
 import { openFenceOf } from "../../../../coordinator/state/failover/primary.js";
 import { FEATURE_LEVEL, SINCE } from "../../../../coordinator/state/features.js";
+import type { RedisFleetListener } from "../redis-fleet.js";
 import { FenceRecorder } from "./fence-recorder.js";
 
 const NODE = { cluster: "cache", addr: "p:1" };
@@ -30,7 +30,7 @@ async function start(level = FEATURE_LEVEL) {
   const clock = new VirtualClock();
   clock.stepWall(SCRIPT_START_MS - clock.wallMs());
   await clock.advance(60_000);
-  let listener: FleetListener = {};
+  let listener: RedisFleetListener = {};
   const recorder = new FenceRecorder({
     replica: {
       state,

@@ -6,16 +6,16 @@ import type { Logger } from "../../../../common/logging/logger.js";
 import type { FenceBatch, FenceReceipt, LoggedFence } from "../../../../common/model/redis/fence.js";
 import { nodeKey } from "../../../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../../../common/model/node.js";
-import type { Fleet } from "../../../../coordinator/fleet/fleet.js";
 import type { Replica } from "../../../../coordinator/replica/replica.js";
 import { failoverInProgress } from "../../../../coordinator/state/failover/failovers.js";
 import { currentPrimary, isOpenFence } from "../../../../coordinator/state/failover/primary.js";
 import { allows } from "../../../../coordinator/state/features.js";
 import { groupBy } from "../../../../common/group-by.js";
+import type { RedisFleet } from "../redis-fleet.js";
 
 type FenceRecorderOptions = {
   readonly replica: Pick<Replica, "state" | "propose">;
-  readonly fleet: Pick<Fleet, "listen" | "localAgentOf">;
+  readonly fleet: Pick<RedisFleet, "listen" | "localAgentOf">;
   readonly isLeader: () => boolean;
   /** Runs the health checks of these nodes now. */
   readonly checkNow: (nodes: readonly NodeRef[]) => void;

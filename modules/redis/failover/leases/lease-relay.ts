@@ -1,11 +1,11 @@
 /** On a follower, passes on the lease requests of agents that do not reach the leader, and returns its responses. */
 import type { LeaseRequest, LeaseResponse } from "../../../../common/model/redis/lease.js";
-import type { Fleet } from "../../../../coordinator/fleet/fleet.js";
 import type { ReplicatedLog } from "../../../../coordinator/log/replicated-log.js";
+import type { RedisFleet } from "../redis-fleet.js";
 
 export type LeaseRelayOptions = {
   readonly log: Pick<ReplicatedLog, "leadership">;
-  readonly fleet: Pick<Fleet, "lease" | "listen">;
+  readonly fleet: Pick<RedisFleet, "lease" | "listen">;
   /** Resolves to the leader's response, or to null if it has none. Rejects if the leader is unreachable or too old. */
   readonly relayLease: (
     leaderId: string,

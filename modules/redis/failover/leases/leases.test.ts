@@ -5,9 +5,9 @@ import type { FencingState } from "../../../../common/model/redis/lease.js";
 import { nodeKey } from "../../../../common/model/node.js";
 import type { NodeRef } from "../../../../common/model/node.js";
 import { VirtualClock } from "../../../../test/support/virtual-clock.js";
-import type { FleetListener } from "../../../../coordinator/fleet/fleet.js";
 import type { Replica } from "../../../../coordinator/replica/replica.js";
 import { FEATURE_LEVEL } from "../../../../coordinator/state/features.js";
+import type { RedisFleetListener } from "../redis-fleet.js";
 import { Leases } from "./leases.js";
 
 const nodeAt = (addr: string): NodeRef => ({ cluster: "cache", addr });
@@ -19,7 +19,7 @@ function leasesOf(
   isLeader = false,
 ) {
   const granted: NodeRef[] = [];
-  const listeners: FleetListener[] = [];
+  const listeners: RedisFleetListener[] = [];
   const state = {
     featureLevel: { level: FEATURE_LEVEL, version: "" },
     config: { value: { clusters: {} } },

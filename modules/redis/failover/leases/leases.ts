@@ -16,7 +16,6 @@ import type {
 } from "../../../../common/model/redis/lease.js";
 import { nodeKey } from "../../../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../../../common/model/node.js";
-import type { Fleet } from "../../../../coordinator/fleet/fleet.js";
 import type { ReplicatedLog } from "../../../../coordinator/log/replicated-log.js";
 import type { Replica } from "../../../../coordinator/replica/replica.js";
 import { failoverInProgress } from "../../../../coordinator/state/failover/failovers.js";
@@ -26,6 +25,7 @@ import {
   primaryRecord,
 } from "../../../../coordinator/state/failover/primary.js";
 import { allows } from "../../../../coordinator/state/features.js";
+import type { RedisFleet } from "../redis-fleet.js";
 import { AgentReports, isFreshAt } from "./agent-reports.js";
 import type { AgentReport } from "./agent-reports.js";
 import { leaseMsOf, takeoverObjection } from "./lease-terms.js";
@@ -35,7 +35,7 @@ import type { AgentView } from "../view.js";
 export type LeaseOptions = {
   readonly replica: Pick<Replica, "state" | "readBarrier">;
   readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership">;
-  readonly fleet: Pick<Fleet, "lease" | "listen">;
+  readonly fleet: Pick<RedisFleet, "lease" | "listen">;
   readonly clock: Clock;
   /** Called when an agent reports something that may change the plan for a cluster. */
   readonly onChange: (cluster: string) => void;

@@ -1,7 +1,4 @@
 /** Which node is the primary, and which replicas are in sync with it. Pure. */
-import { currentPrimary } from "../../../../coordinator/state/failover/primary.js";
-import type { StateView } from "../../../../coordinator/state/model.js";
-import { clusterNodes } from "../../../../coordinator/state/state.js";
 import { isServing } from "../plan/primary-health.js";
 import { isLive, serverAt } from "../view.js";
 import type { ClusterView, LiveServer } from "../view.js";
@@ -24,15 +21,6 @@ export function summarizeReplication(view: ClusterView, primaryAddr: string | un
     return { primary: null, inSync: [], hasReplicas };
   const inSync = live.filter((server) => isInSync(view, server, primary)).map(({ addr }) => addr);
   return { primary: primary.addr, inSync, hasReplicas };
-}
-
-/** For a cluster that has a check with `roles`. The check decides how far behind a replica may be. */
-export function summarizeCheckedRoles(state: StateView, cluster: string): ReplicationSummary {
-  const primary = currentPrimary(state, cluster);
-  const inSync = clusterNodes(state, cluster)
-    .filter((node) => node.role === "replica" && node.state === "healthy")
-    .map(({ addr }) => addr);
-  return { primary: primary?.isServing === true ? primary.node.addr : null, inSync, hasReplicas: true };
 }
 
 function isInSync(view: ClusterView, { addr, status }: LiveServer, primary: LiveServer): boolean {

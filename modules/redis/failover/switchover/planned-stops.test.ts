@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as settle } from "node:timers/promises";
 
-import type { FleetListener } from "../../../../coordinator/fleet/fleet.js";
+import type { RedisFleetListener } from "../redis-fleet.js";
 import { servePlannedStops } from "./planned-stops.js";
 
 test("only the leader switches over, only for the node's own agent, and once for repeated requests", async () => {
-  let listener: FleetListener = {};
+  let listener: RedisFleetListener = {};
   let isLeader = false;
   const [calls, outcomes]: [string[], string[]] = [[], []];
   servePlannedStops({

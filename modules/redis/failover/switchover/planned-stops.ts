@@ -3,11 +3,11 @@ import { ClusterduckError, hasCode, messageOf } from "../../../../common/errors.
 import { nodeKey } from "../../../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../../../common/model/node.js";
 import type { SwitchoverResponse } from "../../../../common/model/redis/switchover.js";
-import type { Fleet } from "../../../../coordinator/fleet/fleet.js";
 import type { FailoverManager } from "../failover-manager.js";
+import type { RedisFleet } from "../redis-fleet.js";
 
 type PlannedStopOptions = {
-  readonly fleet: Pick<Fleet, "listen" | "localAgentOf">;
+  readonly fleet: Pick<RedisFleet, "listen" | "localAgentOf">;
   readonly failovers: Pick<FailoverManager, "switchOverFrom">;
   /** The servers that are known to stop together with this one. */
   readonly stoppingWith: (node: NodeRef) => Promise<readonly string[]>;

@@ -1,12 +1,13 @@
+import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { Clock } from "../../../../common/async/clock.js";
 import { repeatEvery } from "../../../../common/async/repeat.js";
 import { CLUSTER_TYPES } from "../../../../common/config/cluster-types.js";
 import { majorityOf } from "../../../../common/model/majority.js";
 import { nodeKey } from "../../../../common/model/node.js";
+import type { PrimariesSchema } from "../../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { KnownClusters } from "../known-clusters.js";
 import { encodePrimaries } from "../wire.js";
 import type { DecisionLoop } from "../../../../coordinator/decide/loop/decision-loop.js";
-import type { PrimariesSource } from "../../../../coordinator/fleet/agent-publisher.js";
 import type { ReplicatedLog } from "../../../../coordinator/log/replicated-log.js";
 import type { OwnIdentity } from "../../../../coordinator/members/identity.js";
 import type { Replica } from "../../../../coordinator/replica/replica.js";
@@ -105,6 +106,12 @@ export class RedisClusters {
 
 /** How often agents get offsets and reply times. Sentinel itself refreshes offsets every 10 s. */
 const PROGRESS_EVERY_MS = 5_000;
+
+export interface PrimariesSource {
+  readonly current: () => MessageInitShape<typeof PrimariesSchema>;
+  /** Calls `listener` when the primaries change or can be sent again. The returned function unsubscribes. */
+  readonly onChange: (listener: () => void) => () => void;
+}
 
 /** The state that is streamed to agents, so that they can serve Sentinel clients. */
 export function primariesSource(options: {

@@ -1,0 +1,6 @@
+import type { DaemonProgram } from "../../common/daemon/command-line.js";
+import { coordinatorDaemon } from "../../coordinator/main/daemon.js";
+
+export const COORDINATOR_DAEMON: DaemonProgram = coordinatorDaemon({
+  coordinator: async () => (await import("./coordinator-modules.js")).COORDINATOR_MODULES,
+});

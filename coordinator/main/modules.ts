@@ -1,0 +1,80 @@
+import type { Closers } from "../../common/async/closers.js";
+import { ModuleSet } from "../../common/daemon/module-set.js";
+import { hasCode } from "../../common/errors.js";
+import type { ApiModules } from "../api/context.js";
+import type { InboundMessage, LinkModules } from "../fleet/agent-link.js";
+import type { FleetServer } from "../fleet/agent-streams.js";
+import type { CoordinatorCore, CoordinatorHooks, CoordinatorModule } from "../module.js";
+import type { StateView } from "../state/model.js";
+import type { CoordinatorOptions } from "./options.js";
+
+import assert from "node:assert/strict";
+
+/** Starts each module when the configuration, the state or an agent first needs it. */
+export class CoordinatorModules implements LinkModules, ApiModules {
+  readonly list: readonly CoordinatorModule[];
+  isOpen = false;
+  readonly #set: ModuleSet<CoordinatorCore, CoordinatorHooks>;
+  readonly #onFailure: (error: unknown) => void;
+  #core: (CoordinatorCore & { readonly fleet: Pick<FleetServer, "attach"> }) | null = null;
+  #waiting: readonly CoordinatorModule[];
+
+  constructor({ modules, logger, onFailure }: Pick<CoordinatorOptions, "modules" | "logger" | "onFailure">) {
+    this.list = modules;
+    this.#waiting = modules;
+    this.#onFailure = onFailure;
+    this.#set = new ModuleSet(
+      modules,
+      () => this.core,
+      (hooks, name) => {
+        this.#waiting = this.#waiting.filter((module) => module.name !== name);
+        this.#core?.fleet.attach(hooks);
+        logger.debug("module.started", { module: name });
+      },
+    );
+  }
+
+  get core(): CoordinatorCore {
+    assert(this.#core !== null, "modules start after the core");
+    return this.#core;
+  }
+
+  get running(): readonly CoordinatorHooks[] {
+    return this.#set.running;
+  }
+
+  readonly get: CoordinatorCore["modules"]["get"] = (module) => this.#set.get(module);
+  readonly start: CoordinatorCore["modules"]["start"] = (module) => this.#set.start(module);
+
+  /** Starts the modules that are needed now, and from then on follows the state. */
+  async open(
+    core: CoordinatorCore & { readonly fleet: Pick<FleetServer, "attach"> },
+    closers: Closers,
+  ): Promise<void> {
+    const { replica } = core;
+    this.#core = core;
+    closers.own(this.#set);
+    // A coordinator that cannot run a configured module must not stay the leader.
+    const follow = (): void =>
+      void this.startForState(replica.state)?.catch((thrown: unknown) => {
+        if (!hasCode(thrown, "STOPPING")) this.#onFailure(thrown);
+      });
+    closers.add(replica.onApplied(follow));
+    closers.add(replica.onReplaced(follow));
+    await this.startForState(replica.state);
+    this.isOpen = true;
+  }
+
+  startForState(state: StateView): Promise<unknown> | null {
+    return this.#startWhere(({ isNeeded }) => isNeeded?.(state, this.core.config));
+  }
+
+  startForMessage(message: InboundMessage): Promise<unknown> | null {
+    return this.#startWhere(({ isNeededBy }) => isNeededBy?.(message));
+  }
+
+  #startWhere(isNeeded: (module: CoordinatorModule) => boolean | undefined): Promise<unknown> | null {
+    const needed = this.#waiting.filter(isNeeded);
+    return needed.length === 0 ? null : Promise.all(needed.map((module) => this.start(module)));
+  }
+}

@@ -1,0 +1,81 @@
+import { create } from "@bufbuild/protobuf";
+import type { Closers } from "../../../../common/async/closers.js";
+import { localAddresses } from "../../../../common/net/host-identity.js";
+import { isLoopbackHost } from "../../../../common/net/loopback.js";
+import { auditCallerOf } from "../../../../coordinator/api/access/audit-notes.js";
+import type { AgentLink } from "../../../../coordinator/fleet/agent-link.js";
+import { mayAccessCluster } from "../../../../coordinator/fleet/declaration-rules.js";
+import { AgentTopic } from "../../../../coordinator/fleet/topic.js";
+import { advertisedAddress } from "../../../../coordinator/members/addresses.js";
+import type { ControlAccess, CoordinatorCore, CoordinatorHooks } from "../../../../coordinator/module.js";
+import { PrimariesSchema } from "../../../../proto/gen/clusterduck/v1/agent_pb.js";
+import { sentinelOperations } from "./operations.js";
+import { RedisClusters, primariesSource } from "./redis-clusters.js";
+import { sentinelTierOf } from "./sentinel-peers.js";
+
+type SentinelHooks = Pick<CoordinatorHooks, "onVoted" | "serve"> & {
+  readonly connect: (link: AgentLink) => void;
+};
+
+/** Serves Sentinel clients on this coordinator, and sends the primaries to the agents that serve them. */
+export function sentinelCoordinatorHooks(core: CoordinatorCore, closers: Closers): SentinelHooks {
+  const { log, identity, decisions, clock } = core;
+  const clusters = closers.own(new RedisClusters({ ...core, checks: () => decisions }));
+  const source = primariesSource({ ...core, clusters });
+  const topic = closers.own(new AgentTopic(clock, source.onChange));
+  return {
+    onVoted: (nodes) => clusters.refresh(nodes),
+    serve: async (access, listeners) => {
+      identity.sentinelAddress = await serveSentinel(core, clusters, access, listeners);
+    },
+    connect: (link) => {
+      link.facts.servesSentinel = link.hello.answersSentinel;
+      if (!link.hello.answersSentinel) return;
+      const send = link.lanes.addFlag("primaries", () => {
+        // Without a leader, the primaries may be stale.
+        if (log.leadership().leaderId === null) return null;
+        const value = create(PrimariesSchema, source.current());
+        value.clusters = value.clusters.filter(({ name }) => mayAccessCluster(link.access, name));
+        return { message: { case: "primaries", value } };
+      });
+      topic.subscribe(link, send);
+      send();
+    },
+  };
+}
+
+/** Starts the Sentinel server. Returns its advertised address, or "" if it is off. */
+async function serveSentinel(
+  core: CoordinatorCore,
+  clusters: RedisClusters,
+  { control, notes }: ControlAccess,
+  closers: Closers,
+): Promise<string> {
+  const { sentinel: config, advertise } = core.config;
+  if (config === null) return "";
+  const { replica, log, watch, identity, decisions, clock } = core;
+  const { startSentinel } = await import("../server.js");
+  const server = await startSentinel({
+    config,
+    clusters: clusters.known,
+    clock,
+    tier: () => sentinelTierOf({ self: identity.self(), state: replica.state, log, watch }),
+    operations: sentinelOperations({
+      state: replica.state,
+      control,
+      audit: (caller, what, why) => notes.add({ by: auditCallerOf(caller), what, why, isRefused: false }),
+      checkNow: (nodes) => decisions.checkNow(nodes),
+    }),
+  });
+  closers.own(server);
+  const { port } = server;
+  return advertisedAddress({
+    listen: config.listen,
+    port,
+    hostAddresses: localAddresses(),
+    // Use the advertised host name, because the certificate may be valid only for that.
+    advertise: isLoopbackHost(config.listen.host)
+      ? null
+      : (advertise?.replace(/(?<=:)\d+$/, String(port)) ?? null),
+  });
+}
