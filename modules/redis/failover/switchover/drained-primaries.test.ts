@@ -9,7 +9,8 @@ import type { Leadership } from "../../../../coordinator/log/replicated-log.js";
 import { FEATURE_LEVEL } from "../../../../coordinator/state/features.js";
 import { DrainedPrimaries } from "./drained-primaries.js";
 
-test("a primary on a drained host is switched over as soon as possible, even if the leader changes meanwhile", async () => {
+/** The leader c1 has drained the primary's host, but no replica is in sync until `catchUp`. */
+async function drainPrimary() {
   const clock = new VirtualClock();
   const replica = machineReplica(clock);
   const yaml = `clusters: {cache: {type: redis, failover: manual, nodes: ["a:1", "b:1"], health_checks: [{type: info}]}}`;
@@ -33,8 +34,8 @@ test("a primary on a drained host is switched over as soon as possible, even if 
   await replica.propose({ type: "cut", transitions }, "test");
   let isInSync = false;
   const attempts: string[] = [];
-  const coordinator = (name: string) => {
-    const leadership = { isLeader: false };
+  const coordinator = (name: string, isLeaderAtStart = false) => {
+    const leadership = { isLeader: isLeaderAtStart };
     const listeners: ((leadership: Leadership) => void)[] = [];
     const drainedPrimaries = new DrainedPrimaries({
       replica,
@@ -66,14 +67,33 @@ test("a primary on a drained host is switched over as soon as possible, even if 
   await replica.propose({ type: "drainAgent", ...drain }, "api:ann");
   await clock.settle();
   assert.deepEqual(waiting(), { "cache/a:1": "nobody is in sync" });
+  const catchUp = () => (isInSync = true);
+  return { clock, replica, attempts, coordinator, one, two, waiting, catchUp };
+}
+
+test("a primary on a drained host is switched over as soon as possible, even if the leader changes meanwhile", async () => {
+  const { clock, replica, attempts, one, two, waiting, catchUp } = await drainPrimary();
+
   one.lead(false);
   two.lead(true);
   await clock.settle();
-  isInSync = true;
+  catchUp();
   await clock.advance(60_000);
 
   assert.deepEqual(waiting(), {});
   assert.equal(replica.state.nodes.get("cache/a:1")?.overlay?.host, "a");
   assert.deepEqual(attempts, ["c1 a:1", "c2 a:1", "c2 a:1"]);
   for (const { handOvers: drainedPrimaries } of [one, two]) drainedPrimaries.close();
+});
+
+test("a drain continues on a coordinator that is already the leader when failover starts", async () => {
+  const { clock, coordinator, one, waiting, catchUp } = await drainPrimary();
+
+  one.handOvers.close();
+  catchUp();
+  const restarted = coordinator("c1", true);
+  await clock.advance(60_000);
+
+  assert.deepEqual(waiting(), {});
+  restarted.handOvers.close();
 });

@@ -33,6 +33,7 @@ export class DrainedPrimaries {
         if (command?.type === "drainAgent") this.#reconcile();
       }),
     ];
+    this.#reconcile();
   }
 
   close(): void {
