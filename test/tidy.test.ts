@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { Visitor, parseSync } from "oxc-parser";
 import { analyse } from "scslre";
+import { groupBy } from "../common/group-by.js";
 import { longTest } from "./support/effort.js";
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
@@ -14,15 +15,13 @@ const ROOT = fileURLToPath(new URL("..", import.meta.url));
 const MAY_IMPORT: Record<string, readonly string[]> = {
   proto: [],
   common: ["proto"],
-  redis: ["common"],
-  checks: ["common", "proto", "redis"],
-  appliers: ["common"],
-  sentinel: ["checks", "common", "proto", "redis"],
-  triggers: ["common", "proto"],
-  agent: ["appliers", "checks", "common", "proto", "redis", "sentinel", "triggers"],
-  coordinator: ["appliers", "checks", "common", "proto", "redis", "sentinel", "triggers"],
-  cli: ["common", "proto", "redis"],
-  web: ["common", "proto"],
+  "agent/checks": ["common", "proto"],
+  "agent/appliers": ["common"],
+  agent: ["common", "proto"],
+  // A coordinator can run checks and update proxies itself.
+  coordinator: ["agent/appliers", "agent/checks", "common", "proto"],
+  "coordinator/web": ["common", "proto"],
+  cli: ["common", "proto"],
 };
 
 /** The coordinator's folders. Each may import the ones listed before it. */
@@ -38,13 +37,7 @@ const COORDINATOR_LAYERS = [
   "coordinator/render",
   "coordinator/deliver",
   "coordinator/triggers",
-  "modules/redis/failover",
-  "modules/restart",
-  "modules/redis/readiness",
   "coordinator/measurements",
-  "modules/redis/sentinel/coordinator",
-  "modules/discovery/coordinator",
-  "modules/kubernetes",
   "coordinator/api",
   "coordinator/offline",
   "coordinator/setup",
@@ -53,6 +46,27 @@ const COORDINATOR_LAYERS = [
 for (const [place, folder] of COORDINATOR_LAYERS.entries()) {
   MAY_IMPORT[folder] = [...COORDINATOR_LAYERS.slice(0, place), ...(MAY_IMPORT["coordinator"] ?? [])];
 }
+
+// It assembles the core, and offers it to the modules through coordinator/module.ts.
+MAY_IMPORT["coordinator/main"] = [...(MAY_IMPORT["coordinator/main"] ?? []), "coordinator"];
+
+const CORE = Object.keys(MAY_IMPORT);
+
+/** Module → the other modules that it builds on. */
+const MODULES: Readonly<Record<string, readonly string[]>> = {
+  "modules/redis": [],
+  "modules/discovery": [],
+  "modules/containers": [],
+  "modules/pools": [],
+  "modules/restart": ["modules/redis"],
+  "modules/kubernetes": ["modules/redis"],
+};
+for (const [module, others] of Object.entries(MODULES))
+  MAY_IMPORT[module] = [
+    ...others,
+    ...CORE.filter((folder) => !["cli", "coordinator/main", "coordinator/web"].includes(folder)),
+  ];
+MAY_IMPORT["bin"] = Object.keys(MAY_IMPORT);
 
 /** Only the composition root of `--dev` mode may import both the coordinator and the agent. */
 const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = { "coordinator/main/dev/": ["agent"] };
@@ -72,7 +86,7 @@ const PURE = [
 /** The loop that drives the pure decision code. It owns the clock and the streams. */
 const IMPURE = ["coordinator/decide/loop/"];
 /** Folders from which pure code may import values. From any other impure folder it may import only types. */
-const PURE_MAY_IMPORT = /^(common|proto)\/|^coordinator\/(log\/raft|state)\//;
+const PURE_MAY_IMPORT = /^(common(?!\/redis|\/triggers)|proto)\/|^coordinator\/(log\/raft|state)\//;
 const PURE_BUILTINS = new Set(["node:assert", "node:assert/strict", "node:crypto"]);
 const IMPURE_CALLS =
   /\b(Date\.now|new Date\(\)|Math\.random|setTimeout|setInterval|setImmediate|performance\.now|process\.)/;
@@ -88,6 +102,44 @@ test("folders import only downwards", () => {
     .map((each) => `${each.from} imports ${each.to}`);
 
   assert.deepEqual(violations, []);
+});
+
+test("the core imports no module, not even a type", () => {
+  const isCore = (file: string): boolean => CORE.includes(folderOf(file)) && !isTest(file);
+
+  assert.ok(
+    imports.some(({ to }) => to.startsWith("modules/")),
+    "modules exist",
+  );
+  assert.deepEqual(
+    imports.filter(({ from, to }) => isCore(from) && /^(modules|bin)\//.test(to)),
+    [],
+  );
+});
+
+test("agent.ts has under 250 lines", () => {
+  const { length } = readFileSync(join(ROOT, "agent/agent.ts"), "utf8").split("\n");
+
+  assert.ok(length < 250, `It has ${length} lines. Does the new code belong to a module?`);
+});
+
+test("source files are only in the folders that the architecture names", () => {
+  assert.deepEqual(
+    sources.filter((file) => folderOf(file) === "" && !/^(examples|scripts|test)\//.test(file)),
+    [],
+  );
+});
+
+test("no source folder has more than 20 files besides their tests", () => {
+  const byFolder = groupBy(
+    sources.filter((file) => !isTestCode(file)),
+    dirname,
+  );
+
+  assert.deepEqual(
+    [...byFolder].flatMap(([folder, { length }]) => (length > 20 ? `${folder}: ${length}` : [])),
+    [],
+  );
 });
 
 test("pure folders use no clock, randomness, process or I/O", () => {
@@ -153,7 +205,7 @@ test("the judge of test/chaos/ imports nothing from the product, not even a type
 test("every source file is imported, a program, a test or a bench", () => {
   const imported = new Set(imports.map((each) => each.to));
   const isRoot = (file: string): boolean =>
-    isTest(file) || /[/-]program\.tsx?$/.test(file) || /^(bench|examples|scripts)\//.test(file);
+    isTest(file) || /[/-]program\.tsx?$/.test(file) || /^(test\/bench|examples|scripts)\//.test(file);
 
   assert.deepEqual(
     sources.filter((file) => !imported.has(file) && !isRoot(file)),
@@ -213,7 +265,7 @@ test("no object literal is spread into another only to save lines", () => {
 });
 
 function isAllowed({ from, to }: Import): boolean {
-  if (/^(test|bench|scripts|examples)\//.test(from) || isTest(from)) return true;
+  if (/^(test|scripts|examples)\//.test(from) || isTest(from)) return true;
   const exception = Object.entries(EXCEPTIONS).find(([prefix]) => from.startsWith(prefix));
   if (exception?.[1].some((folder) => to.startsWith(`${folder}/`)) === true) return true;
   const home = folderOf(from);
@@ -236,7 +288,7 @@ function isTest(file: string): boolean {
 }
 
 function isTestCode(file: string): boolean {
-  return isTest(file) || file.startsWith("test/") || file.startsWith("test/bench/");
+  return isTest(file) || file.startsWith("test/");
 }
 
 function listSources(folder: string): readonly string[] {
@@ -286,7 +338,7 @@ function moduleRequestsOf(
 
 /** Depth-first search. Reports each cycle once, as its path. */
 function findCycles(edges: readonly Import[]): readonly string[] {
-  const next = groupByFrom(edges);
+  const next = groupBy(edges, ({ from }) => from);
   const done = new Set<string>();
   const cycles: string[] = [];
   const walk = (file: string, path: readonly string[]): void => {
@@ -301,10 +353,4 @@ function findCycles(edges: readonly Import[]): readonly string[] {
   };
   for (const file of next.keys()) walk(file, []);
   return cycles;
-}
-
-function groupByFrom(edges: readonly Import[]): ReadonlyMap<string, readonly Import[]> {
-  const groups = new Map<string, Import[]>();
-  for (const edge of edges) groups.set(edge.from, [...(groups.get(edge.from) ?? []), edge]);
-  return groups;
 }
