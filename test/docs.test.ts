@@ -1,10 +1,9 @@
-/** Checks the documentation: its commands run, its configurations load and its links resolve. */
+/** Checks the documentation: its commands run, its configurations load and its reference matches the schema. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { dirname, join, relative, resolve } from "node:path";
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
 import { describe, test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { parseDocument } from "yaml";
 
@@ -12,23 +11,29 @@ import { parseConfigText } from "../common/config/load.js";
 import { messageOf } from "../common/errors.js";
 import { configJsonSchema } from "../common/config/json-schema.js";
 import { longTest, quickIf } from "./support/effort.js";
-import { anchorsOf, blocksOf, linksOf } from "./support/docs/markdown.js";
+import { blocksOf } from "./support/docs/markdown.js";
+import { PAGES, read, ROOT } from "./support/docs/pages.js";
 import { defaultOf, keysOf, propertiesAt } from "./support/docs/schema-keys.js";
 import { tablesOf } from "./support/docs/tables.js";
 import { followPage } from "./support/docs/follow.js";
 import { PRODUCTION_PAGE, productionSteps } from "./support/docs/production-page.js";
 import { stepsOf } from "./support/docs/steps.js";
 
-const ROOT = fileURLToPath(new URL("..", import.meta.url));
-const PAGES = ["README.md", ...listPages(join(ROOT, "docs"))];
-const DEVELOPER_PAGES = ["CONTRIBUTING.md", "bench/README.md"];
-
 const REFERENCE = ["docs/reference/configuration.md", "docs/reference/checks.md"];
 const SCHEMA = configJsonSchema();
+
+/** Pages whose commands need the sources, which a page's clone does not have, and what each command must print. */
+const SOURCE_PAGES = new Map([
+  ["CONTRIBUTING.md", /^. pass [1-9]/m],
+  ["docs/how-to/testing.md", /^. pass [1-9]/m],
+  // The fourth column from the right is the exit code of the measured program.
+  ["docs/performance.md", /^valid-1k-clusters .* 0(?: +[\d.]+){3}$/m],
+]);
 
 // Each page has its own clone and ports, and spends most of its time waiting for servers.
 describe("pages", { concurrency: 2 }, () => {
   for (const page of PAGES) {
+    if (SOURCE_PAGES.has(page)) continue;
     // Tests in test/long/ follow these pages under traffic.
     if (/\/(migrate-from-sentinel|redis-upgrade|redis-restore)\.md$/.test(page)) continue;
     // test/long/patroni.test.ts runs the blocks that need its PostgreSQL cluster.
@@ -43,24 +48,24 @@ describe("pages", { concurrency: 2 }, () => {
   }
 });
 
-// These commands need the sources, which a page's clone does not have.
-longTest("CONTRIBUTING.md: every command runs tests, and they pass", async () => {
-  // With this variable set, a nested test run reports to the parent test runner instead of printing.
-  const { NODE_TEST_CONTEXT: _, ...env } = process.env;
-  const commands = blocksOf(read("CONTRIBUTING.md"))
-    .flatMap((block) => stepsOf(block))
-    .flatMap((step) => (step.kind === "run" ? [step.command] : []));
-  assert.notEqual(commands.length, 0);
+for (const [page, expected] of SOURCE_PAGES)
+  longTest(`${page}: every command succeeds in the checkout`, async () => {
+    // With this variable set, a nested test run reports to the parent test runner instead of printing.
+    const { NODE_TEST_CONTEXT: _, ...env } = process.env;
+    const commands = blocksOf(read(page))
+      .flatMap((block) => stepsOf(block))
+      .flatMap((step) => (step.kind === "run" ? [step.command] : []));
+    assert.notEqual(commands.length, 0);
 
-  for (const command of commands) {
-    const { stdout } = await promisify(execFile)("sh", ["-c", command], {
-      cwd: ROOT,
-      env,
-      maxBuffer: 2 ** 26,
-    });
-    assert.match(stdout, /^. pass [1-9]/m, command);
-  }
-});
+    for (const command of commands) {
+      const { stdout } = await promisify(execFile)("sh", ["-c", command], {
+        cwd: ROOT,
+        env,
+        maxBuffer: 2 ** 26,
+      });
+      assert.match(stdout, expected, command);
+    }
+  });
 
 test("every configuration in the documentation loads", () => {
   for (const page of PAGES) {
@@ -137,72 +142,6 @@ function unquotedVariables(command: string): readonly string[] {
   return [...outside.matchAll(/\$\{?(\w+)/g)].map(([, name = ""]) => name);
 }
 
-test("every link points to an existing file and heading", () => {
-  const broken = [...PAGES, ...DEVELOPER_PAGES, "CHANGELOG.md"].flatMap((page) =>
-    linksOf(read(page)).flatMap(({ target, lineNumber }) => {
-      if (/^(https?|mailto):/.test(target)) return [];
-      const [path = "", anchor] = target.split("#");
-      const file = path === "" ? join(ROOT, page) : resolve(ROOT, dirname(page), path);
-      if (!existsSync(file)) return [`${page}:${lineNumber}: no file ${target}`];
-      if (anchor === undefined || anchorsOf(readFileSync(file, "utf8")).has(anchor)) return [];
-      return [`${page}:${lineNumber}: no heading ${target}`];
-    }),
-  );
-
-  assert.deepEqual(broken, []);
-});
-
-test("every source path in the documentation exists", () => {
-  const path =
-    /`((?:agent|appliers|bench|checks|cli|common|coordinator|docs|proto|redis|sentinel|test|triggers|web)\/[\w./-]*)`/g;
-  const missing = [...PAGES, ...DEVELOPER_PAGES].flatMap((page) =>
-    [...read(page).matchAll(path)]
-      .map(([, file = ""]) => file)
-      .filter((file) => !/\bN(AME)?\b/.test(file) && !existsSync(join(ROOT, file)))
-      .map((file) => `${page}: ${file}`),
-  );
-
-  assert.deepEqual(missing, []);
-});
-
-test("the terms that operators search for are in a heading of the right page", () => {
-  const pageOfTerm = {
-    "health check": "reference/checks.md",
-    "automatic failover": "how-to/redis-failover.md",
-    switchover: "how-to/redis-failover.md",
-    "split brain": "explanation/failover-guarantees.md",
-    fencing: "how-to/redis-failover.md",
-    "load balancer": "how-to/haproxy.md",
-    "service discovery": "how-to/discovery.md",
-    "leader election": "explanation/consensus.md",
-    "high availability": "how-to/high-availability.md",
-    mtls: "how-to/tls.md",
-    "rolling upgrade": "how-to/upgrading.md",
-    backup: "how-to/backup.md",
-    "web ui": "how-to/web-ui.md",
-    troubleshooting: "troubleshooting.md",
-  };
-
-  const missing = Object.entries(pageOfTerm).filter(
-    ([term, page]) =>
-      ![...anchorsOf(read(`docs/${page}`))].some((anchor) => anchor.includes(term.replaceAll(" ", "-"))),
-  );
-
-  assert.deepEqual(missing, []);
-});
-
-test("the index links to every page of the documentation, and the README to the index", () => {
-  const index = "docs/README.md";
-  const linked = new Set(linksOf(read(index)).map(({ target }) => join("docs", target)));
-  const isLinked = (page: string): boolean => linked.has(page) || linked.has(`${dirname(page)}/`);
-
-  assert.ok(linksOf(read("README.md")).some(({ target }) => target === index));
-  assert.deepEqual(
-    PAGES.filter((page) => page !== "README.md" && page !== index && !isLinked(page)),
-    [],
-  );
-});
-
 test("the reference names every key of the configuration and of every check, and no other", () => {
   const described = new Set(
     REFERENCE.flatMap((page) => tablesOf(read(page)).flatMap(({ rows }) => [...rows.keys()])),
@@ -248,15 +187,4 @@ function wrap(text: string, place: string): string {
       document.setIn([...path, key], document.createNode(value));
   } else document.setIn(path, node);
   return document.toString();
-}
-
-function listPages(folder: string): readonly string[] {
-  return readdirSync(folder, { withFileTypes: true, recursive: true })
-    .filter((entry) => entry.isFile() && entry.name.endsWith(".md"))
-    .map((entry) => relative(ROOT, join(entry.parentPath, entry.name)))
-    .sort();
-}
-
-function read(page: string): string {
-  return readFileSync(join(ROOT, page), "utf8");
 }

@@ -43,7 +43,7 @@ export async function startEtcd(t: TestContext, options: EtcdOptions = {}) {
     admin,
     grant,
     revoke: () => admin("auth/role/revoke", { role: "duck", ...PREFIX_RANGE }),
-    /** Adds root and a user with access to the prefix only, as in docs/how-to/etcd.md. Authentication stays disabled. */
+    /** Adds root and a user with access to the prefix only, as in docs/how-to/high-availability.md. Authentication stays disabled. */
     addUser: async (name = "duck") => {
       await admin("auth/user/add", { name: "root", password: "root" });
       await admin("auth/user/grant", { user: "root", role: "root" });
