@@ -303,9 +303,9 @@ test("an invalid value is rejected by its name", () => {
 });
 
 test("the values in the how-to render", () => {
-  const blocks = ["kubernetes.md", "kubernetes-security.md"]
-    .flatMap((page) => blocksOf(read(ROOT, "docs/how-to", page)))
-    .filter(({ language }) => language === "yaml");
+  const blocks = blocksOf(read(ROOT, "docs/how-to/kubernetes.md")).filter(
+    ({ language }) => language === "yaml",
+  );
 
   assert.notEqual(blocks.length, 0);
   for (const { lines } of blocks) assert.equal(render(lines.join("\n")).all("StatefulSet").length, 2);

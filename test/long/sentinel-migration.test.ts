@@ -34,7 +34,7 @@ test("observe, adopt, fail over, restore and fail over again: no write fails out
   const blocks = blocksOf(readFileSync(new URL(`../../${PAGE}`, import.meta.url), "utf8"));
 
   await followPage(t, blocks, PAGE, async (command, run, portOf) => {
-    const step = /--dry-run|--observe|--save|restore|^kill/.exec(command)?.[0];
+    const step = /--dry-run|--observe|--save(?= ~)|restore|^kill(?= -9)/.exec(command)?.[0];
     if (step === undefined) return run();
     if (step === "--dry-run") {
       ports = {

@@ -1,4 +1,4 @@
-/** The installation of docs/how-to/production.md, made with that page's own commands. */
+/** The installation of docs/redis/production.md, made with that page's own commands. */
 import assert from "node:assert/strict";
 
 import { shellQuote } from "../../../common/text/shell-quote.js";

@@ -1,4 +1,4 @@
-/** The rules and their only exceptions. docs/explanation/failover-guarantees.md states both, under these names. */
+/** The rules and their only exceptions. docs/redis/guarantees.md states both, under these names. */
 import type { History } from "../history.js";
 import type { Datasets } from "./datasets.js";
 import type { Reign } from "./reigns.js";

@@ -439,10 +439,7 @@ test('status may say "No problems" at the start of an outage, but not later', ()
 });
 
 test("the guarantees page states every rule and every assumption by name", () => {
-  const page = readFileSync(
-    new URL("../../../docs/explanation/failover-guarantees.md", import.meta.url),
-    "utf8",
-  );
+  const page = readFileSync(new URL("../../../docs/redis/guarantees.md", import.meta.url), "utf8");
 
   assert.deepEqual(
     [...RULES, ...ASSUMPTIONS].filter((name) => !page.includes(`\`${name}\``)),

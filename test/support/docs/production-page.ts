@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { blocksOf } from "./markdown.js";
 
 export const PRODUCTION_PAGE = readFileSync(
-  new URL("../../../docs/how-to/production.md", import.meta.url),
+  new URL("../../../docs/redis/production.md", import.meta.url),
   "utf8",
 );
 
