@@ -82,7 +82,7 @@ const ATTEMPTS_MAX = 10;
 /**
  * Applies this coordinator's file to the replicated configuration, but only if the file was edited since it was last
  * applied, so a restart with a stale file reverts nothing. Edits are merged with changes made elsewhere. On a conflict,
- * the running configuration stays (docs/decisions/configuration-precedence.md).
+ * the running configuration stays (docs/decisions/replicated-state.md#configuration-precedence).
  */
 export class ConfigFileSync {
   readonly #options: ConfigFileSyncOptions;

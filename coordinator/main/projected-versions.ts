@@ -1,6 +1,6 @@
 /**
  * Orders the versions of a ConfigMap. Each coordinator receives them at its own time and may skip some, and a version
- * carries no number. See docs/decisions/configuration-precedence.md.
+ * carries no number. See docs/decisions/replicated-state.md#configuration-precedence.
  */
 import { withoutPassphrase } from "../../common/config/secrets/without-passphrase.js";
 import { allows } from "../state/features.js";

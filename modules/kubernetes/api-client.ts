@@ -1,4 +1,4 @@
-/** Reads and patches named objects. docs/decisions/kubernetes.md explains why it uses no library and no watch. */
+/** Reads and patches named objects. docs/decisions/libraries.md#kubernetes-api-client explains why it uses no library and no watch. */
 import type { IncomingMessage } from "node:http";
 import { Agent, request } from "node:https";
 import { text } from "node:stream/consumers";

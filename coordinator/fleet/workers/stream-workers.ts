@@ -25,7 +25,7 @@ export function defaultWorkerCount(agents: number, processors = availableParalle
 
 /**
  * A pool of processes that take a large fleet's streams off the coordinator's main thread. Each starts with its first
- * connection. docs/decisions/stream-workers.md explains why they are not threads.
+ * connection. docs/decisions/agent-streams.md#stream-workers-for-large-fleets explains why they are not threads.
  */
 export class StreamWorkers implements StreamOffloader {
   readonly #options: StreamWorkersOptions;

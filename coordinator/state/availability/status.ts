@@ -1,4 +1,4 @@
-/** How the committed state of a node or cluster counts for availability. See docs/explanation/availability.md. */
+/** How the committed state of a node or cluster counts for availability. See docs/how-to/monitoring.md#how-availability-is-measured. */
 import { hasRoleCheck } from "../../../common/config/cluster-types.js";
 import { failoverInProgress } from "../failover/failovers.js";
 import { currentPrimary, openFenceOf, primaryRecord } from "../failover/primary.js";

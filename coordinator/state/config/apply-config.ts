@@ -42,7 +42,7 @@ type ApplyConfigCommand = {
 /**
  * Applies a configuration. Only the difference between the old and the new configuration affects nodes. A node that was
  * removed through the API stays removed while its own entry is unchanged, and nodes added through the API or by an
- * agent are kept (docs/decisions/file-and-api-nodes.md).
+ * agent are kept (docs/decisions/replicated-state.md#nodes-from-the-file-the-api-and-agents).
  */
 export function applyConfig(context: ApplyContext, command: ApplyConfigCommand): CommandResult {
   const { state } = context;
