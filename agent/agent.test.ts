@@ -6,8 +6,8 @@ import { VirtualClock } from "../test/support/virtual-clock.js";
 import { ConnectResponseSchema } from "../proto/gen/clusterduck/v1/agent_pb.js";
 import { startAgent } from "../test/support/fleet-harness.js";
 import { until } from "../test/support/until.js";
-import type { StoredServices } from "../modules/discovery/agent/known-services.js";
 import { StateStore } from "./state-store.js";
+import type { StoredServices } from "./stored-types.js";
 
 test("a stopping agent waits until a slow disk has saved the latest services", async (t) => {
   const clock = new VirtualClock();

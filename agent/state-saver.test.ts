@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createLogger } from "../common/logging/logger.js";
 import { VirtualClock } from "../test/support/virtual-clock.js";
-import type { StoredServices } from "../modules/discovery/agent/known-services.js";
 import { StateSaver } from "./state-saver.js";
 import type { AgentState } from "./state-store.js";
+import type { StoredServices } from "./stored-types.js";
 
 const WRITE_MS = 100;
 

@@ -7,18 +7,13 @@ import { serialQueue } from "../common/async/serial-queue.js";
 import { AGENT_STATE_FILE } from "../common/config/files/state-dir.js";
 import { ClusterduckError } from "../common/errors.js";
 import type { AddressHistory } from "./address-history.js";
-import type { StoredCatalog } from "../modules/discovery/agent/known-catalog.js";
-import type { StoredServices } from "../modules/discovery/agent/known-services.js";
 import { CONFIG_DEFAULTS } from "../common/config/defaults.js";
 import type { CheckType } from "../common/config/checks/index.js";
 import type { ClusterType } from "../common/config/schema/cluster.js";
 import { FENCE_CAUSES, FENCE_OUTCOMES } from "../common/model/redis/fence.js";
 import { syncDirectory } from "../common/system/sync-directory.js";
-import type { StoredFence } from "../modules/redis/fencing/fence-log.js";
-import type { FencingMemory } from "../modules/redis/fencing/memory.js";
-import { NO_PRIMARIES } from "../modules/redis/sentinel/primaries-cache.js";
-import type { StoredPrimaries } from "../modules/redis/sentinel/primaries-cache.js";
 import { withSharedChecks } from "./stream/assignments.js";
+import type { FencingMemory, StoredCatalog, StoredFence, StoredServices } from "./stored-types.js";
 
 /** What the agent needs to resume work after a restart while no coordinator is reachable. */
 export type AgentState = {
@@ -34,6 +29,12 @@ export type AgentState = {
   readonly primaries: StoredPrimaries;
   readonly addresses: AddressHistory;
 };
+
+/** What the agent stores, so that it can serve Sentinel clients after a restart without a coordinator. */
+export type StoredPrimaries = DeepReadonly<z.output<typeof primariesSchema>>;
+type DeepReadonly<Value> = { readonly [Key in keyof Value]: DeepReadonly<Value[Key]> };
+
+export const NO_PRIMARIES: StoredPrimaries = { clusters: [], sentinels: [], quorum: 1 };
 
 /** One file holds both, so an older agent that rewrites it leaves no outdated catalog behind. */
 export type StoredDiscovery = StoredServices & { readonly catalog?: StoredCatalog | null };

@@ -15,10 +15,10 @@ import type { ErrorCode } from "../common/errors.js";
 import type { NodeRef } from "../common/model/node.js";
 import { probeSocket } from "../common/net/dead-sockets.js";
 import { closeServer } from "../common/net/server-lifecycle.js";
-import type { StoredFence } from "../modules/redis/fencing/fence-log.js";
 import type { ProxyState } from "./proxies/bundle-dispatcher.js";
 import type { ServerNote } from "./servers/server-notes.js";
 import type { StreamStatus } from "./stream/stream.js";
+import type { StoredFence } from "./stored-types.js";
 
 /** What `duck-agent status` shows. */
 export type AgentStatus = {

@@ -4,7 +4,6 @@ import type { TestContext } from "node:test";
 import { Redis } from "ioredis";
 
 import { LocalRedis } from "../../modules/redis/fencing/local-redis.js";
-import type { FencingMemory } from "../../modules/redis/fencing/memory.js";
 import { systemClock } from "../../common/async/clock.js";
 import type { CheckConfig } from "../../common/config/checks/index.js";
 import { atEnd } from "../support/at-end.js";
@@ -13,6 +12,7 @@ import { longTest } from "../support/effort.js";
 import { freePort } from "../support/free-port.js";
 import { infoCheck, partsOf, send, sendAll, start } from "../support/readiness.js";
 import { until } from "../support/until.js";
+import type { FencingMemory } from "../../agent/stored-types.js";
 
 longTest("a fence stops writes once the user may set replica-read-only", async (t) => {
   const user = "duck on >secret ~* +@all -config|set";

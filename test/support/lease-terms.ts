@@ -2,8 +2,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
-import type { FencingMemory } from "../../modules/redis/fencing/memory.js";
 import { until } from "./until.js";
+import type { FencingMemory } from "../../agent/stored-types.js";
 
 /** The output of `duckctl failovers check` once a replica is eligible and the leader awaits no confirmation. */
 export const READY_FOR_FAILOVER = /^(?![^]*has not saved)[^]*Would promote: \d/;

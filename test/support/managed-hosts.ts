@@ -2,7 +2,6 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import type { FencingMemory } from "../../modules/redis/fencing/memory.js";
 import { atEnd } from "./at-end.js";
 import { runDuckctl } from "./duckctl.js";
 import { READY_FOR_FAILOVER, fencingMemories } from "./lease-terms.js";
@@ -12,6 +11,7 @@ import { SENTINEL_PORT } from "./redis-hosts.js";
 import type { CleanupContext, RedisHost, RedisHosts } from "./redis-hosts.js";
 import { createTlsTier } from "./tls.js";
 import { until } from "./until.js";
+import type { FencingMemory } from "../../agent/stored-types.js";
 
 const GRPC_PORT = 7400;
 const RAFT_PORT = 9910;

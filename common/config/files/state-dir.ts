@@ -1,5 +1,5 @@
 import { accessSync, constants } from "node:fs";
-import { isAbsolute, join } from "node:path";
+import { isAbsolute, join, resolve } from "node:path";
 import { homeDirectory, isRootUser } from "../../system/current-user.js";
 import type { Environment } from "../yaml/expand.js";
 
@@ -28,4 +28,9 @@ export function isWritable(folder: string): boolean {
   } catch {
     return false;
   }
+}
+
+/** @param dir An agent's `state_dir` or a coordinator's `data_dir`. */
+export function backupRoot(dir: string): string {
+  return resolve(dir, "redis-backups");
 }

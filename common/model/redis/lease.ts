@@ -104,3 +104,6 @@ export type LeaseResponse = {
   /** Another coordinator has passed the request on to the leader. */
   readonly isRelayed?: boolean;
 };
+
+/** `promotionId` is the replication ID before the server's last promotion. It names the period as primary. */
+export type StoredTerms = LeaseTerms & { readonly promotionId: string };

@@ -1,11 +1,8 @@
 import { memoizeByObject } from "../../../common/memoize.js";
 import { reuseUnchanged } from "../../../common/model/discovery/catalog.js";
 import type { Catalog, CatalogCluster } from "../../../common/model/discovery/catalog.js";
-import type { FencingToken } from "../../../common/model/delivery.js";
 import { DiscoveryCache } from "./discovery-cache.js";
-
-/** What the agent stores, so that it can serve the catalog after a restart without a coordinator. */
-export type StoredCatalog = { readonly position: FencingToken; readonly catalog: Catalog };
+import type { StoredCatalog } from "../../../agent/stored-types.js";
 
 export class KnownCatalog extends DiscoveryCache<StoredCatalog> {
   /**

@@ -1,18 +1,9 @@
-import type { FencingToken } from "../../../common/model/delivery.js";
 import { NO_SERVICES } from "../../../common/model/discovery/services.js";
 import type { ServiceNode, ServiceNodes, Services } from "../../../common/model/discovery/services.js";
 import { isSameNodes } from "../wire/services.js";
 import { DiscoveryCache } from "./discovery-cache.js";
 import { KnownCatalog } from "./known-catalog.js";
-import type { StoredCatalog } from "./known-catalog.js";
-
-/** What the agent stores, so that it can serve discovery after a restart without a coordinator. */
-export type StoredServices = {
-  readonly position: FencingToken;
-  readonly services: Services;
-  /** The version of each cluster's node list (see `indexOf`). */
-  readonly indexes: ReadonlyMap<string, number>;
-};
+import type { StoredCatalog, StoredServices } from "../../../agent/stored-types.js";
 
 export type ServiceRole = "primary" | "replica";
 

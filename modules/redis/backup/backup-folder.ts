@@ -1,19 +1,15 @@
 /** The backups of one host: ROOT/CLUSTER/TIME-SERVER-DATASET-KIND.rdb. A file gets that name once it is durable. */
 import { createHash } from "node:crypto";
 import { access, constants, lstat, readdir, rename, rm } from "node:fs/promises";
-import { dirname, join, resolve } from "node:path";
+import { dirname, join } from "node:path";
 import { messageOf } from "../../../common/errors.js";
 import type { DatasetOrder } from "../../../common/model/redis/backup.js";
 import { syncDirectory } from "../../../common/system/sync-directory.js";
+import { backupRoot } from "../../../common/config/files/state-dir.js";
 
 export const PARTIAL_BACKUP_SUFFIX = ".partial";
 /** Keeps file names below 255 bytes. */
 const SERVER_CHARS_MAX = 150;
-
-/** @param dir An agent's `state_dir` or a coordinator's `data_dir`. */
-export function backupRoot(dir: string): string {
-  return resolve(dir, "redis-backups");
-}
 
 /** Why no backup of the cluster could be created. Empty if one could. Writes nothing. */
 export async function backupFolderError(dir: string, cluster: string): Promise<string> {

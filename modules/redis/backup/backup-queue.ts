@@ -9,8 +9,9 @@ import { isBackupRunning } from "../../../common/model/redis/backup.js";
 import type { BackupState, BackupUpdate, DatasetOrder } from "../../../common/model/redis/backup.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../../common/model/node.js";
-import { PARTIAL_BACKUP_SUFFIX, backupRoot, deletePartialBackups, pruneBackups } from "./backup-folder.js";
+import { PARTIAL_BACKUP_SUFFIX, deletePartialBackups, pruneBackups } from "./backup-folder.js";
 import { runBackupProcess } from "./backup-process.js";
+import { backupRoot } from "../../../common/config/files/state-dir.js";
 
 type BackupQueueOptions = {
   /** The agent's `state_dir` or the coordinator's `data_dir`. */

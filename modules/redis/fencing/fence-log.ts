@@ -15,9 +15,7 @@ import type { GuardedNode } from "../../../common/model/redis/lease.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeKey, NodeRef } from "../../../common/model/node.js";
 import type { FenceChange } from "./fencer-runner.js";
-
-/** `isReported`: the coordinators have recorded the fence with its current outcome. */
-export type StoredFence = LoggedFence & { readonly isReported: boolean };
+import type { StoredFence } from "../../../agent/stored-types.js";
 
 type Entry = { -readonly [Key in keyof StoredFence]: StoredFence[Key] };
 

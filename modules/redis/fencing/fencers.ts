@@ -17,10 +17,11 @@ import { FencerRunner } from "./fencer-runner.js";
 import type { FenceChange } from "./fencer-runner.js";
 import { DryRunRedis, LocalRedis } from "./local-redis.js";
 import type { LocalRedisOptions } from "./local-redis.js";
-import type { FencingMemory, FencingMemoryStore } from "./memory.js";
+import type { FencingMemoryStore } from "./memory.js";
 import { RequestPacer } from "./request-pacer.js";
 import { UpstreamWatch } from "./upstream-watch.js";
 import { groupBy } from "../../../common/group-by.js";
+import type { FencingMemory } from "../../../agent/stored-types.js";
 
 export type FencersOptions = Pick<LocalRedisOptions, "connect" | "findProcess"> & {
   readonly clock: Clock;

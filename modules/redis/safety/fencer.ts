@@ -25,7 +25,7 @@ import type {
   FencerPhase,
 } from "./fencer-model.js";
 import { NO_PERMIT, allLinked, confirmPeer, expiryMs, renewLease, requiredPeers, resumed } from "./permit.js";
-import type { StoredTerms } from "./permit.js";
+import type { StoredTerms } from "../../../common/model/redis/lease.js";
 
 type PrimaryPhase = Extract<FencerPhase, { kind: "primary" }>;
 

@@ -3,11 +3,8 @@
  * every replica that a leader may promote confirms that it replicates from this server. Pure.
  */
 import { TIMING } from "../../../common/model/redis/failover-timing.js";
-import type { LeaseTerms } from "../../../common/model/redis/lease.js";
+import type { LeaseTerms, StoredTerms } from "../../../common/model/redis/lease.js";
 import type { ServerStatus } from "../../../common/redis/status.js";
-
-/** `promotionId` is the replication ID before the server's last promotion. It names the period as primary. */
-export type StoredTerms = LeaseTerms & { readonly promotionId: string };
 
 export type Permit = {
   /** A response to a request from before this time belongs to an earlier period as primary, or to earlier terms. */

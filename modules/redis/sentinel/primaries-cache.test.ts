@@ -3,7 +3,8 @@ import { test } from "node:test";
 
 import { systemClock } from "../../../common/async/clock.js";
 import type { Instance } from "./known-clusters.js";
-import { NO_PRIMARIES, PrimariesCache } from "./primaries-cache.js";
+import { PrimariesCache } from "./primaries-cache.js";
+import { NO_PRIMARIES } from "../../../agent/state-store.js";
 
 test("a lagging coordinator never sends clients back to a former primary", () => {
   const cache = new PrimariesCache(NO_PRIMARIES, systemClock);

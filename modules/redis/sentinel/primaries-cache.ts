@@ -11,11 +11,7 @@ import { reachableFrom } from "./records.js";
 import type { SentinelTier } from "./records.js";
 import type { PrimariesSnapshot } from "./wire.js";
 import type { CoordinatorStream } from "../../../agent/stream/stream.js";
-
-/** What the agent stores, so that it can serve Sentinel clients after a restart without a coordinator. */
-export type StoredPrimaries = Omit<PrimariesSnapshot, "position">;
-
-export const NO_PRIMARIES: StoredPrimaries = { clusters: [], sentinels: [], quorum: 1 };
+import type { StoredPrimaries } from "../../../agent/state-store.js";
 
 type StreamState = Pick<CoordinatorStream, "coordinatorId" | "isConnected" | "hasLeader">;
 
