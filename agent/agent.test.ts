@@ -25,6 +25,7 @@ test("a stopping agent waits until a slow disk has saved the latest services", a
     );
   const agent = await startAgent(t, {
     clock,
+    config: { http: { host: "127.0.0.1", port: 0 } },
     coordinators: ["127.0.0.1:7400"],
     connect: (_address, _requests, signal) => addAbortSignal(signal, responses),
   });

@@ -2,9 +2,7 @@ import { join } from "node:path";
 import type { Schedule, ScheduledNode } from "./checks/schedule.js";
 import type { AgentConfig } from "../common/config/schema/agent.js";
 import { ClusterduckError } from "../common/errors.js";
-import { formatAddress } from "../common/model/address.js";
 import { nodeKey } from "../common/model/node.js";
-import { refusedWritesWarning } from "../modules/discovery/consul/refused-writes-warning.js";
 import type { ObservationReport } from "../common/model/observation.js";
 import { COMMIT, VERSION } from "../common/version.js";
 import type { Welcome } from "../proto/gen/clusterduck/v1/agent_pb.js";
@@ -16,10 +14,7 @@ import { awaitFailure } from "../modules/redis/fencing/await-failure.js";
 import { reportProcesses } from "./servers/process-report.js";
 import { isSameAssignment, mergeAssignments } from "./stream/assignments.js";
 import { reloadActionFor } from "./config-change.js";
-import { RefusedWriteLog } from "../modules/discovery/consul/refused-writes.js";
 import { CoordinatorStreams } from "./stream/coordinators.js";
-import { ClientTracker } from "../modules/discovery/agent/client-tracker.js";
-import { KnownServices } from "../modules/discovery/agent/known-services.js";
 import { FenceLog } from "../modules/redis/fencing/fence-log.js";
 import { Fencers } from "../modules/redis/fencing/fencers.js";
 import { agentIdentity, buildHello } from "./identity.js";
@@ -36,23 +31,22 @@ import { buildDeclaration, isSameDeclaration, isSameExceptStops } from "./source
 import type { NodeDeclaration } from "./sources/declaration.js";
 import { NodeSources } from "./sources/node-sources.js";
 import { StateSaver } from "./state-saver.js";
-import type { AgentState, StateStore, StoredDiscovery } from "./state-store.js";
-import type { AgentStatus, ConsulApiStatus } from "./status.js";
+import type { AgentState, StateStore } from "./state-store.js";
+import type { AgentStatus } from "./status.js";
 import type { StreamSession } from "./stream/stream-session.js";
 import { CoordinatorStream } from "./stream/stream.js";
 import type { StreamHandlers } from "./stream/stream.js";
 import { PrimariesCache } from "../modules/redis/sentinel/primaries-cache.js";
 import { TriggerRuns } from "./trigger-runs.js";
 import { pollPause } from "../common/async/repeat.js";
+import { AgentModuleRunner } from "./module-runner.js";
 
 const ADDRESS_POLL_MS = 5_000;
 const FENCE_POLL_MS = 1_000;
 
 /** Connects the agent's components to each other and to the coordinators' streams. `run-agent.ts` starts it. */
 export class Agent {
-  readonly services: KnownServices;
-  readonly clients: ClientTracker;
-  readonly refusedWrites: RefusedWriteLog;
+  readonly modules: AgentModuleRunner;
   readonly readiness: ReadinessProbe;
   readonly #options: AgentDeps;
   readonly #identity;
@@ -76,7 +70,7 @@ export class Agent {
   /** The nodes that this agent checks. */
   #nodes: readonly ScheduledNode[];
 
-  constructor(options: AgentDeps, store: StateStore, state: AgentState, services: StoredDiscovery | null) {
+  constructor(options: AgentDeps, store: StateStore, state: AgentState) {
     const { config, clock, random, logger, connect } = options;
     const broadcast = (send: (session: StreamSession) => void): void => {
       for (const { session } of this.#coordinators.streams()) if (session !== null) send(session);
@@ -90,16 +84,10 @@ export class Agent {
     this.#primaries = new PrimariesCache(state.primaries, clock);
     this.#startedMs = clock.monotonicMs();
     this.#identity = agentIdentity(config, VERSION);
-    const catalog = config.consulApi === null ? null : (services?.catalog ?? null);
-    this.services = new KnownServices(this.#identity.networkIdentity, services, catalog);
-    this.clients = new ClientTracker(this.services, clock);
-    this.refusedWrites = new RefusedWriteLog(clock, logger);
     this.#saver = new StateSaver({
       store,
       clock,
       logger,
-      services: () =>
-        this.services.stored && { ...this.services.stored, catalog: this.services.catalog.stored },
       state: () => ({
         clusterId: this.#clusterId,
         nodes: this.#nodes,
@@ -168,6 +156,14 @@ export class Agent {
       onDiscovered: () => this.#saver.saveState(),
       createStream: (address) => new CoordinatorStream({ ...base("stream"), address, connect, handlers }),
     });
+    this.modules = new AgentModuleRunner(options.modules, {
+      ...options,
+      identity: this.#identity,
+      store,
+      saver: this.#saver,
+      coordinators: this.#coordinators,
+      config: () => this.#config,
+    });
     this.#coordinators.configure(config.coordinators);
     this.#coordinators.remember(state.coordinators);
   }
@@ -230,7 +226,6 @@ export class Agent {
   status(): AgentStatus {
     const { id, bootId, version } = this.#identity;
     const checks = this.#schedule.stats();
-    const consulApi = this.#consulApiStatus();
     const fileTrouble = this.#options.fileTrouble?.() ?? null;
     return {
       id,
@@ -259,7 +254,7 @@ export class Agent {
       sourceProblems: this.#declaration.problems.flatMap(({ message, hint, needsOtherHosts }) =>
         needsOtherHosts === true ? [] : { message, hint },
       ),
-      ...(consulApi === null ? {} : { consulApi }),
+      ...this.modules.status(),
       ...(fileTrouble && { fileProblem: { message: fileTrouble.message, hint: fileTrouble.hint } }),
     };
   }
@@ -312,17 +307,6 @@ export class Agent {
     return { clusters: this.#primaries.clusters, tier };
   }
 
-  #consulApiStatus(): ConsulApiStatus | null {
-    if (this.#config.consulApi === null) return null;
-    const { current } = this.refusedWrites;
-    return {
-      address: formatAddress({ kind: "tcp", ...this.#config.consulApi.listen }),
-      services: this.services.catalog.current?.size ?? null,
-      refusedWrites: current?.count ?? 0,
-      warning: refusedWritesWarning(current, this.#options.clock.monotonicMs()),
-    };
-  }
-
   #streamHandlers(): StreamHandlers {
     const { dispatcher } = this.#proxies;
     return {
@@ -344,14 +328,13 @@ export class Agent {
           latenessP99Ms,
           selfDoubt: this.#schedule.selfDoubt(),
           fileTrouble: this.#options.fileTrouble?.() ?? null,
-          refusedWrites: this.refusedWrites.current,
-          discoveryUsage: this.clients.usage(),
           proxies: this.#proxies.health,
           poolReports: this.#pool.reports(),
         };
       },
       latest: () => this.#schedule.latest(),
-      services: () => this.services.stored?.services ?? null,
+      onSession: (session) => this.modules.attach(session),
+      prepareFor: (message) => this.modules.startFor(message),
       leaseRequest: () => {
         const request = this.#fencers.leaseRequest();
         // The leader may lift a fence in response, before the next poll has seen it.
@@ -364,17 +347,6 @@ export class Agent {
       onMembers: (address, members) => this.#coordinators.onWelcome(address, members),
       onPrimaries: (primaries) => {
         if (this.#primaries.update(primaries)) this.#saver.saveState();
-      },
-      onServices: (services) => {
-        if (!this.services.update(services)) return;
-        // Only older coordinators are connected. The catalog would miss this change, and list a dead node as healthy.
-        if (!this.#coordinators.streams().some(({ offersCatalog }) => offersCatalog))
-          this.services.catalog.discard();
-        this.#saver.saveServices();
-      },
-      catalog: () => this.services.catalog.stored?.catalog ?? null,
-      onCatalog: (catalog) => {
-        if (this.services.catalog.update(catalog)) this.#saver.saveServices();
       },
       onPoolOrders: (orders) => this.#pool.applyOrders(orders),
       onAssignment: () => this.#applyAssignments(),

@@ -8,11 +8,12 @@ import { addHostCommands } from "./host/commands.js";
 import { addJoinCommand } from "./join/join-command.js";
 import { addPreStopCommand } from "../modules/redis/pre-stop/command.js";
 import { addAgentStatusCommand } from "./status-command.js";
+import type { AgentModule } from "./module.js";
 
 const PROGRAM = "duck-agent";
 
 /** The definition of the duck-agent program: its paths, subcommands and entry points. */
-export const agentDaemon: DaemonProgram = {
+export const agentDaemon = (modules: readonly AgentModule[]): DaemonProgram => ({
   name: PROGRAM,
   description:
     "Runs health checks on this host, reports the results to the coordinators, and updates local load balancers",
@@ -29,7 +30,7 @@ export const agentDaemon: DaemonProgram = {
       throw new ClusterduckError("INVALID_ARGUMENT", "The agent needs a configuration file");
     // Imported lazily, because a server supervisor (`duck-agent run -- COMMAND`) does not need the agent's code.
     const { runAgentService } = await import("./service.js");
-    await runAgentService({ program: PROGRAM, file, start, pidFile, logger });
+    await runAgentService({ program: PROGRAM, modules, file, start, pidFile, logger });
   },
   runServer: {
     options: [
@@ -54,10 +55,11 @@ export const agentDaemon: DaemonProgram = {
     run: async (command, request) => (await import("./servers/run-server.js")).runServer(command, request),
   },
   addCommands: (context) => {
-    addAgentStatusCommand(context);
+    const commands = modules.flatMap((module) => module.commands ?? []);
+    addAgentStatusCommand(context, commands);
     addPreStopCommand(context);
     addJoinCommand(context);
     addHostCommands(context);
     addGenTlsCommand(context, { role: "agent", section: "agent", settings: ({ agent }) => agent });
   },
-};
+});

@@ -7,10 +7,12 @@ import type { Logger } from "../common/logging/logger.js";
 import type { ObservationReport } from "../common/model/observation.js";
 import type { Random } from "../common/async/random.js";
 import type { ConnectStream } from "./stream/stream.js";
+import type { AgentModule } from "./module.js";
 
 /** The dependencies of an agent. `main.ts` supplies the real ones; a test can supply its own. */
 export type AgentDeps = {
   readonly config: AgentConfig;
+  readonly modules: readonly AgentModule[];
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;

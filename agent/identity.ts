@@ -69,8 +69,6 @@ export function buildHello(
     serverCommands: Object.entries(config.commands).flatMap(([name, { ports }]) =>
       ports === null ? [] : name,
     ),
-    answersDiscovery: config.dns !== null || config.http !== null || config.consulApi !== null,
     runsBackups: true,
-    wantsCatalog: config.consulApi !== null,
   };
 }

@@ -1,7 +1,6 @@
 import { assertHasCoordinators } from "./config-change.js";
 import { serveAgentCheck } from "./proxies/agent-check.js";
 import { Agent } from "./agent.js";
-import { serveDiscovery } from "../modules/discovery/agent/serve.js";
 import type { AgentDeps } from "./dependencies.js";
 import { serveProbes } from "../modules/redis/probes/server.js";
 import { StateStore } from "./state-store.js";
@@ -16,7 +15,9 @@ export async function runAgentWith(dependencies: AgentDeps): Promise<void> {
   const { config, clock, logger } = dependencies;
   assertHasCoordinators(config);
   const store = new StateStore(config.stateDir);
-  const agent = new Agent(dependencies, store, await store.load(), await store.loadServices());
+  const state = await store.load();
+  const agent = new Agent(dependencies, store, state);
+  await agent.modules.startNeeded(state);
   const status = await serveStatus(
     config.stateDir,
     () => agent.status(),
@@ -31,29 +32,7 @@ export async function runAgentWith(dependencies: AgentDeps): Promise<void> {
       const view = agent.sentinelView();
       listeners.push(await startSentinel({ ...view, config: config.sentinel, operations: null, clock }));
     }
-    if (config.consulApi !== null) {
-      const { serveConsulApi } = await import("../modules/discovery/consul/server.js");
-      listeners.push(
-        await serveConsulApi({
-          config: config.consulApi,
-          id: config.id,
-          datacenter: config.datacenter,
-          catalog: agent.services.catalog,
-          hasLeader: () => agent.hasLeader,
-          noteQuery: agent.clients.noteCatalogQuery,
-          refusedWrites: agent.refusedWrites,
-          clock,
-          logger,
-        }),
-      );
-    }
-    listeners.push(
-      ...(await serveDiscovery({
-        ...dependencies,
-        services: agent.services,
-        noteQuery: agent.clients.noteServicesQuery,
-      })),
-    );
+    for (const { listen } of agent.modules.running) await listen?.();
     if (config.preStopSocket !== null) {
       const { servePreStopSocket } = await import("../modules/redis/pre-stop/socket.js");
       listeners.push(
@@ -68,6 +47,7 @@ export async function runAgentWith(dependencies: AgentDeps): Promise<void> {
     await agent.run();
   } finally {
     await Promise.all(listeners.map((listener) => listener.close()));
+    await agent.modules.close();
     await status.close();
     logger.info("agent.stopped", { agent: config.id });
   }

@@ -18,9 +18,11 @@ import { systemRandom } from "../common/async/random.js";
 import { assertHasCoordinators, unattendedChange } from "./config-change.js";
 import { runAgent } from "./main.js";
 import type { RunningAgentProgram } from "./main.js";
+import type { AgentModule } from "./module.js";
 
 export type AgentServiceOptions = {
   readonly program: string;
+  readonly modules: readonly AgentModule[];
   readonly file: string;
   readonly start: StartFile;
   /** Where to write the process ID, or null for no PID file. */
@@ -140,6 +142,7 @@ export async function runAgentService(options: AgentServiceOptions): Promise<voi
       try {
         await runAgent({
           config: attempted,
+          modules: options.modules,
           clock: systemClock,
           random: systemRandom,
           logger,

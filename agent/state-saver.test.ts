@@ -23,7 +23,6 @@ function startSaver() {
   const saver = new StateSaver({
     store: { save: write, saveServices: write },
     state: () => ({ ...current }) as unknown as AgentState,
-    services: () => ({ ...current }) as unknown as StoredServices,
     clock,
     logger: createLogger({ program: "test", write: (line) => void logged.push(line) }),
   });
@@ -49,11 +48,11 @@ test("services are written after a delay, and flush() skips the delay", async ()
 
   for (const value of ["first", "second"]) {
     current.value = value;
-    saver.saveServices();
+    saver.saveServices(() => ({ ...current }) as unknown as StoredServices);
   }
   await clock.advance(2_000 + WRITE_MS);
   current.value = "third";
-  saver.saveServices();
+  saver.saveServices(() => ({ ...current }) as unknown as StoredServices);
   await Promise.all([saver.flush(), clock.advance(2 * WRITE_MS)]);
 
   assert.deepEqual(written, ["second", "third"]);

@@ -8,9 +8,8 @@ const SERVICES_DELAY_MS = 2_000;
 
 type StateSaverOptions = {
   readonly store: Pick<StateStore, "save" | "saveServices">;
-  /** `state` and `services` are called when a write starts. */
+  /** Called when a write starts. */
   readonly state: () => AgentState;
-  readonly services: () => StoredDiscovery | null;
   readonly clock: Clock;
   readonly logger: Logger;
 };
@@ -22,6 +21,7 @@ export class StateSaver {
   #stateWrite: Promise<boolean> | null = null;
   /** The latest write of the services. It finishes after all earlier ones. */
   #servicesWrite: Promise<boolean> | null = null;
+  #services: () => StoredDiscovery | null = () => null;
   /** Cancels the scheduled write of the services. Null if none is scheduled. */
   #cancelServicesTimer: (() => void) | null = null;
 
@@ -42,7 +42,8 @@ export class StateSaver {
   }
 
   /** Schedules a write, unless one is scheduled. A lost change is harmless: the coordinators resend the services. */
-  saveServices(): void {
+  saveServices(current: () => StoredDiscovery | null): void {
+    this.#services = current;
     this.#cancelServicesTimer ??= this.#options.clock.after(SERVICES_DELAY_MS, () => this.#writeServices());
   }
 
@@ -66,7 +67,7 @@ export class StateSaver {
   #writeServices(): void {
     this.#cancelServicesTimer?.();
     this.#cancelServicesTimer = null;
-    const services = this.#options.services();
+    const services = this.#services();
     if (services === null) return;
     this.#servicesWrite = this.#logFailure(() => this.#options.store.saveServices(services));
   }

@@ -10,12 +10,16 @@ import { sanitize } from "../common/text/sanitize.js";
 import { formatTable } from "../common/text/table.js";
 import { readStatus } from "./status.js";
 import type { AgentStatus } from "./status.js";
+import type { AgentModuleCommands, AgentStatusText } from "./module-commands.js";
 
 /** The JSON output has all of them. */
 const LISTED_FENCES_MAX = 10;
 
 /** `duck-agent status`: shows the streams, checks and overload level of the running agent. */
-export function addAgentStatusCommand({ program, io, exit, withCommonFlags }: DaemonCommands): void {
+export function addAgentStatusCommand(
+  { program, io, exit, withCommonFlags }: DaemonCommands,
+  modules: readonly AgentModuleCommands[],
+): void {
   withCommonFlags(program.command("status"))
     .description("show the running agent's coordinator connections, health checks, proxies and servers")
     .option("--json", "print the status as JSON")
@@ -30,9 +34,14 @@ export function addAgentStatusCommand({ program, io, exit, withCommonFlags }: Da
         rejection === undefined || running.fileProblem !== undefined
           ? running
           : { ...running, fileProblem: describeRejection(rejection, flags.config) };
-      io.out(flags.json === true ? `${JSON.stringify(status, null, 2)}\n` : describeAgentStatus(status));
+      const parts = await Promise.all(
+        modules.flatMap(({ describeStatus }) => describeStatus?.(status) ?? []),
+      );
+      io.out(
+        flags.json === true ? `${JSON.stringify(status, null, 2)}\n` : describeAgentStatus(status, parts),
+      );
       if (rejection !== undefined) exit(EXIT.usage);
-      else if (!isHealthy(status)) exit(EXIT.degraded);
+      else if (!isHealthy(status) || parts.some(({ isDegraded }) => isDegraded)) exit(EXIT.degraded);
     });
 }
 
@@ -47,7 +56,7 @@ function isHealthy(status: AgentStatus): boolean {
   );
 }
 
-export function describeAgentStatus(status: AgentStatus): string {
+export function describeAgentStatus(status: AgentStatus, parts: readonly AgentStatusText[] = []): string {
   const { checks, selfDoubt } = status;
   const effect = selfDoubt.level < ABSTAIN_LEVEL ? "check timeouts extended" : "check timeouts ignored";
   const overload =
@@ -59,25 +68,17 @@ export function describeAgentStatus(status: AgentStatus): string {
     `installation  ${status.clusterId === "" ? "not connected yet" : status.clusterId}`,
     `checks        ${counted(checks.checks, "check")} on ${counted(status.nodes, "node")}, p99 start delay ${checks.latenessP99Ms.toFixed(1)} ms`,
     `overload      ${overload}`,
-    ...consulApiLines(status),
-    ...(status.fileProblem === undefined ? [] : [warningText(status.fileProblem)]),
+    ...parts.flatMap(({ summary = [] }) => summary),
+    ...(status.fileProblem === undefined ? [] : [agentWarningText(status.fileProblem)]),
     "",
     streamsTable(status),
     ...(status.proxies.length === 0 ? [] : ["", proxiesTable(status)]),
     ...(status.servers.length === 0 ? [] : ["", serversTable(status)]),
     ...fenceLines(status),
+    ...parts.flatMap(({ details = [] }) => details),
     ...sourceLines(status),
     "",
   ].join("\n");
-}
-
-function consulApiLines({ consulApi }: AgentStatus): readonly string[] {
-  if (consulApi === undefined) return [];
-  const { address, services, warning } = consulApi;
-  return [
-    `consul api    ${address}, ${services === null ? "no catalog received yet" : counted(services, "service")}`,
-    ...(warning === null ? [] : [warningText(warning)]),
-  ];
 }
 
 function streamsTable(status: AgentStatus): string {
@@ -145,11 +146,17 @@ function sourceLines({ sources = [], sourceProblems = [] }: AgentStatus): readon
   const rows = sources.map(({ name, nodes }) => [name, String(nodes)]);
   return [
     ...(rows.length === 0 ? [] : ["", renderTable(["SOURCE", "NODES"], rows)]),
-    ...sourceProblems.map(warningText),
+    ...sourceProblems.map(agentWarningText),
   ];
 }
 
-function warningText({ message, hint }: { readonly message: string; readonly hint: string }): string {
+export function agentWarningText({
+  message,
+  hint,
+}: {
+  readonly message: string;
+  readonly hint: string;
+}): string {
   return sanitize(`warning: ${message}\n  hint: ${hint}`, { hasColours: false });
 }
 

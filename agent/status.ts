@@ -20,7 +20,7 @@ import type { ServerNote } from "./servers/server-notes.js";
 import type { StreamStatus } from "./stream/stream.js";
 import type { StoredFence } from "./stored-types.js";
 
-/** What `duck-agent status` shows. */
+/** What `duck-agent status` shows. Modules add their own fields. */
 export type AgentStatus = {
   readonly id: string;
   readonly bootId: string;
@@ -43,16 +43,6 @@ export type AgentStatus = {
   readonly sourceProblems?: readonly { readonly message: string; readonly hint: string }[];
   /** Why the configuration file is not in effect. Absent if it is. */
   readonly fileProblem?: { readonly message: string; readonly hint: string };
-  /** Absent if `consul_api` is off. */
-  readonly consulApi?: ConsulApiStatus;
-};
-
-export type ConsulApiStatus = {
-  readonly address: string;
-  /** Null until the agent has a catalog. */
-  readonly services: number | null;
-  readonly refusedWrites: number;
-  readonly warning: { readonly message: string; readonly hint: string } | null;
 };
 
 /** A server that `duck-agent run` supervises on this host. */

@@ -4,6 +4,7 @@ import type { Logger } from "../../common/logging/logger.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import { untilAborted } from "../../common/async/any-signal.js";
 import type { CoordinatorStream } from "./stream.js";
+import type { StreamSession } from "./stream-session.js";
 
 export type CoordinatorStreamsOptions = {
   readonly createStream: (address: string) => CoordinatorStream;
@@ -41,6 +42,16 @@ export class CoordinatorStreams {
 
   streams(): readonly CoordinatorStream[] {
     return [...this.#entries.values()].map(({ stream }) => stream);
+  }
+
+  /** The current connection attempts. */
+  sessions(): readonly StreamSession[] {
+    return this.streams().flatMap(({ session }) => session ?? []);
+  }
+
+  /** Whether a connected coordinator knows a leader. */
+  get hasLeader(): boolean {
+    return this.streams().some((stream) => stream.hasLeader);
   }
 
   /** The IDs of the coordinators, as the last one to connect has listed them. Empty before that. */

@@ -1,12 +1,9 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { Outbox } from "../../common/async/outbox.js";
 import { RunningTime } from "../../common/async/deadline.js";
-import type { DiscoveryUsage } from "../../common/model/discovery/discovery-usage.js";
-import type { RefusedWrites } from "../../modules/discovery/consul/refused-writes-warning.js";
-import { encodeRefusedWrites } from "../../modules/discovery/wire/refused-writes.js";
 import { encodeFileTrouble } from "../../common/wire/file-trouble.js";
 import type { FileTrouble } from "../../common/config/files/file-trouble.js";
-import type { ConnectRequestSchema, HelloSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import type { ConnectRequestSchema, HelloSchema, Welcome } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { ObserverOverload } from "../checks/schedule.js";
 import type { Clock } from "../../common/async/clock.js";
 import { formatDuration } from "../../common/text/duration.js";
@@ -31,6 +28,7 @@ import { SwitchoverRequests } from "../../modules/redis/pre-stop/switchover-requ
 import type { LeaseRequest } from "../../common/model/redis/lease.js";
 import { LeaseRequester } from "../../modules/redis/wire/lease-changes.js";
 import { untilRoundMs } from "../../common/async/repeat.js";
+import type { AgentHeartbeatFields, AgentInbound, AgentStreamHooks } from "./stream-hooks.js";
 
 export type AgentRequest = MessageInitShape<typeof ConnectRequestSchema>;
 
@@ -54,8 +52,6 @@ export type StreamSessionOptions = {
     readonly checks: number;
     readonly latenessP99Ms: number;
     readonly fileTrouble: FileTrouble | null;
-    readonly discoveryUsage?: DiscoveryUsage;
-    readonly refusedWrites?: RefusedWrites | null;
     readonly proxies: ReadonlyMap<string, ProxyHealth>;
     /** The state of each pool server. Null until a coordinator has sent pool orders. */
     readonly poolReports: ReadonlyMap<string, PoolServerReport> | null;
@@ -77,6 +73,9 @@ export class StreamSession {
   readonly leases = new LeaseRequester();
   /** Aborts to cancel the stream. */
   readonly signal: AbortSignal;
+  readonly #modules: AgentStreamHooks[] = [];
+  /** The coordinator's welcome, which lists what it supports. */
+  welcome: Welcome | null = null;
   isWelcomed = false;
   /** The longer heartbeat interval that the last acknowledgement allowed, or 0. */
   slowHeartbeatMs = 0;
@@ -145,15 +144,26 @@ export class StreamSession {
 
   /** The outgoing messages: first the hello, then everything else after the first acknowledgement. */
   requests(): AsyncGenerator<AgentRequest> {
+    const value = this.#withModuleFields(this.#options.hello, (hooks) => hooks.hello);
     const hello = (): AgentRequest => {
       // The connection may have waited behind thousands of others. Giving up now would waste its turn.
       if (!this.isWelcomed && !this.signal.aborted && !this.#options.signal.aborted) {
         this.#cancelTimer();
         this.#cancelTimer = this.#awaitWelcome();
       }
-      return { message: { case: "hello", value: this.#options.hello } };
+      return { message: { case: "hello", value } };
     };
     return this.#outbox.messages(this.signal, hello);
+  }
+
+  attach(hooks: AgentStreamHooks): void {
+    this.#modules.push(hooks);
+    if (this.welcome !== null) hooks.receive?.({ case: "welcome", value: this.welcome });
+  }
+
+  passToModules(message: AgentInbound): void {
+    if (message.case === "welcome") this.welcome = message.value;
+    for (const { receive } of this.#modules) receive?.(message);
   }
 
   onMessage(): void {
@@ -276,42 +286,28 @@ export class StreamSession {
   }
 
   #buildHeartbeat(): AgentRequest {
-    const {
-      selfDoubt,
-      checks,
-      latenessP99Ms,
-      fileTrouble,
-      refusedWrites,
-      discoveryUsage,
-      proxies,
-      poolReports,
-    } = this.#options.heartbeat();
+    const { selfDoubt, checks, latenessP99Ms, fileTrouble, proxies, poolReports } = this.#options.heartbeat();
     const nowMs = this.#options.clock.monotonicMs();
     this.#heartbeatSequence += 1;
-    return {
-      message: {
-        case: "heartbeat",
-        value: {
-          sequence: toUint64(this.#heartbeatSequence),
-          selfDoubt: selfDoubt.level,
-          selfDoubtCause: selfDoubt.cause,
-          loopDelayP99Ms: selfDoubt.loopDelayP99Ms,
-          cpuPressure: selfDoubt.cpuPressure,
-          checks: toUint32(checks),
-          checkLatenessP99Ms: latenessP99Ms,
-          proxies: [...proxies].map(([balancer, health]) => proxyHealthToWire(balancer, health, nowMs)),
-          ...encodeFileTrouble(fileTrouble, nowMs),
-          ...(discoveryUsage && {
-            discoveryUsage: {
-              clusters: [...discoveryUsage.clusters],
-              cachedNodes: [...discoveryUsage.cachedNodes],
-            },
-          }),
-          ...encodeRefusedWrites(refusedWrites ?? null, nowMs),
-          ...(poolReports === null ? {} : { poolWords: encodePoolReports(poolReports) }),
-        },
-      },
+    const own: AgentHeartbeatFields = {
+      sequence: toUint64(this.#heartbeatSequence),
+      selfDoubt: selfDoubt.level,
+      selfDoubtCause: selfDoubt.cause,
+      loopDelayP99Ms: selfDoubt.loopDelayP99Ms,
+      cpuPressure: selfDoubt.cpuPressure,
+      checks: toUint32(checks),
+      checkLatenessP99Ms: latenessP99Ms,
+      proxies: [...proxies].map(([balancer, health]) => proxyHealthToWire(balancer, health, nowMs)),
+      ...encodeFileTrouble(fileTrouble, nowMs),
+      ...(poolReports === null ? {} : { poolWords: encodePoolReports(poolReports) }),
     };
+    return {
+      message: { case: "heartbeat", value: this.#withModuleFields(own, (hooks) => hooks.heartbeat?.()) },
+    };
+  }
+
+  #withModuleFields<Fields>(own: Fields, fieldsOf: (hooks: AgentStreamHooks) => Fields | undefined): Fields {
+    return Object.assign({}, own, ...this.#modules.map(fieldsOf)) as Fields;
   }
 
   /** Encoded at send time, so that the ages of the reports are accurate. */

@@ -22,8 +22,6 @@ async function attemptsOf(errorAt: (nowMs: number) => ErrorCode, { fencesRedis =
     },
     handlers: {
       hello: () => ({}),
-      services: () => null,
-      catalog: () => null,
       leaseRequest: () => (fencesRedis ? { nodes: [{ node: { cluster: "cache", addr: "a:6379" } }] } : null),
       onAssignment: () => undefined,
     } as unknown as StreamHandlers,

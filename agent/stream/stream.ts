@@ -25,11 +25,6 @@ import { decodeScheduledNode } from "../../common/wire/assignment.js";
 import { decodePoolOrders } from "../../modules/pools/wire.js";
 import { fromDuration, fromUint64, toUint64 } from "../../common/wire/values.js";
 import { withAnySignal, untilAborted } from "../../common/async/any-signal.js";
-import type { Catalog } from "../../common/model/discovery/catalog.js";
-import { NO_SERVICES } from "../../common/model/discovery/services.js";
-import type { Services } from "../../common/model/discovery/services.js";
-import { catalogDigest, decodeCatalog } from "../../modules/discovery/wire/catalog.js";
-import { decodeServices, servicesDigest } from "../../modules/discovery/wire/services.js";
 import type { DatasetOrder } from "../../common/model/redis/backup.js";
 import { decodeBackupOrder } from "../../modules/redis/wire/backup.js";
 import { decodePrimaries } from "../../modules/redis/sentinel/wire.js";
@@ -45,6 +40,7 @@ import { ObservationBuffer } from "./observation-buffer.js";
 import { StreamSession } from "./stream-session.js";
 import type { AgentRequest, StreamSessionOptions } from "./stream-session.js";
 import { useDirectCodec } from "../../common/grpc/codec/direct-codec.js";
+import type { AgentInbound } from "./stream-hooks.js";
 
 /** Opens the stream to one coordinator. Tests substitute their own. */
 export type ConnectStream = (
@@ -86,18 +82,16 @@ export const STREAM_LIMITS = {
 
 export type StreamHandlers = Pick<StreamSessionOptions, "heartbeat" | "leaseRequest" | "fences"> & {
   readonly hello: () => HelloFields;
+  /** Attaches the modules to a new session, before its hello is sent. */
+  readonly onSession?: (session: StreamSession) => void;
+  /** Starts the modules that a message needs. The message and all later ones wait. Null if there is nothing to start. */
+  readonly prepareFor?: (message: AgentInbound) => Promise<unknown> | null;
   /** @throws ClusterduckError if the coordinator belongs to another installation. */
   readonly onWelcome: (address: string, welcome: Welcome) => void;
   /** Called when the coordinator reports a new member list. */
   readonly onMembers: (address: string, update: Pick<Welcome, "coordinatorId" | "members">) => void;
   readonly onPrimaries: (update: PrimariesSnapshot) => void;
   readonly onPoolOrders: (orders: PoolOrders) => void;
-  /** The cached services, or null if there are none. */
-  readonly services: () => Services | null;
-  readonly onServices: (update: ReturnType<typeof decodeServices>) => void;
-  /** The cached catalog, or null if there is none. */
-  readonly catalog: () => Catalog | null;
-  readonly onCatalog: (update: ReturnType<typeof decodeCatalog>) => void;
   /** Called when the assignment has changed or the stream has ended. */
   readonly onAssignment: () => void;
   readonly onProbe: (node: ScheduledNode, durationMs: number) => void;
@@ -175,11 +169,6 @@ export class CoordinatorStream {
   /** Aborted to reconnect immediately: it ends the backoff, or supersedes the current session. */
   #reconnect = new AbortController();
   assignment: ReceivedAssignment = NO_ASSIGNMENT;
-  /** The services that the coordinator assumes this agent has. Its next message is a delta against them. */
-  #services: Services = NO_SERVICES;
-  /** Like `#services`. */
-  #catalog: Catalog | null = null;
-  #offersCatalog = false;
 
   constructor(options: StreamOptions) {
     this.#options = options;
@@ -188,11 +177,6 @@ export class CoordinatorStream {
   /** The current connection attempt. Null while the stream waits to reconnect. */
   get session(): StreamSession | null {
     return this.#session;
-  }
-
-  /** Whether the coordinator is connected, and new enough to send the catalog. */
-  get offersCatalog(): boolean {
-    return this.isConnected && this.#offersCatalog;
   }
 
   get isConnected(): boolean {
@@ -278,16 +262,11 @@ export class CoordinatorStream {
     this.#buffer.rewind();
     this.#isDuplicateFencer = false;
     this.#hasNewDeclaration = false;
-    const services = handlers.services();
-    this.#services = services ?? NO_SERVICES;
-    this.#catalog = handlers.catalog();
     const session = new StreamSession({
       hello: {
         ...handlers.hello(),
         assignmentRevision: toUint64(this.assignment.revision),
         firstSequence: toUint64(this.#buffer.firstSequence),
-        servicesDigest: services === null ? "" : servicesDigest(services),
-        catalogDigest: this.#catalog === null ? "" : catalogDigest(this.#catalog),
       },
       buffer: this.#buffer,
       heartbeat: handlers.heartbeat,
@@ -297,6 +276,7 @@ export class CoordinatorStream {
       signal,
     });
     this.#session = session;
+    handlers.onSession?.(session);
     for (const outcome of this.#unsentOutcomes) session.sendApplyOutcome(outcome);
     this.#unsentOutcomes = [];
     const reading = this.#read(session, signal);
@@ -309,10 +289,14 @@ export class CoordinatorStream {
   async #read(session: StreamSession, signal: AbortSignal): Promise<SessionEnd> {
     const { address, connect, handlers, logger } = this.#options;
     try {
-      for await (const response of connect(address, session.requests(), session.signal)) {
+      for await (const { message } of connect(address, session.requests(), session.signal)) {
         session.onMessage();
+        const preparing = handlers.prepareFor?.(message) ?? null;
+        if (preparing !== null) await preparing;
         // A superseded stream is read to its end, but its messages are ignored.
-        if (session === this.#session) this.#handleResponse(session, response);
+        if (session !== this.#session) continue;
+        this.#handleResponse(session, message);
+        session.passToModules(message);
       }
       throw new ClusterduckError("UNREACHABLE", `The coordinator at ${address} closed the connection`);
     } catch (thrown) {
@@ -334,7 +318,7 @@ export class CoordinatorStream {
     }
   }
 
-  #handleResponse(session: StreamSession, { message }: ConnectResponse): void {
+  #handleResponse(session: StreamSession, message: AgentInbound): void {
     const { handlers, address, logger } = this.#options;
     switch (message.case) {
       case "welcome": {
@@ -343,7 +327,6 @@ export class CoordinatorStream {
         this.#coordinatorId = message.value.coordinatorId;
         this.#error = "";
         this.#acceptsDeclarations = message.value.acceptsDeclarations;
-        this.#offersCatalog = message.value.offersCatalog;
         session.switchovers.isSupported = message.value.acceptsSwitchovers;
         session.onWelcome(intervalMs, message.value.acceptsChanges);
         if (this.#hasNewDeclaration) this.redeclare();
@@ -359,18 +342,6 @@ export class CoordinatorStream {
       case "poolOrders":
         handlers.onPoolOrders(decodePoolOrders(message.value));
         return;
-      case "services": {
-        const update = decodeServices(this.#services, message.value);
-        this.#services = update.services;
-        handlers.onServices(update);
-        return;
-      }
-      case "catalog": {
-        const update = decodeCatalog(this.#catalog, message.value);
-        this.#catalog = update.catalog;
-        if (!message.value.hasMore) handlers.onCatalog(update);
-        return;
-      }
       case "acknowledgement":
         this.#isLeaderless = message.value.isLeaderless;
         session.slowHeartbeatMs = message.value.slowHeartbeatMs;
@@ -411,7 +382,7 @@ export class CoordinatorStream {
         handlers.onRun(decodeRunOrder(message.value));
         return;
       default:
-        // Ignore messages that only a newer coordinator knows.
+        // The message belongs to a module, or only a newer coordinator knows it.
         return;
     }
   }

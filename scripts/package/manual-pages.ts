@@ -8,13 +8,14 @@ import { SILENT_IO } from "../../cli/io.js";
 import { buildDaemonCommands } from "../../common/daemon/command-line.js";
 import { VERSION } from "../../common/version.js";
 import { coordinatorDaemon } from "../../coordinator/main/daemon.js";
+import { AGENT_MODULES } from "../../bin/src/agent-modules.js";
 
 /** Generates the man pages, by file name, from the help texts of every command. */
 export async function manualPages(): Promise<Readonly<Record<string, string>>> {
   const context = { io: SILENT_IO, exit: () => undefined };
   const tool = buildProgram(context);
   for (const command of tool.commands) await loadCommand(command, context);
-  const daemons = [agentDaemon, coordinatorDaemon].map((daemon) =>
+  const daemons = [agentDaemon(AGENT_MODULES), coordinatorDaemon].map((daemon) =>
     buildDaemonCommands(daemon, ["run"], SILENT_IO, () => undefined),
   );
   const pages = [...daemons.map((program) => ({ program, section: 8 })), { program: tool, section: 1 }];

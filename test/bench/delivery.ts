@@ -27,6 +27,7 @@ import { until } from "../support/until.js";
 import { startWebServer } from "../support/web-server.js";
 import type { WebServer } from "../support/web-server.js";
 import { percentile, readOptions, textTable } from "./support/figures.js";
+import { AGENT_MODULES } from "../../bin/src/agent-modules.js";
 
 type Kind = keyof typeof SERVED_PROXIES;
 
@@ -138,7 +139,14 @@ async function startAgents(tier: TestTier): Promise<RunningProxy> {
     const controller = new AbortController();
     controllers.push(controller);
     agents.push(
-      runAgent({ config, logger, clock: systemClock, random: systemRandom, signal: controller.signal }),
+      runAgent({
+        modules: AGENT_MODULES,
+        config,
+        logger,
+        clock: systemClock,
+        random: systemRandom,
+        signal: controller.signal,
+      }),
     );
     const file = join(folder, "haproxy.cfg");
     await until(() => existsSync(file), `the file of ${id}`);

@@ -66,8 +66,6 @@ function startFleet(t: TestContext, count: number) {
           poolReports: null,
         }),
         latest: () => [],
-        services: () => null,
-        catalog: () => null,
         leaseRequest: () => (id === "a1" ? leaseRequest : null),
         onWelcome: ignore,
         onMembers: ignore,

@@ -10,6 +10,7 @@ import { atEnd } from "../support/at-end.js";
 import { startManagedRedis } from "../support/managed-redis.js";
 import { runProgram } from "../support/program.js";
 import { until } from "../support/until.js";
+import { AGENT_MODULES } from "../../bin/src/agent-modules.js";
 
 test("pre-stop waits for a leader, switches over without losing a write, and explains its failures", async (t) => {
   const redis = await startManagedRedis(t);
@@ -19,7 +20,7 @@ test("pre-stop waits for a leader, switches over without losing a write, and exp
     const print = (more: string): void => void (text += more);
     const line = ["pre-stop", ...args, "-c", join(folder, "clusterduck.yaml")];
     assert.equal(
-      await runDaemonCli(agentDaemon, line, { out: print, err: print, signal: t.signal }),
+      await runDaemonCli(agentDaemon(AGENT_MODULES), line, { out: print, err: print, signal: t.signal }),
       code,
       text,
     );

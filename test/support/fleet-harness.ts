@@ -26,6 +26,7 @@ import type { NodeRecord, StateView } from "../../coordinator/state/model.js";
 import { atEnd, temporaryFolder } from "./at-end.js";
 import { freePort } from "./free-port.js";
 import { until } from "./until.js";
+import { AGENT_MODULES } from "../../bin/src/agent-modules.js";
 
 export { until };
 
@@ -325,6 +326,7 @@ export async function startAgent(
   let onStarted = (_agent: RunningAgent): void => undefined;
   const started = new Promise<RunningAgent>((resolve) => (onStarted = resolve));
   const run = runAgentWith({
+    modules: AGENT_MODULES,
     config,
     clock: options.clock ?? systemClock,
     // Shortens the reconnect backoff, because these tests do not measure its timing.

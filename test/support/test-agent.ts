@@ -8,12 +8,14 @@ import { silentLogger } from "../../common/logging/logger.js";
 import { systemRandom } from "../../common/async/random.js";
 import { atEnd } from "./at-end.js";
 import type { TestTier } from "./test-tier.js";
+import { AGENT_MODULES } from "../../bin/src/agent-modules.js";
 
 /** Starts an in-process agent from YAML text and returns a function that stops it. It also stops when the test ends. */
 export function startTestAgent(t: TestContext, tier: TestTier, text: string): () => Promise<void> {
   const { agent } = parseConfigText(text, "agent.yaml", {});
   const stopping = new AbortController();
   const running = runAgent({
+    modules: AGENT_MODULES,
     config: {
       ...agent,
       coordinators: [tier.coordinator.grpcAddress],

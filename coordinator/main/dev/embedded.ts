@@ -11,6 +11,7 @@ import type { RunningCoordinator } from "../coordinator.js";
 import type { CoordinatorOptions } from "../options.js";
 import type { ConfigFile } from "../file-config.js";
 import { agentStartSettings } from "../restart-needed.js";
+import { AGENT_MODULES } from "../../../bin/src/agent-modules.js";
 
 /**
  * Runs a coordinator and an agent in one process, connected over loopback: for the demo and for single hosts.
@@ -40,6 +41,7 @@ export async function startEmbedded(options: CoordinatorOptions): Promise<Runnin
   try {
     agent = await new Promise<RunningAgentProgram>((resolve, reject) => {
       running = runAgent({
+        modules: AGENT_MODULES,
         config: configOf(options.file),
         clock: options.clock,
         random: options.random,

@@ -18,6 +18,9 @@ import { KEY_EXCHANGES } from "../../../common/tls/material.js";
 import { AgentService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { HANDSHAKES_MAX, fleetHelloOf, passedReportsOf } from "./fleet-agent.js";
 import type { FleetAgent, FleetAgentsOptions, ConnectionCounts } from "./fleet-agent.js";
+import type { AgentStreamHooks } from "../../../agent/stream/stream-hooks.js";
+import { NO_SERVICES } from "../../../common/model/discovery/services.js";
+import { decodeServices, servicesDigest } from "../../../modules/discovery/wire/services.js";
 
 const SEND_COUNTS_EVERY_MS = 200;
 /** The report interval is divided into this many slots, and each agent reports in one of them. */
@@ -123,21 +126,28 @@ function handlersOf({ id, nodes }: FleetAgent): StreamHandlers {
       poolReports: null,
     }),
     latest: () => [],
-    services: () => services,
+    onSession: (session) => session.attach(followServices()),
     leaseRequest: () => null,
     onWelcome: ignore,
     onMembers: ignore,
     onPrimaries: ignore,
     onPoolOrders: ignore,
-    catalog: () => null,
-    onCatalog: () => undefined,
-    onServices: (update) => void (services = update.services),
     onAssignment: ignore,
     onProbe: ignore,
     onBundle: ignore,
     onLease: ignore,
     onBackup: ignore,
     onRun: ignore,
+  };
+}
+
+function followServices(): AgentStreamHooks {
+  let base = services ?? NO_SERVICES;
+  return {
+    hello: { servicesDigest: services === null ? "" : servicesDigest(services) },
+    receive: (message) => {
+      if (message.case === "services") services = base = decodeServices(base, message.value).services;
+    },
   };
 }
 

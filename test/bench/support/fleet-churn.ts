@@ -18,6 +18,7 @@ import { ControlService } from "../../../proto/gen/clusterduck/v1/control_pb.js"
 import { AggregatedDiscoveryService } from "../../../proto/gen/envoy/service/discovery/v3/ads_pb.js";
 import { LoadReportingService } from "../../../proto/gen/envoy/service/load_stats/v3/lrs_pb.js";
 import type { CoordinatorTier, TierProcess } from "../../support/coordinator-tier.js";
+import { AGENT_MODULES } from "../../../bin/src/agent-modules.js";
 
 type Control = ServiceClient<typeof ControlService>;
 type Cleanup = () => unknown;
@@ -133,7 +134,7 @@ export class FleetChurn {
     const { agent: config } = parseConfigText(text, join(folder, "agent.yaml"), {});
     const controller = new AbortController();
     const options = { clock: systemClock, random: systemRandom, logger: silentLogger };
-    const running = runAgent({ config, ...options, signal: controller.signal });
+    const running = runAgent({ modules: AGENT_MODULES, config, ...options, signal: controller.signal });
     return [
       async () => {
         controller.abort();

@@ -1,0 +1,64 @@
+import { ModuleSet } from "../common/daemon/module-set.js";
+import type { AgentCore, AgentHooks, AgentModule } from "./module.js";
+import type { AgentState } from "./state-store.js";
+import type { AgentInbound } from "./stream/stream-hooks.js";
+import type { StreamSession } from "./stream/stream-session.js";
+
+/** Starts the agent's modules when they are needed, and calls their hooks. */
+export class AgentModuleRunner {
+  readonly #list: readonly AgentModule[];
+  readonly #core: AgentCore;
+  readonly #set: ModuleSet<AgentCore, AgentHooks>;
+
+  constructor(list: readonly AgentModule[], core: AgentCore) {
+    this.#list = list;
+    this.#core = core;
+    this.#set = new ModuleSet(
+      list,
+      () => core,
+      (hooks, name) => this.#onStarted(hooks, name),
+    );
+  }
+
+  get running(): readonly AgentHooks[] {
+    return this.#set.running;
+  }
+
+  /** Starts the modules that the configuration or the saved state needs. */
+  async startNeeded(saved: AgentState): Promise<void> {
+    await this.#startWhere(({ isNeeded }) => isNeeded(this.#core.config(), saved));
+  }
+
+  /** Null if all modules that the message needs are running. */
+  startFor(message: AgentInbound): Promise<unknown> | null {
+    return this.#startWhere(({ isNeededFor }) => isNeededFor?.(message) === true);
+  }
+
+  attach(session: StreamSession): void {
+    for (const { defaults } of this.#list)
+      if (defaults)
+        session.attach({ hello: defaults.hello ?? {}, heartbeat: () => defaults.heartbeat ?? {} });
+    for (const { attach } of this.running) if (attach) session.attach(attach(session));
+  }
+
+  status(): object {
+    const defaults = this.#list.map((module) => module.defaults?.status);
+    return Object.assign({}, ...defaults, ...this.running.map(({ status }) => status?.())) as object;
+  }
+
+  /** Closes the listeners. */
+  close(): Promise<void> {
+    return this.#set.close();
+  }
+
+  #startWhere(isNeeded: (module: AgentModule) => boolean): Promise<unknown> | null {
+    const missing = this.#list.filter((module) => this.#set.get(module) === undefined && isNeeded(module));
+    return missing.length === 0 ? null : Promise.all(missing.map((module) => this.#set.start(module)));
+  }
+
+  #onStarted(hooks: AgentHooks, name: string): void {
+    const { logger, coordinators } = this.#core;
+    logger.debug("module.started", { module: name });
+    if (hooks.attach) for (const session of coordinators.sessions()) session.attach(hooks.attach(session));
+  }
+}

@@ -1,0 +1,50 @@
+/** The seam between the agent's core and its modules. `bin/src/agent-modules.ts` lists them. */
+import type { Clock } from "../common/async/clock.js";
+import type { Random } from "../common/async/random.js";
+import type { AgentConfig } from "../common/config/schema/agent.js";
+import type { LazyModule } from "../common/daemon/module-set.js";
+import type { Logger } from "../common/logging/logger.js";
+import type { AgentIdentity, HelloFields } from "./identity.js";
+import type { AgentModuleCommands } from "./module-commands.js";
+import type { StateSaver } from "./state-saver.js";
+import type { AgentState, StateStore } from "./state-store.js";
+import type { CoordinatorStreams } from "./stream/coordinators.js";
+import type { AgentHeartbeatFields, AgentInbound, AgentStreamHooks } from "./stream/stream-hooks.js";
+import type { StreamSession } from "./stream/stream-session.js";
+
+/** The always loaded part of a module. Once a module is needed, it runs until the agent stops. */
+export type AgentModule = LazyModule<AgentCore, AgentHooks> & {
+  /** Evaluated at the start and after each reload. */
+  readonly isNeeded: (config: AgentConfig, saved: AgentState) => boolean;
+  /** Whether the module must start before the agent handles this message from a coordinator. */
+  readonly isNeededFor?: (message: AgentInbound) => boolean;
+  /** What the agent reports even if the module is not running. The module's hooks override these fields. */
+  readonly defaults?: {
+    readonly hello?: HelloFields;
+    readonly heartbeat?: AgentHeartbeatFields;
+    readonly status?: object;
+  };
+  readonly commands?: AgentModuleCommands;
+};
+
+/** What a module may use. */
+export type AgentCore = {
+  readonly identity: AgentIdentity;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly store: StateStore;
+  readonly saver: StateSaver;
+  readonly coordinators: Pick<CoordinatorStreams, "streams" | "sessions" | "hasLeader" | "memberIds">;
+  readonly config: () => AgentConfig;
+};
+
+/** What a running module contributes. */
+export type AgentHooks = {
+  /** Opens listeners, and adds them to the module's `Closers`. Not called after a late start: new listeners need a restart. */
+  readonly listen?: () => Promise<void>;
+  /** Called for each connection attempt to a coordinator, also for those that are open when the module starts. */
+  readonly attach?: (session: StreamSession) => AgentStreamHooks;
+  /** The module's fields in `duck-agent status --json`. */
+  readonly status?: () => object;
+};
