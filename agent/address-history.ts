@@ -1,12 +1,12 @@
-import { networkInterfaces } from "node:os";
 import { isDeepStrictEqual } from "node:util";
 import { tryOr } from "../common/errors.js";
 import { localAddresses } from "../common/net/host-identity.js";
+import type { Clock } from "../common/async/clock.js";
+import { pollPause } from "../common/async/repeat.js";
 
 /** Temporary IPv6 addresses change daily, so only the newest former addresses are kept. */
 const FORMER_MAX = 64;
-/** The names that Docker and Podman give to the interfaces of their bridge networks. */
-const CONTAINER_BRIDGE = /^(docker0|br-[0-9a-f]{12}|(cni-)?podman\d+)$/;
+const POLL_MS = 5_000;
 
 /** The host's IP addresses. They are stored, because a host often gets a new address while the agent is stopped. */
 export type AddressHistory = {
@@ -28,9 +28,41 @@ export function withLocalAddresses(history: AddressHistory): AddressHistory {
   return withAddresses(history, tryOr(localAddresses, history.current));
 }
 
-/** The host's addresses on the bridge networks of containers. Empty if they cannot be read. */
-export function containerBridgeAddresses(): readonly string[] {
-  return Object.entries(tryOr(networkInterfaces, {})).flatMap(([name, entries = []]) =>
-    CONTAINER_BRIDGE.test(name) ? entries.map(({ address }) => address) : [],
-  );
+/** Keeps the history current. It polls, because a stream over another interface or a local socket survives a change. */
+export class AgentAddressWatch {
+  history: AddressHistory;
+  readonly #onChange: () => void;
+
+  constructor(history: AddressHistory, onChange: () => void) {
+    this.history = history;
+    this.#onChange = onChange;
+  }
+
+  /** Returns whether the host's addresses have changed. */
+  update(): boolean {
+    const before = this.history;
+    this.history = withLocalAddresses(before);
+    if (this.history === before) return false;
+    this.#onChange();
+    return true;
+  }
+
+  /** Calls `announce` after each change, unless it concerns only `ignored` addresses. */
+  async run(options: {
+    readonly clock: Clock;
+    readonly signal: AbortSignal;
+    readonly ignored: () => readonly string[];
+    readonly announce: () => void;
+  }): Promise<void> {
+    const { clock, signal } = options;
+    while (!signal.aborted) {
+      await pollPause(clock, POLL_MS, signal);
+      const before = this.history;
+      if (signal.aborted || !this.update()) continue;
+      const ignored = new Set(options.ignored());
+      const relevant = ({ current }: AddressHistory): string =>
+        current.filter((address) => !ignored.has(address)).join();
+      if (relevant(before) !== relevant(this.history)) options.announce();
+    }
+  }
 }

@@ -3,15 +3,12 @@ import type { Schedule, ScheduledNode } from "./checks/schedule.js";
 import type { AgentConfig } from "../common/config/schema/agent.js";
 import { ClusterduckError } from "../common/errors.js";
 import { nodeKey } from "../common/model/node.js";
-import type { ObservationReport } from "../common/model/observation.js";
 import { COMMIT, VERSION } from "../common/version.js";
 import type { Welcome } from "../proto/gen/clusterduck/v1/agent_pb.js";
 import { BackupQueue } from "../modules/redis/backup/backup-queue.js";
 import type { SentinelTier } from "../modules/redis/sentinel/records.js";
-import { containerBridgeAddresses, withLocalAddresses } from "./address-history.js";
-import type { AddressHistory } from "./address-history.js";
+import { AgentAddressWatch } from "./address-history.js";
 import { awaitFailure } from "../modules/redis/fencing/await-failure.js";
-import { reportProcesses } from "./servers/process-report.js";
 import { isSameAssignment, mergeAssignments } from "./stream/assignments.js";
 import { reloadActionFor } from "./config-change.js";
 import { CoordinatorStreams } from "./stream/coordinators.js";
@@ -25,11 +22,6 @@ import { LocalProxies } from "./proxies/local-proxies.js";
 import { localVerdictOf } from "./proxies/local-verdict.js";
 import type { LocalVerdict } from "./proxies/local-verdict.js";
 import type { AgentDeps } from "./dependencies.js";
-import { HostServers } from "./servers/host-servers.js";
-import { PoolServers } from "../modules/pools/pool-servers.js";
-import { buildDeclaration, isSameDeclaration, isSameExceptStops } from "./sources/declaration.js";
-import type { NodeDeclaration } from "./sources/declaration.js";
-import { NodeSources } from "./sources/node-sources.js";
 import { StateSaver } from "./state-saver.js";
 import type { AgentState, StateStore } from "./state-store.js";
 import type { AgentStatus } from "./status.js";
@@ -40,8 +32,8 @@ import { PrimariesCache } from "../modules/redis/sentinel/primaries-cache.js";
 import { TriggerRuns } from "./trigger-runs.js";
 import { pollPause } from "../common/async/repeat.js";
 import { AgentModuleRunner } from "./module-runner.js";
+import { AgentDeclaredNodes } from "./sources/declared-nodes.js";
 
-const ADDRESS_POLL_MS = 5_000;
 const FENCE_POLL_MS = 1_000;
 
 /** Connects the agent's components to each other and to the coordinators' streams. `run-agent.ts` starts it. */
@@ -59,14 +51,11 @@ export class Agent {
   readonly #fencers: Fencers;
   readonly #fenceLog: FenceLog;
   readonly #backups: BackupQueue;
-  readonly #hostServers: HostServers;
   readonly #triggerRuns: TriggerRuns;
-  readonly #pool: PoolServers;
-  readonly #sources: NodeSources;
-  #declaration: NodeDeclaration;
+  readonly #declared: AgentDeclaredNodes;
   #config: AgentConfig;
   #clusterId: string;
-  #addresses: AddressHistory;
+  readonly #addresses: AgentAddressWatch;
   /** The nodes that this agent checks. */
   #nodes: readonly ScheduledNode[];
 
@@ -79,7 +68,10 @@ export class Agent {
     this.#options = options;
     this.#config = config;
     this.#clusterId = state.clusterId;
-    this.#addresses = state.addresses;
+    this.#addresses = new AgentAddressWatch(state.addresses, () => {
+      // The first welcome from a coordinator saves the addresses. Until then the state directory stays empty.
+      if (this.#clusterId !== "") this.#saver.saveState();
+    });
     this.#nodes = state.nodes;
     this.#primaries = new PrimariesCache(state.primaries, clock);
     this.#startedMs = clock.monotonicMs();
@@ -95,7 +87,7 @@ export class Agent {
         fencing: Object.fromEntries(this.#fencers.memories),
         fences: this.#fenceLog.stored,
         primaries: this.#primaries.stored,
-        addresses: this.#addresses,
+        addresses: this.#addresses.history,
       }),
     });
     this.#proxies = new LocalProxies(config.proxies, {
@@ -124,29 +116,12 @@ export class Agent {
       dir: config.stateDir,
       onUpdate: (update) => broadcast((session) => session.sendBackupUpdate(update)),
     });
-    this.#hostServers = new HostServers({
-      ...base("servers"),
-      onChange: () => this.#updateDeclaration(),
-      onReports: (reports) => this.#onSupervisorReports(reports),
-    });
-    this.#sources = new NodeSources(config.sources, {
-      ...base("sources"),
-      coordinators: () => this.#config.coordinators,
-      onChange: () => this.#updateDeclaration(),
-    });
-    this.#declaration = this.#buildDeclaration();
     this.#triggerRuns = new TriggerRuns({
       ...base("triggers"),
       env: process.env,
       dir: join(config.stateDir, "runs"),
       commands: () => this.#config.commands,
       onEnded: (end) => broadcast((session) => session.sendRunEnd(end)),
-    });
-    this.#pool = new PoolServers({
-      ...base("servers"),
-      config: () => this.#config,
-      isRegistered: (cluster, addr) => this.#findNode(nodeKey({ cluster, addr })) !== null,
-      onReportChange: () => broadcast((session) => session.sendHeartbeatNow()),
     });
     this.#schedule = options.createSchedule((reports) => this.#coordinators.report(reports));
     const handlers = this.#streamHandlers();
@@ -163,6 +138,16 @@ export class Agent {
       saver: this.#saver,
       coordinators: this.#coordinators,
       config: () => this.#config,
+      state: () => ({ ...state, nodes: this.#nodes }),
+      findNode: (key) => this.#findNode(key),
+    });
+    this.#declared = new AgentDeclaredNodes({
+      clock,
+      logger,
+      coordinators: this.#coordinators,
+      config: () => this.#config,
+      assigned: () => this.#nodes,
+      watchSource: (source, context) => this.modules.watchSource(source, context),
     });
     this.#coordinators.configure(config.coordinators);
     this.#coordinators.remember(state.coordinators);
@@ -172,11 +157,11 @@ export class Agent {
     const { clock, logger, config, signal, onStarted } = this.#options;
     const { id, bootId, version } = this.#identity;
     try {
-      this.#updateAddresses();
+      this.#addresses.update();
       this.#schedule.assign(this.#nodes);
       this.#fencers.assign(this.#nodes);
-      this.#pool.start();
-      this.#sources.configure(config.sources);
+      this.modules.start();
+      this.#declared.configure();
       await this.#proxies.dispatcher.observeAll();
       await this.#triggerRuns.load();
       logger.info("agent.started", {
@@ -200,25 +185,24 @@ export class Agent {
       await Promise.all([
         this.#coordinators.run(streams.signal),
         this.#proxies.run(signal),
-        this.#watchAddresses(signal),
+        this.#addresses.run({
+          clock,
+          signal,
+          ignored: () => this.modules.running.flatMap((hooks) => hooks.transientAddresses?.() ?? []),
+          announce: () => this.#coordinators.resendHello(),
+        }),
         this.#watchFences(signal),
         this.#fencers
           .run(signal, (node) => awaitFailure(this.#schedule, node, clock))
           .finally(() => streams.abort()),
-        this.#hostServers.run(signal),
-        reportProcesses(
-          () => this.#declaration.nodes,
-          (reports) => this.#onSupervisorReports(reports),
-          this.#options,
-        ),
+        this.#declared.run(signal),
       ]);
     } finally {
       this.#schedule.close();
       this.#fencers.close();
       this.#triggerRuns.close();
       await this.#backups.close();
-      await this.#sources.close();
-      await this.#pool.close();
+      await Promise.all([this.modules.stop(), this.#declared.close()]);
       await this.#saver.flush();
     }
   }
@@ -239,10 +223,7 @@ export class Agent {
       checks: { ...checks, tainted: checks.stalls },
       selfDoubt: this.#schedule.selfDoubt(),
       proxies: this.#proxies.dispatcher.states(),
-      servers: this.#hostServers.all().map(({ name, cluster, addr, phase }) => {
-        const isRegistered = this.#findNode(nodeKey({ cluster, addr })) !== null;
-        return { name, cluster, addr, phase, isRegistered };
-      }),
+      ...this.#declared.status(),
       fences: this.#fenceLog.stored
         .filter(({ isObserved }) => isObserved !== true)
         .map(({ node, sinceMs, ...fence }) => ({
@@ -250,10 +231,6 @@ export class Agent {
           since: new Date(sinceMs).toISOString(),
           ...fence,
         })),
-      sources: this.#sources.listings.map(({ name, nodes }) => ({ name, nodes: nodes?.length ?? 0 })),
-      sourceProblems: this.#declaration.problems.flatMap(({ message, hint, needsOtherHosts }) =>
-        needsOtherHosts === true ? [] : { message, hint },
-      ),
       ...this.modules.status(),
       ...(fileTrouble && { fileProblem: { message: fileTrouble.message, hint: fileTrouble.hint } }),
     };
@@ -293,7 +270,7 @@ export class Agent {
   localVerdict(key: string): LocalVerdict {
     return localVerdictOf({
       node: this.#findNode(key),
-      isStopped: this.#declaration.nodes.some((node) => node.isStopped === true && nodeKey(node) === key),
+      isStopped: this.#declared.isStopped(key),
       reports: this.#schedule.latest().filter(({ node }) => nodeKey(node) === key),
       hasLeader: this.hasLeader,
       selfDoubt: this.#schedule.selfDoubt(),
@@ -316,8 +293,8 @@ export class Agent {
           this.#config,
           dispatcher.states(),
           this.#clusterId,
-          this.#addresses,
-          this.#declaration,
+          this.#addresses.history,
+          this.#declared.current,
         ),
         isStandby: this.#fencers.isStandby,
       }),
@@ -329,7 +306,6 @@ export class Agent {
           selfDoubt: this.#schedule.selfDoubt(),
           fileTrouble: this.#options.fileTrouble?.() ?? null,
           proxies: this.#proxies.health,
-          poolReports: this.#pool.reports(),
         };
       },
       latest: () => this.#schedule.latest(),
@@ -348,7 +324,6 @@ export class Agent {
       onPrimaries: (primaries) => {
         if (this.#primaries.update(primaries)) this.#saver.saveState();
       },
-      onPoolOrders: (orders) => this.#pool.applyOrders(orders),
       onAssignment: () => this.#applyAssignments(),
       onProbe: (node, durationMs) => this.#schedule.probe(node, durationMs),
       onBundle: (message) => dispatcher.receive(message),
@@ -369,51 +344,18 @@ export class Agent {
     if (action === "restart") return false;
     this.#config = config;
     this.#coordinators.configure(config.coordinators);
-    this.#sources.configure(config.sources);
-    this.#updateDeclaration();
+    this.modules
+      .startNeeded()
+      .catch((error: unknown) => this.#options.logger.error("module.failed", { error }));
+    this.#declared.configure();
     // The hello includes the state of the proxies, so it is sent after they are configured.
     if (action === "resendHello")
       void this.#proxies.configure(config.proxies).then(() => this.#coordinators.resendHello());
     return true;
   }
 
-  #buildDeclaration(): NodeDeclaration {
-    return buildDeclaration(
-      [...this.#config.nodes, ...this.#hostServers.nodes(this.#config.commands)],
-      this.#sources.listings,
-    );
-  }
-
-  #updateDeclaration(): void {
-    const before = this.#declaration;
-    this.#declaration = this.#buildDeclaration();
-    if (isSameDeclaration(before, this.#declaration)) return;
-    const isOnlyStops = isSameExceptStops(before, this.#declaration);
-    for (const stream of this.#coordinators.streams()) stream.redeclare(isOnlyStops);
-  }
-
   #findNode(key: string): ScheduledNode | null {
     return this.#nodes.find(({ node }) => nodeKey(node) === key) ?? null;
-  }
-
-  /**
-   * Polls the addresses, because a stream over another interface or a local socket survives their change. Bridges come
-   * and go whenever containers are deployed, so with a `docker` source their addresses wait for the next hello.
-   */
-  async #watchAddresses(signal: AbortSignal): Promise<void> {
-    let bridges = containerBridgeAddresses();
-    while (!signal.aborted) {
-      await pollPause(this.#options.clock, ADDRESS_POLL_MS, signal);
-      const before = this.#addresses.current;
-      if (signal.aborted || !this.#updateAddresses()) continue;
-      const earlierBridges = bridges;
-      bridges = containerBridgeAddresses();
-      const hasContainers = this.#config.sources.some(({ type }) => type === "docker");
-      const ignored = new Set(hasContainers ? [...earlierBridges, ...bridges] : []);
-      const relevant = (addresses: readonly string[]): string =>
-        addresses.filter((address) => !ignored.has(address)).join();
-      if (relevant(before) !== relevant(this.#addresses.current)) this.#coordinators.resendHello();
-    }
   }
 
   async #watchFences(signal: AbortSignal): Promise<void> {
@@ -422,25 +364,6 @@ export class Agent {
       this.#primaries.withhold(this.#fenceLog.fencedNodes, this.hasLeader);
       await pollPause(this.#options.clock, FENCE_POLL_MS, signal);
     }
-  }
-
-  /** Returns whether the host's addresses have changed. */
-  #updateAddresses(): boolean {
-    const before = this.#addresses;
-    this.#addresses = withLocalAddresses(before);
-    if (this.#addresses === before) return false;
-    // The first welcome from a coordinator saves the addresses. Until then the state directory stays empty.
-    if (this.#clusterId !== "") this.#saver.saveState();
-    return true;
-  }
-
-  /** Forwards reports only for nodes without health checks: a check is more informative, and also detects an exit. */
-  #onSupervisorReports(reports: readonly ObservationReport[]): void {
-    const unchecked = new Set(
-      this.#nodes.flatMap(({ node, checks }) => (checks.length === 0 ? nodeKey(node) : [])),
-    );
-    const forwarded = reports.filter(({ node }) => unchecked.has(nodeKey(node)));
-    if (forwarded.length > 0) this.#coordinators.report(forwarded);
   }
 
   /**

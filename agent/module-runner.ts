@@ -1,14 +1,17 @@
 import { ModuleSet } from "../common/daemon/module-set.js";
 import type { AgentCore, AgentHooks, AgentModule } from "./module.js";
-import type { AgentState } from "./state-store.js";
 import type { AgentInbound } from "./stream/stream-hooks.js";
 import type { StreamSession } from "./stream/stream-session.js";
+import type { SourceConfig } from "../common/config/schema/sources.js";
+import type { NodeListing, SourceContext } from "./sources/source.js";
 
 /** Starts the agent's modules when they are needed, and calls their hooks. */
 export class AgentModuleRunner {
   readonly #list: readonly AgentModule[];
   readonly #core: AgentCore;
   readonly #set: ModuleSet<AgentCore, AgentHooks>;
+  /** True between `start` and `stop`. */
+  #isActive = false;
 
   constructor(list: readonly AgentModule[], core: AgentCore) {
     this.#list = list;
@@ -25,8 +28,8 @@ export class AgentModuleRunner {
   }
 
   /** Starts the modules that the configuration or the saved state needs. */
-  async startNeeded(saved: AgentState): Promise<void> {
-    await this.#startWhere(({ isNeeded }) => isNeeded(this.#core.config(), saved));
+  async startNeeded(): Promise<void> {
+    await this.#startWhere(({ isNeeded }) => isNeeded(this.#core.config(), this.#core.state()));
   }
 
   /** Null if all modules that the message needs are running. */
@@ -46,6 +49,22 @@ export class AgentModuleRunner {
     return Object.assign({}, ...defaults, ...this.running.map(({ status }) => status?.())) as object;
   }
 
+  async *watchSource(config: SourceConfig, context: SourceContext): AsyncIterable<NodeListing> {
+    await this.startNeeded();
+    for (const { watchSource } of this.running) yield* watchSource?.(config, context) ?? [];
+  }
+
+  start(): void {
+    this.#isActive = true;
+    for (const { start } of this.running) start?.();
+  }
+
+  /** Concurrent, so that a slow module does not keep another one working without its streams. */
+  async stop(): Promise<void> {
+    this.#isActive = false;
+    await Promise.all(this.running.flatMap(({ stop }) => stop?.() ?? []));
+  }
+
   /** Closes the listeners. */
   close(): Promise<void> {
     return this.#set.close();
@@ -60,5 +79,6 @@ export class AgentModuleRunner {
     const { logger, coordinators } = this.#core;
     logger.debug("module.started", { module: name });
     if (hooks.attach) for (const session of coordinators.sessions()) session.attach(hooks.attach(session));
+    if (this.#isActive) hooks.start?.();
   }
 }

@@ -11,6 +11,9 @@ import type { AgentState, StateStore } from "./state-store.js";
 import type { CoordinatorStreams } from "./stream/coordinators.js";
 import type { AgentHeartbeatFields, AgentInbound, AgentStreamHooks } from "./stream/stream-hooks.js";
 import type { StreamSession } from "./stream/stream-session.js";
+import type { ScheduledNode } from "./checks/schedule.js";
+import type { SourceConfig } from "../common/config/schema/sources.js";
+import type { NodeListing, SourceContext } from "./sources/source.js";
 
 /** The always loaded part of a module. Once a module is needed, it runs until the agent stops. */
 export type AgentModule = LazyModule<AgentCore, AgentHooks> & {
@@ -37,14 +40,26 @@ export type AgentCore = {
   readonly saver: StateSaver;
   readonly coordinators: Pick<CoordinatorStreams, "streams" | "sessions" | "hasLeader" | "memberIds">;
   readonly config: () => AgentConfig;
+  /** The current assignment, and the modules' stored data as it was when the agent started. */
+  readonly state: () => AgentState;
+  /** The assigned node with this key. */
+  readonly findNode: (key: string) => ScheduledNode | null;
 };
 
 /** What a running module contributes. */
 export type AgentHooks = {
   /** Opens listeners, and adds them to the module's `Closers`. Not called after a late start: new listeners need a restart. */
   readonly listen?: () => Promise<void>;
+  /** Begins the work, after all listeners are open. An error prevents the agent's start. */
+  readonly start?: () => void;
+  /** Called after the streams have closed, before the state is flushed and the listeners close. */
+  readonly stop?: () => Promise<void>;
   /** Called for each connection attempt to a coordinator, also for those that are open when the module starts. */
   readonly attach?: (session: StreamSession) => AgentStreamHooks;
   /** The module's fields in `duck-agent status --json`. */
   readonly status?: () => object;
+  /** Runs a node source. Null if its type belongs to another module. */
+  readonly watchSource?: (config: SourceConfig, context: SourceContext) => AsyncIterable<NodeListing> | null;
+  /** Called when the host's addresses have changed. Returns those whose change needs no new hello. */
+  readonly transientAddresses?: () => readonly string[];
 };

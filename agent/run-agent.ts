@@ -15,9 +15,8 @@ export async function runAgentWith(dependencies: AgentDeps): Promise<void> {
   const { config, clock, logger } = dependencies;
   assertHasCoordinators(config);
   const store = new StateStore(config.stateDir);
-  const state = await store.load();
-  const agent = new Agent(dependencies, store, state);
-  await agent.modules.startNeeded(state);
+  const agent = new Agent(dependencies, store, await store.load());
+  await agent.modules.startNeeded();
   const status = await serveStatus(
     config.stateDir,
     () => agent.status(),

@@ -14,7 +14,6 @@ import { tryOr } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { formatDuration } from "../../common/text/duration.js";
 import type { SourceListing } from "./declaration.js";
-import { watchContainers } from "../../modules/containers/docker.js";
 import { watchTargetFile } from "./file.js";
 import { sourceFailure, withoutProcessState } from "./source.js";
 import type { ListedNode, NodeListing, SourceContext } from "./source.js";
@@ -24,6 +23,11 @@ export type NodeSourcesOptions = Pick<SourceContext, "coordinators"> & {
   readonly stateDir: string;
   readonly clock: Clock;
   readonly logger: Logger;
+  /**
+   * Runs a module's source. Every source yields a listing at the start and whenever it may have changed, until the signal
+   * aborts. It throws if it cannot get the complete list. Its last list then stays in effect, and it is started again.
+   */
+  readonly watchSource: (config: SourceConfig, context: SourceContext) => AsyncIterable<NodeListing>;
   /** Called when `listings` has changed. */
   readonly onChange: () => void;
 };
@@ -102,7 +106,7 @@ export class NodeSources {
       const attempt = new AbortController();
       await withAnySignal([stopped, attempt.signal], async (signal) => {
         try {
-          for await (const listing of watchSource(source.config, { clock, signal, previous, coordinators })) {
+          for await (const listing of this.#watch(source.config, { clock, signal, previous, coordinators })) {
             failures = 0;
             this.#update(source, { name, ...listing });
           }
@@ -115,6 +119,12 @@ export class NodeSources {
       });
       await clock.sleep(backoffMs(RETRY_BACKOFF, ++failures), stopped);
     }
+  }
+
+  #watch(config: SourceConfig, context: SourceContext): AsyncIterable<NodeListing> {
+    return config.type === "file"
+      ? watchTargetFile(config, context)
+      : this.#options.watchSource(config, context);
   }
 
   #fail(source: RunningSource, thrown: unknown): void {
@@ -156,14 +166,6 @@ export class NodeSources {
       logger.warn("source.not_saved", { error }),
     );
   }
-}
-
-/**
- * Runs a node source. It yields a listing at the start and whenever the listing may have changed, until the signal
- * aborts. It throws if it cannot get the complete list. Its last list then stays in effect, and it is started again.
- */
-function watchSource(config: SourceConfig, context: SourceContext): AsyncIterable<NodeListing> {
-  return config.type === "docker" ? watchContainers(config, context) : watchTargetFile(config, context);
 }
 
 /** The last list of each source, by the source's name. */

@@ -29,7 +29,6 @@ test("a stopping agent sends the reports that wait for a busy connection before 
     heartbeat: () => ({
       selfDoubt: { level: 0, reason: "" },
       proxies: new Map(),
-      poolReports: null,
       fileTrouble: null,
     }),
     leaseRequest: () => null,

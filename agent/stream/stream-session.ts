@@ -12,10 +12,8 @@ import type { ApplyOutcome, ProxyHealth } from "../../common/model/delivery.js";
 import type { LoggedFence } from "../../common/model/redis/fence.js";
 import type { NodeRef } from "../../common/model/node.js";
 import type { ObservationReport } from "../../common/model/observation.js";
-import type { PoolServerReport } from "../../common/model/pool.js";
 import { encodeApplyOutcome } from "../../common/wire/bundle.js";
 import { encodeFences } from "../../modules/redis/wire/fences.js";
-import { encodePoolReports } from "../../modules/pools/wire.js";
 import { proxyHealthToWire } from "../../common/wire/proxy-health.js";
 import { toUint32, toUint64 } from "../../common/wire/values.js";
 import type { BackupUpdate } from "../../common/model/redis/backup.js";
@@ -53,8 +51,6 @@ export type StreamSessionOptions = {
     readonly latenessP99Ms: number;
     readonly fileTrouble: FileTrouble | null;
     readonly proxies: ReadonlyMap<string, ProxyHealth>;
-    /** The state of each pool server. Null until a coordinator has sent pool orders. */
-    readonly poolReports: ReadonlyMap<string, PoolServerReport> | null;
   };
   /** Builds the lease request at send time, because the lease counts from then. Null if no lease is needed. */
   readonly leaseRequest: () => LeaseRequest | null;
@@ -286,7 +282,7 @@ export class StreamSession {
   }
 
   #buildHeartbeat(): AgentRequest {
-    const { selfDoubt, checks, latenessP99Ms, fileTrouble, proxies, poolReports } = this.#options.heartbeat();
+    const { selfDoubt, checks, latenessP99Ms, fileTrouble, proxies } = this.#options.heartbeat();
     const nowMs = this.#options.clock.monotonicMs();
     this.#heartbeatSequence += 1;
     const own: AgentHeartbeatFields = {
@@ -299,7 +295,6 @@ export class StreamSession {
       checkLatenessP99Ms: latenessP99Ms,
       proxies: [...proxies].map(([balancer, health]) => proxyHealthToWire(balancer, health, nowMs)),
       ...encodeFileTrouble(fileTrouble, nowMs),
-      ...(poolReports === null ? {} : { poolWords: encodePoolReports(poolReports) }),
     };
     return {
       message: { case: "heartbeat", value: this.#withModuleFields(own, (hooks) => hooks.heartbeat?.()) },

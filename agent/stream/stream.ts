@@ -17,12 +17,10 @@ import type { Logger } from "../../common/logging/logger.js";
 import type { ApplyOutcome } from "../../common/model/delivery.js";
 import type { FenceReceipt } from "../../common/model/redis/fence.js";
 import type { ObservationReport } from "../../common/model/observation.js";
-import type { PoolOrders } from "../../common/model/pool.js";
 import type { Random } from "../../common/async/random.js";
 import { STREAM_PROTOCOL } from "../../common/tls/client-hello.js";
 import type { TlsSource } from "../../common/tls/source.js";
 import { decodeScheduledNode } from "../../common/wire/assignment.js";
-import { decodePoolOrders } from "../../modules/pools/wire.js";
 import { fromDuration, fromUint64, toUint64 } from "../../common/wire/values.js";
 import { withAnySignal, untilAborted } from "../../common/async/any-signal.js";
 import type { DatasetOrder } from "../../common/model/redis/backup.js";
@@ -91,7 +89,6 @@ export type StreamHandlers = Pick<StreamSessionOptions, "heartbeat" | "leaseRequ
   /** Called when the coordinator reports a new member list. */
   readonly onMembers: (address: string, update: Pick<Welcome, "coordinatorId" | "members">) => void;
   readonly onPrimaries: (update: PrimariesSnapshot) => void;
-  readonly onPoolOrders: (orders: PoolOrders) => void;
   /** Called when the assignment has changed or the stream has ended. */
   readonly onAssignment: () => void;
   readonly onProbe: (node: ScheduledNode, durationMs: number) => void;
@@ -338,9 +335,6 @@ export class CoordinatorStream {
         return;
       case "primaries":
         handlers.onPrimaries(decodePrimaries(message.value, this.#options.clock.monotonicMs()));
-        return;
-      case "poolOrders":
-        handlers.onPoolOrders(decodePoolOrders(message.value));
         return;
       case "acknowledgement":
         this.#isLeaderless = message.value.isLeaderless;

@@ -63,7 +63,6 @@ function startFleet(t: TestContext, count: number) {
           selfDoubt: { level: 0 },
           fileTrouble: null,
           proxies: new Map(),
-          poolReports: null,
         }),
         latest: () => [],
         leaseRequest: () => (id === "a1" ? leaseRequest : null),
