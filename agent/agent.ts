@@ -5,19 +5,11 @@ import { ClusterduckError } from "../common/errors.js";
 import { nodeKey } from "../common/model/node.js";
 import { COMMIT, VERSION } from "../common/version.js";
 import type { Welcome } from "../proto/gen/clusterduck/v1/agent_pb.js";
-import { BackupQueue } from "../modules/redis/backup/backup-queue.js";
-import type { SentinelTier } from "../modules/redis/sentinel/records.js";
 import { AgentAddressWatch } from "./address-history.js";
-import { awaitFailure } from "../modules/redis/fencing/await-failure.js";
 import { isSameAssignment, mergeAssignments } from "./stream/assignments.js";
 import { reloadActionFor } from "./config-change.js";
 import { CoordinatorStreams } from "./stream/coordinators.js";
-import { FenceLog } from "../modules/redis/fencing/fence-log.js";
-import { Fencers } from "../modules/redis/fencing/fencers.js";
 import { agentIdentity, buildHello } from "./identity.js";
-import { preparePodStop } from "../modules/redis/pre-stop/pod-stop.js";
-import { prepareStop } from "../modules/redis/pre-stop/prepare-stop.js";
-import { ReadinessProbe } from "../modules/redis/probes/redis-readiness.js";
 import { LocalProxies } from "./proxies/local-proxies.js";
 import { localVerdictOf } from "./proxies/local-verdict.js";
 import type { LocalVerdict } from "./proxies/local-verdict.js";
@@ -28,29 +20,20 @@ import type { AgentStatus } from "./status.js";
 import type { StreamSession } from "./stream/stream-session.js";
 import { CoordinatorStream } from "./stream/stream.js";
 import type { StreamHandlers } from "./stream/stream.js";
-import { PrimariesCache } from "../modules/redis/sentinel/primaries-cache.js";
 import { TriggerRuns } from "./trigger-runs.js";
-import { pollPause } from "../common/async/repeat.js";
 import { AgentModuleRunner } from "./module-runner.js";
 import { AgentDeclaredNodes } from "./sources/declared-nodes.js";
-
-const FENCE_POLL_MS = 1_000;
 
 /** Connects the agent's components to each other and to the coordinators' streams. `run-agent.ts` starts it. */
 export class Agent {
   readonly modules: AgentModuleRunner;
-  readonly readiness: ReadinessProbe;
   readonly #options: AgentDeps;
   readonly #identity;
   readonly #startedMs: number;
   readonly #saver: StateSaver;
   readonly #schedule: Schedule;
   readonly #coordinators: CoordinatorStreams;
-  readonly #primaries: PrimariesCache;
   readonly #proxies: LocalProxies;
-  readonly #fencers: Fencers;
-  readonly #fenceLog: FenceLog;
-  readonly #backups: BackupQueue;
   readonly #triggerRuns: TriggerRuns;
   readonly #declared: AgentDeclaredNodes;
   #config: AgentConfig;
@@ -61,9 +44,7 @@ export class Agent {
 
   constructor(options: AgentDeps, store: StateStore, state: AgentState) {
     const { config, clock, random, logger, connect } = options;
-    const broadcast = (send: (session: StreamSession) => void): void => {
-      for (const { session } of this.#coordinators.streams()) if (session !== null) send(session);
-    };
+    const broadcast = (send: (session: StreamSession) => void) => this.#coordinators.sessions().forEach(send);
     const base = (name: string) => ({ clock, random, logger: logger.child(name), stateDir: config.stateDir });
     this.#options = options;
     this.#config = config;
@@ -73,7 +54,6 @@ export class Agent {
       if (this.#clusterId !== "") this.#saver.saveState();
     });
     this.#nodes = state.nodes;
-    this.#primaries = new PrimariesCache(state.primaries, clock);
     this.#startedMs = clock.monotonicMs();
     this.#identity = agentIdentity(config, VERSION);
     this.#saver = new StateSaver({
@@ -81,40 +61,17 @@ export class Agent {
       clock,
       logger,
       state: () => ({
+        ...state,
+        ...this.modules.stored(),
         clusterId: this.#clusterId,
         nodes: this.#nodes,
         coordinators: this.#coordinators.discovered(),
-        fencing: Object.fromEntries(this.#fencers.memories),
-        fences: this.#fenceLog.stored,
-        primaries: this.#primaries.stored,
         addresses: this.#addresses.history,
       }),
     });
     this.#proxies = new LocalProxies(config.proxies, {
       ...options,
       onOutcome: (outcome) => broadcast((session) => session.sendApplyOutcome(outcome)),
-    });
-    this.#fenceLog = new FenceLog(state.fences ?? [], {
-      clock,
-      save: () => void this.#saver.saveState(),
-      onChange: () => {
-        this.#primaries.withhold(this.#fenceLog.fencedNodes, this.hasLeader);
-        broadcast((session) => session.sendFences());
-      },
-    });
-    this.#primaries.withhold(this.#fenceLog.fencedNodes, false);
-    this.#fencers = new Fencers({
-      ...base("guard"),
-      requestLeases: () => broadcast((session) => session.requestLease()),
-      onFenceChange: (node, change, isObserved) => this.#fenceLog.onFenceChange(node, change, isObserved),
-      memories: new Map(Object.entries(state.fencing)),
-      onMemoryChange: () => this.#saver.saveStateDurably(),
-    });
-    this.readiness = new ReadinessProbe({ nodes: () => this.#nodes, fencers: this.#fencers, clock });
-    this.#backups = new BackupQueue({
-      ...base("failover"),
-      dir: config.stateDir,
-      onUpdate: (update) => broadcast((session) => session.sendBackupUpdate(update)),
     });
     this.#triggerRuns = new TriggerRuns({
       ...base("triggers"),
@@ -135,6 +92,8 @@ export class Agent {
       ...options,
       identity: this.#identity,
       store,
+      startedMs: this.#startedMs,
+      schedule: this.#schedule,
       saver: this.#saver,
       coordinators: this.#coordinators,
       config: () => this.#config,
@@ -159,7 +118,6 @@ export class Agent {
     try {
       this.#addresses.update();
       this.#schedule.assign(this.#nodes);
-      this.#fencers.assign(this.#nodes);
       this.modules.start();
       this.#declared.configure();
       await this.#proxies.dispatcher.observeAll();
@@ -174,9 +132,9 @@ export class Agent {
       });
       onStarted?.({
         reconfigure: (next) => this.#reconfigure(next),
-        isFencing: () => this.#nodes.some(({ guard }) => guard !== undefined),
+        isRestartRisky: () => this.modules.running.some((hooks) => hooks.isRestartRisky?.()),
         reconnect: (address) => this.#coordinators.resendHello(address),
-        hasLeader: () => this.hasLeader,
+        hasLeader: () => this.#coordinators.hasLeader,
         clusterId: () => this.#clusterId,
         isConnected: () => this.#coordinators.streams().some((stream) => stream.isConnected),
         coordinators: () => this.#coordinators.streams().map((stream) => stream.status().address),
@@ -191,17 +149,12 @@ export class Agent {
           ignored: () => this.modules.running.flatMap((hooks) => hooks.transientAddresses?.() ?? []),
           announce: () => this.#coordinators.resendHello(),
         }),
-        this.#watchFences(signal),
-        this.#fencers
-          .run(signal, (node) => awaitFailure(this.#schedule, node, clock))
-          .finally(() => streams.abort()),
+        this.modules.run(signal).finally(() => streams.abort()),
         this.#declared.run(signal),
       ]);
     } finally {
       this.#schedule.close();
-      this.#fencers.close();
       this.#triggerRuns.close();
-      await this.#backups.close();
       await Promise.all([this.modules.stop(), this.#declared.close()]);
       await this.#saver.flush();
     }
@@ -224,46 +177,9 @@ export class Agent {
       selfDoubt: this.#schedule.selfDoubt(),
       proxies: this.#proxies.dispatcher.states(),
       ...this.#declared.status(),
-      fences: this.#fenceLog.stored
-        .filter(({ isObserved }) => isObserved !== true)
-        .map(({ node, sinceMs, ...fence }) => ({
-          ...node,
-          since: new Date(sinceMs).toISOString(),
-          ...fence,
-        })),
       ...this.modules.status(),
       ...(fileTrouble && { fileProblem: { message: fileTrouble.message, hint: fileTrouble.hint } }),
     };
-  }
-
-  /** Serves `duck-agent pre-stop`. */
-  preStop(query: URLSearchParams, signal: AbortSignal): Promise<string> {
-    return prepareStop(query, this.#stopContext(signal));
-  }
-
-  /** Serves `PRE-STOP` on `agent.pre_stop_socket`. */
-  preStopPod(timeoutMs: number, signal: AbortSignal): Promise<string> {
-    return preparePodStop({ ...this.#stopContext(signal), fencers: this.#fencers, timeoutMs });
-  }
-
-  #stopContext(signal: AbortSignal) {
-    const coordinators = () =>
-      this.#coordinators
-        .streams()
-        .map(({ session }) => (session?.isWelcomed === true ? session.switchovers : null));
-    return {
-      nodes: this.#nodes,
-      coordinators,
-      hasLeader: () => this.hasLeader,
-      memberCount: () => this.#coordinators.memberIds.length,
-      clock: this.#options.clock,
-      signal,
-    };
-  }
-
-  /** Whether a connected coordinator knows a leader. */
-  get hasLeader(): boolean {
-    return this.#coordinators.streams().some((stream) => stream.hasLeader);
   }
 
   /** The response to HAProxy's agent check for a node. */
@@ -272,23 +188,17 @@ export class Agent {
       node: this.#findNode(key),
       isStopped: this.#declared.isStopped(key),
       reports: this.#schedule.latest().filter(({ node }) => nodeKey(node) === key),
-      hasLeader: this.hasLeader,
+      hasLeader: this.#coordinators.hasLeader,
       selfDoubt: this.#schedule.selfDoubt(),
       nowMs: this.#options.clock.monotonicMs(),
     });
   }
 
-  /** The live data that the Sentinel listener serves. */
-  sentinelView(): { readonly clusters: PrimariesCache["clusters"]; readonly tier: () => SentinelTier } {
-    const tier = (): SentinelTier => this.#primaries.tier(this.#identity, this.#coordinators.streams());
-    return { clusters: this.#primaries.clusters, tier };
-  }
-
   #streamHandlers(): StreamHandlers {
     const { dispatcher } = this.#proxies;
     return {
-      hello: () => ({
-        ...buildHello(
+      hello: () =>
+        buildHello(
           this.#identity,
           this.#config,
           dispatcher.states(),
@@ -296,8 +206,6 @@ export class Agent {
           this.#addresses.history,
           this.#declared.current,
         ),
-        isStandby: this.#fencers.isStandby,
-      }),
       heartbeat: () => {
         const { checks, latenessP99Ms } = this.#schedule.stats();
         return {
@@ -311,30 +219,11 @@ export class Agent {
       latest: () => this.#schedule.latest(),
       onSession: (session) => this.modules.attach(session),
       prepareFor: (message) => this.modules.startFor(message),
-      leaseRequest: () => {
-        const request = this.#fencers.leaseRequest();
-        // The leader may lift a fence in response, before the next poll has seen it.
-        this.#fenceLog.observe(request?.nodes ?? []);
-        return request;
-      },
-      fences: () => this.#fenceLog.unreported,
-      onFencesRecorded: (recorded) => this.#fenceLog.onRecorded(recorded),
       onWelcome: (address, welcome) => this.#onWelcome(address, welcome),
       onMembers: (address, members) => this.#coordinators.onWelcome(address, members),
-      onPrimaries: (primaries) => {
-        if (this.#primaries.update(primaries)) this.#saver.saveState();
-      },
       onAssignment: () => this.#applyAssignments(),
       onProbe: (node, durationMs) => this.#schedule.probe(node, durationMs),
       onBundle: (message) => dispatcher.receive(message),
-      onLease: (lease) => this.#fencers.onLease(lease),
-      onBackup: (order) => this.#backups.handleOrder(order, this.#findNode(nodeKey(order.node))?.checks),
-      onDuplicate: (runIds) => {
-        // A coordinator that has accepted this agent relies on its fencing.
-        if (!this.#coordinators.streams().some(({ isConnected }) => isConnected))
-          this.#fencers.standBy(runIds);
-        return this.#nodes.some(({ guard }) => guard !== undefined);
-      },
       onRun: (order) => this.#triggerRuns.handleOrder(order),
     };
   }
@@ -358,14 +247,6 @@ export class Agent {
     return this.#nodes.find(({ node }) => nodeKey(node) === key) ?? null;
   }
 
-  async #watchFences(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
-      this.#fenceLog.observe(this.#fencers.reports());
-      this.#primaries.withhold(this.#fenceLog.fencedNodes, this.hasLeader);
-      await pollPause(this.#options.clock, FENCE_POLL_MS, signal);
-    }
-  }
-
   /**
    * Adopts the installation ID of the first coordinator that welcomes the agent.
    * @throws ClusterduckError CONFLICT for a coordinator of another installation.
@@ -381,7 +262,6 @@ export class Agent {
       );
     }
     this.#coordinators.onWelcome(address, welcome);
-    this.#fencers.resume(this.#nodes);
     if (this.#clusterId === welcome.clusterId) return;
     this.#clusterId = welcome.clusterId;
     this.#saver.saveState();
@@ -398,7 +278,7 @@ export class Agent {
     if (merged === null || isSameAssignment(this.#nodes, merged)) return;
     this.#nodes = merged;
     this.#schedule.assign(merged);
-    this.#fencers.assign(merged);
+    for (const { onAssignment } of this.modules.running) onAssignment?.();
     this.#options.logger.info("agent.assigned", { nodes: merged.length });
     this.#saver.saveState();
   }

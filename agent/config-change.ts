@@ -24,14 +24,14 @@ const IDENTITY_KEYS: ReadonlySet<string> = new Set(["id", "stateDir", "tls"]);
 export function unattendedChange(
   before: AgentConfig,
   after: AgentConfig,
-  { isFencing }: { readonly isFencing: boolean },
+  { isRestartRisky }: { readonly isRestartRisky: boolean },
 ): { readonly config: AgentConfig; readonly restartKeys: readonly string[] } {
   const keys = (Object.keys({ ...before, ...after }) as (keyof AgentConfig)[]).filter(
     (key) => reloadActionFor(before, { ...before, [key]: after[key] }) === "restart",
   );
   const restartKeys = keys.map((key) => `agent.${snakeCase(key)}`);
   if (keys.some((key) => IDENTITY_KEYS.has(key))) return { config: before, restartKeys };
-  if (!isFencing) return { config: after, restartKeys: [] };
+  if (!isRestartRisky) return { config: after, restartKeys: [] };
   return { config: { ...after, ...Object.fromEntries(keys.map((key) => [key, before[key]])) }, restartKeys };
 }
 

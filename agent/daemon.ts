@@ -6,7 +6,6 @@ import { tagOption } from "../common/daemon/repeated-options.js";
 import { counted } from "../common/text/plural.js";
 import { addHostCommands } from "./host/commands.js";
 import { addJoinCommand } from "./join/join-command.js";
-import { addPreStopCommand } from "../modules/redis/pre-stop/command.js";
 import { addAgentStatusCommand } from "./status-command.js";
 import type { AgentModule } from "./module.js";
 
@@ -57,9 +56,9 @@ export const agentDaemon = (modules: readonly AgentModule[]): DaemonProgram => (
   addCommands: (context) => {
     const commands = modules.flatMap((module) => module.commands ?? []);
     addAgentStatusCommand(context, commands);
-    addPreStopCommand(context);
+    for (const { add } of commands) add?.(context);
     addJoinCommand(context);
-    addHostCommands(context);
+    addHostCommands(context, commands);
     addGenTlsCommand(context, { role: "agent", section: "agent", settings: ({ agent }) => agent });
   },
 });

@@ -39,8 +39,8 @@ export type RunningAgent = {
   readonly reconnect: (address?: string) => void;
   /** Whether a stream to any coordinator is open. */
   readonly isConnected: () => boolean;
-  /** Whether the agent fences a Redis server. Its lease is not renewed while the agent restarts. */
-  readonly isFencing: () => boolean;
+  /** Whether a module reports that a restart of the agent could interrupt clients. */
+  readonly isRestartRisky: () => boolean;
   /** Whether a connected coordinator knows a leader. */
   readonly hasLeader: () => boolean;
   /** The installation ID. Empty until a coordinator has welcomed the agent. */

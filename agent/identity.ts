@@ -64,11 +64,9 @@ export function buildHello(
     networkIdentity: identity.networkIdentity,
     execChecks: Object.keys(config.execChecks),
     clusterId,
-    answersSentinel: config.sentinel !== null,
     commands: Object.keys(config.commands),
     serverCommands: Object.entries(config.commands).flatMap(([name, { ports }]) =>
       ports === null ? [] : name,
     ),
-    runsBackups: true,
   };
 }

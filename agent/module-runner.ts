@@ -1,9 +1,13 @@
+import assert from "node:assert/strict";
 import { ModuleSet } from "../common/daemon/module-set.js";
 import type { AgentCore, AgentHooks, AgentModule } from "./module.js";
 import type { AgentInbound } from "./stream/stream-hooks.js";
 import type { StreamSession } from "./stream/stream-session.js";
 import type { SourceConfig } from "../common/config/schema/sources.js";
 import type { NodeListing, SourceContext } from "./sources/source.js";
+import { untilAborted } from "../common/async/any-signal.js";
+import type { AgentState } from "./state-store.js";
+import type { AgentRoute } from "./status.js";
 
 /** Starts the agent's modules when they are needed, and calls their hooks. */
 export class AgentModuleRunner {
@@ -12,6 +16,8 @@ export class AgentModuleRunner {
   readonly #set: ModuleSet<AgentCore, AgentHooks>;
   /** True between `start` and `stop`. */
   #isActive = false;
+  /** Set by `run`, for modules that start later. */
+  #launch: ((hooks: AgentHooks) => void) | null = null;
 
   constructor(list: readonly AgentModule[], core: AgentCore) {
     this.#list = list;
@@ -49,6 +55,21 @@ export class AgentModuleRunner {
     return Object.assign({}, ...defaults, ...this.running.map(({ status }) => status?.())) as object;
   }
 
+  stored(): Partial<AgentState> {
+    return Object.assign({}, ...this.running.map(({ stored }) => stored?.())) as Partial<AgentState>;
+  }
+
+  /** Null if no module has this route. */
+  readonly route = (path: string): AgentRoute | null => {
+    const module = this.#list.find(({ routes }) => routes?.includes(path));
+    if (module === undefined) return null;
+    return async (request) => {
+      const { onRequest } = await this.#set.start(module);
+      assert(onRequest, "a module with routes handles requests");
+      return onRequest(request);
+    };
+  };
+
   async *watchSource(config: SourceConfig, context: SourceContext): AsyncIterable<NodeListing> {
     await this.startNeeded();
     for (const { watchSource } of this.running) yield* watchSource?.(config, context) ?? [];
@@ -57,6 +78,22 @@ export class AgentModuleRunner {
   start(): void {
     this.#isActive = true;
     for (const { start } of this.running) start?.();
+  }
+
+  /** Resolves when `signal` has aborted and all modules have finished. Rejects as soon as one fails. */
+  async run(signal: AbortSignal): Promise<void> {
+    const runs: Promise<void>[] = [];
+    await new Promise((resolve, reject) => {
+      this.#launch = ({ run }) => {
+        if (run === undefined) return;
+        const running = run(signal);
+        running.catch(reject);
+        runs.push(running);
+      };
+      this.running.forEach(this.#launch);
+      void untilAborted(signal).then(resolve);
+    });
+    for (const running of runs) await running;
   }
 
   /** Concurrent, so that a slow module does not keep another one working without its streams. */
@@ -79,6 +116,8 @@ export class AgentModuleRunner {
     const { logger, coordinators } = this.#core;
     logger.debug("module.started", { module: name });
     if (hooks.attach) for (const session of coordinators.sessions()) session.attach(hooks.attach(session));
-    if (this.#isActive) hooks.start?.();
+    if (!this.#isActive) return;
+    hooks.start?.();
+    this.#launch?.(hooks);
   }
 }

@@ -11,9 +11,10 @@ import type { AgentState, StateStore } from "./state-store.js";
 import type { CoordinatorStreams } from "./stream/coordinators.js";
 import type { AgentHeartbeatFields, AgentInbound, AgentStreamHooks } from "./stream/stream-hooks.js";
 import type { StreamSession } from "./stream/stream-session.js";
-import type { ScheduledNode } from "./checks/schedule.js";
+import type { Schedule, ScheduledNode } from "./checks/schedule.js";
 import type { SourceConfig } from "../common/config/schema/sources.js";
 import type { NodeListing, SourceContext } from "./sources/source.js";
+import type { AgentRoute } from "./status.js";
 
 /** The always loaded part of a module. Once a module is needed, it runs until the agent stops. */
 export type AgentModule = LazyModule<AgentCore, AgentHooks> & {
@@ -21,6 +22,8 @@ export type AgentModule = LazyModule<AgentCore, AgentHooks> & {
   readonly isNeeded: (config: AgentConfig, saved: AgentState) => boolean;
   /** Whether the module must start before the agent handles this message from a coordinator. */
   readonly isNeededFor?: (message: AgentInbound) => boolean;
+  /** The paths on the agent's socket that start the module, and go to its `onRequest`. */
+  readonly routes?: readonly string[];
   /** What the agent reports even if the module is not running. The module's hooks override these fields. */
   readonly defaults?: {
     readonly hello?: HelloFields;
@@ -33,11 +36,14 @@ export type AgentModule = LazyModule<AgentCore, AgentHooks> & {
 /** What a module may use. */
 export type AgentCore = {
   readonly identity: AgentIdentity;
+  /** When the agent started, on the monotonic clock. */
+  readonly startedMs: number;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
   readonly store: StateStore;
   readonly saver: StateSaver;
+  readonly schedule: Pick<Schedule, "latest">;
   readonly coordinators: Pick<CoordinatorStreams, "streams" | "sessions" | "hasLeader" | "memberIds">;
   readonly config: () => AgentConfig;
   /** The current assignment, and the modules' stored data as it was when the agent started. */
@@ -52,10 +58,19 @@ export type AgentHooks = {
   readonly listen?: () => Promise<void>;
   /** Begins the work, after all listeners are open. An error prevents the agent's start. */
   readonly start?: () => void;
+  /** Works until `signal` aborts. The streams stay open until it resolves. */
+  readonly run?: (signal: AbortSignal) => Promise<void>;
   /** Called after the streams have closed, before the state is flushed and the listeners close. */
   readonly stop?: () => Promise<void>;
   /** Called for each connection attempt to a coordinator, also for those that are open when the module starts. */
   readonly attach?: (session: StreamSession) => AgentStreamHooks;
+  /** Called when the assignment has changed. */
+  readonly onAssignment?: () => void;
+  readonly onRequest?: AgentRoute;
+  /** The module's part of the state file. While the module is not running, that part stays as it was loaded. */
+  readonly stored?: () => Partial<AgentState>;
+  /** Whether a restart of the agent could interrupt clients, so that it needs an operator. */
+  readonly isRestartRisky?: () => boolean;
   /** The module's fields in `duck-agent status --json`. */
   readonly status?: () => object;
   /** Runs a node source. Null if its type belongs to another module. */

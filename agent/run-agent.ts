@@ -2,9 +2,9 @@ import { assertHasCoordinators } from "./config-change.js";
 import { serveAgentCheck } from "./proxies/agent-check.js";
 import { Agent } from "./agent.js";
 import type { AgentDeps } from "./dependencies.js";
-import { serveProbes } from "../modules/redis/probes/server.js";
 import { StateStore } from "./state-store.js";
 import { serveStatus } from "./status.js";
+import { Closers } from "../common/async/closers.js";
 
 /**
  * Loads the saved state, opens the listeners and runs the agent until `signal` aborts. The agent starts with its saved
@@ -12,41 +12,21 @@ import { serveStatus } from "./status.js";
  * @throws ClusterduckError when its configuration, its state directory or a listener prevents the start.
  */
 export async function runAgentWith(dependencies: AgentDeps): Promise<void> {
-  const { config, clock, logger } = dependencies;
+  const { config, logger } = dependencies;
   assertHasCoordinators(config);
   const store = new StateStore(config.stateDir);
   const agent = new Agent(dependencies, store, await store.load());
   await agent.modules.startNeeded();
-  const status = await serveStatus(
-    config.stateDir,
-    () => agent.status(),
-    (query, signal) => agent.preStop(query, signal),
-  );
-  const listeners: { close(): Promise<void> }[] = [];
+  const status = await serveStatus(config.stateDir, () => agent.status(), agent.modules.route);
+  const listeners = new Closers();
   try {
     if (config.agentCheck !== null)
-      listeners.push(await serveAgentCheck(config.agentCheck, (key) => agent.localVerdict(key)));
-    if (config.sentinel !== null) {
-      const { startSentinel } = await import("../modules/redis/sentinel/server.js");
-      const view = agent.sentinelView();
-      listeners.push(await startSentinel({ ...view, config: config.sentinel, operations: null, clock }));
-    }
+      listeners.own(await serveAgentCheck(config.agentCheck, (key) => agent.localVerdict(key)));
     for (const { listen } of agent.modules.running) await listen?.();
-    if (config.preStopSocket !== null) {
-      const { servePreStopSocket } = await import("../modules/redis/pre-stop/socket.js");
-      listeners.push(
-        await servePreStopSocket(config.preStopSocket, (timeoutMs, signal) =>
-          agent.preStopPod(timeoutMs, signal),
-        ),
-      );
-    }
-    // Opened last: /livez lets Redis start, and `run` starts fencing before a request can arrive.
-    if (config.probes !== null)
-      listeners.push(await serveProbes(config.probes, () => agent.readiness.check()));
+    // Nothing may be awaited in between: the modules start their work before the last listener can get a request.
     await agent.run();
   } finally {
-    await Promise.all(listeners.map((listener) => listener.close()));
-    await agent.modules.close();
+    await Promise.all([listeners.close(), agent.modules.close()]);
     await status.close();
     logger.info("agent.stopped", { agent: config.id });
   }

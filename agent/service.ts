@@ -106,7 +106,7 @@ export async function runAgentService(options: AgentServiceOptions): Promise<voi
       assertHasSettings(text, path);
       const next = await parse(text);
       assertHasCoordinators(next);
-      const change = unattendedChange(config, next, { isFencing: running?.isFencing() === true });
+      const change = unattendedChange(config, next, { isRestartRisky: running?.isRestartRisky() === true });
       await apply(change.config);
       await watch.onLoaded(text, change.restartKeys);
     },

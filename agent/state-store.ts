@@ -239,7 +239,7 @@ export class StateStore {
   /** @throws ClusterduckError DISK_FAILED */
   save(state: AgentState): Promise<void> {
     const runs = Object.fromEntries(Object.entries(state.fencing).map(([key, { runId }]) => [key, runId]));
-    return this.#write(AGENT_STATE_FILE, { version: FORMAT, ...state, runs });
+    return this.#write(AGENT_STATE_FILE, { version: FORMAT, ...state, fences: state.fences ?? [], runs });
   }
 
   /** Reads the discovery cache. An unusable file gives null, not an error: the coordinators resend the services. */

@@ -1,19 +1,15 @@
 import { describeRejection } from "../common/config/files/file-trouble.js";
 import { readRunningSettings } from "../common/config/files/last-good-file.js";
 import type { CommonFlags, DaemonCommands } from "../common/daemon/command-line.js";
-import { FENCE_CAUSE_TEXTS } from "../common/display/fence-text.js";
 import { EXIT } from "../common/exit-code.js";
 import { ABSTAIN_LEVEL } from "../common/model/assignment.js";
-import { formatOutage, formatLargestUnit } from "../common/text/duration.js";
+import { formatLargestUnit } from "../common/text/duration.js";
 import { counted } from "../common/text/plural.js";
 import { sanitize } from "../common/text/sanitize.js";
 import { formatTable } from "../common/text/table.js";
 import { readStatus } from "./status.js";
 import type { AgentStatus } from "./status.js";
 import type { AgentModuleCommands, AgentStatusText } from "./module-commands.js";
-
-/** The JSON output has all of them. */
-const LISTED_FENCES_MAX = 10;
 
 /** `duck-agent status`: shows the streams, checks and overload level of the running agent. */
 export function addAgentStatusCommand(
@@ -45,12 +41,11 @@ export function addAgentStatusCommand(
     });
 }
 
-/** Whether all coordinators are connected, overload is below its highest level, and nothing is fenced or has an error. */
+/** Whether all coordinators are connected, overload is below its highest level, and nothing has an error. */
 function isHealthy(status: AgentStatus): boolean {
   return (
     status.streams.every(({ state }) => state === "connected") &&
     status.selfDoubt.level < ABSTAIN_LEVEL &&
-    (status.fences ?? []).every(({ outcome }) => outcome !== "fenced") &&
     status.proxies.every(({ error }) => error === "") &&
     (status.sourceProblems ?? []).length === 0
   );
@@ -74,7 +69,6 @@ export function describeAgentStatus(status: AgentStatus, parts: readonly AgentSt
     streamsTable(status),
     ...(status.proxies.length === 0 ? [] : ["", proxiesTable(status)]),
     ...(status.servers.length === 0 ? [] : ["", serversTable(status)]),
-    ...fenceLines(status),
     ...parts.flatMap(({ details = [] }) => details),
     ...sourceLines(status),
     "",
@@ -114,32 +108,6 @@ function serversTable(status: AgentStatus): string {
     isRegistered ? "yes" : "no",
   ]);
   return renderTable(["SERVER", "CLUSTER", "ADDR", "PHASE", "REGISTERED"], rows);
-}
-
-function fenceLines({ fences = [] }: AgentStatus): readonly string[] {
-  if (fences.length === 0) return [];
-  const rows = fences
-    .slice(-LISTED_FENCES_MAX)
-    .map((fence) => [
-      fence.since,
-      fence.cluster,
-      fence.addr,
-      fence.reason,
-      formatOutage(fence.durationMs),
-      fence.outcome,
-      fence.isReported ? "yes" : "no",
-    ]);
-  const warnings = fences
-    .filter(({ outcome }) => outcome === "fenced")
-    .map(
-      ({ cluster, addr, reason }) =>
-        `warning: ${cluster}/${addr} is fenced and rejects writes: ${FENCE_CAUSE_TEXTS[reason]}`,
-    );
-  return [
-    "",
-    renderTable(["FENCED", "CLUSTER", "ADDR", "REASON", "DURATION", "OUTCOME", "REPORTED"], rows),
-    ...warnings,
-  ];
 }
 
 function sourceLines({ sources = [], sourceProblems = [] }: AgentStatus): readonly string[] {

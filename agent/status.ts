@@ -12,13 +12,11 @@ import { CONFIG_DEFAULTS, DEFAULT_CONFIG_PATH } from "../common/config/defaults.
 import { startCommandOf } from "../common/daemon/systemd/installed-service.js";
 import { ClusterduckError, causedBy, hasCode, messageOf } from "../common/errors.js";
 import type { ErrorCode } from "../common/errors.js";
-import type { NodeRef } from "../common/model/node.js";
 import { probeSocket } from "../common/net/dead-sockets.js";
 import { closeServer } from "../common/net/server-lifecycle.js";
 import type { ProxyState } from "./proxies/bundle-dispatcher.js";
 import type { ServerNote } from "./servers/server-notes.js";
 import type { StreamStatus } from "./stream/stream.js";
-import type { StoredFence } from "./stored-types.js";
 
 /** What `duck-agent status` shows. Modules add their own fields. */
 export type AgentStatus = {
@@ -36,8 +34,6 @@ export type AgentStatus = {
   readonly selfDoubt: ObserverOverload;
   readonly proxies: readonly ProxyState[];
   readonly servers: readonly ServerState[];
-  /** The recent fences of local Redis primaries, oldest first. `since` is in ISO 8601. Absent from older agents. */
-  readonly fences?: readonly (NodeRef & Omit<StoredFence, "node" | "sinceMs"> & { readonly since: string })[];
   /** Absent from older agents, like `sourceProblems`. */
   readonly sources?: readonly { readonly name: string; readonly nodes: number }[];
   readonly sourceProblems?: readonly { readonly message: string; readonly hint: string }[];
@@ -51,32 +47,41 @@ type ServerState = Pick<ServerNote, "name" | "cluster" | "addr" | "phase"> & {
   readonly isRegistered: boolean;
 };
 
-/** The body of the response to `POST /pre-stop`. `code` is set if the request has failed. */
-export type PreStopReply = {
+/** The body of the response of an `AgentRoute`. `code` is set if the request has failed. */
+export type AgentRouteReply = {
   readonly message: string;
   readonly code?: ErrorCode;
   readonly hint?: string | undefined;
 };
 
-type PreStop = (query: URLSearchParams, disconnected: AbortSignal) => Promise<string>;
+/** Handles a POST request on the agent's socket, and resolves to a message. `signal` aborts if the client disconnects. */
+export type AgentRoute = (request: {
+  readonly path: string;
+  readonly query: URLSearchParams;
+  readonly signal: AbortSignal;
+}) => Promise<string>;
 
 const SOCKET = "agent.sock";
 const RESPONSE_TIMEOUT_MS = 5_000;
 
 /**
- * Serves `GET /status` and `POST /pre-stop` on a unix socket in the state directory, whose permissions restrict access.
+ * Serves `GET /status` and the modules' routes on a unix socket in the state directory, whose permissions restrict access.
  * @throws ClusterduckError LISTEN_FAILED, or ALREADY_RUNNING if another agent listens on the socket.
  */
 export async function serveStatus(
   stateDir: string,
   status: () => AgentStatus,
-  preStop?: PreStop,
+  routeFor?: (path: string) => AgentRoute | null,
 ): Promise<{ close(): Promise<void> }> {
   const path = join(stateDir, SOCKET);
   const server = createServer((incoming, response) => {
-    const [route, query] = (incoming.url ?? "").split("?");
-    if (preStop !== undefined && incoming.method === "POST" && route === "/pre-stop")
-      return void respondToPreStop(preStop, new URLSearchParams(query), response);
+    const [target = "", query] = (incoming.url ?? "").split("?");
+    const route = incoming.method === "POST" ? routeFor?.(target) : null;
+    if (route)
+      return void respond(
+        (signal) => route({ path: target, query: new URLSearchParams(query), signal }),
+        response,
+      );
     const isStatusRequest = incoming.method === "GET" && incoming.url === "/status";
     response.writeHead(isStatusRequest ? 200 : 404, { "content-type": "application/json" });
     response.end(isStatusRequest ? JSON.stringify(status()) : "{}");
@@ -97,16 +102,15 @@ export async function serveStatus(
   return { close: () => closeServer(server).then(() => directory.close()) };
 }
 
-async function respondToPreStop(
-  preStop: PreStop,
-  query: URLSearchParams,
+async function respond(
+  handle: (signal: AbortSignal) => Promise<string>,
   response: ServerResponse,
 ): Promise<void> {
   const disconnected = new AbortController();
   response.once("close", () => disconnected.abort());
-  const reply = await preStop(query, disconnected.signal).then(
-    (message): PreStopReply => ({ message }),
-    (thrown: unknown): PreStopReply => ({
+  const reply = await handle(disconnected.signal).then(
+    (message): AgentRouteReply => ({ message }),
+    (thrown: unknown): AgentRouteReply => ({
       message: messageOf(thrown),
       ...(thrown instanceof ClusterduckError
         ? { code: thrown.code, hint: thrown.hint }

@@ -34,7 +34,7 @@ export async function runJoiningAgent(dependencies: AgentDeps, tls: TlsSource): 
       },
       reconnect: (address) => running().reconnect(address),
       isConnected: () => running().isConnected(),
-      isFencing: () => running().isFencing(),
+      isRestartRisky: () => running().isRestartRisky(),
       hasLeader: () => running().hasLeader(),
       clusterId: () => running().clusterId(),
       coordinators: () => running().coordinators(),

@@ -31,7 +31,6 @@ test("a stopping agent sends the reports that wait for a busy connection before 
       proxies: new Map(),
       fileTrouble: null,
     }),
-    leaseRequest: () => null,
   };
   const session = new StreamSession(options as unknown as StreamSessionOptions);
   session.onWelcome(100);

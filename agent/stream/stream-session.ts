@@ -1,34 +1,46 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { Outbox } from "../../common/async/outbox.js";
+import { NamedLanes, Outbox } from "../../common/async/outbox.js";
 import { RunningTime } from "../../common/async/deadline.js";
 import { encodeFileTrouble } from "../../common/wire/file-trouble.js";
 import type { FileTrouble } from "../../common/config/files/file-trouble.js";
-import type { ConnectRequestSchema, HelloSchema, Welcome } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import type {
+  ConnectRequest,
+  ConnectRequestSchema,
+  HelloSchema,
+  Welcome,
+} from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { ObserverOverload } from "../checks/schedule.js";
 import type { Clock } from "../../common/async/clock.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { ApplyOutcome, ProxyHealth } from "../../common/model/delivery.js";
-import type { LoggedFence } from "../../common/model/redis/fence.js";
-import type { NodeRef } from "../../common/model/node.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import { encodeApplyOutcome } from "../../common/wire/bundle.js";
-import { encodeFences } from "../../modules/redis/wire/fences.js";
 import { proxyHealthToWire } from "../../common/wire/proxy-health.js";
 import { toUint32, toUint64 } from "../../common/wire/values.js";
-import type { BackupUpdate } from "../../common/model/redis/backup.js";
-import { encodeBackupReport } from "../../modules/redis/wire/backup.js";
 import { encodeRunEnd } from "../../common/triggers/order.js";
 import type { RunEnd } from "../../common/triggers/order.js";
 import { BatchEncoder } from "./batch-encoder.js";
 import type { ObservationBuffer } from "./observation-buffer.js";
-import { SwitchoverRequests } from "../../modules/redis/pre-stop/switchover-requests.js";
-import type { LeaseRequest } from "../../common/model/redis/lease.js";
-import { LeaseRequester } from "../../modules/redis/wire/lease-changes.js";
 import { untilRoundMs } from "../../common/async/repeat.js";
 import type { AgentHeartbeatFields, AgentInbound, AgentStreamHooks } from "./stream-hooks.js";
+import type { JitteredBackoff } from "../../common/async/backoff.js";
 
 export type AgentRequest = MessageInitShape<typeof ConnectRequestSchema>;
+type RequestCase = NonNullable<ConnectRequest["message"]["case"]>;
+
+/** The messages of the core and of all modules, highest priority first. */
+const PRIORITIES: readonly RequestCase[] = [
+  "leaseRequest",
+  "switchoverRequest",
+  "applied",
+  "runEnded",
+  "backupReport",
+  "declaration",
+  "fences",
+  "heartbeat",
+  "observations",
+];
 
 /** How long non-urgent reports wait to be batched. This halves the messages that a coordinator reads. */
 const BATCH_DELAY_MS = 250;
@@ -52,10 +64,6 @@ export type StreamSessionOptions = {
     readonly fileTrouble: FileTrouble | null;
     readonly proxies: ReadonlyMap<string, ProxyHealth>;
   };
-  /** Builds the lease request at send time, because the lease counts from then. Null if no lease is needed. */
-  readonly leaseRequest: () => LeaseRequest | null;
-  /** The fences that the coordinators have not recorded yet. */
-  readonly fences?: (() => readonly LoggedFence[]) | undefined;
   readonly clock: Clock;
   /** Aborts when the agent stops. */
   readonly signal: AbortSignal;
@@ -66,7 +74,6 @@ export class StreamSession {
   readonly #options: StreamSessionOptions;
   readonly #controller = new AbortController();
   readonly #encoder = new BatchEncoder();
-  readonly leases = new LeaseRequester();
   /** Aborts to cancel the stream. */
   readonly signal: AbortSignal;
   readonly #modules: AgentStreamHooks[] = [];
@@ -76,9 +83,9 @@ export class StreamSession {
   /** The longer heartbeat interval that the last acknowledgement allowed, or 0. */
   slowHeartbeatMs = 0;
   failure: ClusterduckError | null = null;
-  #isFencing = false;
+  /** Set by a module whose coordinator must notice quickly that the agent is silent. */
+  needsFastHeartbeats = false;
   #heartbeatSequence = 0;
-  #fenceChallengeMs = 0;
   readonly #time: RunningTime;
   /** When the last message arrived, measured by `#time`. */
   #lastReceivedMs: number;
@@ -86,38 +93,23 @@ export class StreamSession {
   #cancelFlush: (() => void) | null = null;
   #flushAtMs = 0;
 
-  /** Paused until the first acknowledgement. The fields below add its queues (lanes), highest priority first. */
+  /** Paused until the first acknowledgement. */
   readonly #outbox = new Outbox<AgentRequest>({ isPaused: true });
-  readonly requestLease = this.#outbox.addFlag(() => {
-    const request = this.#options.leaseRequest();
-    if (request === null) return null;
-    this.#isFencing = true;
-    return { message: { case: "leaseRequest", value: this.leases.encode(request) } };
-  });
-  readonly switchovers = new SwitchoverRequests(
-    this.#outbox.addKeyed((node: NodeRef) => ({ message: { case: "switchoverRequest", value: { node } } })),
-  );
-  readonly #outcomes = this.#outbox.addKeyed((outcome: ApplyOutcome) => ({
+  readonly lanes = new NamedLanes<AgentRequest, RequestCase>(this.#outbox, PRIORITIES);
+  readonly #outcomes = this.lanes.addKeyed("applied", (outcome: ApplyOutcome) => ({
     message: { case: "applied", value: encodeApplyOutcome(outcome) },
   }));
-  readonly #runEnds = this.#outbox.addKeyed((end: RunEnd) => ({
+  readonly #runEnds = this.lanes.addKeyed("runEnded", (end: RunEnd) => ({
     message: { case: "runEnded", value: encodeRunEnd(end) },
   }));
-  readonly #backupUpdates = this.#outbox.addKeyed((update: BackupUpdate) => ({
-    message: { case: "backupReport", value: encodeBackupReport(update) },
-  }));
-  readonly #declarations = this.#outbox.addKeyed(
+  readonly #declarations = this.lanes.addKeyed(
+    "declaration",
     ({ nodes = [], hasPartialNodes = false, sourceProblems = [] }: StreamSessionOptions["hello"]) => ({
       message: { case: "declaration", value: { nodes, hasPartialNodes, sourceProblems } },
     }),
   );
-  readonly sendFences = this.#outbox.addFlag(() => {
-    const batch = { fences: this.#options.fences?.() ?? [], challengeMs: this.#fenceChallengeMs };
-    if (batch.fences.length === 0) return null;
-    return { message: { case: "fences", value: encodeFences(batch, this.#options.clock.monotonicMs()) } };
-  });
-  readonly #sendHeartbeat = this.#outbox.addFlag(() => this.#buildHeartbeat());
-  readonly #sendObservations = this.#outbox.addLane(() => this.#takeObservations());
+  readonly #sendHeartbeat = this.lanes.addFlag("heartbeat", () => this.#buildHeartbeat());
+  readonly #sendObservations = this.lanes.addLane("observations", () => this.#takeObservations());
 
   constructor(options: StreamSessionOptions) {
     const { clock } = options;
@@ -162,13 +154,17 @@ export class StreamSession {
     for (const { receive } of this.#modules) receive?.(message);
   }
 
+  /** The reconnect backoff that a module requests, if any. */
+  moduleBackoff(isRefused: boolean): JitteredBackoff | undefined {
+    return this.#modules.flatMap(({ backoff }) => backoff?.({ isRefused }) ?? [])[0];
+  }
+
   onMessage(): void {
     this.#lastReceivedMs = this.#time.nowMs();
   }
 
   onWelcome(heartbeatIntervalMs: number, acceptsChanges = false): void {
     this.isWelcomed = true;
-    this.leases.sendsChanges = acceptsChanges;
     this.#encoder.sendsChanges = acceptsChanges;
     this.#cancelTimer();
     this.#runHeartbeat(Math.max(10, heartbeatIntervalMs));
@@ -181,11 +177,6 @@ export class StreamSession {
     buffer.acknowledge(sequence);
     if (needsSnapshot) buffer.addSnapshot(latest());
     this.#outbox.isPaused = false;
-  }
-
-  onFenceChallenge(challengeMs: number): void {
-    this.#fenceChallengeMs = challengeMs;
-    this.sendFences();
   }
 
   /** @param mayWaitMs How long the new reports may wait. Null if they are urgent. */
@@ -208,10 +199,6 @@ export class StreamSession {
   /** Sends the nodes of a current hello. They replace any that are not sent yet. */
   sendDeclaration(hello: StreamSessionOptions["hello"]): void {
     this.#declarations.set("", hello);
-  }
-
-  sendBackupUpdate(update: BackupUpdate): void {
-    this.#backupUpdates.set(update.id, update);
   }
 
   sendApplyOutcome(outcome: ApplyOutcome): void {
@@ -261,14 +248,13 @@ export class StreamSession {
   #runHeartbeat(usualMs: number, intervalMs = usualMs, waitedMs = 0): void {
     this.#time.tick(usualMs);
     if (waitedMs === 0) {
-      this.sendFences();
+      for (const { onInterval } of this.#modules) onInterval?.();
       this.#sendHeartbeat();
       // Waiting reports leave with the heartbeat, so their timer need not wake the process.
       this.#flush();
     }
     this.#cancelTimer = this.#options.clock.after(untilRoundMs(this.#options.clock, usualMs), () => {
-      // Failover depends on noticing quickly that a fencing agent is silent.
-      const isSlow = this.slowHeartbeatMs > usualMs && !this.#isFencing;
+      const isSlow = this.slowHeartbeatMs > usualMs && !this.needsFastHeartbeats;
       const nextMs = isSlow ? this.slowHeartbeatMs : usualMs;
       // The coordinator had nothing to acknowledge during the longer interval.
       if (nextMs < intervalMs) this.onMessage();

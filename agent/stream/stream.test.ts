@@ -7,6 +7,7 @@ import { VirtualClock } from "../../test/support/virtual-clock.js";
 import { StreamSession } from "./stream-session.js";
 import { CoordinatorStream } from "./stream.js";
 import type { StreamHandlers } from "./stream.js";
+import { attachLeaseStream } from "../../test/support/lease-stream.js";
 
 /** The times of an agent's attempts to connect in 200 s, if each fails as `errorAt` says and the backoff is at its longest. */
 async function attemptsOf(errorAt: (nowMs: number) => ErrorCode, { fencesRedis = false } = {}) {
@@ -22,7 +23,11 @@ async function attemptsOf(errorAt: (nowMs: number) => ErrorCode, { fencesRedis =
     },
     handlers: {
       hello: () => ({}),
-      leaseRequest: () => (fencesRedis ? { nodes: [{ node: { cluster: "cache", addr: "a:6379" } }] } : null),
+      onSession: (session: StreamSession) =>
+        attachLeaseStream(
+          session,
+          fencesRedis ? { nodes: [{ node: { cluster: "cache", addr: "a:6379" } }] } : null,
+        ),
       onAssignment: () => undefined,
     } as unknown as StreamHandlers,
     clock,

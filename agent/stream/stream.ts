@@ -1,13 +1,6 @@
 import { jitteredBackoffMs } from "../../common/async/backoff.js";
-import type { JitteredBackoff } from "../../common/async/backoff.js";
 import { AgentService } from "../../proto/gen/clusterduck/v1/agent_pb.js";
-import type {
-  Apply,
-  Assignment,
-  ConnectResponse,
-  Lease,
-  Welcome,
-} from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import type { Apply, Assignment, ConnectResponse, Welcome } from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { ScheduledNode } from "../checks/schedule.js";
 import type { Clock } from "../../common/async/clock.js";
 import { ClusterduckError, messageOf } from "../../common/errors.js";
@@ -15,7 +8,6 @@ import type { ErrorCode } from "../../common/errors.js";
 import { createGrpcClient } from "../../common/grpc/client.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { ApplyOutcome } from "../../common/model/delivery.js";
-import type { FenceReceipt } from "../../common/model/redis/fence.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import type { Random } from "../../common/async/random.js";
 import { STREAM_PROTOCOL } from "../../common/tls/client-hello.js";
@@ -23,10 +15,6 @@ import type { TlsSource } from "../../common/tls/source.js";
 import { decodeScheduledNode } from "../../common/wire/assignment.js";
 import { fromDuration, fromUint64, toUint64 } from "../../common/wire/values.js";
 import { withAnySignal, untilAborted } from "../../common/async/any-signal.js";
-import type { DatasetOrder } from "../../common/model/redis/backup.js";
-import { decodeBackupOrder } from "../../modules/redis/wire/backup.js";
-import { decodePrimaries } from "../../modules/redis/sentinel/wire.js";
-import type { PrimariesSnapshot } from "../../modules/redis/sentinel/wire.js";
 import { decodeRunOrder } from "../../common/triggers/order.js";
 import type { RunOrder } from "../../common/triggers/order.js";
 import type { ReceivedAssignment } from "./assignments.js";
@@ -78,7 +66,7 @@ export const STREAM_LIMITS = {
   handshakeMs: 20_000,
 };
 
-export type StreamHandlers = Pick<StreamSessionOptions, "heartbeat" | "leaseRequest" | "fences"> & {
+export type StreamHandlers = Pick<StreamSessionOptions, "heartbeat"> & {
   readonly hello: () => HelloFields;
   /** Attaches the modules to a new session, before its hello is sent. */
   readonly onSession?: (session: StreamSession) => void;
@@ -88,17 +76,11 @@ export type StreamHandlers = Pick<StreamSessionOptions, "heartbeat" | "leaseRequ
   readonly onWelcome: (address: string, welcome: Welcome) => void;
   /** Called when the coordinator reports a new member list. */
   readonly onMembers: (address: string, update: Pick<Welcome, "coordinatorId" | "members">) => void;
-  readonly onPrimaries: (update: PrimariesSnapshot) => void;
   /** Called when the assignment has changed or the stream has ended. */
   readonly onAssignment: () => void;
   readonly onProbe: (node: ScheduledNode, durationMs: number) => void;
   readonly onBundle: (message: Apply) => void;
   readonly latest: () => readonly ObservationReport[];
-  readonly onFencesRecorded?: (recorded: FenceReceipt["recorded"]) => void;
-  readonly onLease: (lease: Lease) => void;
-  readonly onBackup: (order: DatasetOrder) => void;
-  /** Another agent has this ID, and fences these Redis servers. Returns whether this agent has servers to fence too. */
-  readonly onDuplicate?: (guardedRunIds: readonly string[]) => boolean;
   readonly onRun: (order: RunOrder) => void;
 };
 
@@ -127,12 +109,8 @@ export type StreamStatus = {
 const STABLE_AFTER_MS = 5_000;
 /** Full jitter, so that a thousand agents do not reconnect at the same moment. */
 export const RECONNECT_BACKOFF = { firstMs: 200, maxMs: 10_000, jitter: [0, 1] } as const;
-/** A coordinator that returns may be the only one that can relay leases and reports, and a failover waits only `down_after`. */
-const FENCING_BACKOFF = { firstMs: 200, maxMs: 1_000, jitter: [0.5, 1] } as const;
 /** A coordinator that refused this agent will probably refuse it again. */
 const REFUSED_BACKOFF = { ...RECONNECT_BACKOFF, firstMs: 5_000, maxMs: 60_000 };
-/** A duplicate agent must learn quickly that the other agent fences its Redis servers, or has exited. */
-const DUPLICATE_BACKOFF = { firstMs: 1_000, maxMs: 2_000, jitter: [0.5, 1] } as const;
 
 /** With these errors the coordinator has rejected the agent. */
 const REFUSAL_CODES: ReadonlySet<ErrorCode> = new Set([
@@ -143,7 +121,7 @@ const REFUSAL_CODES: ReadonlySet<ErrorCode> = new Set([
   "PERMISSION_DENIED",
 ]);
 
-type SessionEnd = { readonly error: ClusterduckError; readonly wasWelcomed: boolean };
+type SessionEnd = { readonly error: ClusterduckError; readonly session: StreamSession };
 
 /** Keeps a stream to one coordinator open. Unacknowledged reports survive reconnects. */
 export class CoordinatorStream {
@@ -155,8 +133,6 @@ export class CoordinatorStream {
   #isLeaderless = false;
   #error = "";
   #isRefused = false;
-  /** The last attempt was refused as a duplicate, and this agent has Redis servers to fence. */
-  #isDuplicateFencer = false;
   /** Whether the coordinator accepts changed nodes on an open stream. */
   #acceptsDeclarations = false;
   /** The agent's nodes have changed since the current session last sent them. */
@@ -240,24 +216,20 @@ export class CoordinatorStream {
       this.#isRefused = REFUSAL_CODES.has(ended.error.code);
       // The backoff restarts when the kind of failure changes: a starting coordinator may refuse once.
       const hasKindChanged = wasRefused !== this.#isRefused;
-      const resetsBackoff = hasKindChanged || (ended.wasWelcomed && lastedMs >= STABLE_AFTER_MS);
+      const resetsBackoff = hasKindChanged || (ended.session.isWelcomed && lastedMs >= STABLE_AFTER_MS);
       failures = resetsBackoff ? 1 : failures + 1;
-      const delayMs = jitteredBackoffMs(this.#backoff(), failures, random);
+      const backoff =
+        ended.session.moduleBackoff(this.#isRefused) ??
+        (this.#isRefused ? REFUSED_BACKOFF : RECONNECT_BACKOFF);
+      const delayMs = jitteredBackoffMs(backoff, failures, random);
       await withAnySignal([signal, this.#reconnect.signal], (either) => clock.sleep(delayMs, either));
     }
-  }
-
-  #backoff(): JitteredBackoff {
-    if (this.#isDuplicateFencer) return DUPLICATE_BACKOFF;
-    if (this.#isRefused) return REFUSED_BACKOFF;
-    return this.#options.handlers.leaseRequest() === null ? RECONNECT_BACKOFF : FENCING_BACKOFF;
   }
 
   /** Runs one session and returns how it ended, or null if a new session is to supersede it. */
   async #runOnce(signal: AbortSignal, reconnect: AbortSignal): Promise<SessionEnd | null> {
     const { handlers, clock } = this.#options;
     this.#buffer.rewind();
-    this.#isDuplicateFencer = false;
     this.#hasNewDeclaration = false;
     const session = new StreamSession({
       hello: {
@@ -267,8 +239,6 @@ export class CoordinatorStream {
       },
       buffer: this.#buffer,
       heartbeat: handlers.heartbeat,
-      leaseRequest: handlers.leaseRequest,
-      fences: handlers.fences,
       clock,
       signal,
     });
@@ -299,13 +269,13 @@ export class CoordinatorStream {
     } catch (thrown) {
       const error = this.#toSessionError(session, thrown);
       const wasWelcomed = session.isWelcomed;
-      if (session !== this.#session) return { error, wasWelcomed };
+      if (session !== this.#session) return { error, session };
       // A repeated error is logged once.
       if (!signal.aborted && (wasWelcomed || this.#error !== error.message)) {
         logger.warn("stream.ended", { coordinator: address, wasWelcomed, error });
       }
       this.#error = error.message;
-      return { error, wasWelcomed };
+      return { error, session };
     } finally {
       session.end();
       if (session === this.#session) {
@@ -324,7 +294,6 @@ export class CoordinatorStream {
         this.#coordinatorId = message.value.coordinatorId;
         this.#error = "";
         this.#acceptsDeclarations = message.value.acceptsDeclarations;
-        session.switchovers.isSupported = message.value.acceptsSwitchovers;
         session.onWelcome(intervalMs, message.value.acceptsChanges);
         if (this.#hasNewDeclaration) this.redeclare();
         logger.info("stream.connected", { coordinator: address, id: message.value.coordinatorId });
@@ -332,9 +301,6 @@ export class CoordinatorStream {
       }
       case "members":
         handlers.onMembers(address, { coordinatorId: this.#coordinatorId, members: message.value.members });
-        return;
-      case "primaries":
-        handlers.onPrimaries(decodePrimaries(message.value, this.#options.clock.monotonicMs()));
         return;
       case "acknowledgement":
         this.#isLeaderless = message.value.isLeaderless;
@@ -355,22 +321,6 @@ export class CoordinatorStream {
         return;
       case "apply":
         handlers.onBundle(message.value);
-        return;
-      case "lease":
-        handlers.onLease(session.leases.expand(message.value));
-        return;
-      case "fencesRecorded":
-        handlers.onFencesRecorded?.(message.value.recorded);
-        if (message.value.challengeMs !== 0) session.onFenceChallenge(message.value.challengeMs);
-        return;
-      case "backupOrder":
-        handlers.onBackup(decodeBackupOrder(message.value));
-        return;
-      case "switchoverResult":
-        session.switchovers.onResult(message.value);
-        return;
-      case "duplicateAgent":
-        this.#isDuplicateFencer = handlers.onDuplicate?.(message.value.guardedRunIds) ?? false;
         return;
       case "run":
         handlers.onRun(decodeRunOrder(message.value));

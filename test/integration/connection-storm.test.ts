@@ -12,6 +12,8 @@ import { ConnectRequestSchema, ConnectResponseSchema } from "../../proto/gen/clu
 import { longTest } from "../support/effort.js";
 import { ManualState } from "../support/fleet-harness.js";
 import { VirtualClock } from "../support/virtual-clock.js";
+import { attachLeaseStream } from "../support/lease-stream.js";
+import type { StreamSession } from "../../agent/stream/stream-session.js";
 
 const ignore = () => undefined;
 
@@ -41,7 +43,8 @@ function startFleet(t: TestContext, count: number) {
   const leaseRequest = {
     nodes: [{ node: { cluster: "cache", addr: "127.0.0.1:6379" }, state: "leading", liveness: null }],
   };
-  const streams = Array.from({ length: count }, (_, at) => {
+  let requestLease = ignore;
+  for (let at = 0; at < count; at++) {
     const id = `a${at}`;
     const stream = new CoordinatorStream({
       address: "127.0.0.1:7400",
@@ -65,15 +68,16 @@ function startFleet(t: TestContext, count: number) {
           proxies: new Map(),
         }),
         latest: () => [],
-        leaseRequest: () => (id === "a1" ? leaseRequest : null),
+        onSession: (session: StreamSession) => {
+          if (id === "a1") ({ requestLease } = attachLeaseStream(session, leaseRequest));
+        },
         onWelcome: ignore,
         onMembers: ignore,
         onAssignment: ignore,
       } as never,
     });
     void stream.run(new AbortController().signal);
-    return stream;
-  });
+  }
   t.after(() => fleet.close());
   /** The heartbeats of a plain agent and of a fencing agent in the next ten seconds. */
   const countBeats = async () => {
@@ -81,15 +85,15 @@ function startFleet(t: TestContext, count: number) {
     await clock.advance(10_000);
     return ["a0", "a1"].map((id) => beats.filter((each) => each === id).length);
   };
-  return { clock, lost, muted, streams, countBeats };
+  return { clock, lost, muted, countBeats, requestLease: () => requestLease() };
 }
 
 longTest(
   "heartbeats slow down while many agents connect, except beside Redis, and recover without a lost stream",
   async (t) => {
-    const { clock, lost, streams, countBeats } = startFleet(t, 110);
+    const { clock, lost, requestLease, countBeats } = startFleet(t, 110);
     await clock.advance(2_500);
-    streams[1]?.session?.requestLease();
+    requestLease();
 
     assert.deepEqual(await countBeats(), [1, 10]);
     await clock.advance(25_000);

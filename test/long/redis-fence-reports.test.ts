@@ -7,7 +7,6 @@ import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { Redis } from "ioredis";
 
-import type { AgentStatus } from "../../agent/status.js";
 import { atEnd } from "../support/at-end.js";
 import { problemAppears, problemClears, shownProblems } from "../support/follow-hint.js";
 import { freePort } from "../support/free-port.js";
@@ -15,6 +14,7 @@ import { startManagedRedis } from "../support/managed-redis.js";
 import { runProgram } from "../support/program.js";
 import { respondWith, startReceiver } from "../support/receiver.js";
 import { until } from "../support/until.js";
+import type { AgentFenceStatus } from "../../modules/redis/agent/status.js";
 
 const AGENT = fileURLToPath(new URL("../../bin/duck-agent.js", import.meta.url));
 
@@ -38,7 +38,7 @@ test("a fence without a coordinator is shown by the agent, survives its restart,
     const args = [AGENT, "status", "-c", join(cluster.folder, "clusterduck.yaml"), ...flags];
     return new Promise((resolve) => void execFile(process.execPath, args, (_error, out) => resolve(out)));
   };
-  const fences = async () => (JSON.parse(await agentStatus("--json")) as AgentStatus).fences ?? [];
+  const fences = async () => (JSON.parse(await agentStatus("--json")) as AgentFenceStatus).fences ?? [];
   assert.equal(await offered(), primary.addr);
 
   await cluster.stopCoordinator();

@@ -25,6 +25,8 @@ import type { FencingMemory } from "../../../agent/stored-types.js";
 
 export type FencersOptions = Pick<LocalRedisOptions, "connect" | "findProcess"> & {
   readonly clock: Clock;
+  /** When the agent started. The leader counts as silent since then. Default: now. */
+  readonly startedMs?: number;
   readonly random: Random;
   readonly logger: Logger;
   /** Sends a lease request to all coordinators as soon as possible. */
@@ -76,7 +78,7 @@ export class Fencers {
     this.#pacer = new RequestPacer(options.clock, options.requestLeases);
     this.#memories = new Map(options.memories);
     this.#saved = new Map(options.memories);
-    this.#leaderRespondedMs = options.clock.monotonicMs();
+    this.#leaderRespondedMs = options.startedMs ?? options.clock.monotonicMs();
     this.#directResponseMs = this.#leaderRespondedMs;
     this.#timeOriginMs = 1 + Math.floor(options.random() * TIME_ORIGIN_MAX_MS);
   }

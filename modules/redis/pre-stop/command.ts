@@ -2,7 +2,7 @@ import { readRunningSettings } from "../../../common/config/files/last-good-file
 import type { CommonFlags, DaemonCommands } from "../../../common/daemon/command-line.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { callAgent } from "../../../agent/status.js";
-import type { PreStopReply } from "../../../agent/status.js";
+import type { AgentRouteReply } from "../../../agent/status.js";
 import { PRE_STOP_TIMEOUT, parsePreStopQuery } from "./query.js";
 
 type PreStopFlags = CommonFlags & {
@@ -48,7 +48,7 @@ export async function requestPreStop(
   for (const [key, value] of Object.entries(parameters)) if (value !== undefined) query.set(key, value);
   const timeoutMs = parsePreStopQuery(query).timeoutMs + REPLY_MARGIN_MS;
   const call = { method: "POST", path: `/pre-stop?${query.toString()}`, timeoutMs };
-  const { message, code, hint } = (await callAgent(stateDir, call)) as Partial<PreStopReply>;
+  const { message, code, hint } = (await callAgent(stateDir, call)) as Partial<AgentRouteReply>;
   if (message === undefined)
     throw new ClusterduckError("VERSION_UNSUPPORTED", "The running agent is too old for pre-stop", {
       hint: "Restart the agent, so that it runs this version",

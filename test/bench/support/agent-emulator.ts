@@ -126,15 +126,11 @@ function handlersOf({ id, nodes }: FleetAgent): StreamHandlers {
     }),
     latest: () => [],
     onSession: (session) => session.attach(followServices()),
-    leaseRequest: () => null,
     onWelcome: ignore,
     onMembers: ignore,
-    onPrimaries: ignore,
     onAssignment: ignore,
     onProbe: ignore,
     onBundle: ignore,
-    onLease: ignore,
-    onBackup: ignore,
     onRun: ignore,
   };
 }
