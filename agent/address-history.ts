@@ -30,20 +30,20 @@ export function withLocalAddresses(history: AddressHistory): AddressHistory {
 
 /** Keeps the history current. It polls, because a stream over another interface or a local socket survives a change. */
 export class AgentAddressWatch {
-  history: AddressHistory;
-  readonly #onChange: () => void;
+  #history: AddressHistory;
+  readonly #onChange: (history: AddressHistory) => void;
 
-  constructor(history: AddressHistory, onChange: () => void) {
-    this.history = history;
+  constructor(history: AddressHistory, onChange: (history: AddressHistory) => void) {
+    this.#history = history;
     this.#onChange = onChange;
   }
 
   /** Returns whether the host's addresses have changed. */
   update(): boolean {
-    const before = this.history;
-    this.history = withLocalAddresses(before);
-    if (this.history === before) return false;
-    this.#onChange();
+    const before = this.#history;
+    this.#history = withLocalAddresses(before);
+    if (this.#history === before) return false;
+    this.#onChange(this.#history);
     return true;
   }
 
@@ -57,12 +57,12 @@ export class AgentAddressWatch {
     const { clock, signal } = options;
     while (!signal.aborted) {
       await pollPause(clock, POLL_MS, signal);
-      const before = this.history;
+      const before = this.#history;
       if (signal.aborted || !this.update()) continue;
       const ignored = new Set(options.ignored());
       const relevant = ({ current }: AddressHistory): string =>
         current.filter((address) => !ignored.has(address)).join();
-      if (relevant(before) !== relevant(this.history)) options.announce();
+      if (relevant(before) !== relevant(this.#history)) options.announce();
     }
   }
 }

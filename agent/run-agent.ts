@@ -17,11 +17,11 @@ export async function runAgentWith(dependencies: AgentDeps): Promise<void> {
   const store = new StateStore(config.stateDir);
   const agent = new Agent(dependencies, store, await store.load());
   await agent.modules.startNeeded();
-  const status = await serveStatus(config.stateDir, () => agent.status(), agent.modules.route);
+  const status = await serveStatus(config.stateDir, () => agent.report.status(), agent.modules.route);
   const listeners = new Closers();
   try {
     if (config.agentCheck !== null)
-      listeners.own(await serveAgentCheck(config.agentCheck, (key) => agent.localVerdict(key)));
+      listeners.own(await serveAgentCheck(config.agentCheck, (key) => agent.report.localVerdict(key)));
     for (const { listen } of agent.modules.running) await listen?.();
     // Nothing may be awaited in between: the modules start their work before the last listener can get a request.
     await agent.run();

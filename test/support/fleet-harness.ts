@@ -27,6 +27,7 @@ import { atEnd, temporaryFolder } from "./at-end.js";
 import { freePort } from "./free-port.js";
 import { until } from "./until.js";
 import { AGENT_MODULES } from "../../bin/src/agent-modules.js";
+import type { AgentModule } from "../../agent/module.js";
 
 export { until };
 
@@ -289,6 +290,7 @@ export async function startAgent(
     readonly createApplier?: ApplierFactory;
     readonly connect?: ConnectStream;
     readonly clock?: Clock;
+    readonly modules?: readonly AgentModule[];
     readonly observeEveryMs?: number;
   },
 ): Promise<HarnessAgent> {
@@ -326,7 +328,7 @@ export async function startAgent(
   let onStarted = (_agent: RunningAgent): void => undefined;
   const started = new Promise<RunningAgent>((resolve) => (onStarted = resolve));
   const run = runAgentWith({
-    modules: AGENT_MODULES,
+    modules: options.modules ?? AGENT_MODULES,
     config,
     clock: options.clock ?? systemClock,
     // Shortens the reconnect backoff, because these tests do not measure its timing.
