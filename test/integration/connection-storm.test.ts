@@ -43,7 +43,7 @@ function startFleet(t: TestContext, count: number) {
   const leaseRequest = {
     nodes: [{ node: { cluster: "cache", addr: "127.0.0.1:6379" }, state: "leading", liveness: null }],
   };
-  let requestLease = ignore;
+  let requestLease: () => void = ignore;
   for (let at = 0; at < count; at++) {
     const id = `a${at}`;
     const stream = new CoordinatorStream({
