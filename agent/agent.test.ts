@@ -6,8 +6,8 @@ import { VirtualClock } from "../test/support/virtual-clock.js";
 import { ConnectResponseSchema } from "../proto/gen/clusterduck/v1/agent_pb.js";
 import { startAgent } from "../test/support/fleet-harness.js";
 import { until } from "../test/support/until.js";
-import type { StoredServices } from "../modules/discovery/agent/known-services.js";
 import { StateStore } from "./state-store.js";
+import type { StoredServices } from "./stored-types.js";
 
 test("a stopping agent waits until a slow disk has saved the latest services", async (t) => {
   const clock = new VirtualClock();
@@ -25,6 +25,7 @@ test("a stopping agent waits until a slow disk has saved the latest services", a
     );
   const agent = await startAgent(t, {
     clock,
+    config: { http: { host: "127.0.0.1", port: 0 } },
     coordinators: ["127.0.0.1:7400"],
     connect: (_address, _requests, signal) => addAbortSignal(signal, responses),
   });

@@ -1,164 +1,77 @@
 import { join } from "node:path";
-import type { Schedule, ScheduledNode } from "./checks/schedule.js";
+import type { Schedule } from "./checks/schedule.js";
 import type { AgentConfig } from "../common/config/schema/agent.js";
 import { ClusterduckError } from "../common/errors.js";
-import { formatAddress } from "../common/model/address.js";
 import { nodeKey } from "../common/model/node.js";
-import { refusedWritesWarning } from "../modules/discovery/consul/refused-writes-warning.js";
-import type { ObservationReport } from "../common/model/observation.js";
 import { COMMIT, VERSION } from "../common/version.js";
 import type { Welcome } from "../proto/gen/clusterduck/v1/agent_pb.js";
-import { BackupQueue } from "../modules/redis/backup/backup-queue.js";
-import type { SentinelTier } from "../modules/redis/sentinel/records.js";
-import { containerBridgeAddresses, withLocalAddresses } from "./address-history.js";
-import type { AddressHistory } from "./address-history.js";
-import { awaitFailure } from "../modules/redis/fencing/await-failure.js";
-import { reportProcesses } from "./servers/process-report.js";
+import { AgentAddressWatch } from "./address-history.js";
 import { isSameAssignment, mergeAssignments } from "./stream/assignments.js";
 import { reloadActionFor } from "./config-change.js";
-import { RefusedWriteLog } from "../modules/discovery/consul/refused-writes.js";
 import { CoordinatorStreams } from "./stream/coordinators.js";
-import { ClientTracker } from "../modules/discovery/agent/client-tracker.js";
-import { KnownServices } from "../modules/discovery/agent/known-services.js";
-import { FenceLog } from "../modules/redis/fencing/fence-log.js";
-import { Fencers } from "../modules/redis/fencing/fencers.js";
-import { agentIdentity, buildHello } from "./identity.js";
-import { preparePodStop } from "../modules/redis/pre-stop/pod-stop.js";
-import { prepareStop } from "../modules/redis/pre-stop/prepare-stop.js";
-import { ReadinessProbe } from "../modules/redis/probes/redis-readiness.js";
+import { agentIdentity } from "./identity.js";
 import { LocalProxies } from "./proxies/local-proxies.js";
-import { localVerdictOf } from "./proxies/local-verdict.js";
-import type { LocalVerdict } from "./proxies/local-verdict.js";
 import type { AgentDeps } from "./dependencies.js";
-import { HostServers } from "./servers/host-servers.js";
-import { PoolServers } from "../modules/pools/pool-servers.js";
-import { buildDeclaration, isSameDeclaration, isSameExceptStops } from "./sources/declaration.js";
-import type { NodeDeclaration } from "./sources/declaration.js";
-import { NodeSources } from "./sources/node-sources.js";
 import { StateSaver } from "./state-saver.js";
-import type { AgentState, StateStore, StoredDiscovery } from "./state-store.js";
-import type { AgentStatus, ConsulApiStatus } from "./status.js";
+import type { AgentState, StateStore } from "./state-store.js";
 import type { StreamSession } from "./stream/stream-session.js";
 import { CoordinatorStream } from "./stream/stream.js";
 import type { StreamHandlers } from "./stream/stream.js";
-import { PrimariesCache } from "../modules/redis/sentinel/primaries-cache.js";
 import { TriggerRuns } from "./trigger-runs.js";
-import { pollPause } from "../common/async/repeat.js";
-
-const ADDRESS_POLL_MS = 5_000;
-const FENCE_POLL_MS = 1_000;
+import { AgentModuleRunner } from "./module-runner.js";
+import { AgentDeclaredNodes } from "./sources/declared-nodes.js";
+import { AgentSelfReport } from "./self-report.js";
+import type { AgentCore } from "./module.js";
 
 /** Connects the agent's components to each other and to the coordinators' streams. `run-agent.ts` starts it. */
 export class Agent {
-  readonly services: KnownServices;
-  readonly clients: ClientTracker;
-  readonly refusedWrites: RefusedWriteLog;
-  readonly readiness: ReadinessProbe;
+  readonly modules: AgentModuleRunner;
+  readonly report: AgentSelfReport;
   readonly #options: AgentDeps;
   readonly #identity;
-  readonly #startedMs: number;
   readonly #saver: StateSaver;
   readonly #schedule: Schedule;
   readonly #coordinators: CoordinatorStreams;
-  readonly #primaries: PrimariesCache;
   readonly #proxies: LocalProxies;
-  readonly #fencers: Fencers;
-  readonly #fenceLog: FenceLog;
-  readonly #backups: BackupQueue;
-  readonly #hostServers: HostServers;
   readonly #triggerRuns: TriggerRuns;
-  readonly #pool: PoolServers;
-  readonly #sources: NodeSources;
-  #declaration: NodeDeclaration;
+  readonly #declared: AgentDeclaredNodes;
+  readonly #addresses: AgentAddressWatch;
   #config: AgentConfig;
-  #clusterId: string;
-  #addresses: AddressHistory;
-  /** The nodes that this agent checks. */
-  #nodes: readonly ScheduledNode[];
+  #state: AgentState;
 
-  constructor(options: AgentDeps, store: StateStore, state: AgentState, services: StoredDiscovery | null) {
+  constructor(options: AgentDeps, store: StateStore, state: AgentState) {
     const { config, clock, random, logger, connect } = options;
-    const broadcast = (send: (session: StreamSession) => void): void => {
-      for (const { session } of this.#coordinators.streams()) if (session !== null) send(session);
-    };
+    const broadcast = (send: (session: StreamSession) => void) => this.#coordinators.sessions().forEach(send);
     const base = (name: string) => ({ clock, random, logger: logger.child(name), stateDir: config.stateDir });
     this.#options = options;
     this.#config = config;
-    this.#clusterId = state.clusterId;
-    this.#addresses = state.addresses;
-    this.#nodes = state.nodes;
-    this.#primaries = new PrimariesCache(state.primaries, clock);
-    this.#startedMs = clock.monotonicMs();
+    this.#state = state;
+    this.#addresses = new AgentAddressWatch(state.addresses, (addresses) => {
+      this.#state = { ...this.#state, addresses };
+      // The first welcome from a coordinator saves the addresses. Until then the state directory stays empty.
+      if (this.#state.clusterId !== "") this.#saver.saveState();
+    });
     this.#identity = agentIdentity(config, VERSION);
-    const catalog = config.consulApi === null ? null : (services?.catalog ?? null);
-    this.services = new KnownServices(this.#identity.networkIdentity, services, catalog);
-    this.clients = new ClientTracker(this.services, clock);
-    this.refusedWrites = new RefusedWriteLog(clock, logger);
     this.#saver = new StateSaver({
       store,
       clock,
       logger,
-      services: () =>
-        this.services.stored && { ...this.services.stored, catalog: this.services.catalog.stored },
       state: () => ({
-        clusterId: this.#clusterId,
-        nodes: this.#nodes,
+        ...this.#state,
+        ...this.modules.stored(),
         coordinators: this.#coordinators.discovered(),
-        fencing: Object.fromEntries(this.#fencers.memories),
-        fences: this.#fenceLog.stored,
-        primaries: this.#primaries.stored,
-        addresses: this.#addresses,
       }),
     });
     this.#proxies = new LocalProxies(config.proxies, {
       ...options,
       onOutcome: (outcome) => broadcast((session) => session.sendApplyOutcome(outcome)),
     });
-    this.#fenceLog = new FenceLog(state.fences ?? [], {
-      clock,
-      save: () => void this.#saver.saveState(),
-      onChange: () => {
-        this.#primaries.withhold(this.#fenceLog.fencedNodes, this.hasLeader);
-        broadcast((session) => session.sendFences());
-      },
-    });
-    this.#primaries.withhold(this.#fenceLog.fencedNodes, false);
-    this.#fencers = new Fencers({
-      ...base("guard"),
-      requestLeases: () => broadcast((session) => session.requestLease()),
-      onFenceChange: (node, change, isObserved) => this.#fenceLog.onFenceChange(node, change, isObserved),
-      memories: new Map(Object.entries(state.fencing)),
-      onMemoryChange: () => this.#saver.saveStateDurably(),
-    });
-    this.readiness = new ReadinessProbe({ nodes: () => this.#nodes, fencers: this.#fencers, clock });
-    this.#backups = new BackupQueue({
-      ...base("failover"),
-      dir: config.stateDir,
-      onUpdate: (update) => broadcast((session) => session.sendBackupUpdate(update)),
-    });
-    this.#hostServers = new HostServers({
-      ...base("servers"),
-      onChange: () => this.#updateDeclaration(),
-      onReports: (reports) => this.#onSupervisorReports(reports),
-    });
-    this.#sources = new NodeSources(config.sources, {
-      ...base("sources"),
-      coordinators: () => this.#config.coordinators,
-      onChange: () => this.#updateDeclaration(),
-    });
-    this.#declaration = this.#buildDeclaration();
     this.#triggerRuns = new TriggerRuns({
       ...base("triggers"),
       env: process.env,
       dir: join(config.stateDir, "runs"),
       commands: () => this.#config.commands,
       onEnded: (end) => broadcast((session) => session.sendRunEnd(end)),
-    });
-    this.#pool = new PoolServers({
-      ...base("servers"),
-      config: () => this.#config,
-      isRegistered: (cluster, addr) => this.#findNode(nodeKey({ cluster, addr })) !== null,
-      onReportChange: () => broadcast((session) => session.sendHeartbeatNow()),
     });
     this.#schedule = options.createSchedule((reports) => this.#coordinators.report(reports));
     const handlers = this.#streamHandlers();
@@ -168,6 +81,37 @@ export class Agent {
       onDiscovered: () => this.#saver.saveState(),
       createStream: (address) => new CoordinatorStream({ ...base("stream"), address, connect, handlers }),
     });
+    const core: AgentCore = {
+      clock,
+      random,
+      logger,
+      identity: this.#identity,
+      store,
+      startedMs: clock.monotonicMs(),
+      schedule: this.#schedule,
+      saver: this.#saver,
+      coordinators: this.#coordinators,
+      config: () => this.#config,
+      state: () => this.#state,
+      findNode: (key) => this.#state.nodes.find(({ node }) => nodeKey(node) === key) ?? null,
+    };
+    this.modules = new AgentModuleRunner(options.modules, core);
+    this.#declared = new AgentDeclaredNodes({
+      clock,
+      logger,
+      coordinators: this.#coordinators,
+      config: () => this.#config,
+      assigned: () => this.#state.nodes,
+      watchSource: (source, context) => this.modules.watchSource(source, context),
+    });
+    this.report = new AgentSelfReport({
+      core,
+      schedule: this.#schedule,
+      proxies: this.#proxies,
+      declared: this.#declared,
+      modules: this.modules,
+      fileTrouble: options.fileTrouble,
+    });
     this.#coordinators.configure(config.coordinators);
     this.#coordinators.remember(state.coordinators);
   }
@@ -176,11 +120,10 @@ export class Agent {
     const { clock, logger, config, signal, onStarted } = this.#options;
     const { id, bootId, version } = this.#identity;
     try {
-      this.#updateAddresses();
-      this.#schedule.assign(this.#nodes);
-      this.#fencers.assign(this.#nodes);
-      this.#pool.start();
-      this.#sources.configure(config.sources);
+      this.#addresses.update();
+      this.#schedule.assign(this.#state.nodes);
+      this.modules.start();
+      this.#declared.configure();
       await this.#proxies.dispatcher.observeAll();
       await this.#triggerRuns.load();
       logger.info("agent.started", {
@@ -188,15 +131,15 @@ export class Agent {
         boot: bootId,
         version,
         commit: COMMIT,
-        nodes: this.#nodes.length,
+        nodes: this.#state.nodes.length,
         coordinators: config.coordinators,
       });
       onStarted?.({
         reconfigure: (next) => this.#reconfigure(next),
-        isFencing: () => this.#nodes.some(({ guard }) => guard !== undefined),
+        isRestartRisky: () => this.modules.running.some((hooks) => hooks.isRestartRisky?.()),
         reconnect: (address) => this.#coordinators.resendHello(address),
-        hasLeader: () => this.hasLeader,
-        clusterId: () => this.#clusterId,
+        hasLeader: () => this.#coordinators.hasLeader,
+        clusterId: () => this.#state.clusterId,
         isConnected: () => this.#coordinators.streams().some((stream) => stream.isConnected),
         coordinators: () => this.#coordinators.streams().map((stream) => stream.status().address),
       });
@@ -204,190 +147,36 @@ export class Agent {
       await Promise.all([
         this.#coordinators.run(streams.signal),
         this.#proxies.run(signal),
-        this.#watchAddresses(signal),
-        this.#watchFences(signal),
-        this.#fencers
-          .run(signal, (node) => awaitFailure(this.#schedule, node, clock))
-          .finally(() => streams.abort()),
-        this.#hostServers.run(signal),
-        reportProcesses(
-          () => this.#declaration.nodes,
-          (reports) => this.#onSupervisorReports(reports),
-          this.#options,
-        ),
+        this.#addresses.run({
+          clock,
+          signal,
+          ignored: () => this.modules.running.flatMap((hooks) => hooks.transientAddresses?.() ?? []),
+          announce: () => this.#coordinators.resendHello(),
+        }),
+        this.modules.run(signal).finally(() => streams.abort()),
+        this.#declared.run(signal),
       ]);
     } finally {
       this.#schedule.close();
-      this.#fencers.close();
       this.#triggerRuns.close();
-      await this.#backups.close();
-      await this.#sources.close();
-      await this.#pool.close();
+      await Promise.all([this.modules.stop(), this.#declared.close()]);
       await this.#saver.flush();
     }
-  }
-
-  status(): AgentStatus {
-    const { id, bootId, version } = this.#identity;
-    const checks = this.#schedule.stats();
-    const consulApi = this.#consulApiStatus();
-    const fileTrouble = this.#options.fileTrouble?.() ?? null;
-    return {
-      id,
-      bootId,
-      version,
-      clusterId: this.#clusterId,
-      uptimeMs: this.#options.clock.monotonicMs() - this.#startedMs,
-      streams: this.#coordinators.streams().map((stream) => stream.status()),
-      members: this.#coordinators.memberIds,
-      nodes: this.#nodes.length,
-      checks: { ...checks, tainted: checks.stalls },
-      selfDoubt: this.#schedule.selfDoubt(),
-      proxies: this.#proxies.dispatcher.states(),
-      servers: this.#hostServers.all().map(({ name, cluster, addr, phase }) => {
-        const isRegistered = this.#findNode(nodeKey({ cluster, addr })) !== null;
-        return { name, cluster, addr, phase, isRegistered };
-      }),
-      fences: this.#fenceLog.stored
-        .filter(({ isObserved }) => isObserved !== true)
-        .map(({ node, sinceMs, ...fence }) => ({
-          ...node,
-          since: new Date(sinceMs).toISOString(),
-          ...fence,
-        })),
-      sources: this.#sources.listings.map(({ name, nodes }) => ({ name, nodes: nodes?.length ?? 0 })),
-      sourceProblems: this.#declaration.problems.flatMap(({ message, hint, needsOtherHosts }) =>
-        needsOtherHosts === true ? [] : { message, hint },
-      ),
-      ...(consulApi === null ? {} : { consulApi }),
-      ...(fileTrouble && { fileProblem: { message: fileTrouble.message, hint: fileTrouble.hint } }),
-    };
-  }
-
-  /** Serves `duck-agent pre-stop`. */
-  preStop(query: URLSearchParams, signal: AbortSignal): Promise<string> {
-    return prepareStop(query, this.#stopContext(signal));
-  }
-
-  /** Serves `PRE-STOP` on `agent.pre_stop_socket`. */
-  preStopPod(timeoutMs: number, signal: AbortSignal): Promise<string> {
-    return preparePodStop({ ...this.#stopContext(signal), fencers: this.#fencers, timeoutMs });
-  }
-
-  #stopContext(signal: AbortSignal) {
-    const coordinators = () =>
-      this.#coordinators
-        .streams()
-        .map(({ session }) => (session?.isWelcomed === true ? session.switchovers : null));
-    return {
-      nodes: this.#nodes,
-      coordinators,
-      hasLeader: () => this.hasLeader,
-      memberCount: () => this.#coordinators.memberIds.length,
-      clock: this.#options.clock,
-      signal,
-    };
-  }
-
-  /** Whether a connected coordinator knows a leader. */
-  get hasLeader(): boolean {
-    return this.#coordinators.streams().some((stream) => stream.hasLeader);
-  }
-
-  /** The response to HAProxy's agent check for a node. */
-  localVerdict(key: string): LocalVerdict {
-    return localVerdictOf({
-      node: this.#findNode(key),
-      isStopped: this.#declaration.nodes.some((node) => node.isStopped === true && nodeKey(node) === key),
-      reports: this.#schedule.latest().filter(({ node }) => nodeKey(node) === key),
-      hasLeader: this.hasLeader,
-      selfDoubt: this.#schedule.selfDoubt(),
-      nowMs: this.#options.clock.monotonicMs(),
-    });
-  }
-
-  /** The live data that the Sentinel listener serves. */
-  sentinelView(): { readonly clusters: PrimariesCache["clusters"]; readonly tier: () => SentinelTier } {
-    const tier = (): SentinelTier => this.#primaries.tier(this.#identity, this.#coordinators.streams());
-    return { clusters: this.#primaries.clusters, tier };
-  }
-
-  #consulApiStatus(): ConsulApiStatus | null {
-    if (this.#config.consulApi === null) return null;
-    const { current } = this.refusedWrites;
-    return {
-      address: formatAddress({ kind: "tcp", ...this.#config.consulApi.listen }),
-      services: this.services.catalog.current?.size ?? null,
-      refusedWrites: current?.count ?? 0,
-      warning: refusedWritesWarning(current, this.#options.clock.monotonicMs()),
-    };
   }
 
   #streamHandlers(): StreamHandlers {
     const { dispatcher } = this.#proxies;
     return {
-      hello: () => ({
-        ...buildHello(
-          this.#identity,
-          this.#config,
-          dispatcher.states(),
-          this.#clusterId,
-          this.#addresses,
-          this.#declaration,
-        ),
-        isStandby: this.#fencers.isStandby,
-      }),
-      heartbeat: () => {
-        const { checks, latenessP99Ms } = this.#schedule.stats();
-        return {
-          checks,
-          latenessP99Ms,
-          selfDoubt: this.#schedule.selfDoubt(),
-          fileTrouble: this.#options.fileTrouble?.() ?? null,
-          refusedWrites: this.refusedWrites.current,
-          discoveryUsage: this.clients.usage(),
-          proxies: this.#proxies.health,
-          poolReports: this.#pool.reports(),
-        };
-      },
+      hello: () => this.report.hello(),
+      heartbeat: () => this.report.heartbeat(),
       latest: () => this.#schedule.latest(),
-      services: () => this.services.stored?.services ?? null,
-      leaseRequest: () => {
-        const request = this.#fencers.leaseRequest();
-        // The leader may lift a fence in response, before the next poll has seen it.
-        this.#fenceLog.observe(request?.nodes ?? []);
-        return request;
-      },
-      fences: () => this.#fenceLog.unreported,
-      onFencesRecorded: (recorded) => this.#fenceLog.onRecorded(recorded),
+      onSession: (session) => this.modules.attach(session),
+      prepareFor: (message) => this.modules.startFor(message),
       onWelcome: (address, welcome) => this.#onWelcome(address, welcome),
       onMembers: (address, members) => this.#coordinators.onWelcome(address, members),
-      onPrimaries: (primaries) => {
-        if (this.#primaries.update(primaries)) this.#saver.saveState();
-      },
-      onServices: (services) => {
-        if (!this.services.update(services)) return;
-        // Only older coordinators are connected. The catalog would miss this change, and list a dead node as healthy.
-        if (!this.#coordinators.streams().some(({ offersCatalog }) => offersCatalog))
-          this.services.catalog.discard();
-        this.#saver.saveServices();
-      },
-      catalog: () => this.services.catalog.stored?.catalog ?? null,
-      onCatalog: (catalog) => {
-        if (this.services.catalog.update(catalog)) this.#saver.saveServices();
-      },
-      onPoolOrders: (orders) => this.#pool.applyOrders(orders),
       onAssignment: () => this.#applyAssignments(),
       onProbe: (node, durationMs) => this.#schedule.probe(node, durationMs),
       onBundle: (message) => dispatcher.receive(message),
-      onLease: (lease) => this.#fencers.onLease(lease),
-      onBackup: (order) => this.#backups.handleOrder(order, this.#findNode(nodeKey(order.node))?.checks),
-      onDuplicate: (runIds) => {
-        // A coordinator that has accepted this agent relies on its fencing.
-        if (!this.#coordinators.streams().some(({ isConnected }) => isConnected))
-          this.#fencers.standBy(runIds);
-        return this.#nodes.some(({ guard }) => guard !== undefined);
-      },
       onRun: (order) => this.#triggerRuns.handleOrder(order),
     };
   }
@@ -397,78 +186,14 @@ export class Agent {
     if (action === "restart") return false;
     this.#config = config;
     this.#coordinators.configure(config.coordinators);
-    this.#sources.configure(config.sources);
-    this.#updateDeclaration();
+    this.modules
+      .startNeeded()
+      .catch((error: unknown) => this.#options.logger.error("module.failed", { error }));
+    this.#declared.configure();
     // The hello includes the state of the proxies, so it is sent after they are configured.
     if (action === "resendHello")
       void this.#proxies.configure(config.proxies).then(() => this.#coordinators.resendHello());
     return true;
-  }
-
-  #buildDeclaration(): NodeDeclaration {
-    return buildDeclaration(
-      [...this.#config.nodes, ...this.#hostServers.nodes(this.#config.commands)],
-      this.#sources.listings,
-    );
-  }
-
-  #updateDeclaration(): void {
-    const before = this.#declaration;
-    this.#declaration = this.#buildDeclaration();
-    if (isSameDeclaration(before, this.#declaration)) return;
-    const isOnlyStops = isSameExceptStops(before, this.#declaration);
-    for (const stream of this.#coordinators.streams()) stream.redeclare(isOnlyStops);
-  }
-
-  #findNode(key: string): ScheduledNode | null {
-    return this.#nodes.find(({ node }) => nodeKey(node) === key) ?? null;
-  }
-
-  /**
-   * Polls the addresses, because a stream over another interface or a local socket survives their change. Bridges come
-   * and go whenever containers are deployed, so with a `docker` source their addresses wait for the next hello.
-   */
-  async #watchAddresses(signal: AbortSignal): Promise<void> {
-    let bridges = containerBridgeAddresses();
-    while (!signal.aborted) {
-      await pollPause(this.#options.clock, ADDRESS_POLL_MS, signal);
-      const before = this.#addresses.current;
-      if (signal.aborted || !this.#updateAddresses()) continue;
-      const earlierBridges = bridges;
-      bridges = containerBridgeAddresses();
-      const hasContainers = this.#config.sources.some(({ type }) => type === "docker");
-      const ignored = new Set(hasContainers ? [...earlierBridges, ...bridges] : []);
-      const relevant = (addresses: readonly string[]): string =>
-        addresses.filter((address) => !ignored.has(address)).join();
-      if (relevant(before) !== relevant(this.#addresses.current)) this.#coordinators.resendHello();
-    }
-  }
-
-  async #watchFences(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
-      this.#fenceLog.observe(this.#fencers.reports());
-      this.#primaries.withhold(this.#fenceLog.fencedNodes, this.hasLeader);
-      await pollPause(this.#options.clock, FENCE_POLL_MS, signal);
-    }
-  }
-
-  /** Returns whether the host's addresses have changed. */
-  #updateAddresses(): boolean {
-    const before = this.#addresses;
-    this.#addresses = withLocalAddresses(before);
-    if (this.#addresses === before) return false;
-    // The first welcome from a coordinator saves the addresses. Until then the state directory stays empty.
-    if (this.#clusterId !== "") this.#saver.saveState();
-    return true;
-  }
-
-  /** Forwards reports only for nodes without health checks: a check is more informative, and also detects an exit. */
-  #onSupervisorReports(reports: readonly ObservationReport[]): void {
-    const unchecked = new Set(
-      this.#nodes.flatMap(({ node, checks }) => (checks.length === 0 ? nodeKey(node) : [])),
-    );
-    const forwarded = reports.filter(({ node }) => unchecked.has(nodeKey(node)));
-    if (forwarded.length > 0) this.#coordinators.report(forwarded);
   }
 
   /**
@@ -476,34 +201,29 @@ export class Agent {
    * @throws ClusterduckError CONFLICT for a coordinator of another installation.
    */
   #onWelcome(address: string, welcome: Welcome): void {
-    if (this.#clusterId !== "" && welcome.clusterId !== this.#clusterId) {
+    if (this.#state.clusterId !== "" && welcome.clusterId !== this.#state.clusterId) {
       throw new ClusterduckError(
         "CONFLICT",
-        `The coordinator at ${address} belongs to installation ${welcome.clusterId}, but this agent belongs to installation ${this.#clusterId}`,
+        `The coordinator at ${address} belongs to installation ${welcome.clusterId}, but this agent belongs to installation ${this.#state.clusterId}`,
         {
           hint: `To move the agent to these coordinators, stop it and run duck-agent join, or move "${this.#options.config.stateDir}" away`,
         },
       );
     }
     this.#coordinators.onWelcome(address, welcome);
-    this.#fencers.resume(this.#nodes);
-    if (this.#clusterId === welcome.clusterId) return;
-    this.#clusterId = welcome.clusterId;
+    if (this.#state.clusterId === welcome.clusterId) return;
+    this.#state = { ...this.#state, clusterId: welcome.clusterId };
     this.#saver.saveState();
   }
 
   /** Merges the coordinators' assignments and, if the result differs, applies and saves it. */
   #applyAssignments(): void {
-    const merged = mergeAssignments(
-      this.#coordinators
-        .streams()
-        .map((stream) => ({ isConnected: stream.isConnected, assignment: stream.assignment })),
-    );
+    const merged = mergeAssignments(this.#coordinators.streams());
     // The saved assignment applies until a coordinator sends one.
-    if (merged === null || isSameAssignment(this.#nodes, merged)) return;
-    this.#nodes = merged;
+    if (merged === null || isSameAssignment(this.#state.nodes, merged)) return;
+    this.#state = { ...this.#state, nodes: merged };
     this.#schedule.assign(merged);
-    this.#fencers.assign(merged);
+    for (const { onAssignment } of this.modules.running) onAssignment?.();
     this.#options.logger.info("agent.assigned", { nodes: merged.length });
     this.#saver.saveState();
   }

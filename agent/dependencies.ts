@@ -7,10 +7,12 @@ import type { Logger } from "../common/logging/logger.js";
 import type { ObservationReport } from "../common/model/observation.js";
 import type { Random } from "../common/async/random.js";
 import type { ConnectStream } from "./stream/stream.js";
+import type { AgentModule } from "./module.js";
 
 /** The dependencies of an agent. `main.ts` supplies the real ones; a test can supply its own. */
 export type AgentDeps = {
   readonly config: AgentConfig;
+  readonly modules: readonly AgentModule[];
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -37,8 +39,8 @@ export type RunningAgent = {
   readonly reconnect: (address?: string) => void;
   /** Whether a stream to any coordinator is open. */
   readonly isConnected: () => boolean;
-  /** Whether the agent fences a Redis server. Its lease is not renewed while the agent restarts. */
-  readonly isFencing: () => boolean;
+  /** Whether a module reports that a restart of the agent could interrupt clients. */
+  readonly isRestartRisky: () => boolean;
   /** Whether a connected coordinator knows a leader. */
   readonly hasLeader: () => boolean;
   /** The installation ID. Empty until a coordinator has welcomed the agent. */

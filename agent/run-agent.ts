@@ -1,11 +1,10 @@
 import { assertHasCoordinators } from "./config-change.js";
 import { serveAgentCheck } from "./proxies/agent-check.js";
 import { Agent } from "./agent.js";
-import { serveDiscovery } from "../modules/discovery/agent/serve.js";
 import type { AgentDeps } from "./dependencies.js";
-import { serveProbes } from "../modules/redis/probes/server.js";
 import { StateStore } from "./state-store.js";
 import { serveStatus } from "./status.js";
+import { Closers } from "../common/async/closers.js";
 
 /**
  * Loads the saved state, opens the listeners and runs the agent until `signal` aborts. The agent starts with its saved
@@ -13,61 +12,21 @@ import { serveStatus } from "./status.js";
  * @throws ClusterduckError when its configuration, its state directory or a listener prevents the start.
  */
 export async function runAgentWith(dependencies: AgentDeps): Promise<void> {
-  const { config, clock, logger } = dependencies;
+  const { config, logger } = dependencies;
   assertHasCoordinators(config);
   const store = new StateStore(config.stateDir);
-  const agent = new Agent(dependencies, store, await store.load(), await store.loadServices());
-  const status = await serveStatus(
-    config.stateDir,
-    () => agent.status(),
-    (query, signal) => agent.preStop(query, signal),
-  );
-  const listeners: { close(): Promise<void> }[] = [];
+  const agent = new Agent(dependencies, store, await store.load());
+  await agent.modules.startNeeded();
+  const status = await serveStatus(config.stateDir, () => agent.report.status(), agent.modules.route);
+  const listeners = new Closers();
   try {
     if (config.agentCheck !== null)
-      listeners.push(await serveAgentCheck(config.agentCheck, (key) => agent.localVerdict(key)));
-    if (config.sentinel !== null) {
-      const { startSentinel } = await import("../modules/redis/sentinel/server.js");
-      const view = agent.sentinelView();
-      listeners.push(await startSentinel({ ...view, config: config.sentinel, operations: null, clock }));
-    }
-    if (config.consulApi !== null) {
-      const { serveConsulApi } = await import("../modules/discovery/consul/server.js");
-      listeners.push(
-        await serveConsulApi({
-          config: config.consulApi,
-          id: config.id,
-          datacenter: config.datacenter,
-          catalog: agent.services.catalog,
-          hasLeader: () => agent.hasLeader,
-          noteQuery: agent.clients.noteCatalogQuery,
-          refusedWrites: agent.refusedWrites,
-          clock,
-          logger,
-        }),
-      );
-    }
-    listeners.push(
-      ...(await serveDiscovery({
-        ...dependencies,
-        services: agent.services,
-        noteQuery: agent.clients.noteServicesQuery,
-      })),
-    );
-    if (config.preStopSocket !== null) {
-      const { servePreStopSocket } = await import("../modules/redis/pre-stop/socket.js");
-      listeners.push(
-        await servePreStopSocket(config.preStopSocket, (timeoutMs, signal) =>
-          agent.preStopPod(timeoutMs, signal),
-        ),
-      );
-    }
-    // Opened last: /livez lets Redis start, and `run` starts fencing before a request can arrive.
-    if (config.probes !== null)
-      listeners.push(await serveProbes(config.probes, () => agent.readiness.check()));
+      listeners.own(await serveAgentCheck(config.agentCheck, (key) => agent.report.localVerdict(key)));
+    for (const { listen } of agent.modules.running) await listen?.();
+    // Nothing may be awaited in between: the modules start their work before the last listener can get a request.
     await agent.run();
   } finally {
-    await Promise.all(listeners.map((listener) => listener.close()));
+    await Promise.all([listeners.close(), agent.modules.close()]);
     await status.close();
     logger.info("agent.stopped", { agent: config.id });
   }

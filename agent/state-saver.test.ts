@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createLogger } from "../common/logging/logger.js";
 import { VirtualClock } from "../test/support/virtual-clock.js";
-import type { StoredServices } from "../modules/discovery/agent/known-services.js";
 import { StateSaver } from "./state-saver.js";
 import type { AgentState } from "./state-store.js";
+import type { StoredServices } from "./stored-types.js";
 
 const WRITE_MS = 100;
 
@@ -23,7 +23,6 @@ function startSaver() {
   const saver = new StateSaver({
     store: { save: write, saveServices: write },
     state: () => ({ ...current }) as unknown as AgentState,
-    services: () => ({ ...current }) as unknown as StoredServices,
     clock,
     logger: createLogger({ program: "test", write: (line) => void logged.push(line) }),
   });
@@ -49,11 +48,11 @@ test("services are written after a delay, and flush() skips the delay", async ()
 
   for (const value of ["first", "second"]) {
     current.value = value;
-    saver.saveServices();
+    saver.saveServices(() => ({ ...current }) as unknown as StoredServices);
   }
   await clock.advance(2_000 + WRITE_MS);
   current.value = "third";
-  saver.saveServices();
+  saver.saveServices(() => ({ ...current }) as unknown as StoredServices);
   await Promise.all([saver.flush(), clock.advance(2 * WRITE_MS)]);
 
   assert.deepEqual(written, ["second", "third"]);

@@ -1,21 +1,21 @@
 import { describeRejection } from "../common/config/files/file-trouble.js";
 import { readRunningSettings } from "../common/config/files/last-good-file.js";
 import type { CommonFlags, DaemonCommands } from "../common/daemon/command-line.js";
-import { FENCE_CAUSE_TEXTS } from "../common/display/fence-text.js";
 import { EXIT } from "../common/exit-code.js";
 import { ABSTAIN_LEVEL } from "../common/model/assignment.js";
-import { formatOutage, formatLargestUnit } from "../common/text/duration.js";
+import { formatLargestUnit } from "../common/text/duration.js";
 import { counted } from "../common/text/plural.js";
 import { sanitize } from "../common/text/sanitize.js";
 import { formatTable } from "../common/text/table.js";
 import { readStatus } from "./status.js";
 import type { AgentStatus } from "./status.js";
-
-/** The JSON output has all of them. */
-const LISTED_FENCES_MAX = 10;
+import type { AgentModuleCommands, AgentStatusText } from "./module-commands.js";
 
 /** `duck-agent status`: shows the streams, checks and overload level of the running agent. */
-export function addAgentStatusCommand({ program, io, exit, withCommonFlags }: DaemonCommands): void {
+export function addAgentStatusCommand(
+  { program, io, exit, withCommonFlags }: DaemonCommands,
+  modules: readonly AgentModuleCommands[],
+): void {
   withCommonFlags(program.command("status"))
     .description("show the running agent's coordinator connections, health checks, proxies and servers")
     .option("--json", "print the status as JSON")
@@ -30,24 +30,28 @@ export function addAgentStatusCommand({ program, io, exit, withCommonFlags }: Da
         rejection === undefined || running.fileProblem !== undefined
           ? running
           : { ...running, fileProblem: describeRejection(rejection, flags.config) };
-      io.out(flags.json === true ? `${JSON.stringify(status, null, 2)}\n` : describeAgentStatus(status));
+      const parts = await Promise.all(
+        modules.flatMap(({ describeStatus }) => describeStatus?.(status) ?? []),
+      );
+      io.out(
+        flags.json === true ? `${JSON.stringify(status, null, 2)}\n` : describeAgentStatus(status, parts),
+      );
       if (rejection !== undefined) exit(EXIT.usage);
-      else if (!isHealthy(status)) exit(EXIT.degraded);
+      else if (!isHealthy(status) || parts.some(({ isDegraded }) => isDegraded)) exit(EXIT.degraded);
     });
 }
 
-/** Whether all coordinators are connected, overload is below its highest level, and nothing is fenced or has an error. */
+/** Whether all coordinators are connected, overload is below its highest level, and nothing has an error. */
 function isHealthy(status: AgentStatus): boolean {
   return (
     status.streams.every(({ state }) => state === "connected") &&
     status.selfDoubt.level < ABSTAIN_LEVEL &&
-    (status.fences ?? []).every(({ outcome }) => outcome !== "fenced") &&
     status.proxies.every(({ error }) => error === "") &&
     (status.sourceProblems ?? []).length === 0
   );
 }
 
-export function describeAgentStatus(status: AgentStatus): string {
+export function describeAgentStatus(status: AgentStatus, parts: readonly AgentStatusText[] = []): string {
   const { checks, selfDoubt } = status;
   const effect = selfDoubt.level < ABSTAIN_LEVEL ? "check timeouts extended" : "check timeouts ignored";
   const overload =
@@ -59,25 +63,16 @@ export function describeAgentStatus(status: AgentStatus): string {
     `installation  ${status.clusterId === "" ? "not connected yet" : status.clusterId}`,
     `checks        ${counted(checks.checks, "check")} on ${counted(status.nodes, "node")}, p99 start delay ${checks.latenessP99Ms.toFixed(1)} ms`,
     `overload      ${overload}`,
-    ...consulApiLines(status),
-    ...(status.fileProblem === undefined ? [] : [warningText(status.fileProblem)]),
+    ...parts.flatMap(({ summary = [] }) => summary),
+    ...(status.fileProblem === undefined ? [] : [agentWarningText(status.fileProblem)]),
     "",
     streamsTable(status),
     ...(status.proxies.length === 0 ? [] : ["", proxiesTable(status)]),
     ...(status.servers.length === 0 ? [] : ["", serversTable(status)]),
-    ...fenceLines(status),
+    ...parts.flatMap(({ details = [] }) => details),
     ...sourceLines(status),
     "",
   ].join("\n");
-}
-
-function consulApiLines({ consulApi }: AgentStatus): readonly string[] {
-  if (consulApi === undefined) return [];
-  const { address, services, warning } = consulApi;
-  return [
-    `consul api    ${address}, ${services === null ? "no catalog received yet" : counted(services, "service")}`,
-    ...(warning === null ? [] : [warningText(warning)]),
-  ];
 }
 
 function streamsTable(status: AgentStatus): string {
@@ -115,41 +110,21 @@ function serversTable(status: AgentStatus): string {
   return renderTable(["SERVER", "CLUSTER", "ADDR", "PHASE", "REGISTERED"], rows);
 }
 
-function fenceLines({ fences = [] }: AgentStatus): readonly string[] {
-  if (fences.length === 0) return [];
-  const rows = fences
-    .slice(-LISTED_FENCES_MAX)
-    .map((fence) => [
-      fence.since,
-      fence.cluster,
-      fence.addr,
-      fence.reason,
-      formatOutage(fence.durationMs),
-      fence.outcome,
-      fence.isReported ? "yes" : "no",
-    ]);
-  const warnings = fences
-    .filter(({ outcome }) => outcome === "fenced")
-    .map(
-      ({ cluster, addr, reason }) =>
-        `warning: ${cluster}/${addr} is fenced and rejects writes: ${FENCE_CAUSE_TEXTS[reason]}`,
-    );
-  return [
-    "",
-    renderTable(["FENCED", "CLUSTER", "ADDR", "REASON", "DURATION", "OUTCOME", "REPORTED"], rows),
-    ...warnings,
-  ];
-}
-
 function sourceLines({ sources = [], sourceProblems = [] }: AgentStatus): readonly string[] {
   const rows = sources.map(({ name, nodes }) => [name, String(nodes)]);
   return [
     ...(rows.length === 0 ? [] : ["", renderTable(["SOURCE", "NODES"], rows)]),
-    ...sourceProblems.map(warningText),
+    ...sourceProblems.map(agentWarningText),
   ];
 }
 
-function warningText({ message, hint }: { readonly message: string; readonly hint: string }): string {
+export function agentWarningText({
+  message,
+  hint,
+}: {
+  readonly message: string;
+  readonly hint: string;
+}): string {
   return sanitize(`warning: ${message}\n  hint: ${hint}`, { hasColours: false });
 }
 

@@ -29,10 +29,8 @@ test("a stopping agent sends the reports that wait for a busy connection before 
     heartbeat: () => ({
       selfDoubt: { level: 0, reason: "" },
       proxies: new Map(),
-      poolReports: null,
       fileTrouble: null,
     }),
-    leaseRequest: () => null,
   };
   const session = new StreamSession(options as unknown as StreamSessionOptions);
   session.onWelcome(100);

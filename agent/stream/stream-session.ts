@@ -1,38 +1,46 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { Outbox } from "../../common/async/outbox.js";
+import { NamedLanes, Outbox } from "../../common/async/outbox.js";
 import { RunningTime } from "../../common/async/deadline.js";
-import type { DiscoveryUsage } from "../../common/model/discovery/discovery-usage.js";
-import type { RefusedWrites } from "../../modules/discovery/consul/refused-writes-warning.js";
-import { encodeRefusedWrites } from "../../modules/discovery/wire/refused-writes.js";
 import { encodeFileTrouble } from "../../common/wire/file-trouble.js";
 import type { FileTrouble } from "../../common/config/files/file-trouble.js";
-import type { ConnectRequestSchema, HelloSchema } from "../../proto/gen/clusterduck/v1/agent_pb.js";
+import type {
+  ConnectRequest,
+  ConnectRequestSchema,
+  HelloSchema,
+  Welcome,
+} from "../../proto/gen/clusterduck/v1/agent_pb.js";
 import type { ObserverOverload } from "../checks/schedule.js";
 import type { Clock } from "../../common/async/clock.js";
 import { formatDuration } from "../../common/text/duration.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { ApplyOutcome, ProxyHealth } from "../../common/model/delivery.js";
-import type { LoggedFence } from "../../common/model/redis/fence.js";
-import type { NodeRef } from "../../common/model/node.js";
 import type { ObservationReport } from "../../common/model/observation.js";
-import type { PoolServerReport } from "../../common/model/pool.js";
 import { encodeApplyOutcome } from "../../common/wire/bundle.js";
-import { encodeFences } from "../../modules/redis/wire/fences.js";
-import { encodePoolReports } from "../../modules/pools/wire.js";
 import { proxyHealthToWire } from "../../common/wire/proxy-health.js";
 import { toUint32, toUint64 } from "../../common/wire/values.js";
-import type { BackupUpdate } from "../../common/model/redis/backup.js";
-import { encodeBackupReport } from "../../modules/redis/wire/backup.js";
 import { encodeRunEnd } from "../../common/triggers/order.js";
 import type { RunEnd } from "../../common/triggers/order.js";
 import { BatchEncoder } from "./batch-encoder.js";
 import type { ObservationBuffer } from "./observation-buffer.js";
-import { SwitchoverRequests } from "../../modules/redis/pre-stop/switchover-requests.js";
-import type { LeaseRequest } from "../../common/model/redis/lease.js";
-import { LeaseRequester } from "../../modules/redis/wire/lease-changes.js";
 import { untilRoundMs } from "../../common/async/repeat.js";
+import type { AgentHeartbeatFields, AgentInbound, AgentStreamHooks } from "./stream-hooks.js";
+import type { JitteredBackoff } from "../../common/async/backoff.js";
 
 export type AgentRequest = MessageInitShape<typeof ConnectRequestSchema>;
+type RequestCase = NonNullable<ConnectRequest["message"]["case"]>;
+
+/** The messages of the core and of all modules, highest priority first. */
+const PRIORITIES: readonly RequestCase[] = [
+  "leaseRequest",
+  "switchoverRequest",
+  "applied",
+  "runEnded",
+  "backupReport",
+  "declaration",
+  "fences",
+  "heartbeat",
+  "observations",
+];
 
 /** How long non-urgent reports wait to be batched. This halves the messages that a coordinator reads. */
 const BATCH_DELAY_MS = 250;
@@ -54,16 +62,8 @@ export type StreamSessionOptions = {
     readonly checks: number;
     readonly latenessP99Ms: number;
     readonly fileTrouble: FileTrouble | null;
-    readonly discoveryUsage?: DiscoveryUsage;
-    readonly refusedWrites?: RefusedWrites | null;
     readonly proxies: ReadonlyMap<string, ProxyHealth>;
-    /** The state of each pool server. Null until a coordinator has sent pool orders. */
-    readonly poolReports: ReadonlyMap<string, PoolServerReport> | null;
   };
-  /** Builds the lease request at send time, because the lease counts from then. Null if no lease is needed. */
-  readonly leaseRequest: () => LeaseRequest | null;
-  /** The fences that the coordinators have not recorded yet. */
-  readonly fences?: (() => readonly LoggedFence[]) | undefined;
   readonly clock: Clock;
   /** Aborts when the agent stops. */
   readonly signal: AbortSignal;
@@ -74,16 +74,18 @@ export class StreamSession {
   readonly #options: StreamSessionOptions;
   readonly #controller = new AbortController();
   readonly #encoder = new BatchEncoder();
-  readonly leases = new LeaseRequester();
   /** Aborts to cancel the stream. */
   readonly signal: AbortSignal;
+  readonly #modules: AgentStreamHooks[] = [];
+  /** The coordinator's welcome, which lists what it supports. */
+  welcome: Welcome | null = null;
   isWelcomed = false;
   /** The longer heartbeat interval that the last acknowledgement allowed, or 0. */
   slowHeartbeatMs = 0;
   failure: ClusterduckError | null = null;
-  #isFencing = false;
+  /** Set by a module whose coordinator must notice quickly that the agent is silent. */
+  needsFastHeartbeats = false;
   #heartbeatSequence = 0;
-  #fenceChallengeMs = 0;
   readonly #time: RunningTime;
   /** When the last message arrived, measured by `#time`. */
   #lastReceivedMs: number;
@@ -91,38 +93,23 @@ export class StreamSession {
   #cancelFlush: (() => void) | null = null;
   #flushAtMs = 0;
 
-  /** Paused until the first acknowledgement. The fields below add its queues (lanes), highest priority first. */
+  /** Paused until the first acknowledgement. */
   readonly #outbox = new Outbox<AgentRequest>({ isPaused: true });
-  readonly requestLease = this.#outbox.addFlag(() => {
-    const request = this.#options.leaseRequest();
-    if (request === null) return null;
-    this.#isFencing = true;
-    return { message: { case: "leaseRequest", value: this.leases.encode(request) } };
-  });
-  readonly switchovers = new SwitchoverRequests(
-    this.#outbox.addKeyed((node: NodeRef) => ({ message: { case: "switchoverRequest", value: { node } } })),
-  );
-  readonly #outcomes = this.#outbox.addKeyed((outcome: ApplyOutcome) => ({
+  readonly lanes = new NamedLanes<AgentRequest, RequestCase>(this.#outbox, PRIORITIES);
+  readonly #outcomes = this.lanes.addKeyed("applied", (outcome: ApplyOutcome) => ({
     message: { case: "applied", value: encodeApplyOutcome(outcome) },
   }));
-  readonly #runEnds = this.#outbox.addKeyed((end: RunEnd) => ({
+  readonly #runEnds = this.lanes.addKeyed("runEnded", (end: RunEnd) => ({
     message: { case: "runEnded", value: encodeRunEnd(end) },
   }));
-  readonly #backupUpdates = this.#outbox.addKeyed((update: BackupUpdate) => ({
-    message: { case: "backupReport", value: encodeBackupReport(update) },
-  }));
-  readonly #declarations = this.#outbox.addKeyed(
+  readonly #declarations = this.lanes.addKeyed(
+    "declaration",
     ({ nodes = [], hasPartialNodes = false, sourceProblems = [] }: StreamSessionOptions["hello"]) => ({
       message: { case: "declaration", value: { nodes, hasPartialNodes, sourceProblems } },
     }),
   );
-  readonly sendFences = this.#outbox.addFlag(() => {
-    const batch = { fences: this.#options.fences?.() ?? [], challengeMs: this.#fenceChallengeMs };
-    if (batch.fences.length === 0) return null;
-    return { message: { case: "fences", value: encodeFences(batch, this.#options.clock.monotonicMs()) } };
-  });
-  readonly #sendHeartbeat = this.#outbox.addFlag(() => this.#buildHeartbeat());
-  readonly #sendObservations = this.#outbox.addLane(() => this.#takeObservations());
+  readonly #sendHeartbeat = this.lanes.addFlag("heartbeat", () => this.#buildHeartbeat());
+  readonly #sendObservations = this.lanes.addLane("observations", () => this.#takeObservations());
 
   constructor(options: StreamSessionOptions) {
     const { clock } = options;
@@ -145,15 +132,31 @@ export class StreamSession {
 
   /** The outgoing messages: first the hello, then everything else after the first acknowledgement. */
   requests(): AsyncGenerator<AgentRequest> {
+    const value = this.#withModuleFields(this.#options.hello, (hooks) => hooks.hello);
     const hello = (): AgentRequest => {
       // The connection may have waited behind thousands of others. Giving up now would waste its turn.
       if (!this.isWelcomed && !this.signal.aborted && !this.#options.signal.aborted) {
         this.#cancelTimer();
         this.#cancelTimer = this.#awaitWelcome();
       }
-      return { message: { case: "hello", value: this.#options.hello } };
+      return { message: { case: "hello", value } };
     };
     return this.#outbox.messages(this.signal, hello);
+  }
+
+  attach(hooks: AgentStreamHooks): void {
+    this.#modules.push(hooks);
+    if (this.welcome !== null) hooks.receive?.({ case: "welcome", value: this.welcome });
+  }
+
+  passToModules(message: AgentInbound): void {
+    if (message.case === "welcome") this.welcome = message.value;
+    for (const { receive } of this.#modules) receive?.(message);
+  }
+
+  /** The reconnect backoff that a module requests, if any. */
+  moduleBackoff(isRefused: boolean): JitteredBackoff | undefined {
+    return this.#modules.flatMap(({ backoff }) => backoff?.({ isRefused }) ?? [])[0];
   }
 
   onMessage(): void {
@@ -162,7 +165,6 @@ export class StreamSession {
 
   onWelcome(heartbeatIntervalMs: number, acceptsChanges = false): void {
     this.isWelcomed = true;
-    this.leases.sendsChanges = acceptsChanges;
     this.#encoder.sendsChanges = acceptsChanges;
     this.#cancelTimer();
     this.#runHeartbeat(Math.max(10, heartbeatIntervalMs));
@@ -175,11 +177,6 @@ export class StreamSession {
     buffer.acknowledge(sequence);
     if (needsSnapshot) buffer.addSnapshot(latest());
     this.#outbox.isPaused = false;
-  }
-
-  onFenceChallenge(challengeMs: number): void {
-    this.#fenceChallengeMs = challengeMs;
-    this.sendFences();
   }
 
   /** @param mayWaitMs How long the new reports may wait. Null if they are urgent. */
@@ -202,10 +199,6 @@ export class StreamSession {
   /** Sends the nodes of a current hello. They replace any that are not sent yet. */
   sendDeclaration(hello: StreamSessionOptions["hello"]): void {
     this.#declarations.set("", hello);
-  }
-
-  sendBackupUpdate(update: BackupUpdate): void {
-    this.#backupUpdates.set(update.id, update);
   }
 
   sendApplyOutcome(outcome: ApplyOutcome): void {
@@ -255,14 +248,13 @@ export class StreamSession {
   #runHeartbeat(usualMs: number, intervalMs = usualMs, waitedMs = 0): void {
     this.#time.tick(usualMs);
     if (waitedMs === 0) {
-      this.sendFences();
+      for (const { onInterval } of this.#modules) onInterval?.();
       this.#sendHeartbeat();
       // Waiting reports leave with the heartbeat, so their timer need not wake the process.
       this.#flush();
     }
     this.#cancelTimer = this.#options.clock.after(untilRoundMs(this.#options.clock, usualMs), () => {
-      // Failover depends on noticing quickly that a fencing agent is silent.
-      const isSlow = this.slowHeartbeatMs > usualMs && !this.#isFencing;
+      const isSlow = this.slowHeartbeatMs > usualMs && !this.needsFastHeartbeats;
       const nextMs = isSlow ? this.slowHeartbeatMs : usualMs;
       // The coordinator had nothing to acknowledge during the longer interval.
       if (nextMs < intervalMs) this.onMessage();
@@ -276,42 +268,27 @@ export class StreamSession {
   }
 
   #buildHeartbeat(): AgentRequest {
-    const {
-      selfDoubt,
-      checks,
-      latenessP99Ms,
-      fileTrouble,
-      refusedWrites,
-      discoveryUsage,
-      proxies,
-      poolReports,
-    } = this.#options.heartbeat();
+    const { selfDoubt, checks, latenessP99Ms, fileTrouble, proxies } = this.#options.heartbeat();
     const nowMs = this.#options.clock.monotonicMs();
     this.#heartbeatSequence += 1;
-    return {
-      message: {
-        case: "heartbeat",
-        value: {
-          sequence: toUint64(this.#heartbeatSequence),
-          selfDoubt: selfDoubt.level,
-          selfDoubtCause: selfDoubt.cause,
-          loopDelayP99Ms: selfDoubt.loopDelayP99Ms,
-          cpuPressure: selfDoubt.cpuPressure,
-          checks: toUint32(checks),
-          checkLatenessP99Ms: latenessP99Ms,
-          proxies: [...proxies].map(([balancer, health]) => proxyHealthToWire(balancer, health, nowMs)),
-          ...encodeFileTrouble(fileTrouble, nowMs),
-          ...(discoveryUsage && {
-            discoveryUsage: {
-              clusters: [...discoveryUsage.clusters],
-              cachedNodes: [...discoveryUsage.cachedNodes],
-            },
-          }),
-          ...encodeRefusedWrites(refusedWrites ?? null, nowMs),
-          ...(poolReports === null ? {} : { poolWords: encodePoolReports(poolReports) }),
-        },
-      },
+    const own: AgentHeartbeatFields = {
+      sequence: toUint64(this.#heartbeatSequence),
+      selfDoubt: selfDoubt.level,
+      selfDoubtCause: selfDoubt.cause,
+      loopDelayP99Ms: selfDoubt.loopDelayP99Ms,
+      cpuPressure: selfDoubt.cpuPressure,
+      checks: toUint32(checks),
+      checkLatenessP99Ms: latenessP99Ms,
+      proxies: [...proxies].map(([balancer, health]) => proxyHealthToWire(balancer, health, nowMs)),
+      ...encodeFileTrouble(fileTrouble, nowMs),
     };
+    return {
+      message: { case: "heartbeat", value: this.#withModuleFields(own, (hooks) => hooks.heartbeat?.()) },
+    };
+  }
+
+  #withModuleFields<Fields>(own: Fields, fieldsOf: (hooks: AgentStreamHooks) => Fields | undefined): Fields {
+    return Object.assign({}, own, ...this.#modules.map(fieldsOf)) as Fields;
   }
 
   /** Encoded at send time, so that the ages of the reports are accurate. */

@@ -13,12 +13,15 @@ import { addMaintenanceCommands } from "../offline/maintenance-commands.js";
 import { addStatusCommand } from "../offline/status-command.js";
 import { addTierCommands } from "../offline/tier-commands.js";
 import { addSetupCommands } from "../setup/commands.js";
+import type { EmbeddedAgentModules } from "./dev/embedded.js";
 
 const PROGRAM = "duck-coordinator";
 
 /** Loads the lists of modules, which only a running coordinator needs. */
 export type ModuleLists = {
   readonly coordinator: () => Promise<readonly CoordinatorModule[]>;
+  /** For `--dev`. */
+  readonly agent: () => Promise<EmbeddedAgentModules>;
 };
 
 /** The command line of duck-coordinator. */
@@ -72,7 +75,7 @@ async function run({ file, start, pidFile, logger, options }: RunRequest, lists:
   const modules = await lists.coordinator();
   if (start === null) {
     const { runExample } = await import("./dev/run-example.js");
-    await runExample(PROGRAM, pidFile, modules);
+    await runExample(PROGRAM, pidFile, modules, await lists.agent());
     return;
   }
   const hasAgent = options["dev"] === true;
@@ -85,7 +88,7 @@ async function run({ file, start, pidFile, logger, options }: RunRequest, lists:
     pidFile,
     logger,
     start: hasAgent
-      ? (await import("./dev/embedded.js")).startEmbedded
+      ? async (settings) => (await import("./dev/embedded.js")).startEmbedded(settings, await lists.agent())
       : (await import("./coordinator.js")).startCoordinator,
     hasAgent,
   });

@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 
 import { agentDaemon } from "../../agent/daemon.js";
+import { AGENT_MODULES } from "../../bin/src/agent-modules.js";
 import { COORDINATOR_DAEMON } from "../../bin/src/coordinator-daemon.js";
 import { buildProgram } from "../../cli/command-line.js";
 import { loadCommand } from "../../cli/commands/commands.js";
@@ -14,7 +15,7 @@ export async function manualPages(): Promise<Readonly<Record<string, string>>> {
   const context = { io: SILENT_IO, exit: () => undefined };
   const tool = buildProgram(context);
   for (const command of tool.commands) await loadCommand(command, context);
-  const daemons = [agentDaemon, COORDINATOR_DAEMON].map((daemon) =>
+  const daemons = [agentDaemon(AGENT_MODULES), COORDINATOR_DAEMON].map((daemon) =>
     buildDaemonCommands(daemon, ["run"], SILENT_IO, () => undefined),
   );
   const pages = [...daemons.map((program) => ({ program, section: 8 })), { program: tool, section: 1 }];

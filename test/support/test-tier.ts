@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 
+import { AGENT_MODULES } from "../../bin/src/agent-modules.js";
 import { COORDINATOR_MODULES } from "../../bin/src/coordinator-modules.js";
 import { systemClock } from "../../common/async/clock.js";
 import { parseConfigText } from "../../common/config/load.js";
@@ -110,6 +111,6 @@ agent: {id: a1, state_dir: ${folder}/agent, ${(options.agent ?? "").replaceAll("
     },
   };
   return options.withAgent === true
-    ? startEmbedded(coordinatorOptions)
+    ? startEmbedded(coordinatorOptions, AGENT_MODULES)
     : startCoordinator(coordinatorOptions);
 }

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
 import { runAgent } from "../../../agent/main.js";
 import type { RunningAgentProgram } from "../../../agent/main.js";
+import type { AgentModule } from "../../../agent/module.js";
 import type { AgentConfig } from "../../../common/config/schema/agent.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import { issueCommand } from "../../../common/tls/problems.js";
@@ -12,11 +13,16 @@ import type { CoordinatorOptions } from "../options.js";
 import type { ConfigFile } from "../file-config.js";
 import { agentStartSettings } from "../restart-needed.js";
 
+export type EmbeddedAgentModules = readonly AgentModule[];
+
 /**
  * Runs a coordinator and an agent in one process, connected over loopback: for the demo and for single hosts.
  * @throws ClusterduckError from `startCoordinator` or `runAgent`, after stopping what it started.
  */
-export async function startEmbedded(options: CoordinatorOptions): Promise<RunningCoordinator> {
+export async function startEmbedded(
+  options: CoordinatorOptions,
+  agentModules: EmbeddedAgentModules,
+): Promise<RunningCoordinator> {
   const { agent: agentConfig, coordinator: coordinatorConfig } = options.file.config;
   if (coordinatorConfig.tls !== null && agentConfig.tls === null) {
     throw new ClusterduckError(
@@ -40,6 +46,7 @@ export async function startEmbedded(options: CoordinatorOptions): Promise<Runnin
   try {
     agent = await new Promise<RunningAgentProgram>((resolve, reject) => {
       running = runAgent({
+        modules: agentModules,
         config: configOf(options.file),
         clock: options.clock,
         random: options.random,

@@ -7,6 +7,7 @@ import type { RunningCoordinator } from "../coordinator.js";
 import { runCoordinatorService } from "../service.js";
 import { createDemoLogger } from "./demo-log.js";
 import { startEmbedded } from "./embedded.js";
+import type { EmbeddedAgentModules } from "./embedded.js";
 import { followEventLines } from "./event-lines.js";
 import { startExample } from "./example.js";
 import { installCommand, withSbin } from "./example-services.js";
@@ -18,6 +19,7 @@ export async function runExample(
   program: string,
   pidFile: string | null,
   modules: readonly CoordinatorModule[],
+  agentModules: EmbeddedAgentModules,
 ): Promise<void> {
   const root = packageRoot();
   // The coordinator also runs HAProxy, to validate its configuration.
@@ -53,7 +55,7 @@ export async function runExample(
       pidFile,
       logger,
       // The demo's ports and programs may differ from those of its last run.
-      start: (settings) => startEmbedded({ ...settings, isAgreed: true }),
+      start: (settings) => startEmbedded({ ...settings, isAgreed: true }, agentModules),
       hasAgent: true,
       onStarted: (coordinator, stopping) => void narrate(coordinator, stopping),
     });

@@ -18,6 +18,9 @@ import { KEY_EXCHANGES } from "../../../common/tls/material.js";
 import { AgentService } from "../../../proto/gen/clusterduck/v1/agent_pb.js";
 import { HANDSHAKES_MAX, fleetHelloOf, passedReportsOf } from "./fleet-agent.js";
 import type { FleetAgent, FleetAgentsOptions, ConnectionCounts } from "./fleet-agent.js";
+import type { AgentStreamHooks } from "../../../agent/stream/stream-hooks.js";
+import { NO_SERVICES } from "../../../common/model/discovery/services.js";
+import { decodeServices, servicesDigest } from "../../../modules/discovery/wire/services.js";
 
 const SEND_COUNTS_EVERY_MS = 200;
 /** The report interval is divided into this many slots, and each agent reports in one of them. */
@@ -120,24 +123,25 @@ function handlersOf({ id, nodes }: FleetAgent): StreamHandlers {
       latenessP99Ms: 0,
       fileTrouble: null,
       proxies: new Map(),
-      poolReports: null,
     }),
     latest: () => [],
-    services: () => services,
-    leaseRequest: () => null,
+    onSession: (session) => session.attach(followServices()),
     onWelcome: ignore,
     onMembers: ignore,
-    onPrimaries: ignore,
-    onPoolOrders: ignore,
-    catalog: () => null,
-    onCatalog: () => undefined,
-    onServices: (update) => void (services = update.services),
     onAssignment: ignore,
     onProbe: ignore,
     onBundle: ignore,
-    onLease: ignore,
-    onBackup: ignore,
     onRun: ignore,
+  };
+}
+
+function followServices(): AgentStreamHooks {
+  let base = services ?? NO_SERVICES;
+  return {
+    hello: { servicesDigest: services === null ? "" : servicesDigest(services) },
+    receive: (message) => {
+      if (message.case === "services") services = base = decodeServices(base, message.value).services;
+    },
   };
 }
 
