@@ -5,7 +5,7 @@ export const agentDiscoveryModule: AgentModule = {
   name: "discovery",
   isNeeded: ({ dns, http, consulApi }) => dns !== null || http !== null || consulApi !== null,
   isNeededFor: (message) => message.case === "services" || message.case === "catalog",
-  load: async () => (await import("./agent/hooks.js")).agentDiscoveryHooks,
+  load: async () => (await import("./agent-hooks.js")).agentDiscoveryHooks,
   // Without this field, a coordinator assumes an older agent that does not track its clients.
   defaults: { heartbeat: { discoveryUsage: {} } },
   commands: {

@@ -19,7 +19,7 @@ export const agentRedisModule: AgentModule = {
       ? message.value.nodes.some(isGuarded)
       : message.case === "backupOrder" || message.case === "lease",
   routes: ["/pre-stop"],
-  load: async () => (await import("./agent/hooks.js")).agentRedisHooks,
+  load: async () => (await import("./agent-hooks.js")).agentRedisHooks,
   defaults: { hello: { runsBackups: true }, status: { fences: [] } },
   commands: {
     add: addPreStopCommand,

@@ -1,11 +1,11 @@
-import type { AgentCore, AgentHooks } from "../../../agent/module.js";
-import type { AgentStreamHooks } from "../../../agent/stream/stream-hooks.js";
-import type { Closers } from "../../../common/async/closers.js";
-import { catalogDigest, decodeCatalog } from "../wire/catalog.js";
-import { decodeServices, servicesDigest } from "../wire/services.js";
-import { ClientTracker } from "./client-tracker.js";
-import { KnownServices } from "./known-services.js";
-import { serveDiscovery } from "./serve.js";
+import type { AgentCore, AgentHooks } from "../../agent/module.js";
+import type { AgentStreamHooks } from "../../agent/stream/stream-hooks.js";
+import type { Closers } from "../../common/async/closers.js";
+import { catalogDigest, decodeCatalog } from "./wire/catalog.js";
+import { decodeServices, servicesDigest } from "./wire/services.js";
+import { ClientTracker } from "./agent/client-tracker.js";
+import { KnownServices } from "./agent/known-services.js";
+import { serveDiscovery } from "./agent/serve.js";
 
 export async function agentDiscoveryHooks(core: AgentCore, closers: Closers): Promise<AgentHooks> {
   const config = core.config();
@@ -18,7 +18,7 @@ export async function agentDiscoveryHooks(core: AgentCore, closers: Closers): Pr
   const clients = new ClientTracker(services, core.clock);
   const consul =
     config.consulApi &&
-    (await import("../consul/agent-api.js")).agentConsulApi(core, {
+    (await import("./consul/agent-api.js")).agentConsulApi(core, {
       config: config.consulApi,
       catalog: services.catalog,
       noteQuery: clients.noteCatalogQuery,

@@ -1,20 +1,20 @@
-import type { AgentCore, AgentHooks } from "../../../agent/module.js";
-import type { AgentRoute } from "../../../agent/status.js";
-import type { StreamSession } from "../../../agent/stream/stream-session.js";
-import type { Closers } from "../../../common/async/closers.js";
-import { pollPause } from "../../../common/async/repeat.js";
-import { BackupQueue } from "../backup/backup-queue.js";
-import { awaitFailure } from "../fencing/await-failure.js";
-import { FenceLog } from "../fencing/fence-log.js";
-import { Fencers } from "../fencing/fencers.js";
-import { preparePodStop } from "../pre-stop/pod-stop.js";
-import { prepareStop } from "../pre-stop/prepare-stop.js";
-import type { StopContext } from "../pre-stop/stop-context.js";
-import { ReadinessProbe } from "../probes/redis-readiness.js";
-import { serveProbes } from "../probes/server.js";
-import type { AgentSentinel } from "./sentinel.js";
-import { agentFenceStatus } from "./status.js";
-import { AgentRedisStream } from "./stream.js";
+import type { AgentCore, AgentHooks } from "../../agent/module.js";
+import type { AgentRoute } from "../../agent/status.js";
+import type { StreamSession } from "../../agent/stream/stream-session.js";
+import type { Closers } from "../../common/async/closers.js";
+import { pollPause } from "../../common/async/repeat.js";
+import { BackupQueue } from "./backup/backup-queue.js";
+import { awaitFailure } from "./fencing/await-failure.js";
+import { FenceLog } from "./fencing/fence-log.js";
+import { Fencers } from "./fencing/fencers.js";
+import { preparePodStop } from "./pre-stop/pod-stop.js";
+import { prepareStop } from "./pre-stop/prepare-stop.js";
+import type { StopContext } from "./pre-stop/stop-context.js";
+import { ReadinessProbe } from "./probes/redis-readiness.js";
+import { serveProbes } from "./probes/server.js";
+import type { AgentSentinel } from "./agent/sentinel.js";
+import { agentFenceStatus } from "./agent/status.js";
+import { AgentRedisStream } from "./agent/stream.js";
 
 const FENCE_POLL_MS = 1_000;
 
@@ -23,7 +23,7 @@ export async function agentRedisHooks(core: AgentCore, closers: Closers): Promis
   return new RedisHooks(
     core,
     closers,
-    sentinel && (await import("./sentinel.js")).agentSentinel(core, sentinel),
+    sentinel && (await import("./agent/sentinel.js")).agentSentinel(core, sentinel),
   );
 }
 
@@ -76,7 +76,7 @@ class RedisHooks implements AgentHooks {
     const fencers = this.#fencers;
     if (this.#sentinel !== null) this.#closers.own(await this.#sentinel.serve());
     if (preStopSocket !== null) {
-      const { servePreStopSocket } = await import("../pre-stop/socket.js");
+      const { servePreStopSocket } = await import("./pre-stop/socket.js");
       const onStop = (timeoutMs: number, signal: AbortSignal) =>
         preparePodStop({ ...this.#stopContext(signal), fencers, timeoutMs });
       this.#closers.own(await servePreStopSocket(preStopSocket, onStop));
