@@ -37,7 +37,7 @@ export type CoordinatorModule<Hooks extends CoordinatorHooks = CoordinatorHooks>
   /** Called after every log entry until the module runs, so it must be cheap. */
   readonly isNeeded?: (state: StateView, config: CoordinatorConfig) => boolean;
   /** An agent's message waits for the start of the modules that it is for. */
-  readonly isNeededBy?: (message: InboundMessage) => boolean;
+  readonly isNeededFor?: (message: InboundMessage) => boolean;
   readonly methods?: (core: CoordinatorCore) => Partial<ControlHandlers>;
   /** The methods that other coordinators call. */
   readonly peerMethods?: (core: CoordinatorCore) => Partial<ServiceHandlers<typeof TierService>>;

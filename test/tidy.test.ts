@@ -91,7 +91,12 @@ const PURE_BUILTINS = new Set(["node:assert", "node:assert/strict", "node:crypto
 const IMPURE_CALLS =
   /\b(Date\.now|new Date\(\)|Math\.random|setTimeout|setInterval|setImmediate|performance\.now|process\.)/;
 
-type Import = { readonly from: string; readonly to: string; readonly isTypeOnly: boolean };
+type Import = {
+  readonly from: string;
+  readonly to: string;
+  readonly isTypeOnly: boolean;
+  readonly isLazy: boolean;
+};
 
 const sources = listSources(ROOT);
 const imports = sources.flatMap(importsOf);
@@ -115,6 +120,20 @@ test("the core imports no module, not even a type", () => {
     imports.filter(({ from, to }) => isCore(from) && /^(modules|bin)\//.test(to)),
     [],
   );
+});
+
+test("the lists of modules load only declarations: of the modules, their subcommands and their metrics", () => {
+  const loaded = new Set(["bin/src/agent-modules.ts", "bin/src/coordinator-modules.ts"]);
+  for (const file of loaded)
+    for (const { from, to, isTypeOnly, isLazy } of imports)
+      if (from === file && !isTypeOnly && !isLazy && to.startsWith("modules/")) loaded.add(to);
+
+  assert.deepEqual([...loaded].filter((file) => !/\/(agent|coordinator)-modules?\.ts$/.test(file)).sort(), [
+    "modules/redis/api/failover-metrics.ts",
+    "modules/redis/host/setup-option.ts",
+    "modules/redis/pre-stop/command.ts",
+    "modules/redis/pre-stop/query.ts",
+  ]);
 });
 
 test("agent.ts has under 250 lines", () => {
@@ -306,17 +325,19 @@ function listSources(folder: string): readonly string[] {
 }
 
 function importsOf(file: string): readonly Import[] {
-  return moduleRequestsOf(file).flatMap(({ specifier, isTypeOnly }) => {
+  return moduleRequestsOf(file).flatMap(({ specifier, isTypeOnly, isLazy = false }) => {
     if (!specifier.startsWith(".")) return [];
     const written = relative(ROOT, resolve(ROOT, dirname(file), specifier)).replace(/\.js$/, ".ts");
     const to = written.endsWith(".ts") && !existsSync(join(ROOT, written)) ? `${written}x` : written;
-    return to.startsWith("proto/gen/") || to.endsWith(".json") ? [] : [{ from: file, to, isTypeOnly }];
+    return to.startsWith("proto/gen/") || to.endsWith(".json")
+      ? []
+      : [{ from: file, to, isTypeOnly, isLazy }];
   });
 }
 
 function moduleRequestsOf(
   file: string,
-): readonly { readonly specifier: string; readonly isTypeOnly: boolean }[] {
+): readonly { readonly specifier: string; readonly isTypeOnly: boolean; readonly isLazy?: boolean }[] {
   const text = readFileSync(join(ROOT, file), "utf8");
   const { staticImports, staticExports, dynamicImports } = parseSync(file, text).module;
   return [
@@ -332,6 +353,7 @@ function moduleRequestsOf(
     ...dynamicImports.map(({ moduleRequest: { start, end } }) => ({
       specifier: text.slice(start, end).replaceAll(/^["']|["']$/g, ""),
       isTypeOnly: false,
+      isLazy: true,
     })),
   ];
 }

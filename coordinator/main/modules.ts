@@ -70,7 +70,7 @@ export class CoordinatorModules implements LinkModules, ApiModules {
   }
 
   startForMessage(message: InboundMessage): Promise<unknown> | null {
-    return this.#startWhere(({ isNeededBy }) => isNeededBy?.(message));
+    return this.#startWhere(({ isNeededFor }) => isNeededFor?.(message));
   }
 
   #startWhere(isNeeded: (module: CoordinatorModule) => boolean | undefined): Promise<unknown> | null {

@@ -160,7 +160,7 @@ function slicesPerFrontend(
   const routing = frontendsTo(slice.name, frontends);
   if (routing.every(([name, { role }]) => name === slice.name && role === undefined)) return [slice];
   // Routes refer to the slice with the cluster's own name.
-  const isNeededByRoutes =
+  const isNeededForRoutes =
     routing.every(([name]) => name !== slice.name) && routedClustersOf({ frontends }).includes(slice.name);
   const { speaksResp } = CLUSTER_TYPES[type];
   const roleCheck = checks.find(isRoleCheck);
@@ -178,7 +178,7 @@ function slicesPerFrontend(
           nodes: placeNodesByRole(role, slice.nodes, state, slice.name),
         },
   );
-  return isNeededByRoutes ? [slice, ...perFrontend] : perFrontend;
+  return isNeededForRoutes ? [slice, ...perFrontend] : perFrontend;
 }
 
 /** The frontends that send all their traffic to the cluster. */

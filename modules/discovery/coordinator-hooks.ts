@@ -13,7 +13,7 @@ export type DiscoveryCoordinatorHooks = CoordinatorHooks & {
   readonly refusedWritesOf: (agent: AgentSession) => RefusedWrites | null;
 };
 
-export function startDiscoveryOnCoordinator(
+export function coordinatorDiscoveryHooks(
   core: CoordinatorCore,
   closers: Closers,
 ): DiscoveryCoordinatorHooks {

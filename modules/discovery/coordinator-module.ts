@@ -3,11 +3,11 @@ import type { CoordinatorModule } from "../../coordinator/module.js";
 import type { DiscoveryCoordinatorHooks } from "./coordinator-hooks.js";
 
 /** Service discovery: the data for the agents' DNS, HTTP and Consul listeners, and targets for Prometheus. */
-export const discoveryCoordinatorModule: CoordinatorModule<DiscoveryCoordinatorHooks> = {
+export const coordinatorDiscoveryModule: CoordinatorModule<DiscoveryCoordinatorHooks> = {
   name: "discovery",
-  isNeededBy: (message) =>
+  isNeededFor: (message) =>
     message.case === "hello" && (message.value.answersDiscovery || message.value.wantsCatalog),
-  load: async () => (await import("./coordinator-hooks.js")).startDiscoveryOnCoordinator,
+  load: async () => (await import("./coordinator-hooks.js")).coordinatorDiscoveryHooks,
   routes: (server, context, authorizeAs) => {
     const options = { context, authorize: authorizeAs("listNodes") };
     server.get<{ Querystring: Record<string, string> }>("/sd/prometheus", async (request, reply) =>
@@ -18,7 +18,7 @@ export const discoveryCoordinatorModule: CoordinatorModule<DiscoveryCoordinatorH
     const help = "Writes that an agent's read-only Consul API has refused since the agent started";
     gaugesIn(registry).labelled("consul_refused_writes", help, ["agent"], (self) => {
       for (const agent of fleet.sessions()) {
-        const count = modules.get(discoveryCoordinatorModule)?.refusedWritesOf(agent)?.count;
+        const count = modules.get(coordinatorDiscoveryModule)?.refusedWritesOf(agent)?.count;
         if (count !== undefined) self.set({ agent: agent.id }, count);
       }
     });

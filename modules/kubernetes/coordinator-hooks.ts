@@ -2,15 +2,15 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { ControlContext, Problem } from "../../coordinator/api/context.js";
 import type { CoordinatorCore, CoordinatorHooks } from "../../coordinator/module.js";
 import { kubernetesConditions } from "../../coordinator/state/tier/conditions.js";
-import { redisCoordinatorModule } from "../redis/coordinator-module.js";
+import { coordinatorRedisModule } from "../redis/coordinator-module.js";
 import type { KubernetesController } from "./controller.js";
 import { startKubernetes } from "./controller.js";
 
-export async function startKubernetesOnCoordinator(core: CoordinatorCore): Promise<CoordinatorHooks> {
+export async function coordinatorKubernetesHooks(core: CoordinatorCore): Promise<CoordinatorHooks> {
   const { fleet, modules, logger } = core;
   const { id, kubernetes: config } = core.config;
   if (config === undefined) return { problems: kubernetesProblems };
-  const redis = await modules.start(redisCoordinatorModule);
+  const redis = await modules.start(coordinatorRedisModule);
   let controller: KubernetesController | undefined;
   redis.setStoppingWith(async (node) => controller?.stoppingWith(node) ?? []);
   return {

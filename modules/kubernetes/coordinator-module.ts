@@ -4,11 +4,11 @@ import type { CoordinatorCore, CoordinatorModule } from "../../coordinator/modul
 import { kubernetesConditions } from "../../coordinator/state/tier/conditions.js";
 
 /** Kubernetes: the leader points Services at the primary and the replicas, and follows scaled StatefulSets. */
-export const kubernetesCoordinatorModule: CoordinatorModule = {
+export const coordinatorKubernetesModule: CoordinatorModule = {
   name: "kubernetes",
   // Every coordinator shows the problems that the leader has recorded.
   isNeeded: (state, { kubernetes }) => kubernetes !== undefined || kubernetesConditions(state).length > 0,
-  load: async () => (await import("./coordinator-hooks.js")).startKubernetesOnCoordinator,
+  load: async () => (await import("./coordinator-hooks.js")).coordinatorKubernetesHooks,
   metrics: addKubernetesMetrics,
 };
 

@@ -13,7 +13,7 @@ import { poolChores } from "./plan.js";
 import { poolProblems, poolServerTexts } from "./pool-text.js";
 import { decodePoolReports, encodePoolOrders } from "./wire.js";
 
-export function startPoolsOnCoordinator(
+export function coordinatorPoolsHooks(
   { replica, clock }: CoordinatorCore,
   closers: Closers,
 ): CoordinatorHooks {

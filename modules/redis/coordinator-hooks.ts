@@ -26,7 +26,7 @@ export type RedisCoordinatorHooks = CoordinatorHooks & {
   readonly setStoppingWith: (source: StoppingWith) => void;
 };
 
-export function startRedisOnCoordinator(core: CoordinatorCore, closers: Closers): RedisCoordinatorHooks {
+export function coordinatorRedisHooks(core: CoordinatorCore, closers: Closers): RedisCoordinatorHooks {
   const { config, replica, log, decisions, api, clock, logClock, logger } = core;
   const sentinel = sentinelCoordinatorHooks(core, closers);
   const fleet = new RedisFleet(core.fleet);

@@ -12,12 +12,12 @@ const hasRedis = anyCluster(({ type }) => CLUSTER_TYPES[type].hasFailover);
 const MESSAGES: readonly InboundMessage["case"][] = ["leaseRequest", "fences", "switchoverRequest"];
 
 /** Redis: failover, leases, backups, the readiness checklist and the Sentinel protocol. */
-export const redisCoordinatorModule: CoordinatorModule<RedisCoordinatorHooks> = {
+export const coordinatorRedisModule: CoordinatorModule<RedisCoordinatorHooks> = {
   name: "redis",
   isNeeded: (state, { sentinel }) => sentinel !== null || hasRedis(state),
-  isNeededBy: (message) =>
+  isNeededFor: (message) =>
     message.case === "hello" ? message.value.answersSentinel : MESSAGES.includes(message.case),
-  load: async () => (await import("./coordinator-hooks.js")).startRedisOnCoordinator,
+  load: async () => (await import("./coordinator-hooks.js")).coordinatorRedisHooks,
   methods: (core) => ({
     promoteNode: async (...call) => (await methodsOf(core)).promoteNode(...call),
     resyncNode: async (...call) => (await methodsOf(core)).resyncNode(...call),
@@ -34,5 +34,5 @@ export const redisCoordinatorModule: CoordinatorModule<RedisCoordinatorHooks> = 
 };
 
 async function methodsOf({ modules }: CoordinatorCore): Promise<RedisCoordinatorHooks["methods"]> {
-  return (await modules.start(redisCoordinatorModule)).methods;
+  return (await modules.start(coordinatorRedisModule)).methods;
 }

@@ -3,15 +3,15 @@ import type { ControlContext, Problem } from "../../coordinator/api/context.js";
 import { drainStatusOf } from "../../coordinator/api/views/drain-status.js";
 import type { CoordinatorCore, CoordinatorHooks } from "../../coordinator/module.js";
 import { clusterNodes } from "../../coordinator/state/state.js";
-import { redisCoordinatorModule } from "../redis/coordinator-module.js";
+import { coordinatorRedisModule } from "../redis/coordinator-module.js";
 import { RestartLoop } from "./restart-loop.js";
 import { restartMethods } from "./restart-methods.js";
 
 export type RestartHooks = CoordinatorHooks & { readonly methods: ReturnType<typeof restartMethods> };
 
-export function startRollingRestarts(core: CoordinatorCore, closers: Closers): RestartHooks {
+export function coordinatorRestartHooks(core: CoordinatorCore, closers: Closers): RestartHooks {
   const { api, modules, logger } = core;
-  const failovers = async () => (await modules.start(redisCoordinatorModule)).failovers;
+  const failovers = async () => (await modules.start(coordinatorRedisModule)).failovers;
   const loop = new RestartLoop({
     ...core,
     failovers: {

@@ -3,12 +3,12 @@ import type { CoordinatorModule } from "../../coordinator/module.js";
 import type { RestartHooks } from "./coordinator-hooks.js";
 
 /** Rolling restarts: the leader drains, restarts and checks the nodes of a cluster in turn. */
-export const restartCoordinatorModule: CoordinatorModule<RestartHooks> = {
+export const coordinatorRestartModule: CoordinatorModule<RestartHooks> = {
   name: "restart",
   isNeeded: ({ restarts }) => restarts.size > 0,
-  load: async () => (await import("./coordinator-hooks.js")).startRollingRestarts,
+  load: async () => (await import("./coordinator-hooks.js")).coordinatorRestartHooks,
   methods: ({ modules, replica }) => {
-    const methods = async () => (await modules.start(restartCoordinatorModule)).methods;
+    const methods = async () => (await modules.start(coordinatorRestartModule)).methods;
     return {
       startRestart: async (...call) => (await methods()).startRestart(...call),
       controlRestart: async (...call) => (await methods()).controlRestart(...call),
