@@ -18,7 +18,7 @@ import { topologyChecks } from "./topology-checks.js";
 export type ChecklistSources = {
   readonly replica: Pick<Replica, "state">;
   readonly fleet: Pick<Fleet, "localAgentOf" | "sessions">;
-  readonly failovers: Pick<FailoverManager, "assess">;
+  readonly failovers: Pick<FailoverManager, "assess" | "problemsOf">;
 };
 
 export type Checklist = {
@@ -53,6 +53,18 @@ export async function buildChecklist(
     ...checkSentinels(cluster, inspection),
     ...checkServers(cluster, policy, inspection),
   ];
+  // The checks above predict a failover. If one is due and needs the operator, the cluster is not ready, whatever they found.
+  const isDown = state.nodes.get(nodeKey({ cluster: cluster.name, addr: primary ?? "" }))?.state === "down";
+  const obstacle = failovers
+    .problemsOf(cluster.name)
+    .find(({ severity, isFallback }) => severity !== "warning" && isFallback !== true);
+  if (isDown && obstacle !== undefined && items.every(({ result }) => result !== "failed"))
+    items.unshift({
+      ...blocker(obstacle.message, obstacle.hint),
+      check: "blocked",
+      nodes: [],
+      isInStatus: false,
+    });
   return { primary, wouldPromote: assessment.missingProof == null ? wouldPromote : null, items };
 }
 

@@ -17,6 +17,7 @@ export type CheckName =
   | "full-sync"
   | "commands"
   | "config-rewrite"
+  | "blocked"
   | "replicas"
   | "confirmed-writes"
   | "fencing"

@@ -217,7 +217,7 @@ async function setUp() {
       localAgentOf: () => "a1",
       sessions: () => [{ id: "a1", isConnected: world.isConnected } as AgentSession],
     },
-    failovers: { assess },
+    failovers: { assess, problemsOf: () => [] },
     coordinators: {
       members: () => Object.keys(world.coordinators).map((id) => ({ id, state: "answers" })),
       probe: async (id) => ({
