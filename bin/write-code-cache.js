@@ -52,7 +52,8 @@ async function writeCaches(dist) {
 }
 
 /**
- * Runs a coordinator, an agent that checks one node, and `duckctl status`.
+ * Runs a coordinator, an agent that checks one node, and `duckctl status`. The empty Redis cluster and the probes
+ * make both daemons load the Redis module, so that it is cached too.
  * @param {string} dist
  * @param {string} folder
  */
@@ -97,6 +98,8 @@ clusters:
       - addr: 127.0.0.1:${servicePort}
     health_checks:
       - { type: http, url: /health, every: 50ms }
+  cache:
+    type: redis
 coordinator:
   id: c1
   listen: 127.0.0.1:0
@@ -115,6 +118,7 @@ agent:
   id: a1
   coordinators: ["${coordinator}"]
   dns: 127.0.0.1:0
+  probes: 127.0.0.1:0
   http: 127.0.0.1:0
   state_dir: ${JSON.stringify(path.join(folder, "agent"))}
 `;

@@ -53,9 +53,21 @@ export async function bundlePrograms({ root, programs, outdir, plugins }) {
   for (const { path, text } of result.outputFiles) {
     await mkdir(dirname(path), { recursive: true });
     // The only `import()` that bundling leaves loads a user's module. A cached script cannot call it directly.
-    await writeFile(path, toAscii(text).replaceAll(/\bawait import\(/g, "await __import("));
+    await writeFile(
+      path,
+      toAscii(withoutFileLabels(text)).replaceAll(/\bawait import\(/g, "await __import("),
+    );
   }
   return result;
+}
+
+/**
+ * esbuild wraps each lazily initialized file in a method that is named after its path, for profilers. V8 would keep a
+ * string and a hidden class for each of these names.
+ * @param {string} text
+ */
+function withoutFileLabels(text) {
+  return text.replaceAll(/\b(__esm|__commonJS)\(\s*\{\s*"[^"]+"\s*\(/g, "$1({init(");
 }
 
 /**

@@ -6,7 +6,7 @@ import { build } from "esbuild";
 import { brotliCompressSync, constants } from "node:zlib";
 
 /** Each must export an object, and share no state with a package outside it: it has its own copy of its dependencies. */
-const PACKED = /^(undici|ws|re2js|@peculiar\/x509)$/;
+const PACKED = /^(undici|ws|re2js|js-yaml|@peculiar\/x509)$/;
 
 /**
  * @param {import("esbuild").BuildOptions} options Those of the bundle.

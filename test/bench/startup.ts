@@ -1,7 +1,7 @@
 /**
  * Measures the start-up CPU time of each program, compared with a bare `node -e 0`, and the memory of idle daemons.
- * Run `npm run build`, then: node --import tsx test/bench/startup.ts [--rounds 11] [--idle 30] [--json] [OTHER_CHECKOUT ...]
- * Other built checkouts are measured in the same rounds.
+ * Run `npm run build`, then: node --import tsx test/bench/startup.ts [--rounds 11] [--idle 30] [--redis 1] [--json] [OTHER_CHECKOUT ...]
+ * Other built checkouts are measured in the same rounds. `--redis 1` makes both daemons load the Redis module.
  */
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
@@ -20,6 +20,9 @@ clusters:
     health_checks:
       - { type: http, url: /health }`;
 
+const REDIS_CLUSTER = "\n  cache: { type: redis, failover: auto, health_checks: [{ type: info }] }";
+const IDLE_ROUNDS = 5;
+
 // With this variable set, Node parses a certificate file at every start, which can dominate the measurement.
 delete process.env["NODE_EXTRA_CA_CERTS"];
 
@@ -27,7 +30,7 @@ const args = process.argv.slice(2);
 const isCheckout = (arg: string): boolean => !/^(--|\d+$)/.test(arg);
 const { numbers, isJson } = readOptions(
   args.filter((arg) => !isCheckout(arg)),
-  { rounds: 11, idle: 30 },
+  { rounds: 11, idle: 30, redis: 0 },
 );
 const checkouts = [fileURLToPath(new URL("../..", import.meta.url)), ...args.filter(isCheckout)].map((path) =>
   resolve(path),
@@ -38,7 +41,8 @@ const samples = new Map<string, number[][]>();
 // Interleaved, so that other load on the machine affects all checkouts equally.
 for (let round = 0; round < numbers.rounds; round++)
   for (const [column, checkout] of checkouts.entries()) record(column, await measureStart(checkout));
-for (const [column, checkout] of checkouts.entries()) record(column, await measureIdle(checkout));
+for (let round = 0; round < IDLE_ROUNDS; round++)
+  await Promise.all(checkouts.map(async (checkout, column) => record(column, await measureIdle(checkout))));
 
 const rows = [...samples].map(
   ([name, columns]) => [name, columns.map((each) => rounded(median(each)))] as const,
@@ -48,7 +52,7 @@ process.stdout.write(
     ? `${JSON.stringify({ checkouts, load: loadAverage(), ...Object.fromEntries(rows) })}\n`
     : textTable(
         [`Median of ${numbers.rounds}, load ${loadAverage()}`, ...checkouts],
-        rows.map(([name, values]) => [name, ...values.map((value) => value.toFixed(0))]),
+        rows.map(([name, values]) => [name, ...values.map((value) => value.toFixed(1))]),
       ),
 );
 
@@ -60,9 +64,19 @@ function record(column: number, figures: Readonly<Record<string, number>>): void
   }
 }
 
+function startTier(checkout: string): ReturnType<typeof startBenchTier> {
+  const listeners = ', dns: "127.0.0.1:0", http: "127.0.0.1:0"';
+  return numbers.redis === 0
+    ? startBenchTier(CLUSTERS, { checkout, agentKeys: listeners })
+    : startBenchTier(CLUSTERS + REDIS_CLUSTER, {
+        checkout,
+        agentKeys: `${listeners}, probes: "127.0.0.1:0"`,
+      });
+}
+
 /** A daemon's start ends when it logs that it has started. */
 async function measureStart(checkout: string): Promise<Record<string, number>> {
-  const tier = await startBenchTier(CLUSTERS, { checkout });
+  const tier = await startTier(checkout);
   try {
     const coordinatorMs = exactCpuMs(tier.coordinator.pid);
     const agentMs = exactCpuMs((await tier.startAgent()).pid);
@@ -81,7 +95,7 @@ async function measureStart(checkout: string): Promise<Record<string, number>> {
 
 /** A connected agent without checks, `--idle` seconds after its start. */
 async function measureIdle(checkout: string): Promise<Record<string, number>> {
-  const tier = await startBenchTier(CLUSTERS, { checkout });
+  const tier = await startTier(checkout);
   try {
     const agent = await tier.startAgent();
     await sleep(numbers.idle * 1_000);
