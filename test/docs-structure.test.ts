@@ -11,7 +11,7 @@ const INDEX = "docs/README.md";
 const DEVELOPER_PAGES = ["CONTRIBUTING.md", "test/bench/README.md"];
 const PATHS = ["docs/redis", "docs/load-balancers"];
 const NEEDS_NO_EXAMPLE = /^docs\/(?:decisions\/|(?:README|ARCHITECTURE|comparison|glossary)\.md$)/;
-const NOT_SOURCE = /^(?:\..*|dist|docs|bin|modules|node_modules|package)$/;
+const NOT_SOURCE = /^(?:\..*|dist|docs|node_modules|package)$/;
 
 test("the manual has at most 65 pages", () => {
   assert.ok(MANUAL.length <= 65, `it has ${MANUAL.length}: merge pages on one subject`);
@@ -102,7 +102,7 @@ test("every page and heading that the source, deploy/ and examples/ name exists"
 
 test("every source path in the documentation exists", () => {
   const path =
-    /`((?:agent|appliers|bench|checks|cli|common|coordinator|docs|proto|redis|sentinel|test|triggers|web)\/[\w./-]*)`/g;
+    /`((?:agent|appliers|bench|checks|cli|common|coordinator|bin|docs|modules|proto|redis|sentinel|test|triggers|web)\/[\w./-]*)`/g;
   const missing = [...PAGES, ...DEVELOPER_PAGES].flatMap((page) =>
     [...read(page).matchAll(path)]
       .map(([, file = ""]) => file)

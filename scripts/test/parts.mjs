@@ -68,7 +68,7 @@ export function isLongFile(file) {
 /** Tests are timed and scheduled in units: a file under test/, or a source folder. @param {string} file */
 export function unitOf(file) {
   const [top = "", next = ""] = file.split("/");
-  return top === "test" ? file : top === "coordinator" ? `${top}/${next}` : top;
+  return top === "test" ? file : ["coordinator", "modules"].includes(top) ? `${top}/${next}` : top;
 }
 
 /** @param {string} file @param {string} name */
