@@ -75,7 +75,7 @@ export type CoordinatorCore = {
   /** Clients for the other coordinators. Null for a standalone coordinator, and during the start. */
   readonly peers: () => Pick<MemberClients, "to"> | null;
   readonly modules: Pick<ModuleSet<CoordinatorCore, CoordinatorHooks>, "get" | "start"> & {
-    /** The modules that were needed at the coordinator's start are running, so any other one starts late. */
+    /** True once the modules that the coordinator needed at its start are running. */
     readonly isOpen: boolean;
   };
   readonly clock: Clock;

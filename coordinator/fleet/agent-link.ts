@@ -56,7 +56,10 @@ export type LinkReceivers = {
 };
 
 export type LinkHooks = {
-  /** Called for every stream, including those that are open when the module starts. */
+  /**
+   * Called for every stream, including those that are open when the module starts. Their next heartbeat can take 30 s
+   * to arrive, because stream workers hold back unchanged ones.
+   */
   readonly connect?: (link: AgentLink) => LinkReceivers;
 };
 

@@ -10,11 +10,11 @@ import type { RunEnd, RunOrder } from "../../common/triggers/order.js";
 import type { AgentDescription } from "../state/model.js";
 import type { ObserverCandidate } from "./observers.js";
 
-/** What modules know about an agent and the rules of the core depend on. A module keeps everything else to itself. */
+/** Facts about an agent that modules set and the core reads. Other reports stay in their module. */
 export type AgentFacts = {
   /** The servers that the agent can fence, for its stored record. Null or absent until it has reported them. */
   guards?: readonly NodeKey[] | null;
-  /** Their run IDs. Such an agent keeps its fast heartbeat, and a duplicate of it must leave these servers alone. */
+  /** Their run IDs. A fencing agent keeps its fast heartbeat, and a duplicate of it must leave these servers alone. */
   guardedRunIds?: readonly string[];
   /** A drain waits for these clients. Undefined for an older agent, and before the first heartbeat. */
   discoveryUsage?: DiscoveryUsage | undefined;

@@ -21,7 +21,7 @@ export type CoordinatorOptions = {
   readonly random: Random;
   readonly logger: Logger;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Called when the log or the state machine has failed. The process should exit. */
+  /** Called when the log, the state machine or the start of a module has failed. The process should exit. */
   readonly onFailure: (error: unknown) => void;
   /** Cancels the wait for the other founders of a new tier, or for etcd. */
   readonly signal?: AbortSignal;

@@ -26,13 +26,17 @@ export function coordinatorPoolsHooks(
   return {
     connect: (link) => {
       const { id, hello, lanes, process } = link;
+      let isInvolved = hello.serverCommands.length > 0;
       const send = lanes.addFlag("poolOrders", () => {
+        // Even empty orders would start the module on an agent that has nothing to do with pools.
+        isInvolved ||= [...replica.state.poolServers.values()].some(({ agentId }) => agentId === id);
+        if (!isInvolved) return null;
         // All coordinators apply the same log, so the agent follows the orders with the highest index.
         const value = encodePoolOrders({ index: replica.state.index, servers: ordersFor(id, replica.state) });
         return { message: { case: "poolOrders", value } };
       });
       orders.subscribe(link, send);
-      if (hello.serverCommands.length > 0 || ordersFor(id, replica.state).length > 0) send();
+      send();
       return { heartbeat: ({ poolWords }) => reports.set(process, decodePoolReports(poolWords)) };
     },
     chores: (input) => poolChores({ ...input, agents: input.agents.map(withReports) }),

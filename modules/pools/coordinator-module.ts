@@ -7,7 +7,7 @@ const hasPool = anyCluster(({ pool }) => pool !== undefined);
 export const coordinatorPoolsModule: CoordinatorModule = {
   name: "pools",
   isNeeded: (state) => hasPool(state) || state.poolServers.size > 0,
-  // Such an agent may have servers that no pool wants any more.
+  // An agent with server commands may have servers that no pool wants any more.
   isNeededFor: (message) => message.case === "hello" && message.value.serverCommands.length > 0,
   load: async () => (await import("./coordinator-hooks.js")).coordinatorPoolsHooks,
 };

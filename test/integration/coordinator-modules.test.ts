@@ -1,6 +1,6 @@
 /** A coordinator starts a module when it is needed, and the module then works for agents that are already connected. */
 import assert from "node:assert/strict";
-import { writeFile } from "node:fs/promises";
+import { mkdir, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
@@ -11,12 +11,14 @@ import { freePort } from "../support/free-port.js";
 import { untilWatched } from "../support/lease-terms.js";
 import { startRedis } from "../support/redis-server.js";
 import { startTestTier } from "../support/test-tier.js";
+import { until } from "../support/until.js";
 
 async function startWithoutModules(t: TestContext, agent = "dns: false, http: false") {
   const started: string[] = [];
+  const startedOnAgent: string[] = [];
   const write = (line: string): void => {
-    const { event, module, component } = JSON.parse(line);
-    if (event === "module.started" && !component?.startsWith("agent")) started.push(module);
+    const { event, module, part } = JSON.parse(line);
+    if (event === "module.started") (part === "agent" ? startedOnAgent : started).push(module);
   };
   const logger = createLogger({ program: "test", level: "debug", write });
   const tier = await startTestTier({ yaml: "clusters: {web: {type: http}}", withAgent: true, agent, logger });
@@ -29,11 +31,11 @@ async function startWithoutModules(t: TestContext, agent = "dns: false, http: fa
     assert.equal(result.code, 0, result.err);
     return result.out;
   };
-  return { tier, started, apply };
+  return { tier, started, startedOnAgent, apply };
 }
 
 test("dashboards and scrapes of a plain installation get their answers, and start no module", async (t) => {
-  const { tier, started } = await startWithoutModules(t);
+  const { tier, started, startedOnAgent } = await startWithoutModules(t);
   const get = async (path: string) => fetch(`http://${tier.coordinator.httpAddress}${path}`);
 
   for (const path of ["failovers", "restarts", "sd/prometheus"]) {
@@ -42,7 +44,7 @@ test("dashboards and scrapes of a plain installation get their answers, and star
   }
   assert.equal((await get("/api/v1/status")).status, 200);
   assert.match(await (await get("/metrics")).text(), /^clusterduck_kubernetes_problems\{level="error"\} 0$/m);
-  assert.deepEqual(started, []);
+  assert.deepEqual([...started, ...startedOnAgent], []);
 });
 
 test("an agent that serves service lists starts discovery and nothing else", async (t) => {
@@ -65,6 +67,17 @@ test("the plan for the first pool names the servers that it would start", async 
   const plan = await apply("jobs: {type: tcp, min_active_nodes: 2, pool: {start: serve}}", "--dry-run");
 
   assert.match(plan, /cluster jobs needs 2 more pool servers/);
+});
+
+test("a partial backup is deleted although the last Redis cluster is gone", async (t) => {
+  const { tier } = await startWithoutModules(t);
+  const folder = join(tier.folder, "coordinator/redis-backups/cache");
+  await mkdir(folder, { recursive: true });
+  for (const name of ["a.rdb", "b.rdb.partial"]) await writeFile(join(folder, name), "REDIS");
+
+  await tier.restart();
+
+  await until(async () => (await readdir(folder)).join() === "a.rdb", "only the complete backup is left");
 });
 
 longTest(

@@ -23,7 +23,7 @@ type Parts = {
 
 export type FailoverMethods = ControlHandlers<"promoteNode" | "resyncNode" | "checkFailover">;
 
-/** The control methods that promote or resync a Redis node, and check whether one would work. */
+/** The control methods that promote or resync a Redis node, and check whether a failover would work. */
 export function failoverMethods(
   context: ControlContext,
   { failovers, readiness, fleet }: Parts,

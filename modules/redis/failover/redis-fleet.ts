@@ -37,8 +37,8 @@ export class RedisFleet {
   readonly #listeners = new Set<RedisFleetListener>();
   /** The open streams. Key: agent ID. */
   readonly #streams = new Map<string, Stream>();
-  /** The IDs of older agents, which cannot run backups. */
-  readonly #withoutBackups = new Set<string>();
+  /** The processes of older agents, which cannot run backups. */
+  readonly #withoutBackups = new WeakSet<object>();
   /** When each agent's process last requested leases. Monotonic. */
   readonly #requestedMs = new WeakMap<object, number>();
 
@@ -53,8 +53,7 @@ export class RedisFleet {
     ended.addEventListener("abort", () => this.#streams.get(id) === stream && this.#streams.delete(id), {
       once: true,
     });
-    if (hello.runsBackups) this.#withoutBackups.delete(id);
-    else this.#withoutBackups.add(id);
+    if (!hello.runsBackups) this.#withoutBackups.add(process);
     const listeners = this.#listeners;
     return {
       leaseRequest: (value, atMs) => {
@@ -117,8 +116,9 @@ export class RedisFleet {
 
   /** Orders a backup of a Redis server from its agent. The response arrives at `onBackupReport`. */
   backUp(agentId: string, order: DatasetOrder): "sent" | "disconnected" | "unsupported" {
-    if (this.#withoutBackups.has(agentId)) return "unsupported";
     const stream = this.#streams.get(agentId);
+    const process = stream?.process ?? this.#fleet.sessions().find(({ id }) => id === agentId)?.process;
+    if (process !== undefined && this.#withoutBackups.has(process)) return "unsupported";
     stream?.backups.set(nodeKey(order.node), order);
     return stream === undefined ? "disconnected" : "sent";
   }
@@ -126,6 +126,7 @@ export class RedisFleet {
 
 /** The unsent messages of one stream. */
 class Stream {
+  readonly process: object;
   readonly codec = new LeaseResponder();
   /** Only the newest receipt is sent, so the key is constant. */
   readonly receipts: KeyedLane<FenceReceipt>;
@@ -135,7 +136,8 @@ class Stream {
   readonly #flushLeases: () => void;
   #leases: LeaseResponse[] = [];
 
-  constructor({ lanes }: AgentLink) {
+  constructor({ lanes, process }: AgentLink) {
+    this.process = process;
     this.#flushLeases = lanes.addLane("lease", () => {
       const lease = this.#leases.shift();
       return lease === undefined ? null : { message: { case: "lease", value: this.codec.encode(lease) } };

@@ -41,9 +41,9 @@ export function nodeProblems(context: ControlContext): Problem[] {
     const subject = { cluster, nodes: inUse, hasOutage: outages.length > 0 };
     return [
       ...outages,
-      ...context.modules.running.flatMap(({ clusterProblems }) => clusterProblems?.(subject, context) ?? []),
       ...(cluster.failover === "auto" ? [] : splitBrainProblems(cluster, inUse)),
       ...(hasRoleCheck(cluster) ? checkedRoleProblems(context.replica.state, cluster.name) : []),
+      ...context.modules.running.flatMap(({ clusterProblems }) => clusterProblems?.(subject, context) ?? []),
       ...replicaProblems(inUse, context),
       ...heldProblems(nodes, context),
       ...stateProblems(inUse, context),
@@ -54,7 +54,7 @@ export function nodeProblems(context: ControlContext): Problem[] {
   });
 }
 
-/** Clusters with too few spare nodes. A pool starts its own, and reports on that. */
+/** Clusters with too few spare nodes. The pools module reports on clusters that have a pool. */
 export function spareProblems({ replica: { state } }: ControlContext): Problem[] {
   return Object.values(state.config.value.clusters).flatMap(({ name, pool, minSpareNodes }): Problem[] => {
     if (pool !== undefined) return [];

@@ -10,7 +10,7 @@ import type { ClusterView, LiveServer, ServerView } from "../view.js";
 /** Some keys expire or are deleted between the last observation and a crash. */
 const KEYS_TOLERANCE = 0.9;
 
-/** Why automatic failover must not promote a server, as a phrase that follows its address. Null if eligible. */
+/** Why a server cannot justify an automatic failover, as a phrase that follows its address. Null if eligible. */
 export function ineligibility(view: ClusterView, server: ServerView): string | null {
   const { status, failure } = server;
   if (status === null)
