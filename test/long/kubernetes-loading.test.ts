@@ -7,11 +7,14 @@ import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { freePort } from "../support/free-port.js";
 import { runProgram } from "../support/program.js";
 
+/** The bundler may continue a string on the next line after any character. */
+const MARKER = new RegExp([...'"clusterduck/moved-at"'].join(String.raw`(?:\\\n)?`));
+
 /** Runs the bundle with a log line in the initialization of modules/kubernetes/objects.ts, which every task imports. */
 const TRACE = `const vm = require("node:vm");
 vm.Script = class extends vm.Script {
   constructor(text, { filename }) {
-    super(text.replaceAll("\\\\\\n", "").replace('"clusterduck/moved-at"', '(console.error("kubernetes loaded"), $&)'), { filename });
+    super(text.replace(${String(MARKER)}, '(console.error("kubernetes loaded"), $&)'), { filename });
   }
 };`;
 
