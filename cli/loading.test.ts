@@ -4,7 +4,6 @@ import { spawnSync } from "node:child_process";
 import { cp } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { cachedDataVersionTag } from "node:v8";
 import type { Metafile, Plugin } from "esbuild";
 
 import { VERSION } from "../common/version.js";
@@ -64,7 +63,12 @@ longTest(
       { encoding: "utf8", env: {} },
     );
 
-    assert.equal(stdout.replace(/ \(commit \S+\)/, ""), `${VERSION}\n${cachedDataVersionTag()}\n`);
+    // Other tests change the flags of this process.
+    const defaults = spawnSync(process.execPath, ["-p", "v8.cachedDataVersionTag()"], {
+      encoding: "utf8",
+      env: {},
+    });
+    assert.equal(stdout.replace(/ \(commit \S+\)/, ""), `${VERSION}\n${defaults.stdout}`);
   },
 );
 
