@@ -4,31 +4,17 @@ import { spawnSync } from "node:child_process";
 import { cp } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Metafile, Plugin } from "esbuild";
 
 import { VERSION } from "../common/version.js";
 import { buildPrograms } from "../scripts/build.mjs";
 import { temporaryFolder } from "../test/support/at-end.js";
 import { longTest } from "../test/support/effort.js";
+import { loadedPackages } from "../test/support/loaded-packages.js";
 
 longTest(
   "version, help and completion load no protobuf, and commands that call a coordinator load few packages",
   async (t) => {
-    const metafiles: Metafile[] = [];
-    const keepMetafile: Plugin = {
-      name: "keep-metafile",
-      setup(build) {
-        build.initialOptions.metafile = true;
-        build.onEnd(({ metafile }) => void (metafile !== undefined && metafiles.push(metafile)));
-      },
-    };
-    await buildPrograms({
-      outdir: join(await temporaryFolder(t), "dist"),
-      plugins: [keepMetafile],
-      hasCodeCache: false,
-    });
-
-    const packagesOf = (source: string): readonly string[] => packagesLoadedBy(source, metafiles);
+    const packagesOf = await loadedPackages(t, "duckctl");
 
     assert.deepEqual(packagesOf("cli/program.ts"), ["commander", "parse-duration"]);
     assert.deepEqual(packagesOf("cli/commands/online-commands.ts"), [
@@ -71,20 +57,3 @@ longTest(
     assert.equal(stdout.replace(/ \(commit \S+\)/, ""), `${VERSION}\n${defaults.stdout}`);
   },
 );
-
-/** The packages that are initialized with a source file. Those behind `import()` are initialized on first use. */
-function packagesLoadedBy(source: string, metafiles: readonly Metafile[]): readonly string[] {
-  const metafile = metafiles.find(({ inputs }) => source in inputs);
-  const bundle = Object.values(metafile?.outputs ?? {}).find(
-    (output) => output.entryPoint === "cli/program.ts",
-  );
-  assert.ok(metafile !== undefined && bundle !== undefined, `${source} is not part of duckctl`);
-  const loaded = new Set([source]);
-  for (const path of loaded) {
-    for (const { path: next, kind } of metafile.inputs[path]?.imports ?? [])
-      if (kind !== "dynamic-import") loaded.add(next);
-  }
-  const inputs = [...loaded].filter((input) => (bundle.inputs[input]?.bytesInOutput ?? 0) > 0);
-  const packages = inputs.flatMap((input) => /node_modules\/((?:@[^/]+\/)?[^/]+)\//.exec(input)?.[1] ?? []);
-  return [...new Set(packages)].sort();
-}
