@@ -8,7 +8,6 @@ import { followHint, problemAppears, problemClears } from "../support/follow-hin
 import { freePort } from "../support/free-port.js";
 import { startProblemTier } from "../support/problem-tier.js";
 import { send, start, untilReplicates } from "../support/readiness.js";
-import { until } from "../support/until.js";
 
 const FENCED = { replicaof: "127.0.0.1 0" };
 
@@ -91,7 +90,6 @@ void describe("failover problems", { concurrency: true }, () => {
     const tier = await startProblemTier(t, yaml);
     await succeed(tier, "wait", "nodes", "cache", "--timeout", "1m");
 
-    await until(async () => (await send(replica, "GET", "key")) === "1", "the replica has the key");
     await primary.kill("SIGSTOP");
     await followHint(tier, /No (healthy primary|primary is available)/, {
       only: /--force/,

@@ -39,6 +39,7 @@ async function startPair(t: TestContext, policy = "{}", config = {}) {
   const primary = await start(t, config);
   const replica = await startReplica(t, primary, config);
   await send(primary, "SET", "key", "1");
+  await untilReplicates(replica, primary);
   const tier = await manage(t, [primary, replica], policy);
   await untilReady(tier);
   return { tier, primary, replica };
@@ -372,6 +373,7 @@ void describe("recovery hints", { concurrency: 8 }, () => {
     const primary = await start(t, AOF);
     const [left, lost] = [await startReplica(t, primary, AOF), await startReplica(t, primary, AOF)];
     await send(primary, "SET", "key", "1");
+    for (const replica of [left, lost]) await untilReplicates(replica, primary);
     const tier = await manage(t, [primary, left, lost], "{wait_replicas: 1}");
     await untilReady(tier);
     await lost.kill("SIGKILL");

@@ -135,10 +135,17 @@ function describeOpen(items: readonly ReadinessItem[]): string {
   return open.map(({ result, message, hint }) => `\n${result}: ${message}\n  try: ${hint}`).join("");
 }
 
+/** Also waits for the primary's writes: after a diskless sync, the link can be up for a second before they follow. */
 export async function untilReplicates(replica: RedisServer, primary: RedisServer): Promise<void> {
   const linked = new RegExp(`master_port:${primary.port}\\s+master_link_status:up`);
   await until(
     async () => linked.test(await send(replica, "INFO").catch(() => "")),
     `${replica.addr} replicates from ${primary.addr}`,
   );
+  const written = await offsetOf(primary);
+  await until(async () => (await offsetOf(replica)) >= written, `${replica.addr} has caught up`);
+}
+
+async function offsetOf(server: RedisServer): Promise<number> {
+  return Number(/^master_repl_offset:(\d+)/m.exec(await send(server, "INFO", "replication"))?.[1]);
 }
