@@ -21,8 +21,8 @@ import type { NodeRef } from "../../../../common/model/node.js";
 
 type Options = {
   readonly replica: Pick<Replica, "state" | "onApplied" | "onReplaced">;
-  /** The source of health check results. Returns null until health checking has started. */
-  readonly checks: () => Pick<DecisionLoop, "repliesOf"> | null;
+  /** The source of health check results. */
+  readonly decisions: Pick<DecisionLoop, "repliesOf">;
   readonly clock: Clock;
 };
 
@@ -83,15 +83,14 @@ export class RedisClusters {
 
   /** Returns the clusters in which more than the progress of a server has changed. */
   #collectReports(nodes: Iterable<NodeRef>, isOnlyProgress = false): ReadonlySet<string> {
-    const { replica, clock } = this.#options;
-    const checks = this.#options.checks();
+    const { replica, decisions, clock } = this.#options;
     const changed = new Set<string>();
     const nowMs = clock.monotonicMs();
     for (const node of nodes) {
       const type = clusterConfig(replica.state, node.cluster)?.type;
-      if (checks === null || type === undefined || !CLUSTER_TYPES[type].speaksResp) continue;
+      if (type === undefined || !CLUSTER_TYPES[type].speaksResp) continue;
       const last = this.#reports.get(nodeKey(node));
-      const { facts, repliedAtMs } = checks.repliesOf(node);
+      const { facts, repliedAtMs } = decisions.repliesOf(node);
       const report = updateReport(
         last,
         serverReport(node, facts, repliedAtMs ?? last?.progress.repliedAtMs ?? nowMs, last),

@@ -19,8 +19,8 @@ type SentinelHooks = Pick<CoordinatorHooks, "onVoted" | "serve"> & {
 
 /** Serves Sentinel clients on this coordinator, and sends the primaries to the agents that serve them. */
 export function sentinelCoordinatorHooks(core: CoordinatorCore, closers: Closers): SentinelHooks {
-  const { log, identity, decisions, clock } = core;
-  const clusters = closers.own(new RedisClusters({ ...core, checks: () => decisions }));
+  const { log, identity, clock } = core;
+  const clusters = closers.own(new RedisClusters(core));
   const source = primariesSource({ ...core, clusters });
   const topic = closers.own(new AgentTopic(clock, source.onChange));
   return {
