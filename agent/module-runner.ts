@@ -13,7 +13,7 @@ import type { AgentRoute } from "./status.js";
 export class AgentModuleRunner {
   readonly #list: readonly AgentModule[];
   readonly #core: AgentCore;
-  readonly #set: ModuleSet<AgentCore, AgentHooks>;
+  readonly #set: ModuleSet<AgentCore, AgentHooks, AgentModule>;
   /** True between `start` and `stop`. */
   #isActive = false;
   /** Set by `run`, for modules that start later. */
@@ -35,12 +35,12 @@ export class AgentModuleRunner {
 
   /** Starts the modules that the configuration or the saved state needs. */
   async startNeeded(): Promise<void> {
-    await this.#startWhere(({ isNeeded }) => isNeeded(this.#core.config(), this.#core.state()));
+    await this.#set.startWhere(({ isNeeded }) => isNeeded(this.#core.config(), this.#core.state()));
   }
 
   /** Null if all modules that the message needs are running. */
   startFor(message: AgentInbound): Promise<unknown> | null {
-    return this.#startWhere(({ isNeededFor }) => isNeededFor?.(message) === true);
+    return this.#set.startWhere(({ isNeededFor }) => isNeededFor?.(message));
   }
 
   attach(session: StreamSession): void {
@@ -71,8 +71,10 @@ export class AgentModuleRunner {
   };
 
   async *watchSource(config: SourceConfig, context: SourceContext): AsyncIterable<NodeListing> {
-    await this.startNeeded();
-    for (const { watchSource } of this.running) yield* watchSource?.(config, context) ?? [];
+    const module = this.#list.find(({ sourceType }) => sourceType === config.type);
+    const hooks = module && (await this.#set.start(module));
+    assert(hooks?.watchSource, "every source type has a module that runs it");
+    yield* hooks.watchSource(config, context);
   }
 
   start(): void {
@@ -105,11 +107,6 @@ export class AgentModuleRunner {
   /** Closes the listeners. */
   close(): Promise<void> {
     return this.#set.close();
-  }
-
-  #startWhere(isNeeded: (module: AgentModule) => boolean): Promise<unknown> | null {
-    const missing = this.#list.filter((module) => this.#set.get(module) === undefined && isNeeded(module));
-    return missing.length === 0 ? null : Promise.all(missing.map((module) => this.#set.start(module)));
   }
 
   #onStarted(hooks: AgentHooks, name: string): void {

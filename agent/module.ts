@@ -24,6 +24,8 @@ export type AgentModule = LazyModule<AgentCore, AgentHooks> & {
   readonly isNeededFor?: (message: AgentInbound) => boolean;
   /** The paths on the agent's socket that start the module, and go to its `onRequest`. */
   readonly routes?: readonly string[];
+  /** The type of the node sources that start the module, and go to its `watchSource`. */
+  readonly sourceType?: SourceConfig["type"];
   /** What the agent reports even if the module is not running. The module's hooks override these fields. */
   readonly defaults?: {
     readonly hello?: HelloFields;
@@ -73,8 +75,7 @@ export type AgentHooks = {
   readonly isRestartRisky?: () => boolean;
   /** The module's fields in `duck-agent status --json`. */
   readonly status?: () => object;
-  /** Runs a node source. Null if its type belongs to another module. */
-  readonly watchSource?: (config: SourceConfig, context: SourceContext) => AsyncIterable<NodeListing> | null;
+  readonly watchSource?: (config: SourceConfig, context: SourceContext) => AsyncIterable<NodeListing>;
   /** Called when the host's addresses have changed. Returns those whose change needs no new hello. */
   readonly transientAddresses?: () => readonly string[];
 };

@@ -39,3 +39,14 @@ test("a module that is still loading when the daemon stops is not constructed", 
 
   assert.deepEqual(events, []);
 });
+
+test("a caller waits for a needed module while it loads, and not once it runs", async () => {
+  const { set } = setOf("a", "unused");
+  const startNeeded = () => set.startWhere(({ name }) => name === "a");
+
+  void startNeeded();
+  await startNeeded();
+
+  assert.deepEqual(set.running, [{ name: "a" }]);
+  assert.equal(startNeeded(), null);
+});

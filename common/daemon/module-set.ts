@@ -9,10 +9,10 @@ export type LazyModule<Core, Hooks> = {
 };
 
 /** Starts each module of a daemon at most once. A module that has started runs until the daemon stops. */
-export class ModuleSet<Core, Hooks> {
+export class ModuleSet<Core, Hooks, Module extends LazyModule<Core, Hooks> = LazyModule<Core, Hooks>> {
   /** The hooks of the started modules, in the order of the daemon's list. */
   running: readonly Hooks[] = [];
-  readonly #list: readonly LazyModule<Core, Hooks>[];
+  readonly #list: readonly Module[];
   readonly #core: () => Core;
   readonly #onStarted: (hooks: Hooks, name: string) => void;
   readonly #starts = new Map<LazyModule<Core, Hooks>, Promise<Hooks>>();
@@ -20,11 +20,7 @@ export class ModuleSet<Core, Hooks> {
   readonly #closers = new Closers();
   #isClosed = false;
 
-  constructor(
-    list: readonly LazyModule<Core, Hooks>[],
-    core: () => Core,
-    onStarted: (hooks: Hooks, name: string) => void,
-  ) {
+  constructor(list: readonly Module[], core: () => Core, onStarted: (hooks: Hooks, name: string) => void) {
     this.#list = list;
     this.#core = core;
     this.#onStarted = onStarted;
@@ -40,6 +36,12 @@ export class ModuleSet<Core, Hooks> {
     const start = this.#starts.get(module) ?? this.#start(module);
     this.#starts.set(module, start);
     return start as Promise<Own>;
+  }
+
+  /** Resolves when the needed modules run. Null if they already do, so that a caller can continue synchronously. */
+  startWhere(isNeeded: (module: Module) => boolean | undefined): Promise<unknown> | null {
+    const missing = this.#list.filter((module) => !this.#started.has(module) && isNeeded(module));
+    return missing.length === 0 ? null : Promise.all(missing.map((module) => this.start(module)));
   }
 
   async close(): Promise<void> {

@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import type { Closers } from "../../common/async/closers.js";
 import { ModuleSet } from "../../common/daemon/module-set.js";
 import { hasCode } from "../../common/errors.js";
@@ -8,26 +9,21 @@ import type { CoordinatorCore, CoordinatorHooks, CoordinatorModule } from "../mo
 import type { StateView } from "../state/model.js";
 import type { CoordinatorOptions } from "./options.js";
 
-import assert from "node:assert/strict";
-
 /** Starts each module when the configuration, the state or an agent first needs it. */
 export class CoordinatorModules implements LinkModules, ApiModules {
   readonly list: readonly CoordinatorModule[];
   isOpen = false;
-  readonly #set: ModuleSet<CoordinatorCore, CoordinatorHooks>;
+  readonly #set: ModuleSet<CoordinatorCore, CoordinatorHooks, CoordinatorModule>;
   readonly #onFailure: (error: unknown) => void;
   #core: (CoordinatorCore & { readonly fleet: Pick<FleetServer, "attach"> }) | null = null;
-  #waiting: readonly CoordinatorModule[];
 
   constructor({ modules, logger, onFailure }: Pick<CoordinatorOptions, "modules" | "logger" | "onFailure">) {
     this.list = modules;
-    this.#waiting = modules;
     this.#onFailure = onFailure;
     this.#set = new ModuleSet(
       modules,
       () => this.core,
       (hooks, name) => {
-        this.#waiting = this.#waiting.filter((module) => module.name !== name);
         this.#core?.fleet.attach(hooks);
         logger.debug("module.started", { module: name });
       },
@@ -66,15 +62,10 @@ export class CoordinatorModules implements LinkModules, ApiModules {
   }
 
   startForState(state: StateView): Promise<unknown> | null {
-    return this.#startWhere(({ isNeeded }) => isNeeded?.(state, this.core.config));
+    return this.#set.startWhere(({ isNeeded }) => isNeeded?.(state, this.core.config));
   }
 
   startForMessage(message: InboundMessage): Promise<unknown> | null {
-    return this.#startWhere(({ isNeededFor }) => isNeededFor?.(message));
-  }
-
-  #startWhere(isNeeded: (module: CoordinatorModule) => boolean | undefined): Promise<unknown> | null {
-    const needed = this.#waiting.filter(isNeeded);
-    return needed.length === 0 ? null : Promise.all(needed.map((module) => this.start(module)));
+    return this.#set.startWhere(({ isNeededFor }) => isNeededFor?.(message));
   }
 }

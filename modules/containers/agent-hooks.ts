@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { networkInterfaces } from "node:os";
 import type { AgentCore, AgentHooks } from "../../agent/module.js";
 import { tryOr } from "../../common/errors.js";
@@ -9,7 +10,10 @@ const CONTAINER_BRIDGE = /^(docker0|br-[0-9a-f]{12}|(cni-)?podman\d+)$/;
 export function agentContainerHooks({ config }: AgentCore): AgentHooks {
   let bridges = containerBridgeAddresses();
   return {
-    watchSource: (source, context) => (source.type === "docker" ? watchContainers(source, context) : null),
+    watchSource: (source, context) => {
+      assert(source.type === "docker");
+      return watchContainers(source, context);
+    },
     // Bridges come and go whenever containers are deployed, so their addresses wait for the next hello.
     transientAddresses: () => {
       const earlier = bridges;

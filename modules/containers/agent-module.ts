@@ -4,5 +4,6 @@ import type { AgentModule } from "../../agent/module.js";
 export const agentContainersModule: AgentModule = {
   name: "containers",
   isNeeded: ({ sources }) => sources.some(({ type }) => type === "docker"),
+  sourceType: "docker",
   load: async () => (await import("./agent-hooks.js")).agentContainerHooks,
 };
