@@ -73,7 +73,7 @@ export class AgentModuleRunner {
   async *watchSource(config: SourceConfig, context: SourceContext): AsyncIterable<NodeListing> {
     const module = this.#list.find(({ sourceType }) => sourceType === config.type);
     const hooks = module && (await this.#set.start(module));
-    assert(hooks?.watchSource, "every source type has a module that runs it");
+    assert(hooks?.watchSource, "every source type except file has a module");
     yield* hooks.watchSource(config, context);
   }
 

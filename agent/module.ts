@@ -75,6 +75,7 @@ export type AgentHooks = {
   readonly isRestartRisky?: () => boolean;
   /** The module's fields in `duck-agent status --json`. */
   readonly status?: () => object;
+  /** Runs a node source of the module's `sourceType`. */
   readonly watchSource?: (config: SourceConfig, context: SourceContext) => AsyncIterable<NodeListing>;
   /** Called when the host's addresses have changed. Returns those whose change needs no new hello. */
   readonly transientAddresses?: () => readonly string[];

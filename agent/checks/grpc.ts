@@ -1,7 +1,7 @@
 import { isIP } from "node:net";
 import { checkServerIdentity } from "node:tls";
 import { create, toBinary } from "@bufbuild/protobuf";
-import type { ChannelOptions, Client, connectivityState as ChannelState } from "@grpc/grpc-js";
+import { Client, connectivityState, credentials, Metadata, type ChannelOptions } from "@grpc/grpc-js";
 import { systemClock, type Clock } from "../../common/async/clock.js";
 import { grpcOptions, type GrpcOptions } from "../../common/config/checks/grpc.js";
 import { formatAddress, publicHost, type Address } from "../../common/model/address.js";
@@ -13,6 +13,7 @@ import {
 import { CertificateMonitor } from "./certificate.js";
 import type { HealthCheck, CheckContext } from "./check.js";
 import { decodeResponse } from "./grpc/decode-response.js";
+import { evaluateCallError, evaluateServingStatus } from "./grpc/grpc-status.js";
 import { peekCertificate } from "./grpc/peek-certificate.js";
 import { addProxyHeader } from "./grpc/proxy-credentials.js";
 import { parseOptions } from "./parse-options.js";
@@ -45,7 +46,6 @@ class GrpcCheck implements HealthCheck {
   readonly #clock: Clock;
   readonly #options: GrpcOptions;
   readonly #certificate: CertificateMonitor;
-  readonly #library = import("./grpc/library.js");
   readonly #clients = new Set<Client>();
   /** A working channel that no run is using. */
   #idle: Client | null = null;
@@ -63,7 +63,6 @@ class GrpcCheck implements HealthCheck {
   }
 
   async run(signal: AbortSignal): Promise<Observation> {
-    const { connectivityState, evaluateCallError, evaluateServingStatus } = await this.#library;
     const startedAtMs = this.#clock.monotonicMs();
     if (this.#idle !== null && this.#certificate.claimReconnect()) this.#closeClient(this.#idle);
     const reused = this.#idle;
@@ -77,7 +76,7 @@ class GrpcCheck implements HealthCheck {
     const { service } = this.#options;
     try {
       const { response, certificateEndMs } = await this.#call(client, signal);
-      if (this.#keepOrClose(client)) this.#watch(client, connectivityState.READY);
+      this.#keepOrClose(client);
       if (reused === null && certificateEndMs === null) void this.#readCertificateExpiry();
       const latencyMs = this.#clock.monotonicMs() - startedAtMs;
       return this.#certificate.annotate(
@@ -97,7 +96,6 @@ class GrpcCheck implements HealthCheck {
 
   /** Opens a new channel. @throws ClusterduckError CONFIG_UNREADABLE if a TLS file cannot be read. */
   async #open(): Promise<Client> {
-    const { Client, credentials } = await this.#library;
     const { address, reach } = this.#context;
     const tls = await loadClientTls(this.#options.tls, address);
     const name = tls?.servername ?? (reach.kind === "tcp" ? reach.host : "");
@@ -143,8 +141,7 @@ class GrpcCheck implements HealthCheck {
     };
   }
 
-  async #call(client: Client, signal: AbortSignal): Promise<CallResult> {
-    const { Metadata } = await this.#library;
+  #call(client: Client, signal: AbortSignal): Promise<CallResult> {
     const metadata = new Metadata();
     for (const [key, value] of Object.entries(this.#options.metadata)) metadata.set(key, value);
     return new Promise((resolve, reject) => {
@@ -168,18 +165,18 @@ class GrpcCheck implements HealthCheck {
     });
   }
 
-  /** Keeps at most one idle channel, even when runs overlap. Returns whether it is this one. */
-  #keepOrClose(client: Client): boolean {
-    if (this.#idle === null && !this.#isClosed) this.#idle = client;
-    else this.#closeClient(client);
-    return this.#idle === client;
+  /** Keeps at most one idle channel, even when runs overlap. */
+  #keepOrClose(client: Client): void {
+    if (this.#idle !== null || this.#isClosed) return this.#closeClient(client);
+    this.#idle = client;
+    this.#watch(client);
   }
 
   /** Calls `onConnectionLost` once if the idle channel loses its connection. */
-  #watch(client: Client, ready: ChannelState): void {
+  #watch(client: Client): void {
     const channel = client.getChannel();
     const state = channel.getConnectivityState(false);
-    if (this.#watched.has(client) || state !== ready) return;
+    if (this.#watched.has(client) || state !== connectivityState.READY) return;
     this.#watched.add(client);
     channel.watchConnectivityState(state, Infinity, () => {
       if (this.#idle !== client || this.#isClosed) return;

@@ -4,7 +4,7 @@ import type { CheckType } from "../../common/config/checks/index.js";
 import { ClusterduckError } from "../../common/errors.js";
 import type { HealthCheck, CheckContext, CheckFactory } from "./check.js";
 import { createExecCheck } from "./exec.js";
-import { createGrpcCheck } from "./grpc.js";
+import { createLazyGrpcCheck } from "./grpc/lazy-check.js";
 import { createHttpCheck } from "./http/http.js";
 import { createBasicCheck } from "./redis/basic.js";
 import { createModuleCheck } from "./module.js";
@@ -22,7 +22,7 @@ const FACTORIES: Readonly<Record<CheckType, CheckFactory>> = {
   http: createHttpCheck,
   websocket: createWebsocketCheck,
   tcp: createTcpCheck,
-  grpc: createGrpcCheck,
+  grpc: createLazyGrpcCheck,
   exec: createExecCheck,
   module: createModuleCheck,
 };

@@ -11,7 +11,7 @@ export function agentContainerHooks({ config }: AgentCore): AgentHooks {
   let bridges = containerBridgeAddresses();
   return {
     watchSource: (source, context) => {
-      assert(source.type === "docker");
+      assert(source.type === "docker", "a module gets only sources of its type");
       return watchContainers(source, context);
     },
     // Bridges come and go whenever containers are deployed, so their addresses wait for the next hello.

@@ -4,7 +4,7 @@ import { test, type TestContext } from "node:test";
 import { Server, ServerCredentials, type ServerUnaryCall, type sendUnaryData } from "@grpc/grpc-js";
 import { HealthImplementation } from "grpc-health-check";
 import type { HealthCheck } from "../../agent/checks/check.js";
-import { createGrpcCheck } from "../../agent/checks/grpc.js";
+import { createLazyGrpcCheck } from "../../agent/checks/grpc/lazy-check.js";
 import type { JsonObject } from "../../common/config/json.js";
 import { parseAddress } from "../../common/model/address.js";
 import type { Observation } from "../../common/model/observation.js";
@@ -24,7 +24,7 @@ function check(
   options: JsonObject = {},
   onConnectionLost?: () => void,
 ): HealthCheck {
-  return makeCheck(t, createGrpcCheck, {
+  return makeCheck(t, createLazyGrpcCheck, {
     type: "grpc",
     address: parseAddress(`127.0.0.1:${port}`),
     options,

@@ -135,7 +135,7 @@ function describeOpen(items: readonly ReadinessItem[]): string {
   return open.map(({ result, message, hint }) => `\n${result}: ${message}\n  try: ${hint}`).join("");
 }
 
-/** Also waits for the primary's writes: after a diskless sync, the link can be up for a second before they follow. */
+/** Waits for the link and for the primary's writes. After a diskless sync, Redis can delay the writes for a second. */
 export async function untilReplicates(replica: RedisServer, primary: RedisServer): Promise<void> {
   const linked = new RegExp(`master_port:${primary.port}\\s+master_link_status:up`);
   await until(
