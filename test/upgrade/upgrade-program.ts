@@ -7,7 +7,7 @@ import { oldCheckout } from "./old-checkout.js";
 import { rollingUpgrade } from "./rolling-upgrade.js";
 
 /** The last release. */
-const DEFAULT_SOURCE = "b22d8072";
+const DEFAULT_SOURCE = "95cf17f6";
 
 const cleanups: (() => unknown)[] = [];
 const context = { after: (cleanup?: unknown) => void cleanups.push(cleanup as () => unknown) };

@@ -15,7 +15,7 @@ import { untilHealthy, untilReplaced } from "./health.js";
 import { CHART, Release } from "./release.js";
 import { Traffic } from "./traffic.js";
 
-const RELEASED_COMMIT = "b22d8072";
+const RELEASED_COMMIT = "95cf17f6";
 
 export async function install(): Promise<Release> {
   await helm("install", "cache", CHART);
