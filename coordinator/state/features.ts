@@ -10,7 +10,7 @@ import type { MemberRecord } from "./tier/model.js";
  * something that older builds cannot apply. A feature in `SINCE` is used only once all coordinators support it, which
  * makes rolling upgrades safe. Also raise the version in package.json: level N is version 1.0.0-alpha.N.
  */
-export const FEATURE_LEVEL: number = 22;
+export const FEATURE_LEVEL: number = 23;
 
 /** The feature level at which each feature is enabled. */
 export const SINCE = {
@@ -184,6 +184,14 @@ export const SINCE = {
   externalPrimary: 22,
   /** Measured downtime also counts before the first known status of a cluster. */
   earlyDowntime: 22,
+  /** One ranking of a cluster's nodes chooses its rotation, and replaced nodes stay until a new one can serve. */
+  rankedRotation: 23,
+  /** Proxies skip servers that fail for them, and incidents report that. Their checks are part of the generation. */
+  proxyChecks: 23,
+  /** A node records that its real requests fail, and a policy can take it out of rotation for that. */
+  requestEvidence: 23,
+  /** A trigger run with an unknown outcome is followed by one for the present state, and every sent alert is resolved. */
+  convergentTriggers: 23,
 } as const;
 
 export type Feature = keyof typeof SINCE;
