@@ -16,6 +16,8 @@ import { isAssessed } from "../state/state.js";
 import { placeNodesByRole } from "./by-role.js";
 import { checkedTlsOf } from "./node-tls.js";
 import type { CheckedTls } from "./node-tls.js";
+import { proxyCheckOf } from "./proxy-check.js";
+import type { ProxyCheck } from "./proxy-check.js";
 
 /** The only part of the state that renderers read, so nothing else can change a generation. */
 export type BalancerView = {
@@ -52,6 +54,13 @@ export type ClusterSlice = {
   readonly patienceMs?: number;
   /** How the health checks use TLS. Absent if they do not. */
   readonly checkedTls?: CheckedTls;
+  /**
+   * The proxy skips a server that fails for it, but never all. Set from feature level `proxyChecks` on, if the whole
+   * configuration is generated and lacks `check: false`. Not for a primary, which no other server can stand in for.
+   */
+  readonly skipsFailing?: true;
+  /** The active check for `skipsFailing`. Absent if none is harmless. */
+  readonly proxyCheck?: ProxyCheck;
   /** Only for templates, from feature level `templateTags` on. */
   readonly tags?: readonly string[];
   /** Sorted by address. */
@@ -114,10 +123,13 @@ export function balancerView(state: StateView, balancer: BalancerConfig): Balanc
     };
     const checkedTls = checkedTlsOf(config.checks);
     const patienceMs = primaryPatienceMs(state, cluster);
+    const skipping = skippingOf(state, balancer, config);
     clusterSlices.push(
       ...slicesPerFrontend({ ...slice, ...(checkedTls && { checkedTls }) }, balancer, config, state).map(
-        (each) =>
-          patienceMs > 0 && routesToPrimary(each, balancer, config) ? { ...each, patienceMs } : each,
+        (each) => ({
+          ...each,
+          ...(routesToPrimary(each, balancer, config) ? patienceMs > 0 && { patienceMs } : skipping),
+        }),
       ),
     );
   }
@@ -132,6 +144,16 @@ export function balancerView(state: StateView, balancer: BalancerConfig): Balanc
     ...(!allows(state, "retriedUploads") && { hasLegacyRetries: true }),
     ...(!allows(state, "inheritedLines") && { hasLegacyPrecedence: true }),
   };
+}
+
+function skippingOf(
+  state: StateView,
+  { type, mode, isProxyCheckOff }: BalancerConfig,
+  cluster: ClusterConfig,
+): Pick<ClusterSlice, "skipsFailing" | "proxyCheck"> {
+  if (!allows(state, "proxyChecks") || type === "template" || mode !== "file" || isProxyCheckOff) return {};
+  const proxyCheck = proxyCheckOf(cluster, type, state.config.secretValues ?? []);
+  return { skipsFailing: true, ...(proxyCheck && { proxyCheck }) };
 }
 
 function withTagsAndRoles(

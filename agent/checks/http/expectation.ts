@@ -1,3 +1,4 @@
+import { statusRangesOf } from "../../../common/config/checks/status-ranges.js";
 import type { HttpOptions } from "../../../common/config/checks/http.js";
 import { messageOf } from "../../../common/errors.js";
 import { compileJsonMatcher, jsonMismatch } from "../../../common/text/json-match.js";
@@ -42,11 +43,7 @@ function compileBody(option: NonNullable<HttpOptions["expect_body"]>) {
 
 /** Compiles status rules, such as `200`, `200-299` or `2xx`, into a predicate. */
 function statusMatcher(rules: Readonly<HttpOptions["status"]>): (status: number) => boolean {
-  const ranges = rules.map((rule) => {
-    const text = String(rule);
-    if (text.endsWith("xx")) return [Number(text[0]) * 100, Number(text[0]) * 100 + 99] as const;
-    return [Number(text.slice(0, 3)), Number(text.slice(4) || text)] as const;
-  });
+  const ranges = statusRangesOf(rules);
   return (status) => ranges.some(([low, high]) => status >= low && status <= high);
 }
 

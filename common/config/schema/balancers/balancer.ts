@@ -123,8 +123,8 @@ const balancerKeys = {
     "Extra directives for HAProxy's defaults section or nginx's http block",
   ),
   backendOptions: defaulted("options", lines, []).describe("Extra directives for every backend or upstream"),
-  check: defaulted("check", z.union([z.boolean(), fileCheck]), false).describe(
-    "Enable the proxy's own health checks as well. With type template: a command that validates the new file ($FILE)",
+  check: optional("check", z.union([z.boolean(), fileCheck])).describe(
+    "Whether the proxy checks the servers itself, and skips those that fail. Default: on with mode file or ads. With type template: a command that validates the new file ($FILE)",
   ),
   agentCheckPort: optional("agent_check", z.int().min(1).max(65_535)).describe(
     "HAProxy: port of the agent check on each node's host, a fallback for when the coordinators are unavailable",
@@ -182,6 +182,8 @@ function toBalancer({ check, ...fields }: FieldsOf<typeof listedKeys>, place: Pl
     /** The local proxy for `deliver: local`, otherwise null. Agents use their own `proxies` section. */
     target: path === undefined ? null : toTarget({ ...host, type, path, check: command }, place),
     isCheckedByProxy: check === true,
+    /** A field of its own, because stored configurations have `isCheckedByProxy: false` for an unset key too. */
+    ...(check === false && type !== "template" && { isProxyCheckOff: true }),
     template: settings.template || (host.module === undefined ? "" : MODULE_TEMPLATE),
     ...(type === "envoy" && { envoy }),
   } as const;
@@ -197,7 +199,7 @@ export function printBalancer({ target, envoy, deliver, ...settings }: BalancerC
     ...envoy,
     ...(deliver === "ads" ? { mode: deliver } : { deliver }),
     path: target?.files ?? target?.path,
-    check: target?.check || settings.isCheckedByProxy,
+    check: target?.check || settings.isCheckedByProxy || (settings.isProxyCheckOff ? false : undefined),
   };
   return printKeys(balancerKeys, fields, PRINTED_FIRST);
 }
