@@ -37,7 +37,7 @@ clusters:
        connect_by: ip, bootstrap_expect: 3, wait_for_primary: 5m, wait_replicas: 1, wait_aof: true, external_primary: "old:6379"}
     failsafe: false
     pass_without_checks: true
-    policy: {quorum: any, damping: false, removal_budget: 10%, panic_threshold: 0.9}
+    policy: {quorum: any, damping: false, removal_budget: 10%, panic_threshold: 0.9, eject_outliers: true}
     incidents: {wait: 1s, settle: 2s}
     health_checks:
       - {type: info, name: role, require_role: primary, max_lag: 5s, max_lag_bytes: 9, stale_replica: failed, canary: k}

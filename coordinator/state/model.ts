@@ -19,6 +19,7 @@ import type {
 } from "../../common/model/node.js";
 import type { PoolOrder } from "../../common/model/pool.js";
 import type { RecipientResult } from "../../common/model/recipient.js";
+import type { RequestFailures } from "../../common/model/requests.js";
 import type { AccessTokenRecord, AgentCertificate, AuditRecord, JoinTokenRecord } from "./access/model.js";
 import type { AvailabilityRecord, DataGap } from "./availability/model.js";
 import type { ConfigRecord, FormerConfig } from "./config/model.js";
@@ -162,6 +163,8 @@ export type NodeRecord = {
   readonly symptom?: NodeSymptom;
   /** Why the Redis server must get no reads. Use `mayServeReads`, which also covers nodes without a role. */
   readonly readObjection?: ReadObjection;
+  /** Absent unless the proxies' counters show that the node fails real requests. */
+  readonly requestFailures?: RequestFailures;
   /** The zone of the node's local agent at the last decision. Empty if unknown. */
   readonly zone: string;
   readonly damping: { readonly penalty: number; readonly atMs: number };

@@ -46,6 +46,9 @@ const policy = section({
   panicThreshold: defaulted("panic_threshold", fraction, 0.5).describe(
     "If more than this fraction of nodes is unhealthy, route to all nodes that are not confirmed dead",
   ),
+  ejectsOutliers: defaulted("eject_outliers", z.boolean(), false)
+    .absentIf(false)
+    .describe("Take a node out of rotation for a time if it passes its checks but fails requests, unlike its peers"),
 });
 export type PolicyConfig = ModelOf<typeof policy>;
 

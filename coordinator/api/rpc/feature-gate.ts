@@ -47,6 +47,7 @@ function gatedSettings(config: ReplicatedConfig): readonly GatedSetting[] {
       targets.some(hasProcessTimeout),
       "validate_timeout, health_timeout, or reload.timeout without a command",
     ],
+    ["requestEvidence", clusters.some(({ policy }) => policy.ejectsOutliers), "policy.eject_outliers"],
     ["sharedNotifications", hasNotifications, "the notifications key"],
     [
       "mailRelays",

@@ -1,0 +1,26 @@
+/** What proxies count about clients' HTTP requests, and what the leader concludes from it. */
+
+export type RequestTally = { readonly requests: number; readonly failed: number };
+
+/** The counts of a node and its peers over the same time. */
+export type RequestEvidence = RequestTally & { readonly peers: RequestTally; readonly windowMs: number };
+
+/**
+ * Why an outlier must not be ejected: it is a `primary`; clients are `pinned` to it, so one client can cause all its
+ * errors; it works for an `otherProxy`; or it still serves many requests, and the removal `budget` is used up.
+ */
+export type EjectionObstacle = "primary" | "pinned" | "otherProxy" | "budget";
+
+/** The finding that a node fails real requests. It is stored, so its fields must not be renamed. */
+export type RequestFailures = RequestEvidence & {
+  /**
+   * `down`: the node fails its checks too. In the other phases it is an outlier, which passes them: only `reported`,
+   * `ejected` from rotation, or back on `trial`.
+   */
+  readonly phase: "down" | "reported" | "ejected" | "trial";
+  /** When the phase began. Unix milliseconds. */
+  readonly sinceMs: number;
+  /** The number of ejections in a row, which determines how long one lasts. */
+  readonly ejections: number;
+  readonly obstacle?: EjectionObstacle;
+};
