@@ -5,7 +5,7 @@ import type { CheckReason } from "../../../common/model/observation.js";
 import type { ProbeFinding } from "../check.js";
 import { dial } from "../http/dial.js";
 import type { DialOptions } from "../http/dial.js";
-import { ProtocolError } from "../http/http-errors.js";
+import { codeOf, ProtocolError } from "../http/http-errors.js";
 import { advanceFlow, beginFlow, describeWait } from "./flow.js";
 import type { Flow, FlowEvent } from "./flow.js";
 
@@ -72,6 +72,9 @@ export class WebSocketSession {
     } catch (thrown) {
       session.terminate();
       socket.destroy();
+      // Some Node versions report a server that speaks first as a lost connection, and others as a parse error.
+      if (codeOf(thrown) === "ECONNRESET" && socket.bytesRead > 0)
+        throw new ProtocolError("the server's response is not a WebSocket handshake");
       throw thrown;
     }
     return session;
