@@ -36,6 +36,7 @@ import { inheritedRoster } from "./leases/roster-tracker.js";
 import { requireNoSentinels, switchOver } from "./switchover/switchover.js";
 import { anyServerAt, isLive, serverAt } from "./view.js";
 import type { FailoverAction, PrimaryChoice, ClusterView, LiveServer, FailoverProblem } from "./view.js";
+import { hasBeenPrimary } from "./records.js";
 
 export type ExecutorOptions = {
   readonly replica: Replica;
@@ -360,7 +361,9 @@ export class Executor {
     observer.noteAttempt(addr, { roleChanges: withRoleChange(view, server, primary) });
     observer.noteAttached(addr, status);
     await driver.persistConfig();
-    if (status.role === "primary") await driver.dropClients();
+    // Clients reconnect to a fenced primary until its successor is announced, and many stay until it disconnects them.
+    if (status.role === "primary" || hasBeenPrimary(this.#options.replica.state, node))
+      await driver.dropClients();
     this.#options.losses.report(view, server);
     if (confirmedBy !== null) journal.attachTo(view.record?.id ?? "");
     journal.step(

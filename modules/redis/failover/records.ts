@@ -2,7 +2,7 @@
 import { TIMING } from "../../../common/model/redis/failover-timing.js";
 import { TERM_JUMP } from "../../../coordinator/log/storage/restore-snapshot.js";
 import type { FailoverRecord } from "../../../coordinator/state/failover/model.js";
-import type { StateView } from "../../../coordinator/state/model.js";
+import type { NodeRecord, StateView } from "../../../coordinator/state/model.js";
 import type { PrimaryRecord } from "../../../coordinator/state/failover/primary.js";
 import { clusterFailovers } from "../../../coordinator/state/failover/failover-records.js";
 
@@ -22,6 +22,14 @@ export function cooldownUntilMs(records: readonly FailoverRecord[]): number {
 export function formerPrimary(records: readonly FailoverRecord[]): string | null {
   const primaries = records.flatMap(({ from, to, end }) => (end?.isDone === true ? [from, to] : []));
   return primaries.findLast((addr) => addr !== null && addr !== primaries.at(-1)) ?? null;
+}
+
+/** The node's last known role covers a primary whose failover has left the bounded history. */
+export function hasBeenPrimary(
+  state: Pick<StateView, "failovers">,
+  { cluster, addr, role }: NodeRecord,
+): boolean {
+  return role === "primary" || recordsOf(state, cluster).some(({ from, to }) => from === addr || to === addr);
 }
 
 /**
