@@ -13,8 +13,7 @@ import { parseOptions } from "./parse-options.js";
 import { closedError, observationOfError } from "./socket-errors.js";
 import { runConversation, tcpStepsOf, type ConversationEnd, type TcpStep } from "./tcp-conversation.js";
 import { certificateExpiryMs, loadClientTls } from "../../common/tls/client-options.js";
-
-const CONNECT_TIMED_OUT = "timed out while connecting";
+import { CONNECT_TIMED_OUT, TLS_TIMED_OUT } from "../../common/model/observation.js";
 
 /**
  * The `tcp` check: connects, and runs `send` and `expect` or a `flow` if configured. Without `expect` it only proves
@@ -95,8 +94,10 @@ class TcpCheck implements HealthCheck {
             ? sendProxyHeader(connect(connectOptionsOf(reach)), header)
             : connectTls({ ...tlsEndpointOf(reach, header), ...tls });
         this.#track(socket);
+        let detail = CONNECT_TIMED_OUT;
+        if (tls !== undefined) socket.once("connect", () => (detail = TLS_TIMED_OUT));
         const error = await waitForConnect(socket);
-        if (signal.aborted) return this.#failure("timedOut", CONNECT_TIMED_OUT, startedAtMs);
+        if (signal.aborted) return this.#failure("timedOut", detail, startedAtMs);
         if (error !== null) throw error;
         hearing = this.#listener?.listen(socket) ?? null;
       }

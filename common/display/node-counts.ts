@@ -3,19 +3,19 @@
 export type NodeCounts = {
   /** The number of nodes, without those that are set aside. */
   readonly nodes: number;
-  /** How many of `nodes` are healthy. A standby replica counts; a node held back by flap damping does not. */
+  /** How many of `nodes` are healthy. They need not be in rotation. */
   readonly healthy: number;
   /** Spares, and nodes that an operator has disabled, drained or put into maintenance. */
   readonly setAside: number;
 };
 
-type CountedNode = { readonly state: string; readonly isSetAside: boolean; readonly isDamped: boolean };
+type CountedNode = { readonly state: string; readonly isSetAside: boolean };
 
 export function countNodes(all: readonly CountedNode[]): NodeCounts {
   const nodes = all.filter(({ isSetAside }) => !isSetAside);
   return {
     nodes: nodes.length,
-    healthy: nodes.filter(({ state, isDamped }) => state === "healthy" && !isDamped).length,
+    healthy: nodes.filter(({ state }) => state === "healthy").length,
     setAside: all.length - nodes.length,
   };
 }
@@ -31,17 +31,4 @@ export function describeCounts({ nodes, healthy, setAside }: NodeCounts, cluster
   }
   const count = healthy === nodes ? `All ${nodes}` : `${healthy} of ${nodes}`;
   return `${count} nodes${of} ${healthy === 1 ? "is" : "are"} healthy${aside}`;
-}
-
-/** Like `countNodes`, for nodes as the API lists them. */
-export function countListedNodes(
-  all: readonly Record<"state" | "overlay" | "rotationRule", string>[],
-): NodeCounts {
-  return countNodes(
-    all.map(({ state, overlay, rotationRule }) => ({
-      state,
-      isSetAside: overlay !== "",
-      isDamped: rotationRule === "damping",
-    })),
-  );
 }

@@ -18,8 +18,12 @@ export type Overlay = {
 /** The replication role that a node reports. */
 export type NodeRole = "primary" | "replica";
 
-/** The kind of failure of a Redis node, if it affects routing. All but `unlinked` need `failover: auto`. */
+/** The kind of a node's failure, if it affects routing. `silent` and `foreign` need Redis with `failover: auto`. */
 export type NodeSymptom =
+  /** Down, and its check gets an error or a wrong response, so it is not merely slow. */
+  | "erring"
+  /** Down, and no observer can connect to it. */
+  | "unreachable"
   /** A degraded primary whose only problem is that it does not respond. It keeps its traffic. */
   | "silent"
   /** A degraded replica that has lost its link or was detached. It serves reads if no other node can. */
@@ -46,6 +50,8 @@ export type Rotation = {
   readonly sinceMs: number;
 };
 
+export type Placement = Pick<Rotation, "place" | "rule">;
+
 export type RotationRule =
   /** The node's health state alone decides. */
   | "state"
@@ -59,12 +65,14 @@ export type RotationRule =
   | "overlay"
   /** Out: healthy, but in a role that its cluster does not route to. */
   | "standby"
-  /** In, although unhealthy: the removal budget is used up. */
+  /** In, although unhealthy: too few better nodes remain (the removal budget). */
   | "budget"
-  /** In, although unhealthy: removals are rate-limited, and other nodes have just left. */
+  /** In, although unhealthy: removals are rate-limited. Only below feature level 23. */
   | "pace"
   /** In, although unhealthy: most of the cluster is unhealthy too (panic mode). */
   | "panic"
+  /** Out, although it passes its checks: its real requests fail. */
+  | "requests"
   /** Out, although healthy: flap damping holds it back. */
   | "damping";
 

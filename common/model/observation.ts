@@ -56,6 +56,10 @@ type CheckProblem = { readonly reason: CheckReason; readonly detail: string };
 
 export type CheckOutcome = Observation["outcome"];
 
+/** The detail of a timeout before the connection was accepted. Older agents send no code for that, so it never changes. */
+export const CONNECT_TIMED_OUT = "timed out while connecting";
+export const TLS_TIMED_OUT = "connected, but timed out in the TLS handshake";
+
 /** Whether a check got no response at all. Only such a failure can be caused by an overloaded observer. */
 export function isSilence(observation: Observation): boolean {
   if (observation.outcome !== "failed") return false;

@@ -15,6 +15,7 @@ import { agentReportedIp } from "./roles/process-identity.js";
 import { SILENCE_MS } from "./tally.js";
 import type { Tally } from "./tally.js";
 import type { DeciderContext, MemberVote } from "./context.js";
+import { failureSymptom } from "./failure-symptom.js";
 
 /** The state that the votes call for, else the committed one. `silentMs`: time since a majority had evidence. */
 export function desiredState(record: NodeRecord, tally: Tally, silentMs: number): NodeState {
@@ -46,7 +47,10 @@ export function desiredChange(
     cluster?.failover === "auto"
       ? allows(state, "verifiedRouting")
       : record.role === "replica" && hasInfoCheck(cluster) && allows(state, "readObjections");
-  const symptom = hasSymptoms ? symptomOf(record, { to, runId }, evidence) : undefined;
+  const isRanked = (to === "down" || to === "unknown") && !isConclusive && allows(state, "rankedRotation");
+  const symptom =
+    (hasSymptoms ? symptomOf(record, { to, runId }, evidence) : undefined) ??
+    (isRanked ? failureSymptom(to === "down" ? evidence : [], record.symptom) : undefined);
   // Nothing would update this role. A decision that was in flight while its check was removed may have committed it.
   if (cluster !== undefined && !mayReportRoles(cluster) && allows(state, "checkedRoles"))
     return { to, isConclusive, role: null, standby, ip, runId, symptom };

@@ -17,7 +17,7 @@ import type { EventRecord, NodeRecord, StateView } from "../state/model.js";
 import { describeObstacle, obstacleTo } from "./declaration-rules.js";
 import type { Declarer, DeclarationObstacle } from "./declaration-rules.js";
 import { allows } from "../state/features.js";
-import { splitAttributes } from "../state/nodes/nodes.js";
+import { isDeclarable, splitAttributes } from "../state/nodes/nodes.js";
 import { declaredNodes } from "../state/state.js";
 
 export type DeclarationsOptions = {
@@ -206,7 +206,7 @@ export class Declarations {
   #acceptedNodes({ agent, nodes, isPartial, known }: Declaration): readonly DeclaredNode[] {
     const { state } = this.#options.replica;
     const kept = (isPartial === true ? declaredNodes(state, agent.id) : [])
-      .filter((node) => !known.has(nodeKey(node)))
+      .filter((node) => !known.has(nodeKey(node)) && node.leavesAtMs === undefined)
       .map(({ cluster, addr, attributes, secretValues, tags, isStopped }) => ({
         cluster,
         addr,
@@ -258,10 +258,12 @@ function isCommitted(state: StateView, agentId: string, nodes: readonly Declared
     each.isStopped,
     each.secretValues,
   ];
-  const committed = declaredNodes(state, agentId).map(summary);
+  const committed = declaredNodes(state, agentId)
+    .filter(({ leavesAtMs }) => leavesAtMs === undefined)
+    .map(summary);
   const declared = nodes
     // A node defined in the file or through the API takes precedence over a declared one.
-    .filter((node) => (state.nodes.get(nodeKey(node))?.source ?? "agent") === "agent")
+    .filter((node) => isDeclarable(state.nodes.get(nodeKey(node))))
     .map((node) => summary({ ...node, attributes: splitAttributes(node.attributes, "").attributes }));
   const sort = (list: readonly (readonly unknown[])[]): readonly string[] =>
     list.map((item) => JSON.stringify(item)).sort();

@@ -10,11 +10,13 @@ import { rotationChanges, protectedNodes } from "./nodes/rotation.js";
 import { activeAddrs, clusterConfig, clusterNodes, heldStateOf, sparesMissing } from "./state.js";
 import { createRuns } from "./triggers/create-runs.js";
 import type { Firing } from "./triggers/create-runs.js";
+import { removeReplacedNodes } from "./nodes/replaced-nodes.js";
 
 /** Runs after every command and derives its effects on spares, panic mode, rotation, events, triggers and incidents. */
 export function applyDerivedChanges(context: ApplyContext, newClusters: ReadonlySet<string>): void {
   const firings: Firing[] = [];
   for (const [cluster, change] of context.changes()) {
+    removeReplacedNodes(context, cluster);
     activateSparePrimary(context, cluster);
     activateSpares(context, cluster);
     updatePanic(context, cluster);
@@ -130,8 +132,11 @@ function updatePanic(context: ApplyContext, cluster: string): void {
   if (isPanic) panics.set(cluster, { sinceMs: context.atMs, index: context.index });
   else panics.delete(cluster);
   const down = `${bad} of ${counted(nodes.length, "node")} ${bad === 1 ? "is" : "are"} down`;
+  const kept = allows(context.state, "rankedRotation")
+    ? "they get traffic unless they are known to fail"
+    : "nodes in rotation stay there unless their failure is conclusive";
   const message = isPanic
-    ? `Panic mode started: ${down}; nodes in rotation stay there unless their failure is conclusive, and nodes that never passed a check stay out`
+    ? `Panic mode started: ${down}; ${kept}, and nodes that never passed a check stay out`
     : config === undefined
       ? "Panic mode ended: the cluster was removed from the configuration"
       : `Panic mode ended: ${down}`;

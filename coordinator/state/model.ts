@@ -136,6 +136,8 @@ export type NodeRecord = {
   readonly declaredBy: string | null;
   /** That agent reports that the node's container is stopped, so another program may have its address. */
   readonly isStopped?: true;
+  /** Its source has replaced it. It serves until new nodes can, but at most until this time. */
+  readonly leavesAtMs?: number;
   /** The index of the entry that added the node. It distinguishes a re-added node from its predecessor. */
   readonly epoch: number;
   readonly state: NodeState;

@@ -93,13 +93,7 @@ export function isActive({ rotation }: Pick<NodeRecord, "rotation">): boolean {
 }
 
 export function nodeCounts(nodes: readonly NodeRecord[]): NodeCounts {
-  return countNodes(
-    nodes.map(({ state, overlay, rotation }) => ({
-      state,
-      isSetAside: overlay !== null,
-      isDamped: rotation.rule === "damping",
-    })),
-  );
+  return countNodes(nodes.map(({ state, overlay }) => ({ state, isSetAside: overlay !== null })));
 }
 
 /** The addresses of a cluster's nodes, sorted. */

@@ -293,7 +293,7 @@ test("an unanswered TLS handshake times out when the signal aborts", async (cont
   assert.deepEqual(withoutLatency(observation), {
     outcome: "failed",
     reason: "timedOut",
-    detail: "timed out while connecting",
+    detail: "connected, but timed out in the TLS handshake",
   });
   await until(() => sockets.size === 0, "the connection is closed");
 });

@@ -18,6 +18,8 @@ export type DialOptions = {
   readonly proxyProtocol?: ProxyProtocol | false | undefined;
   /** Protocols offered by ALPN, in order of preference. */
   readonly alpn: readonly string[];
+  /** Called when the TLS handshake starts. An overloaded server gets this far, unlike one that is unreachable. */
+  readonly onHandshake?: () => void;
 };
 
 export type DialResult = {
@@ -54,7 +56,7 @@ export async function dial(
     checkServerIdentity: (_host, certificate) => checkServerIdentity(target.certificateName, certificate),
     ALPNProtocols: [...options.alpn],
   });
-  socket.setNoDelay(true);
+  socket.setNoDelay(true).once("connect", () => options.onHandshake?.());
   if (onBytes !== null) socket.on("data", onBytes);
   await waitForConnect(socket, "secureConnect", signal);
   return { socket, certificateEndMs: certificateExpiryMs(socket.getPeerCertificate()) };

@@ -31,6 +31,7 @@ import {
 import { queryRole } from "./query-role.js";
 import { connectAddressOf, redirectedTarget, httpTargetOf, withPort } from "./target.js";
 import type { HttpTarget } from "./target.js";
+import { CONNECT_TIMED_OUT, TLS_TIMED_OUT } from "../../../common/model/observation.js";
 
 /**
  * The `http` check: sends a request over a persistent connection, and periodically also over a new one
@@ -61,6 +62,7 @@ class HttpCheck implements HealthCheck {
   #freshProbe: FreshProbeState;
   #capacity = UNTESTED_CAPACITY;
   readonly #certificate: CertificateMonitor;
+  #lastHandshakeMs = -Infinity;
   #cachedStatus = 0;
   #cachedFacts: Facts = {};
 
@@ -94,6 +96,7 @@ class HttpCheck implements HealthCheck {
               tls: options.tls,
               proxyProtocol: options.proxy_protocol,
               alpn,
+              onHandshake: () => (this.#lastHandshakeMs = clock.monotonicMs()),
             },
             signal,
             onBytes,
@@ -253,7 +256,9 @@ class HttpCheck implements HealthCheck {
     { fresh, role, latencyMs }: RunDetails,
   ): Observation {
     if (result.kind === "aborted") {
-      const detail = DETAIL_OF_PHASE[result.phase](result.bytesRead);
+      const isInHandshake =
+        result.phase === "connecting" && this.#clock.monotonicMs() - this.#lastHandshakeMs <= latencyMs;
+      const detail = isInHandshake ? TLS_TIMED_OUT : DETAIL_OF_PHASE[result.phase](result.bytesRead);
       return { outcome: "failed", reason: "timedOut", detail, latencyMs };
     }
     if (result.kind === "broken") return observationOfHttpError(result.error, latencyMs);
@@ -280,7 +285,7 @@ const NO_CAPACITY_WARNING =
 const NO_PROBE_FAILURE: FreshProbeResult = { kind: "nothing" };
 
 const DETAIL_OF_PHASE = {
-  connecting: () => "timed out while connecting",
+  connecting: () => CONNECT_TIMED_OUT,
   waiting: () => "connected, but timed out waiting for a response",
   reading: (bytes: number) => `timed out after ${counted(bytes, "byte")} of the response body`,
 } as const;

@@ -11,6 +11,7 @@ import { RedisFreshProbe } from "./fresh-probe.js";
 import { LocalProcess } from "./local-process.js";
 import { parseInfo, type InfoFields } from "../../../common/redis/info-text.js";
 import { findingOfError } from "./replies.js";
+import { CONNECT_TIMED_OUT, TLS_TIMED_OUT } from "../../../common/model/observation.js";
 
 /** Sends a check's commands on an open connection and evaluates the replies. May reject, but never throws. */
 export type RedisProbe = (connection: RedisConnection) => Promise<ProbeFinding>;
@@ -177,6 +178,8 @@ export class RedisSession {
 function timeoutFinding({ connection }: BorrowedConnection): ProbeFinding {
   const detail = connection.isConnected
     ? "connected, but timed out waiting for a response"
-    : "timed out while connecting";
+    : connection.remoteIp === undefined
+      ? CONNECT_TIMED_OUT
+      : TLS_TIMED_OUT;
   return { outcome: "failed", reason: "timedOut", detail };
 }

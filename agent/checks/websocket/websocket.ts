@@ -17,6 +17,7 @@ import { compileFlow } from "./flow.js";
 import type { Flow } from "./flow.js";
 import { WebSocketFailure, WebSocketSession } from "./session.js";
 import type { WebSocketSessionOptions } from "./session.js";
+import { CONNECT_TIMED_OUT, TLS_TIMED_OUT } from "../../../common/model/observation.js";
 
 /** One idle session for the next check and one for a check that overlaps it. */
 const IDLE_MAX = 2;
@@ -35,6 +36,7 @@ class WebsocketCheck implements HealthCheck {
   readonly #sessionOptions: WebSocketSessionOptions;
   readonly #closing = new AbortController();
   #idle: WebSocketSession[] = [];
+  #lastHandshakeMs = -Infinity;
 
   constructor(context: CheckContext, options: WebsocketOptions, clock: Clock) {
     this.#options = options;
@@ -51,6 +53,7 @@ class WebsocketCheck implements HealthCheck {
       headers: headersOf(options, target.host),
       // Few servers support WebSocket over HTTP/2 (RFC 8441).
       alpn: ["http/1.1"],
+      onHandshake: () => (this.#lastHandshakeMs = clock.monotonicMs()),
       subprotocols: options.subprotocol ?? [],
       maxPayloadBytes: options.max_payload,
       clock,
@@ -74,7 +77,12 @@ class WebsocketCheck implements HealthCheck {
       const latencyMs = this.#clock.monotonicMs() - startMs;
       const reason = reasonOfSessionError(thrown);
       if (reason !== "timedOut" && signals.some(({ aborted }) => aborted))
-        return { outcome: "failed", reason: "timedOut", detail: "timed out while connecting", latencyMs };
+        return {
+          outcome: "failed",
+          reason: "timedOut",
+          detail: this.#lastHandshakeMs >= startMs ? TLS_TIMED_OUT : CONNECT_TIMED_OUT,
+          latencyMs,
+        };
       if (reason === null) return observationOfHttpError(thrown, latencyMs);
       return { outcome: "failed", reason, detail: messageOf(thrown), latencyMs };
     }

@@ -48,7 +48,9 @@ const policy = section({
   ),
   ejectsOutliers: defaulted("eject_outliers", z.boolean(), false)
     .absentIf(false)
-    .describe("Take a node out of rotation for a time if it passes its checks but fails requests, unlike its peers"),
+    .describe(
+      "Take a node out of rotation for a time if it passes its checks but fails requests, unlike its peers",
+    ),
 });
 export type PolicyConfig = ModelOf<typeof policy>;
 

@@ -5,7 +5,7 @@ import { ballotToWire } from "../../../common/wire/ballot.js";
 import { MAX_DECISIONS_PER_NODE } from "../../state/bounds.js";
 import { previousPrimary } from "../../state/failover/failover-report.js";
 import type { NodeRecord, StateView } from "../../state/model.js";
-import { allowedRemovals } from "../../state/nodes/removal-budget.js";
+import { allowedRemovals } from "../../state/nodes/ranking.js";
 import { protectedNodes } from "../../state/nodes/rotation.js";
 import { clusterNodes } from "../../state/state.js";
 import { scopedContext } from "../access/scoped-context.js";
@@ -101,7 +101,7 @@ function rulesOf(node: NodeRecord, state: StateView): string[] {
         `fails after ${counted(check.fall, "consecutive failure")}, recovers after ${counted(check.rise, "consecutive pass", "consecutive passes")}`,
     ),
     `Quorum of coordinators: ${policy.quorum}`,
-    `Removal budget: ${removable} of ${counted(size, "node")} (${Math.round(policy.removalBudget * 100)} % of the cluster, minimum 1); conclusive failures do not count`,
+    `Removal budget: ${removable} of ${counted(size, "node")} (${Math.round(policy.removalBudget * 100)} % of the cluster, minimum 1); only timeouts and degraded nodes count`,
     `Panic mode: when more than ${Math.round(policy.panicThreshold * 100)} % of the nodes are unhealthy`,
     `Flap damping: ${policy.isDampingEnabled ? "on" : "off"}`,
   ];

@@ -17,6 +17,7 @@ import { requireFeature } from "../rpc/feature-gate.js";
 import { removeAfterSwitchovers } from "../rpc/removal.js";
 import { nodeView } from "../views/node.js";
 import { lookUpWithBarrier } from "../rpc/read-barrier.js";
+import { allows } from "../../state/features.js";
 
 type NodeMethods = ControlHandlers<"listNodes" | "addNode" | "removeNode" | "setNodeIntent">;
 
@@ -101,10 +102,15 @@ export function nodeMethods(context: ControlContext): NodeMethods {
         execute: async () => {
           const record = requireNode(replica.state, node);
           const overlay = overlayFor(request, record, context.clock.wallMs());
-          if (isSameOverlay(overlay, record.overlay)) {
+          const endsDamping =
+            request.intent === "enable" &&
+            record.rotation.rule === "damping" &&
+            allows(replica.state, "rankedRotation");
+          if (isSameOverlay(overlay, record.overlay) && !endsDamping) {
             return { ...respond({ index: replica.state.index, node: record }), isUnchanged: true };
           }
-          return respond(await proposeNodeChange(context, requester, { type: "setOverlay", node, overlay }));
+          const command = { type: "setOverlay", node, overlay, ...(endsDamping && { endsDamping }) } as const;
+          return respond(await proposeNodeChange(context, requester, command));
         },
         replay: (first) => respond(recordedResult(context, node, first)),
       });

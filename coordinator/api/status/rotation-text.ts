@@ -22,6 +22,8 @@ export function rotationReasonText(
   const { place, rule } = node.rotation;
   switch (rule) {
     case "state":
+      if (node.leavesAtMs !== undefined && place === "in")
+        return `it was replaced, and serves until the new nodes can, at most until ${formatUtcTime(node.leavesAtMs, clock.wallMs())}`;
       if (node.symptom === "silent" && place === "in")
         return "it is the primary, which keeps its traffic until it is down or replaced";
       return node.state === "unknown"
@@ -48,12 +50,14 @@ export function rotationReasonText(
       );
     case "budget": {
       const share = clusterConfig(replica.state, node.cluster)?.policy.removalBudget ?? 0;
-      return `the removal budget of ${Math.round(share * 100)} % is used up`;
+      return `too few healthy nodes remain for the removal budget of ${Math.round(share * 100)} %`;
     }
     case "pace":
       return "removals are rate-limited, and other nodes were just taken out";
     case "panic":
-      return "the cluster is in panic mode, which keeps all nodes in rotation unless their failure is conclusive";
+      return "the cluster is in panic mode, which uses failing nodes because too few are healthy";
+    case "requests":
+      return "it passes its health checks, but its requests fail";
     case "damping":
       // An absolute time, because the text may be read later.
       return `it is flapping; flap damping ends by ${formatUtcTime(returnAtMs(node.damping), clock.wallMs())}`;

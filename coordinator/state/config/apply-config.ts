@@ -24,6 +24,7 @@ import {
 import { beginRollouts } from "../proxies/rollouts.js";
 import { cancelOrphanedRuns } from "../triggers/runs.js";
 import { clusterConfig, clusterNodes, stableJson } from "../state.js";
+import { retireNode } from "../nodes/replaced-nodes.js";
 
 type ApplyConfigCommand = {
   readonly type: "applyConfig";
@@ -133,7 +134,7 @@ function applyCluster(
   const configured = new Set(cluster.nodes.map((node) => node.addr));
   for (const { addr } of former.values()) {
     const node = context.state.nodes.get(nodeKey({ cluster: cluster.name, addr }));
-    if (!configured.has(addr) && node?.source === "file") context.removeNode(node);
+    if (!configured.has(addr) && node?.source === "file") retireNode(context, node);
   }
   for (const node of cluster.nodes) applyNode(context, cluster, node, former.get(node.addr));
   // Roles from another source would never be updated again.

@@ -42,7 +42,9 @@ const REUSE_AT = 750;
 /** The longest suppression, in half-lives. */
 const HALF_LIVES_MAX = 4;
 
-export function isDamped(damping: Damping, nowMs: number): boolean {
+/** Whether the node left rotation for a failure, and has failed too often to return yet. */
+export function isSuppressed({ damping, rotation }: NodeRecord, nowMs: number): boolean {
+  if (rotation.place !== "out" || !["state", "certain", "damping"].includes(rotation.rule)) return false;
   const hasExpired = nowMs - damping.atMs >= HALF_LIVES_MAX * DAMPING_HALF_LIFE_MS;
   return damping.penalty >= SUPPRESS_AT && !hasExpired && decayedPenalty(damping, nowMs) > REUSE_AT;
 }

@@ -13,6 +13,7 @@ import type { AgentRecord, CommandResult, NodeRecord } from "../model.js";
 import { firstRotation } from "./rotation.js";
 import { allAddrs, clusterConfig, declaredNodes, quoteList, stableJson } from "../state.js";
 import type { State } from "../state.js";
+import { retireNode } from "./replaced-nodes.js";
 
 export type NewNode = Pick<NodeRecord, "addr" | "attributes" | "source" | "declaredBy" | "overlay"> &
   Pick<NodeRecord, "secretValues" | "isStopped"> & {
@@ -90,6 +91,16 @@ export function addNode(context: ApplyContext, command: AddNodeCommand): Command
   const problem = addressProblem(node.addr);
   if (problem !== null) return refused("INVALID_ARGUMENT", problem);
   const existing = state.nodes.get(nodeKey(node));
+  if (existing?.leavesAtMs !== undefined) {
+    const kept = {
+      ...existing,
+      source: "api",
+      declaredBy: null,
+      overlay: overlay ?? existing.overlay,
+    } as const;
+    changeAttributes(context, kept, attributes, tags);
+    return ACCEPTED;
+  }
   if (existing !== undefined) {
     const isSame = isSameAttributes(existing.attributes, attributes) && isSameTags(existing.tags, tags);
     if (command.isIdempotent && isSame) return ACCEPTED;
@@ -127,7 +138,7 @@ export function declareNodes(context: ApplyContext, command: DeclareNodesCommand
   }
   const declared = new Set(command.nodes.map(nodeKey));
   for (const node of declaredNodes(state, agentId))
-    if (node.source === "agent" && !declared.has(nodeKey(node))) context.removeNode(node);
+    if (node.source === "agent" && !declared.has(nodeKey(node))) retireNode(context, node);
   for (const node of command.nodes) declareNode(context, agentId, node);
   return ACCEPTED;
 }
@@ -155,10 +166,9 @@ function declareNode(context: ApplyContext, agentId: string, node: NodeToDeclare
     createNode(context, { cluster, addr, attributes, tags, source: "agent", ...origin, overlay });
     return;
   }
-  // An agent cannot take over a node from the file or the API, but can take over another agent's node.
-  if (existing.source !== "agent") return;
+  if (!isDeclarable(existing)) return;
   const { secretValues: _former, isStopped: wasStopped, ...kept } = existing;
-  changeAttributes(context, { ...kept, ...origin }, attributes, tags);
+  changeAttributes(context, { ...kept, ...origin, source: "agent" }, attributes, tags);
   // A container that has the address of a stopped one on another host follows the drain of its own host.
   const hasMoved = wasStopped === true && isStopped !== true && existing.declaredBy !== agentId;
   if (hasMoved && (existing.overlay === null || existing.overlay.host !== undefined))
@@ -170,13 +180,18 @@ function declareNode(context: ApplyContext, agentId: string, node: NodeToDeclare
     );
 }
 
+/** An agent can take over another agent's node, but not one that the file or the API still lists. */
+export function isDeclarable(node: NodeRecord | undefined): boolean {
+  return node === undefined || node.source === "agent" || node.leavesAtMs !== undefined;
+}
+
 /**
  * Replaces a node's record, and notes whether its attributes changed. Its state and epoch are kept. New tags cause no
  * event, because a trigger on it may reload a load balancer.
  */
 export function changeAttributes(
   context: ApplyContext,
-  { tags: _former, ...node }: NodeRecord,
+  { tags: _former, leavesAtMs: _retired, ...node }: NodeRecord,
   attributes: NodeAttributes,
   tags: readonly string[] | undefined,
 ): void {
@@ -190,6 +205,8 @@ type SetOverlayCommand = {
   readonly overlay: Overlay | null;
   /** Reject the command unless the node's overlay expires at this time. Used to remove expired overlays. */
   readonly ifUntilMs?: number;
+  /** Also clear the penalty of flap damping. */
+  readonly endsDamping?: true;
 };
 
 export function setOverlay(context: ApplyContext, command: SetOverlayCommand): CommandResult {
@@ -203,7 +220,11 @@ export function setOverlay(context: ApplyContext, command: SetOverlayCommand): C
     const message = `Cannot set ${overlay.kind} on node "${node.addr}": the end time is in the past`;
     return refused("INVALID_ARGUMENT", message);
   }
-  setNodeOverlay(context, existing, overlay, overlay?.reason ?? "");
+  const record = command.endsDamping
+    ? { ...existing, damping: { penalty: 0, atMs: context.atMs } }
+    : existing;
+  if (record !== existing) context.replaceNode(record);
+  setNodeOverlay(context, record, overlay, overlay?.reason ?? "");
   return ACCEPTED;
 }
 

@@ -8,6 +8,7 @@ import { clustersToRotate, protectedNodes, rotationChanges, firstRotation } from
 import { ScriptedState } from "../../../test/support/scripted-state.js";
 
 const NOW_MS = 1_000_000;
+const LEVEL_22 = { featureLevel: { level: 22, version: "" } };
 
 /** A cluster with a simulated clock. */
 class Pool {
@@ -16,6 +17,12 @@ class Pool {
 
   constructor(records: readonly NodeRecord[], policy = POLICY, checks = aCluster().checks) {
     this.#state = aState([aCluster({ policy, checks })], records);
+  }
+
+  /** Uses the rules that old log entries replay with. */
+  atLevel22(): this {
+    Object.assign(this.#state, LEVEL_22);
+    return this;
   }
 
   change(index: number, changes: Partial<NodeRecord>): void {
@@ -90,8 +97,8 @@ test("an unknown node returns to its previous rotation when its override is remo
   assert.deepEqual(pool.settle(), ["in/state"]);
 });
 
-test("the removal budget lets a third of a cluster leave, one node at a time, and keeps the rest in rotation", () => {
-  const pool = new Pool(nodes(10));
+test("up to level 22, the removal budget lets a third of a cluster leave, one node at a time, and keeps the rest in rotation", () => {
+  const pool = new Pool(nodes(10)).atLevel22();
   for (let index = 0; index < 5; index++) pool.change(index, DOWN);
 
   assert.equal(count(pool.settle(), "out/state"), 1);
@@ -105,8 +112,8 @@ test("the removal budget lets a third of a cluster leave, one node at a time, an
   assert.deepEqual(pool.settle(600_000), places);
 });
 
-test("clustersToRotate() reports a cluster when the rate limit allows the next removal", () => {
-  const pool = new Pool(nodes(10));
+test("up to level 22, clustersToRotate() reports a cluster when the rate limit allows the next removal", () => {
+  const pool = new Pool(nodes(10)).atLevel22();
   pool.change(0, DOWN);
   pool.change(1, DOWN);
   pool.settle();
@@ -121,19 +128,19 @@ test("clustersToRotate() reports a cluster when the rate limit allows the next r
     ],
   );
 
-  assert.deepEqual(clustersToRotate(state, NOW_MS + 1_999), []);
-  assert.deepEqual(clustersToRotate(state, NOW_MS + 2_000), ["web"]);
+  assert.deepEqual(clustersToRotate({ ...state, ...LEVEL_22 }, NOW_MS + 1_999), []);
+  assert.deepEqual(clustersToRotate({ ...state, ...LEVEL_22 }, NOW_MS + 2_000), ["web"]);
 });
 
-test("a large cluster removes a tenth of its nodes per burst, and ten times more slowly in a failing zone", () => {
-  const pool = new Pool(nodes(40));
+test("up to level 22, a large cluster removes a tenth of its nodes per burst, and ten times more slowly in a failing zone", () => {
+  const pool = new Pool(nodes(40)).atLevel22();
   for (let index = 0; index < 10; index++) pool.change(index, DOWN);
   assert.equal(count(pool.settle(), "out/state"), 4);
   assert.equal(count(pool.settle(8_000), "out/state"), 8);
 
   const zone = new Pool(
     nodes(40, { zone: "a" }).map((node, at) => (at < 12 ? node : { ...node, zone: "b" })),
-  );
+  ).atLevel22();
   for (let index = 0; index < 10; index++) zone.change(index, DOWN);
   assert.equal(count(zone.settle(), "out/state"), 4);
   assert.equal(count(zone.settle(8_000), "out/state"), 4);
@@ -178,13 +185,13 @@ test("a standby replica is out of rotation and uses no budget, and no safeguard 
   assert.deepEqual(pool.settle(), ["out/state", "in/state", "out/standby"]);
 });
 
-test("a flapping node returns late, unless damping is disabled or the cluster is in panic mode", () => {
+test("up to level 22, a flapping node returns late, unless damping is disabled or the cluster is in panic mode", () => {
   const flapping = {
     state: "healthy",
     damping: { penalty: 3_000, atMs: NOW_MS },
     rotation: { place: "out", rule: "state", sinceMs: NOW_MS },
   } as const;
-  const pool = new Pool(nodes(1, flapping));
+  const pool = new Pool(nodes(1, flapping)).atLevel22();
 
   assert.deepEqual(pool.settle(), ["out/damping"]);
   assert.deepEqual(pool.settle(119_000), ["out/damping"]);
@@ -192,7 +199,7 @@ test("a flapping node returns late, unless damping is disabled or the cluster is
   assert.deepEqual(new Pool(nodes(1, flapping), { ...POLICY, isDampingEnabled: false }).settle(), [
     "in/state",
   ]);
-  const panicking = new Pool(nodes(1, flapping));
+  const panicking = new Pool(nodes(1, flapping)).atLevel22();
   panicking.panic();
   assert.deepEqual(panicking.settle(), ["in/state"]);
 });

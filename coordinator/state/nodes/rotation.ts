@@ -1,21 +1,20 @@
 /**
- * Decides which nodes get traffic. Safeguards and overrides change a node's rotation, never its health state.
+ * Decides which nodes get traffic: overrides and roles come first, then the ranking. Neither changes a node's state.
  * Pure and deterministic: the time is the timestamp of the entry being applied.
  */
 import { hasRoleCheck, plansFailover } from "../../../common/config/cluster-types.js";
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { nodeKey } from "../../../common/model/node.js";
-import type { Overlay, Rotation } from "../../../common/model/node.js";
-import { compareText } from "../../../common/text/compare-text.js";
-import { isDamped } from "./damping.js";
+import type { Overlay, Placement, Rotation } from "../../../common/model/node.js";
+import { acceptsTraffic } from "./accepts-traffic.js";
 import { allows } from "../features.js";
 import type { NodeRecord, StateView } from "../model.js";
 import { currentPrimary, primaryRecord, soleClaimant } from "../failover/primary.js";
 import { mayServeReads } from "./readers.js";
-import { RemovalBudget } from "./removal-budget.js";
+import { legacyRotation } from "./legacy-rotation.js";
+import { chooseRotation } from "./ranking.js";
 import { clusterConfig, clusterNodes, heldStateOf } from "../state.js";
 
-type Place = Pick<Rotation, "place" | "rule">;
 type RotationState = Pick<StateView, "nodes" | "config" | "panics" | "failovers" | "featureLevel">;
 
 /** The rotation of a new node, or of one stored before rotations existed. */
@@ -25,13 +24,16 @@ export function firstRotation(node: Pick<NodeRecord, "state" | "heldState">, atM
   return { place: held === "healthy" ? "in" : "out", rule, sinceMs: atMs };
 }
 
-/** The clusters whose rotation must change because a rate limit or flap damping has expired. */
+/** The clusters whose rotation must change because flap damping or the wait for new nodes has expired. */
 export function clustersToRotate(state: RotationState, atMs: number): readonly string[] {
   const waiting = new Set<string>();
-  for (const { cluster, rotation } of state.nodes.values()) {
+  const due = new Set<string>();
+  for (const { cluster, rotation, leavesAtMs = Infinity } of state.nodes.values()) {
     if (rotation.rule === "pace" || rotation.rule === "damping") waiting.add(cluster);
+    if (leavesAtMs <= atMs) due.add(cluster);
   }
-  return [...waiting].filter((cluster) => rotationChanges(state, cluster, atMs).length > 0).sort();
+  for (const cluster of waiting) if (rotationChanges(state, cluster, atMs).length > 0) due.add(cluster);
+  return [...due].sort();
 }
 
 /** The nodes whose rotation must change, with the new value. `place` is in, draining or out; `rule` is the cause. */
@@ -39,29 +41,28 @@ export function rotationChanges(state: RotationState, name: string, atMs: number
   const cluster = clusterConfig(state, name);
   if (cluster === undefined) return [];
   const nodes = clusterNodes(state, name);
-  let budget: RemovalBudget | null = null;
-  const inputs: RotationInputs = {
-    cluster,
-    isInPanic: state.panics.has(name),
-    primary:
-      plansFailover(cluster.failover) && allows(state, "bootstrap") ? primaryOf(state, name) : undefined,
-    undamped:
-      plansFailover(cluster.failover) && allows(state, "undampedPrimary")
-        ? primaryOf(state, name)
-        : (soleClaimant(state, name) ?? null),
-    hasReplicas: nodes.some(({ role }) => role === "replica"),
-    takeBudget: (node) => {
-      budget ??= new RemovalBudget(state, protectedNodes(nodes, cluster), cluster.policy.removalBudget, atMs);
-      return budget.take(node);
-    },
-    atMs,
-  };
-  // Down nodes go before degraded ones, because the removal budget may not cover both.
-  const inOrder = [...nodes.filter(isFailing).sort(worstFirst), ...nodes.filter((node) => !isFailing(node))];
+  const primary =
+    plansFailover(cluster.failover) && allows(state, "bootstrap") ? primaryOf(state, name) : undefined;
+  const inputs = { state, cluster, primary, hasReplicas: nodes.some(({ role }) => role === "replica") };
+  const fixed = nodes.map((node) => fixedPlaceOf(node, inputs));
+  const open = nodes.filter((_, at) => fixed[at] === null);
+  const counted = protectedNodes(nodes, cluster);
+  const ranking = { policy: cluster.policy, size: counted.length, isInPanic: state.panics.has(name), atMs };
+  const chosen = allows(state, "rankedRotation")
+    ? chooseRotation(open, ranking)
+    : legacyRotation(open, {
+        ...ranking,
+        state,
+        counted,
+        undamped: (primary !== undefined && allows(state, "undampedPrimary")
+          ? primary
+          : soleClaimant(state, name)
+        )?.addr,
+      });
   const changed: NodeRecord[] = [];
-  for (const node of inOrder) {
-    const wanted = placeOf(node, inputs);
-    const { place, rule }: Place =
+  for (const [at, node] of nodes.entries()) {
+    const wanted = fixed[at] ?? chosen.get(node) ?? node.rotation;
+    const { place, rule }: Placement =
       wanted.place === "in" && lacksData(state, node) ? { place: "out", rule: "data" } : wanted;
     const { rotation } = node;
     if (place === rotation.place && rule === rotation.rule) continue;
@@ -100,28 +101,31 @@ export function isHeld({ rule }: Rotation): boolean {
 }
 
 type RotationInputs = {
+  readonly state: RotationState;
   readonly cluster: ClusterConfig;
-  readonly isInPanic: boolean;
   /** The committed primary. Null if there is none yet, and undefined with `failover: manual` or `off`. */
   readonly primary: NodeRecord | null | undefined;
-  /** The committed or checked primary. No other node can take its traffic, so damping it would only prolong an outage. */
-  readonly undamped: NodeRecord | null;
   readonly hasReplicas: boolean;
-  /** Consumes one removal from the budget and returns null, or returns the limit that forbids it. */
-  readonly takeBudget: (node: NodeRecord) => "budget" | "pace" | null;
-  readonly atMs: number;
 };
 
-export function placeOfOverlay({ kind }: Overlay): Place {
+export function placeOfOverlay({ kind }: Overlay): Placement {
   return { place: kind === "drain" ? "draining" : "out", rule: "overlay" };
 }
 
-function placeOf(node: NodeRecord, inputs: RotationInputs): Place {
+/** The place that an override, a role or a conclusive failure dictates. Null if it depends on the other nodes. */
+function fixedPlaceOf(node: NodeRecord, inputs: RotationInputs): Placement | null {
+  const { state } = inputs;
   if (node.isStopped === true) return placeOfStopped(node);
   if (node.overlay !== null) return placeOfOverlay(node.overlay);
   if (node.standby !== "" || isRivalPrimary(node, inputs)) return { place: "out", rule: "standby" };
-  if (node.state === "unknown") return placeOfUnknown(node);
-  return node.state === "healthy" ? placeOfHealthy(node, inputs) : placeOfUnhealthy(node, inputs);
+  const isRanked = allows(state, "rankedRotation");
+  const isHealthy = heldStateOf(node) === "healthy";
+  const failed = isHealthy ? null : placeOfUnhealthy(node, inputs);
+  if (node.state === "unknown" && (!isRanked || failed !== null)) return placeOfUnknown(node);
+  if (failed !== null || !isRanked) return failed;
+  // Such a node takes no traffic, so the ranking must not count on it.
+  const isIdle = lacksData(state, node) || !acceptsTraffic(state, node);
+  return isIdle ? { place: isHealthy ? "in" : "out", rule: "state" } : null;
 }
 
 /** A wrong response is worse than none, so no safeguard keeps a replica without the data in rotation. */
@@ -131,7 +135,7 @@ function lacksData(state: RotationState, node: NodeRecord): boolean {
 }
 
 /** Another program may have a stopped container's address, so no safeguard or drain keeps traffic on it. */
-function placeOfStopped({ overlay, rotation }: NodeRecord): Place {
+function placeOfStopped({ overlay, rotation }: NodeRecord): Placement {
   if (overlay !== null) return { place: "out", rule: "overlay" };
   return { place: "out", rule: rotation.rule === "new" ? "new" : "certain" };
 }
@@ -153,47 +157,28 @@ function primaryOf(state: RotationState, cluster: string): NodeRecord | null {
 }
 
 /** An unknown node keeps its rotation. After an override, standby or lack of data ends, its last known state decides. */
-function placeOfUnknown({ rotation, heldState }: NodeRecord): Place {
+function placeOfUnknown({ rotation, heldState }: NodeRecord): Placement {
   if (!["overlay", "standby", "data"].includes(rotation.rule)) return rotation;
   if (heldState === "unknown") return { place: "out", rule: "new" };
   return { place: heldState === "healthy" ? "in" : "out", rule: "state" };
 }
 
-function placeOfHealthy(node: NodeRecord, { cluster, isInPanic, undamped, atMs }: RotationInputs): Place {
-  if (node.addr === undamped?.addr) return { place: "in", rule: "state" };
-  const { place, rule } = node.rotation;
-  const isReturn = place === "out" && (rule === "state" || rule === "certain" || rule === "damping");
-  const isSuppressed =
-    isReturn && cluster.policy.isDampingEnabled && !isInPanic && isDamped(node.damping, atMs);
-  return isSuppressed ? { place: "out", rule: "damping" } : { place: "in", rule: "state" };
-}
-
-function placeOfUnhealthy(node: NodeRecord, inputs: RotationInputs): Place {
-  const { cluster, isInPanic, hasReplicas, takeBudget } = inputs;
-  const { place, rule } = node.rotation;
-  if (rule === "new") return { place: "out", rule: "new" };
-  if (node.state === "down" && (node.isConclusive || node.symptom === "foreign"))
+function placeOfUnhealthy(
+  node: NodeRecord,
+  { cluster, primary, hasReplicas }: RotationInputs,
+): Placement | null {
+  const { rule } = node.rotation;
+  const held = heldStateOf(node);
+  if (rule === "new" || held === "unknown") return { place: "out", rule: "new" };
+  const isConclusive = node.state === "unknown" ? rule === "certain" : node.isConclusive;
+  if (held === "down" && (isConclusive || node.symptom === "foreign"))
     return { place: "out", rule: "certain" };
-  if (node.symptom === "silent" && node.addr === inputs.primary?.addr) return { place: "in", rule: "state" };
+  if (node.symptom === "silent" && node.addr === primary?.addr) return { place: "in", rule: "state" };
   if ((hasReplicas && isPrimary(node)) || isDownWithoutRole(node, cluster))
     return { place: "out", rule: "state" };
-  // When most of a cluster seems down, the observers are more likely at fault.
-  if (isInPanic) return { place: "in", rule: "panic" };
-  // The budget protects only nodes that have traffic. A node whose override just ended has none.
-  if (place === "out" || rule === "overlay") return { place: "out", rule: "state" };
-  const refusal = takeBudget(node);
-  return refusal === null ? { place: "out", rule: "state" } : { place: "in", rule: refusal };
+  return null;
 }
 
 function isPrimary({ role }: NodeRecord): boolean {
   return role === "primary";
-}
-
-function isFailing({ state }: NodeRecord): boolean {
-  return state === "down" || state === "degraded";
-}
-
-function worstFirst(a: NodeRecord, b: NodeRecord): number {
-  const rank = ({ state }: NodeRecord): number => (state === "down" ? 0 : 1);
-  return rank(a) - rank(b) || compareText(a.addr, b.addr);
 }

@@ -386,11 +386,14 @@ function clusterHealth(
   const hasPrimary = hasRoleCheck(clusterConfig(state, name))
     ? soleClaimant(state, name) !== undefined
     : all.some(takesWrites);
+  const counted = allows(state, "rankedRotation")
+    ? all
+    : all.filter(({ rotation }) => rotation.rule !== "damping");
   return {
     name,
     nodes: nodes.length,
     lost: lost.length,
-    ...(allows(state, "healthyCounts") ? { healthy: nodeCounts(all).healthy } : {}),
+    ...(allows(state, "healthyCounts") ? { healthy: nodeCounts(counted).healthy } : {}),
     examples: lost.slice(0, MAX_EXAMPLES).map((node) => ({
       addr: node.addr,
       state: heldStateOf(node),

@@ -101,7 +101,7 @@ export function heldProblems(nodes: readonly NodeRecord[], context: ControlConte
 
 function heldHint([{ cluster, addr, rotation }, ...others]: readonly [NodeRecord, ...NodeRecord[]]): string {
   if (rotation.place !== "in")
-    return `Wait for the end of flap damping. For the failures that caused it: duckctl explain ${cluster} ${addr}`;
+    return `Wait, or end flap damping now: duckctl nodes enable ${cluster} ${addr}. For the failures that caused it: duckctl explain ${cluster} ${addr}`;
   const which = others.length === 0 ? addr : "ADDR";
   return `Repair the failing nodes, or take a node out of rotation yourself: duckctl nodes disable ${cluster} ${which}`;
 }

@@ -1,11 +1,42 @@
-/**
- * The removal budget limits how many nodes leave rotation on inconclusive evidence, and how fast. A fault in the
- * observers or the network looks like many failing nodes. Conclusive failures are exempt. Usage is derived from the
- * node records, so all coordinators, including a new leader, count the same.
- */
+/** The rotation rules below feature level 23. Old log entries must replay as they did, so these never change. */
 import { groupBy } from "../../../common/group-by.js";
+import type { Placement } from "../../../common/model/node.js";
+import { compareText } from "../../../common/text/compare-text.js";
 import type { NodeRecord, StateView } from "../model.js";
 import { heldStateOf } from "../state.js";
+import { isSuppressed } from "./damping.js";
+import { allowedRemovals } from "./ranking.js";
+import type { RankingInputs } from "./ranking.js";
+
+type LegacyInputs = RankingInputs & {
+  readonly state: Pick<StateView, "nodes">;
+  /** The nodes that the removal budget protects. */
+  readonly counted: readonly NodeRecord[];
+  /** The primary that is exempt from flap damping. */
+  readonly undamped: string | undefined;
+};
+
+/** Like `chooseRotation`, for nodes whose state is known. */
+export function legacyRotation(
+  nodes: readonly NodeRecord[],
+  { state, counted, undamped, policy, isInPanic, atMs }: LegacyInputs,
+): ReadonlyMap<NodeRecord, Placement> {
+  const budget = new RemovalBudget(state, counted, policy.removalBudget, atMs);
+  const place = (node: NodeRecord): Placement => {
+    if (node.state === "healthy")
+      return node.addr !== undamped && policy.isDampingEnabled && !isInPanic && isSuppressed(node, atMs)
+        ? { place: "out", rule: "damping" }
+        : { place: "in", rule: "state" };
+    if (isInPanic) return { place: "in", rule: "panic" };
+    const hasTraffic = node.rotation.place !== "out" && node.rotation.rule !== "overlay";
+    const refusal = hasTraffic ? budget.take(node) : null;
+    return refusal === null ? { place: "out", rule: "state" } : { place: "in", rule: refusal };
+  };
+  const downFirst = nodes.toSorted(
+    (a, b) => Number(b.state === "down") - Number(a.state === "down") || compareText(a.addr, b.addr),
+  );
+  return new Map(downFirst.map((node) => [node, place(node)]));
+}
 
 /** The rate limit: on average, one removal per this interval. */
 const PACE_MS = 2_000;
@@ -13,7 +44,7 @@ const PACE_MS = 2_000;
 const BURST_SHARE = 0.1;
 const BAD_ZONE_SLOWDOWN = 10;
 
-export class RemovalBudget {
+class RemovalBudget {
   readonly #state: Pick<StateView, "nodes">;
   readonly #allowed: number;
   readonly #burst: number;
@@ -46,10 +77,6 @@ export class RemovalBudget {
     used.recentInBadZone++;
     return null;
   }
-}
-
-export function allowedRemovals(size: number, share: number): number {
-  return Math.max(1, Math.floor(size * share));
 }
 
 /** Whether the node is out of rotation on inconclusive evidence, or because of flap damping. */
