@@ -32,3 +32,8 @@ export function describeCounts({ nodes, healthy, setAside }: NodeCounts, cluster
   const count = healthy === nodes ? `All ${nodes}` : `${healthy} of ${nodes}`;
   return `${count} nodes${of} ${healthy === 1 ? "is" : "are"} healthy${aside}`;
 }
+
+/** Like `countNodes`, for nodes as the API lists them. */
+export function countListedNodes(all: readonly Record<"state" | "overlay", string>[]): NodeCounts {
+  return countNodes(all.map(({ state, overlay }) => ({ state, isSetAside: overlay !== "" })));
+}

@@ -1,5 +1,5 @@
 import { formatCause } from "../../../common/display/cause-text.js";
-import { describeCounts, countNodes } from "../../../common/display/node-counts.js";
+import { describeCounts, countListedNodes } from "../../../common/display/node-counts.js";
 import { readsText, roleRoutingText } from "../../../common/display/role-text.js";
 import { ExplainClusterResponseSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { ExplainClusterResponse, Node } from "../../../proto/gen/clusterduck/v1/control_pb.js";
@@ -26,9 +26,7 @@ function formatExplanation(
   const nodeLines = (isActive: boolean) =>
     nodes.filter(({ active }) => active === isActive).map((node) => nodeLine(node, io));
   const proxyLines = balancers.flatMap((balancer) => balancerLines(balancer, io));
-  const counts = countNodes(
-    nodes.map(({ state, overlay }) => ({ state: stateName(state), isSetAside: overlay !== "" })),
-  );
+  const counts = countListedNodes(nodes.map((node) => ({ ...node, state: stateName(node.state) })));
   const section = (title: string, lines: readonly string[], emptyText = "none"): readonly string[] => [
     "",
     paint(title, "bold", io),
