@@ -14,6 +14,7 @@ import { privilegeLinesOf, withPrivileges } from "./privileges.js";
 import { haproxyProcesses, findNewestWorker } from "./processes.js";
 import { createProxyLink } from "./proxy-link.js";
 import { RejectedServers, uncommentRejected } from "./rejected-servers.js";
+import { withoutStaleCopies } from "./skipped-servers.js";
 import { withoutStatsSocket, withStatsSocket } from "./stats-socket.js";
 import { queryTraffic } from "./traffic.js";
 import { createUnreachableCheck } from "./unreachable-servers.js";
@@ -49,7 +50,8 @@ export function haproxyDriver({ target, clock }: Pick<ApplierOptions, "target" |
     beginUpdate: (isForced) => rejected.forgetIfExpired(isForced),
     omissions: { describe: () => rejected.omitted, isRetryDue: (onDisk) => rejected.isRetryDue(onDisk) },
     warnings: () => rejected.warnings,
-    withServers: (lastGood, wanted) => replaceServerLines(lastGood, wanted, BACKEND),
+    withServers: (lastGood, wanted) =>
+      replaceServerLines(withoutStaleCopies(lastGood, wanted), wanted, BACKEND),
     validate: async (temporaryPath, signal) =>
       validateHaproxyConfig({
         ...target,

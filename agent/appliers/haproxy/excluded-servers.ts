@@ -1,3 +1,4 @@
+import { isCheckedBackend } from "../../../common/model/checked-backend.js";
 import { readOrEmpty } from "../../../common/system/read-or-empty.js";
 import { commaList } from "../../../common/text/name-list.js";
 import type { RuntimeChannel } from "./cli.js";
@@ -22,7 +23,11 @@ export async function excludedServers(channel: RuntimeChannel, path: string): Pr
   if (rows.length === 0) return [];
   const text = await readOrEmpty(path);
   const { servers } = parseHaproxyConfig(text, /^[ \t]*#<servers/m.test(text) ? "markers" : "all");
-  const inRotation = new Set(servers.filter((each) => !each.isDisabled && each.weight !== 0).map(serverKey));
+  const inRotation = new Set(
+    servers
+      .filter((each) => !each.isDisabled && each.weight !== 0 && !isCheckedBackend(each.backend))
+      .map(serverKey),
+  );
   return CAUSES.flatMap(([state, cause]) => {
     const names = rows
       .filter(({ status = "", lastchg }) => status.startsWith(state) && Number(lastchg) >= GRACE_SEC)

@@ -17,12 +17,14 @@ import { disableRemoved, planRemovals, planRuntime } from "./runtime-commands.js
 import type { RuntimePlan } from "./runtime-commands.js";
 import { queryWorker } from "./runtime-state.js";
 import type { RunningProxy } from "./runtime-state.js";
+import { SkippedServers } from "./skipped-servers.js";
 
 export function createProxyLink(target: ProxyTargetConfig): ProxyLink {
   const { statsSocket, reload } = target;
   const channel = runtimeChannelOf(target);
   if (channel === null) return linkWithoutSocket(reload);
   const fallback = statsSocket !== null && reload.kind === "master" ? masterChannel(reload.socket) : null;
+  const skipped = new SkippedServers();
 
   const send = async (commands: readonly string[]): Promise<string> =>
     (await withFallback(channel, fallback, (each) => each.run(commands))).result;
@@ -35,6 +37,8 @@ export function createProxyLink(target: ProxyTargetConfig): ProxyLink {
     const { result: running, note } = await withFallback(channel, fallback, (each) =>
       queryWorker(each, backends),
     );
+    const stillSkipped = wanted.length === 0 ? [] : skipped.observe(running);
+    if (stillSkipped.length > 0) await send(stillSkipped);
     await linkIntoChroot(running.worker, wanted);
     return { running, note, ...planRuntime(wanted, running) };
   };

@@ -142,9 +142,10 @@ export class RejectedServers {
   }
 
   #current(): readonly Rejection[] {
-    return [...this.#reasons].flatMap(([line, rejection]) =>
-      this.#renderedServers.has(line) ? rejection : [],
-    );
+    const current = [...this.#reasons].filter(([line]) => this.#renderedServers.has(line));
+    // A server is rejected again in the checked copy of its backend, where only the line number differs.
+    const byServer = current.map(([, each]) => [each.message.split(" because ")[0], each] as const);
+    return [...new Map(byServer).values()];
   }
 
   #isExpired(): boolean {

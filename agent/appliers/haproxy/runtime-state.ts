@@ -16,6 +16,8 @@ export type RunningServer = {
   readonly isDraining: boolean;
   /** The server has an agent check. HAProxy keeps the agent's last response until it gets another. */
   readonly hasAgent: boolean;
+  /** HAProxy runs its own health check on the server. */
+  readonly isChecked?: true;
   /** Marked down by a health check or agent check. Also true during maintenance. */
   readonly isDown: boolean;
   readonly weight: number;
@@ -90,11 +92,11 @@ export function parseStaleAgentDown(text: string): readonly string[] {
 /** Forced maintenance (by command, or by `disabled` at the start). Source: management manual, "show servers state". */
 const FORCED_MAINTENANCE = 0x01;
 const FORCED_DRAIN = 0x08;
-const AGENT_ENABLED = 0x04;
+const CHECK_ENABLED = 0x04;
 
 const COLUMNS = [
   ...["be_name", "srv_name", "srv_addr", "srv_port", "srv_admin_state", "srv_op_state"],
-  ...["srv_agent_state", "srv_uweight", "srv_iweight"],
+  ...["srv_agent_state", "srv_uweight", "srv_iweight", "srv_check_state"],
 ];
 
 /** Parses the table of `show servers state`, finding the columns by their header names. */
@@ -108,8 +110,18 @@ export function parseServersState(text: string): ReadonlyMap<string, RunningServ
     }
     if (!/^\d+ \S+ \d+ \S+ /.test(line)) continue;
     const cells = line.split(" ");
-    const [backend = "", name = "", host = "", port, admin, operationalState, agent, weight, initialWeight] =
-      indexes.map((index) => cells[index]);
+    const [
+      backend = "",
+      name = "",
+      host = "",
+      port,
+      admin,
+      operationalState,
+      agent,
+      weight,
+      initialWeight,
+      check,
+    ] = indexes.map((index) => cells[index]);
     const server = {
       backend,
       name,
@@ -118,7 +130,8 @@ export function parseServersState(text: string): ReadonlyMap<string, RunningServ
       isDisabled: (Number(admin) & FORCED_MAINTENANCE) !== 0,
       isDraining: (Number(admin) & FORCED_DRAIN) !== 0,
       isDown: operationalState === "0",
-      hasAgent: (Number(agent) & AGENT_ENABLED) !== 0,
+      hasAgent: (Number(agent) & CHECK_ENABLED) !== 0,
+      ...((Number(check) & CHECK_ENABLED) !== 0 && { isChecked: true as const }),
       weight: Number(weight),
       initialWeight: Number(initialWeight),
     };

@@ -1,5 +1,6 @@
 import type { RuntimeChannel } from "./cli.js";
 import type { Clock } from "../../../common/async/clock.js";
+import { originalBackendOf } from "../../../common/model/checked-backend.js";
 import { groupBy } from "../../../common/group-by.js";
 import { throttleByCost } from "../file/health/health.js";
 import { parseStats } from "./stats.js";
@@ -23,11 +24,16 @@ export function createUnreachableCheck(
   channel: RuntimeChannel,
   clock: Pick<Clock, "monotonicMs">,
 ): () => Promise<readonly string[]> {
-  const markedDown = throttleByCost(clock, async () =>
-    parseStats(await channel.run([`show stat -1 ${SERVERS} -1`]))
-      .filter(isMarkedDown)
-      .map(nameOf),
-  );
+  let down = new Set<string>();
+  const markedDown = throttleByCost(clock, async () => {
+    const lines = parseStats(await channel.run([`show stat -1 ${SERVERS} -1`])).filter(isMarkedDown);
+    // A reload restarts `lastchg`.
+    const lasting = lines.filter(
+      (line) => Number(line["lastchg"]) >= DISAGREEMENT_SEC || down.has(nameOf(line)),
+    );
+    down = new Set(lasting.map(nameOf));
+    return down;
+  });
   /** By backend. Null before the first query, whose counters may be of any age. */
   let lastFailures: ReadonlyMap<string, number> | null = null;
   /** The last counters that were read of each backend's servers. */
@@ -62,7 +68,8 @@ export function createUnreachableCheck(
     for (const backend of before.keys()) if (!failures.has(backend)) before.delete(backend);
     lastFailures = failures;
     failedAtMs = unreachable;
-    return [...new Set([...unreachable.keys(), ...(await markedDown())])].sort();
+    const servers = [...unreachable.keys(), ...(await markedDown())];
+    return [...new Set(servers.map((server) => server.replace(/^[^/]*/, originalBackendOf)))].sort();
   };
 }
 
@@ -70,8 +77,8 @@ export function createUnreachableCheck(
 const DISAGREEMENT_SEC = 10;
 
 /** Whether HAProxy's own health check keeps a server down that clusterduck has in rotation. */
-function isMarkedDown({ status = "", lastchg }: Readonly<Record<string, string>>): boolean {
-  return /^DOWN(?! \(agent)/.test(status) && Number(lastchg) >= DISAGREEMENT_SEC;
+function isMarkedDown({ status = "" }: Readonly<Record<string, string>>): boolean {
+  return /^DOWN(?! \(agent)/.test(status);
 }
 
 function nameOf(line: Readonly<Record<string, string>>): string {

@@ -1,4 +1,6 @@
 import type { BalancerConfig } from "../../../common/config/schema/balancers/balancer.js";
+import { DEFAULT_SLOW_START_MS } from "../../../common/config/defaults.js";
+import { memoizeByObject } from "../../../common/memoize.js";
 import { assertNever } from "../../../common/errors.js";
 import type { RenderedFile } from "../../../agent/appliers/applier.js";
 import { withAlpn } from "../../../common/config/proxies/alpn.js";
@@ -22,6 +24,8 @@ import {
   globalSection,
   withHeaderRules,
 } from "./sections.js";
+import { checkedCopyOf, optionsOfCopy } from "./checked-copy.js";
+import type { CheckedCopy } from "./checked-copy.js";
 import { inheritedOf } from "./inheritance.js";
 import { routedSections, stripRules } from "./routes.js";
 import { haproxyServerLine } from "./server-line.js";
@@ -55,12 +59,25 @@ type Block = {
   readonly lines: readonly string[];
 };
 
-function serverLines(view: BalancerView, cluster: ClusterSlice, notes: RenderNotes): readonly string[] {
+function serverLines(
+  view: BalancerView,
+  cluster: ClusterSlice,
+  notes: RenderNotes,
+  probe?: CheckedCopy["probe"],
+): readonly string[] {
   const { balancer, hasLegacySettings = false, hasLegacyAttributes } = view;
   const { name, checkedTls, patienceMs } = cluster;
   const protocol = protocolOf(balancer, cluster.type);
   const inherited = inheritedOf(view).filter(([keyword]) => keyword === "default-server");
-  const variant = { protocol, checkedTls, hasLegacySettings, hasLegacyAttributes, patienceMs, inherited };
+  const variant = {
+    protocol,
+    checkedTls,
+    hasLegacySettings,
+    hasLegacyAttributes,
+    patienceMs,
+    inherited,
+    probe,
+  };
   const context = { cluster: name, balancer, ...variant };
   return renderNodes(
     cluster,
@@ -96,7 +113,10 @@ function assemble(view: BalancerView, blocks: readonly Block[]): readonly [Rende
         ...defaultsSection(balancer),
         ...blocks.flatMap((block) => frontend(view, block)),
         ...routed.flatMap((each, index) => routedSections(each, index, routedNamesOf(view, each.name), view)),
-        ...blocks.flatMap((block) => backend(view, block, stripRules(routed, block.cluster.name))),
+        ...blocks.flatMap((block) => {
+          const rules = stripRules(routed, block.cluster.name);
+          return [...backend(view, block, rules), ...checkedBackend(view, block, rules)];
+        }),
       ]);
     default:
       return assertNever(balancer.mode);
@@ -134,6 +154,38 @@ function backend(
     "",
   ];
 }
+
+function checkedBackend(view: BalancerView, block: Block, routeRules: readonly string[]): readonly string[] {
+  const { cluster } = block;
+  const copy = checkedCopyOf(view, cluster);
+  if (copy === null) return [];
+  const balancer = withoutDefaultSlowStart(view.balancer);
+  // The original backend has reported the same notes.
+  const lines = serverLines(
+    { ...view, balancer },
+    cluster,
+    { routable: new Set(), warnings: [] },
+    copy.probe,
+  );
+  const backendOptions = [...optionsOfCopy(balancer.backendOptions, cluster.name), ...copy.lines];
+  return [
+    `# Gets the traffic of "${cluster.name}" while some of its servers, but not all, fail HAProxy's own check.`,
+    ...backend(
+      { ...view, balancer: { ...balancer, backendOptions } },
+      { ...block, cluster: { ...cluster, name: copy.name }, lines },
+      routeRules,
+    ),
+  ];
+}
+
+/**
+ * A server that was skipped for being busy must return with its full weight, or the overload would spread to the others.
+ * Memoized, because server lines are cached by the identity of the settings.
+ */
+const withoutDefaultSlowStart = memoizeByObject((balancer: BalancerConfig): BalancerConfig => ({
+  ...balancer,
+  ...(balancer.slowStartMs === DEFAULT_SLOW_START_MS && { slowStartMs: 0 }),
+}));
 
 const SECTION = /^\s*(?:frontend|backend|listen|defaults|log-forward)\s+([\w.:-]+)/;
 

@@ -5,6 +5,7 @@ import { isTlsBind } from "../../../common/config/proxies/route-table.js";
 import type { RouteRow, RoutedFrontend } from "../../../common/config/proxies/route-table.js";
 import type { BalancerView } from "../balancer-view.js";
 import { regexLiteral } from "../text.js";
+import { copyRules } from "./checked-copy.js";
 import { inheritedOf } from "./inheritance.js";
 import { frontendSection, withHeaderRules, withRulesFirst } from "./sections.js";
 
@@ -46,10 +47,10 @@ export function routedSections(
       bind: bind.map((text) => (isTlsBind(text) ? text + others.join("") : text)),
       options: [
         ...withRulesFirst(withHeaderRules({ bind, options }, balancer), choosesFirst ? choice : []),
-        ...rows.map(
-          (row, at) =>
-            `use_backend ${row.cluster} if ${choosesFirst ? tookRoute(index, at) : conditionOf(row)}`,
-        ),
+        ...rows.flatMap((row, at) => {
+          const condition = choosesFirst ? tookRoute(index, at) : conditionOf(row);
+          return [...copyRules(view, row.cluster, condition), `use_backend ${row.cluster} if ${condition}`];
+        }),
       ],
     }),
     // A rule in the frontend would also refuse the requests that the user's own `use_backend` lines match.

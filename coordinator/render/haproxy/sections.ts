@@ -6,6 +6,7 @@ import { isTlsBind } from "../../../common/config/proxies/route-table.js";
 import { haproxyQuote } from "../../../common/text/haproxy-quote.js";
 import { GENERATION_VARIABLE } from "../../../common/model/generation.js";
 import type { ClusterSlice, BalancerView } from "../balancer-view.js";
+import { copyRules } from "./checked-copy.js";
 import { inheritedOf, unlessInherited } from "./inheritance.js";
 
 /** The sections of an HAProxy file that do not depend on nodes, as lines without newlines. */
@@ -73,7 +74,7 @@ export function frontendSection(
     `  mode ${isTcp ? "tcp" : "http"}`,
     ...indented(unlessInherited(inheritedOf(view), defaults)),
     ...frontend.bind.map((bind) => `  bind ${bind}`),
-    ...indented(frontend.options),
+    ...indented([...frontend.options, ...copyRules(view, cluster)]),
     ...(cluster === null ? [] : [`  default_backend ${cluster}`]),
     "",
   ];

@@ -11,6 +11,8 @@ import { userLinesOf, type NodeSlice } from "../balancer-view.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { nodeTlsOf, type CheckedTls, type NodeTls } from "../node-tls.js";
 import { SERVER_PARAMETERS, formatParameter } from "./attributes.js";
+import { checkParameters } from "./check-parameters.js";
+import { isExempt, type CheckedCopy } from "./checked-copy.js";
 import { isValidProxyName } from "../text.js";
 
 /** HAProxy's largest weight. Weight 0 drains a server. */
@@ -42,6 +44,8 @@ export type ServerLineContext = {
   readonly patienceMs?: number | undefined;
   /** The user's `default-server` lines. */
   readonly inherited: readonly Directive[];
+  /** Set for a server in the checked copy of a backend. */
+  readonly probe?: CheckedCopy["probe"] | undefined;
 };
 
 /**
@@ -118,6 +122,13 @@ function parametersOf(
     if (value !== undefined && SERVER_PARAMETERS.has(name)) values.set(name, value);
   }
   if (context.balancer.isCheckedByProxy) setDefault(values, "check", true);
+  if (context.probe !== undefined && !isExempt(node)) {
+    // HAProxy refuses `check` beside `track`, which is only a label here.
+    values.delete("track");
+    values.set("check", true);
+    for (const [name, value] of Object.entries(checkParameters(context.probe, node, address, context)))
+      if (serverDefaultOf(context.inherited, name) === undefined) setDefault(values, name, value);
+  }
   if (!context.hasLegacySettings && values.has("ssl")) addTlsParameters(values, address, context);
   addDefaults(values, target, context);
   // HAProxy does not support IPv6 zones, but it can bind to an interface.

@@ -178,6 +178,7 @@ function missingPartner(line: Line): string | null {
   const inherited = directivesIn("defaults", "backend");
   const isChecked =
     balancer.isCheckedByProxy ||
+    (!balancer.isProxyCheckOff && clusters.some(({ checks }) => checks.length > 0)) ||
     serverDefaultOf(inherited, "check")?.[0] === "check" ||
     clusters.some(({ nodes }) => nodes.some(({ attributes }) => "check" in attributes));
   if (CHECK_ONLY.test(setting) && !isChecked)
