@@ -48,6 +48,8 @@ type RaftRunnerOptions = RaftParts & {
 
 /** The leader of a single-member tier sends no heartbeats, so its ticks are this many times longer to save CPU. */
 const SINGLE_MEMBER_TICK_FACTOR = 10;
+/** The commit index is stored with the next entry, or by itself once nothing has been committed for this long. */
+const PERSIST_COMMIT_AFTER_MS = 250;
 
 /**
  * The event loop that drives the Raft core. Each input (message, tick, proposal, completed write) is followed by an
@@ -66,6 +68,7 @@ export class RaftRunner implements TransportHandler {
   readonly #abort = new AbortController();
   #isScheduled = false;
   #isStopped = false;
+  #deliveredAtMs = 0;
   #writing: Promise<void> | null = null;
   #transportMembership: Membership = NO_MEMBERS;
   #loggedLeaderId: string | null = null;
@@ -196,6 +199,9 @@ export class RaftRunner implements TransportHandler {
     this.time.tick();
     this.#runOrFail(() => {
       for (let tick = 0; tick < count; tick++) core.tick();
+      const isQuiet = this.time.nowMs() - this.#deliveredAtMs >= PERSIST_COMMIT_AFTER_MS;
+      // A single member commits its whole log again when it starts.
+      if (isQuiet && core.membership.length > 1) core.persistCommit();
       proposals.tick(this.time.nowMs());
       reads.tick(this.time.nowMs());
     });
@@ -234,6 +240,7 @@ export class RaftRunner implements TransportHandler {
     const last = ready.committed.at(-1);
     if (last !== undefined) {
       core.applied(last.index);
+      this.#deliveredAtMs = this.time.nowMs();
       this.#options.onDelivered(last.index);
     }
     for (const outcome of ready.reads) reads.onOutcome(outcome);

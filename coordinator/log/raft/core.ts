@@ -136,6 +136,11 @@ export class RaftCore {
     };
   }
 
+  /** Writes the commit index even without new entries, so that a restart without a leader finds all committed ones. */
+  persistCommit(): void {
+    this.#self.durability.requireCommit(this.#self.hardState.commit);
+  }
+
   /** Reports that the write is durable. */
   persisted(writeId: number): void {
     this.#self.durability.finishWrite(writeId);

@@ -31,6 +31,7 @@ export class Durability {
   #hardState: HardState;
   #inFlight: InFlightWrite | null = null;
   #lastWriteId = 0;
+  #requiredCommit = 0;
 
   constructor(last: number, hardState: HardState) {
     this.#persistedIndex = last;
@@ -58,6 +59,11 @@ export class Durability {
 
   tick(): void {
     if (this.#inFlight !== null) this.#inFlight.ageTicks++;
+  }
+
+  /** Causes a write, unless the durable commit index has reached `index`. */
+  requireCommit(index: number): void {
+    this.#requiredCommit = index;
   }
 
   /** Records that the entries after `index` were overwritten or dropped. */
@@ -112,12 +118,13 @@ export class Durability {
     this.#inFlight = null;
   }
 
-  /** A new commit index alone does not justify an fsync: the leader resends it after a restart. */
+  /** A new commit index alone is written only on request: Raft does not need it, and it would double the fsyncs. */
   #isDirty(log: LogView, hardState: HardState): boolean {
     return (
       this.#snapshot !== null ||
       this.#truncateAfter !== null ||
       log.last.index > this.#submittedIndex ||
+      this.#requiredCommit > this.#hardState.commit ||
       hardState.term !== this.#hardState.term ||
       hardState.vote !== this.#hardState.vote
     );
