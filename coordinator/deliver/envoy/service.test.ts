@@ -144,7 +144,7 @@ function startOnLeader(t: TestContext) {
     logger: silentLogger,
     log: {
       leadership: () => ({ leaderId: "c1", term: 1, isLeader: true }),
-      onLeadership: () => () => undefined,
+      status: () => ({ commitIndex: 0 }),
     },
   });
   t.after(() => envoys.close());

@@ -17,7 +17,6 @@ import type {
   DeltaDiscoveryResponseSchema,
   DiscoveryRequest,
   DiscoveryResponseSchema,
-  Node,
 } from "../../../proto/gen/envoy/service/discovery/v3/ads_pb.js";
 import type { ReplicatedLog } from "../../log/replicated-log.js";
 import type { Replica } from "../../replica/replica.js";
@@ -29,6 +28,8 @@ import { committedStatus } from "../sync-status.js";
 import type { ProxySyncStatus } from "../sync-status.js";
 import { DeliveryRecorder } from "../recorder.js";
 import { AbsenceTracker, ENVOY_ABSENT_MS } from "./absence-tracker.js";
+import { isColdStart, LeaderSearches, storedSnapshot } from "./cold-start.js";
+import type { XdsRequest } from "./cold-start.js";
 import { loadEncoder } from "./encode.js";
 import type { XdsEncoder } from "./encode.js";
 import { assertValidEnvoyNode } from "./node-name.js";
@@ -40,15 +41,13 @@ import type { XdsResponse, XdsVariant, SubscriptionRequest } from "./subscriptio
 
 export type EnvoyServiceOptions = {
   readonly replica: Replica;
-  readonly log: Pick<ReplicatedLog, "leadership" | "onLeadership">;
+  readonly log: Pick<ReplicatedLog, "leadership"> & { readonly status: () => { readonly commitIndex: number } };
   readonly clock: Clock;
   readonly logger: Logger;
 };
 
-/** An election takes a second or two. After longer without a leader, this coordinator's state may be stale. */
-const LEADERLESS_MS = 3_000;
 /** How long a connecting Envoy waits for this coordinator to catch up with the log. */
-const CATCH_UP_MS = 5_000;
+const CATCH_UP_MS = 2_000;
 const PRESENCE_CHECK_MS = 1_000;
 /** The limit of Envoys per load balancer, including those that disconnected within the last hour. */
 const ENVOYS_MAX = 5_000;
@@ -79,7 +78,10 @@ type DesiredConfig = {
   snapshots: readonly XdsSnapshot[];
 };
 
-/** Envoy's aggregated discovery service (ADS). Any coordinator that is not stale can serve any Envoy. */
+/**
+ * Envoy's aggregated discovery service (ADS). Any coordinator that is not stale can serve any Envoy. One that may be stale
+ * serves only Envoys without a configuration. No log positions are compared, so Envoys follow a restored backup too.
+ */
 export class EnvoyService {
   readonly services: readonly BoundService[];
   readonly #options: EnvoyServiceOptions;
@@ -88,22 +90,26 @@ export class EnvoyService {
   readonly #streams = new Set<EnvoyStream>();
   readonly #recorder: DeliveryRecorder;
   readonly #refusals: RefusalLog;
-  readonly #unsubscribe: () => void;
+  /** The streams that were opened without a read barrier. */
+  readonly #unconfirmed = new WeakSet<EnvoyStream>();
+  readonly #searches = new LeaderSearches();
   readonly #absences = new AbsenceTracker();
   /** The Envoys connected to other coordinators. Null unless all coordinators have reported. */
   #remoteEnvoys: () => readonly string[] | null = () => [];
   readonly #cancelPresenceCheck: () => void;
-  #cancelLeaderless: () => void = () => undefined;
+  #previousCheck = { hasLeader: true, commitIndex: 0 };
 
   constructor(options: EnvoyServiceOptions) {
-    const { replica, log, logger } = options;
+    const { replica, logger } = options;
     this.#options = options;
     // Each coordinator commits the results of its own streams, even as a follower.
     this.#recorder = new DeliveryRecorder({ replica, logger, mayRecord: () => true });
     this.#refusals = new RefusalLog(logger);
-    this.#unsubscribe = log.onLeadership(({ leaderId }) => this.#onLeaderChanged(leaderId));
     this.#loadReports = new EnvoyLoadReports(options);
-    this.#cancelPresenceCheck = repeatEvery(options.clock, PRESENCE_CHECK_MS, () => this.#checkPresence());
+    this.#cancelPresenceCheck = repeatEvery(options.clock, PRESENCE_CHECK_MS, () => {
+this.#endStaleStreams();
+this.#checkPresence();
+});
     const discovery = bindService(
       AggregatedDiscoveryService,
       {
@@ -175,14 +181,12 @@ export class EnvoyService {
   }
 
   async close(): Promise<void> {
-    this.#unsubscribe();
-    this.#cancelLeaderless();
     this.#cancelPresenceCheck();
-    this.#endAll(new ClusterduckError("STOPPING", "This coordinator is stopping"));
+    for (const stream of this.#streams) stream.end(new ClusterduckError("STOPPING", "This coordinator is stopping"));
     await this.#recorder.close();
   }
 
-  async *#serve<Request extends { readonly node?: Node | undefined; readonly typeUrl: string }, Response>(
+  async *#serve<Request extends XdsRequest, Response>(
     variant: XdsVariant,
     requests: AsyncIterable<Request>,
     context: CallContext,
@@ -192,7 +196,7 @@ export class EnvoyService {
     const iterator = requests[Symbol.asyncIterator]();
     const first = await iterator.next();
     if (first.done === true) return;
-    const stream = await this.#open(variant, first.value.node, context);
+    const stream = await this.#open(variant, first.value, context);
     const encode = await loadEncoder();
     const onAbort = (): void => stream.end(null);
     context.signal.addEventListener("abort", onAbort, { once: true });
@@ -227,10 +231,13 @@ export class EnvoyService {
   }
 
   /** @throws ClusterduckError If the Envoy is not authorized or should use another coordinator. */
-  async #open(variant: XdsVariant, node: Node | undefined, context: CallContext): Promise<EnvoyStream> {
-    const { clock, logger } = this.#options;
+  async #open(variant: XdsVariant, first: XdsRequest, context: CallContext): Promise<EnvoyStream> {
+    const { clock, logger, replica } = this.#options;
+    const { node } = first;
     const { id = "", cluster = "" } = node ?? {};
     const isClient = node?.userAgentName.startsWith("gRPC") === true;
+    const isCold = isColdStart(first, isClient);
+    let isCurrent: boolean;
     try {
       assertValidEnvoyNode(id, cluster);
       const { identity } = context;
@@ -241,10 +248,11 @@ export class EnvoyService {
           { hint: `duckctl tls issue balancer ${cluster}` },
         );
       }
-      await this.#catchUp();
-      const balancers = this.#options.replica.state.config.value.balancers;
+      isCurrent = await this.#catchUp();
+      if (!isCurrent && !(isCold && this.#searches.hasFailed(`${cluster}@${id}`, clock.monotonicMs()))) throw staleError();
+      const balancers = replica.state.config.value.balancers;
       if (!Object.hasOwn(balancers, cluster) || balancers[cluster]?.deliver !== "ads")
-        throw unknownBalancer(cluster);
+        throw isCurrent ? unknownBalancer(cluster) : staleError();
       if (!isClient) this.#assertBelowLimit(cluster, id);
     } catch (thrown) {
       // Rate-limited, because a refused Envoy retries twice a second indefinitely.
@@ -261,29 +269,33 @@ export class EnvoyService {
       balancer: cluster,
       proxy: id,
       isClient,
+      isCold,
       variant,
       clock,
       onSettled: (status) => {
-        this.#onSettled(stream, status, isFirst);
+        if (isCurrent) this.#onSettled(stream, status, isFirst);
         isFirst = false;
       },
     });
     this.#streams.add(stream);
+    if (!isCurrent) this.#unconfirmed.add(stream);
     logger.info("envoy.connected", { balancer: cluster, proxy: id, from: context.caller });
     const wanted = this.#desired.get(cluster);
     if (wanted !== undefined) pushSnapshot(stream, wanted);
+    else if (isCold && (!isCurrent || replica.state.deliveries.has(`${cluster}@${id}`))) {
+      // Delivery waits for a leader and for the first check results, but this Envoy's clients are already failing.
+      const snapshot = storedSnapshot(replica.state, cluster, id);
+      if (snapshot !== null) stream.setSnapshot(snapshot);
+    }
     return stream;
   }
 
-  /**
-   * Waits for a read barrier, so that this coordinator never serves older state than another one already has.
-   * @throws ClusterduckError UNREACHABLE if no leader confirms it in time.
-   */
-  async #catchUp(): Promise<void> {
+  /** Whether a read barrier confirms in time that no other coordinator has served newer state. */
+  async #catchUp(): Promise<boolean> {
     const { replica, log, clock } = this.#options;
-    if (log.leadership().leaderId === null) throw noLeaderError();
-    const caughtUp = replica.readBarrier().then(() => true);
-    if (!(await raceDeadline(clock, CATCH_UP_MS, caughtUp, false))) throw noLeaderError();
+    if (log.leadership().leaderId === null) return false;
+    const caughtUp = replica.readBarrier().then(() => true, () => false);
+    return raceDeadline(clock, CATCH_UP_MS, caughtUp, false);
   }
 
   /** Any holder of the certificate can choose new node IDs, and each is stored for an hour, so limit their number. */
@@ -324,6 +336,7 @@ export class EnvoyService {
     const { clock, log, logger, replica } = this.#options;
     const { deliveries } = replica.state;
     for (const stream of this.#streams) {
+      if (this.#unconfirmed.has(stream)) continue;
       const status = stream.status();
       const isLost = deliveries.get(`${stream.balancer}@${stream.proxy}`)?.error === NOT_CONNECTED;
       // The Envoy reconnected just as the leader recorded it as disconnected.
@@ -344,14 +357,19 @@ export class EnvoyService {
     }
   }
 
-  #onLeaderChanged(leaderId: string | null): void {
-    this.#cancelLeaderless();
-    if (leaderId === null)
-      this.#cancelLeaderless = this.#options.clock.after(LEADERLESS_MS, () => this.#endAll(noLeaderError()));
-  }
-
-  #endAll(reason: ClusterduckError): void {
-    for (const stream of this.#streams) stream.end(reason);
+  /** Sends Envoys to other coordinators if this one has no leader, or applies no entries, as with a full disk. */
+  #endStaleStreams(): void {
+    if (this.#streams.size === 0) return;
+    const { log, replica } = this.#options;
+    const previous = this.#previousCheck;
+    const hasLeader = log.leadership().leaderId !== null;
+    this.#previousCheck = { hasLeader, commitIndex: log.status().commitIndex };
+    const isStale = (!hasLeader && !previous.hasLeader) || replica.state.index < previous.commitIndex;
+    for (const stream of this.#streams) {
+      if (!isStale && !this.#unconfirmed.has(stream)) continue;
+      // With half of its configuration, an Envoy would serve nothing, and only a leader could complete it.
+      if (!stream.isStarting) stream.end(staleError());
+    }
   }
 
   *#streamsOf(balancer: string): Iterable<EnvoyStream> {
@@ -377,10 +395,10 @@ function unknownBalancer(name: string): ClusterduckError {
   return new ClusterduckError("NOT_FOUND", message, { hint: "duckctl balancers list" });
 }
 
-function noLeaderError(): ClusterduckError {
+function staleError(): ClusterduckError {
   return new ClusterduckError(
     "UNREACHABLE",
-    "This coordinator cannot reach a leader, so its data may be stale; try another coordinator",
+    "This coordinator cannot reach a leader or lags behind it, so its data may be stale; try another coordinator",
   );
 }
 

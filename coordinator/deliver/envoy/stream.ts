@@ -14,6 +14,8 @@ export type EnvoyStreamOptions = {
   readonly proxy: string;
   /** A proxyless gRPC client. These come and go with their application, so delivery to them is not tracked. */
   readonly isClient: boolean;
+  /** The Envoy had no configuration when it connected. */
+  readonly isCold?: boolean;
   readonly variant: XdsVariant;
   readonly clock: Clock;
   /** Called when the Envoy has acknowledged a generation, or when its NACK error changes. */
@@ -22,6 +24,10 @@ export type EnvoyStreamOptions = {
 
 /** How often rejected resources are resent, because the cause may be temporary, such as a port in use. */
 const RETRY_MS = 30_000;
+/** Envoy acknowledges its listeners before it requests their routes and secrets, which takes far less than this. */
+const FOLLOW_UP_MS = 1_000;
+/** Some Envoys never acknowledge a whole configuration, for example those with only their own listeners. */
+const START_MAX_MS = 30_000;
 
 /** One Envoy's ADS stream: produces the responses and tracks whether the Envoy is in sync. */
 export class EnvoyStream {
@@ -39,6 +45,7 @@ export class EnvoyStream {
   /** When `onSettled` was last called. */
   #settledAtMs: number;
   #durationMs = 0;
+  #startEndsAtMs: number;
   #cancelRetry: () => void = () => undefined;
 
   constructor(options: EnvoyStreamOptions) {
@@ -48,6 +55,12 @@ export class EnvoyStream {
     this.#options = options;
     this.#subscriptions = new XdsSubscriptions(options.variant);
     this.#wantedAtMs = this.#settledAtMs = this.#lagSinceMs = options.clock.monotonicMs();
+    this.#startEndsAtMs = this.#wantedAtMs + (options.isCold === true ? START_MAX_MS : 0);
+  }
+
+  /** Whether the Envoy is still fetching its first configuration. */
+  get isStarting(): boolean {
+    return this.#wantedGeneration !== "" && this.#options.clock.monotonicMs() < this.#startEndsAtMs;
   }
 
   setSnapshot(snapshot: XdsSnapshot): void {
@@ -135,6 +148,7 @@ export class EnvoyStream {
     if (report === this.#lastReported) return;
     this.#lastReported = report;
     this.#settledAtMs = this.#options.clock.monotonicMs();
+    this.#startEndsAtMs = Math.min(this.#startEndsAtMs, this.#settledAtMs + FOLLOW_UP_MS);
     this.#durationMs = this.#settledAtMs - this.#wantedAtMs;
     this.#cancelRetry();
     if (error !== "") this.#cancelRetry = repeatEvery(this.#options.clock, RETRY_MS, () => this.retry());
