@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
 import { Redis } from "ioredis";
 
@@ -18,7 +19,7 @@ import { AggregatedDiscoveryService } from "../../proto/gen/envoy/service/discov
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { succeed } from "../support/duckctl.js";
 import { longTest } from "../support/effort.js";
-import { startCoordinatorTier } from "../support/coordinator-tier.js";
+import { startCoordinatorTier, USES_ETCD_STORE } from "../support/coordinator-tier.js";
 import { startEnvoy } from "../support/envoy.js";
 import type { EnvoyServer } from "../support/envoy.js";
 import { freePort } from "../support/free-port.js";
@@ -74,6 +75,48 @@ longTest("an Envoy with a certificate keeps getting updates after its coordinato
     for await (const _ of call) assert.fail("it got something");
   }, /certificate is for load balancer "other", but Envoy "x1" requested "edge"/);
 });
+
+// With etcd, one coordinator is enough for a leader.
+if (!USES_ETCD_STORE)
+  longTest(
+    "without a quorum, a starting Envoy gets the last change, and a running one nothing older",
+    async (t) => {
+      const [first, second] = await startWebServers(t);
+      const port = await freePort();
+      const tier = await startCoordinatorTier(t, { yaml: webYaml([first, second], port) });
+      await tier.settled();
+      await succeed(tier, "wait", "nodes", "web", "--timeout", "1m");
+      const file = join(tier.folder, "envoy.yaml");
+      const bootstrap = await succeed(tier, "balancers", "bootstrap", "edge", "--id", "e1");
+      const [stale, current] = [tier.of("c1"), tier.of("c2")];
+      await stale.program().kill();
+      await succeed(tier, "nodes", "drain", "web", first.addr, "--yes", "--timeout", "1m");
+      await succeed(tier, "nodes", "list", "web");
+      await tier.of("c3").program().kill();
+      await until(
+        async () => (await tier.ask("c2", "config", "show")).err.includes("No leader"),
+        "no quorum",
+      );
+      await current.program().kill();
+
+      for (const form of ["DELTA_GRPC", "GRPC"]) {
+        await current.start();
+        await writeFile(file, bootstrap.replace("DELTA_GRPC", form));
+        const envoy = await startEnvoy({ file });
+        atEnd(t, () => envoy.stop());
+        await until(async () => (await get(port).catch(() => 0)) === 200, envoy.output);
+        assert.ok(await getsNoTraffic(port, first), form);
+        await current.program().event(({ event }) => event === "envoy.disconnected");
+
+        await current.program().kill();
+        await stale.start();
+        await stale.program().event(({ event }) => event === "envoy.refused");
+        await delay(2_500);
+        assert.ok(await getsNoTraffic(port, first), form);
+        await Promise.all([stale.program().kill(), envoy.stop()]);
+      }
+    },
+  );
 
 test("an Envoy that uses state-of-the-world xDS is also served", async (t) => {
   const [first, second] = await startWebServers(t);

@@ -235,7 +235,7 @@ test("a certificate that is overwritten in a directory is validated, and a valid
   assert.match(String(await poll()), /no key/);
 });
 
-test("Envoy: a node that only its own check keeps out is a fault after 10 s", () => {
+test("Envoy: a node that only its own check keeps out is reported after 10 s", () => {
   let nowMs = 0;
   const check = createFailedHostCheck({ monotonicMs: () => nowMs });
   const text =
@@ -243,7 +243,7 @@ test("Envoy: a node that only its own check keeps out is a fault after 10 s", ()
 
   assert.deepEqual(check(text), []);
   nowMs = 10_000;
-  assert.deepEqual(check(text), ["Envoy sends no traffic to w/[::1]:1: its own health check fails"]);
+  assert.deepEqual(check(text), ["w/[::1]:1"]);
 });
 
 async function serialAt(port: number): Promise<string> {

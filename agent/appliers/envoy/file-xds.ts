@@ -2,7 +2,7 @@ import { readdir, unlink } from "node:fs/promises";
 import { join } from "node:path";
 
 import type { Clock } from "../../../common/async/clock.js";
-import { withDeadline } from "../../../common/async/deadline.js";
+import { raceDeadline, withDeadline } from "../../../common/async/deadline.js";
 import type { EnvoyResources } from "../../../common/model/envoy-resources.js";
 import { formatAddress } from "../../../common/model/address.js";
 import { generationOf, markerOf } from "../../../common/model/generation.js";
@@ -16,6 +16,7 @@ import {
 } from "../file/driver.js";
 import { readOrNull, stageFile } from "../file/disk/replace-file.js";
 import { keepOriginal } from "../file/disk/originals.js";
+import { throttleByCost } from "../file/health/health.js";
 import { createFailedHostCheck } from "./failed-hosts.js";
 import { getFromEnvoy, queryEnvoy } from "./admin.js";
 import type { EnvoyAdminStatus } from "./admin.js";
@@ -33,6 +34,9 @@ const LOAD_TIMEOUT_MS = 5_000;
 const POLL_MS = 5;
 /** How long a file stays in place for an Envoy that cannot be queried. */
 const UNVERIFIED_LOAD_MS = 500;
+/** A hung Envoy must not delay its own health report. */
+const HOSTS_WAIT_MS = 500;
+const HOSTS_PAUSE_MAX_MS = 5_000;
 
 /**
  * File-based xDS: splits the file `rendered` into resource files and moves them to the paths that Envoy watches. Envoy
@@ -44,7 +48,7 @@ export function createFileXds(options: {
   readonly balancer: string;
   readonly rendered: string;
   readonly clock: Clock;
-}): Pick<ProxyDriver, "link" | "reload" | "faultChecks"> {
+}): Pick<ProxyDriver, "link" | "reload" | "unreachableServers"> {
   const { path, rendered, clock } = options;
 
   /** Reads and splits the rendered file. Null if it is missing or cannot be parsed. */
@@ -154,16 +158,24 @@ export function createFileXds(options: {
   }
 
   const findFailedHosts = createFailedHostCheck(clock);
-  async function checkHosts(): Promise<readonly string[]> {
-    const text = await readOrNull(rendered);
-    const admin = text?.includes('"health_checks"') === true ? adminAddressOf(text) : "";
-    return admin === "" ? [] : findFailedHosts(await getFromEnvoy(admin, "/clusters"));
-  }
+  let failedHosts: readonly string[] = [];
+  const checkHosts = throttleByCost(
+    clock,
+    async () => {
+      const text = (await readOrNull(rendered)) ?? "";
+      const admin = /"(health_checks|outlier_detection)"/.test(text) ? adminAddressOf(text) : "";
+      failedHosts = findFailedHosts(
+        admin === "" ? "" : await getFromEnvoy(admin, "/clusters").catch(() => ""),
+      );
+      return failedHosts;
+    },
+    HOSTS_PAUSE_MAX_MS,
+  );
 
   return {
     link: { inspect, reconcile: inspect, worker: async () => null },
     reload,
-    faultChecks: [checkHosts],
+    unreachableServers: () => raceDeadline(clock, HOSTS_WAIT_MS, checkHosts(), failedHosts),
   };
 }
 

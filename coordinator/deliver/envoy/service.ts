@@ -41,7 +41,9 @@ import type { XdsResponse, XdsVariant, SubscriptionRequest } from "./subscriptio
 
 export type EnvoyServiceOptions = {
   readonly replica: Replica;
-  readonly log: Pick<ReplicatedLog, "leadership"> & { readonly status: () => { readonly commitIndex: number } };
+  readonly log: Pick<ReplicatedLog, "leadership"> & {
+    readonly status: () => { readonly commitIndex: number };
+  };
   readonly clock: Clock;
   readonly logger: Logger;
 };
@@ -107,9 +109,9 @@ export class EnvoyService {
     this.#refusals = new RefusalLog(logger);
     this.#loadReports = new EnvoyLoadReports(options);
     this.#cancelPresenceCheck = repeatEvery(options.clock, PRESENCE_CHECK_MS, () => {
-this.#endStaleStreams();
-this.#checkPresence();
-});
+      this.#endStaleStreams();
+      this.#checkPresence();
+    });
     const discovery = bindService(
       AggregatedDiscoveryService,
       {
@@ -182,7 +184,8 @@ this.#checkPresence();
 
   async close(): Promise<void> {
     this.#cancelPresenceCheck();
-    for (const stream of this.#streams) stream.end(new ClusterduckError("STOPPING", "This coordinator is stopping"));
+    for (const stream of this.#streams)
+      stream.end(new ClusterduckError("STOPPING", "This coordinator is stopping"));
     await this.#recorder.close();
   }
 
@@ -249,7 +252,8 @@ this.#checkPresence();
         );
       }
       isCurrent = await this.#catchUp();
-      if (!isCurrent && !(isCold && this.#searches.hasFailed(`${cluster}@${id}`, clock.monotonicMs()))) throw staleError();
+      if (!isCurrent && !(isCold && this.#searches.hasFailed(`${cluster}@${id}`, clock.monotonicMs())))
+        throw staleError();
       const balancers = replica.state.config.value.balancers;
       if (!Object.hasOwn(balancers, cluster) || balancers[cluster]?.deliver !== "ads")
         throw isCurrent ? unknownBalancer(cluster) : staleError();
@@ -294,7 +298,10 @@ this.#checkPresence();
   async #catchUp(): Promise<boolean> {
     const { replica, log, clock } = this.#options;
     if (log.leadership().leaderId === null) return false;
-    const caughtUp = replica.readBarrier().then(() => true, () => false);
+    const caughtUp = replica.readBarrier().then(
+      () => true,
+      () => false,
+    );
     return raceDeadline(clock, CATCH_UP_MS, caughtUp, false);
   }
 

@@ -55,6 +55,19 @@ test("proposals during a leadership transfer commit once each, without waiting f
   assert.ok((await transferred) > index, "the transfer includes the new leader's first commit");
 });
 
+test("a member that restarts without a quorum knows that the last entry is committed", async (context) => {
+  const { tier, clock, run, leader } = await openVirtualTier(context);
+  const { index } = await run((await leader()).propose(bytes("last")));
+  await run(clock.sleep(1_000));
+
+  for (const id of ["c1", "c2", "c3"]) tier.crash(id);
+
+  for (const id of ["c1", "c2", "c3"]) {
+    tier.network.cutOff(id);
+    assert.equal((await tier.open(id, undefined, { clock })).status().commitIndex, index, id);
+  }
+});
+
 test("a read barrier on a follower covers what was acknowledged before", async (context) => {
   const tier = await openTier(context, 3);
   const leader = await tier.leader();

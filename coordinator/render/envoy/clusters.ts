@@ -10,7 +10,9 @@ import type { ClusterEndpoints } from "./endpoints.js";
 import { repeatableRoleCheck, roleHealthCheck } from "./role-check.js";
 import { packAny } from "../../../common/model/envoy-resources.js";
 import { compareText } from "../../../common/text/compare-text.js";
-import { envoyExtension } from "./tls.js";
+import { CHECK_SOCKET_TAG, envoySkippingOf, skippingFieldsOf } from "./skipping.js";
+import type { EnvoySkipping } from "./skipping.js";
+import { PLAIN_SOCKET } from "./tls.js";
 
 /** The settings shared by a cluster's Envoy cluster, listeners and routes. */
 export type ClusterPlan = {
@@ -19,6 +21,9 @@ export type ClusterPlan = {
   /** Envoy's Redis proxy routes each command to the node that owns its key. */
   readonly isSharded: boolean;
   readonly balance: LbSettings;
+  readonly skipping: EnvoySkipping | null;
+  /** Nodes that return to rotation begin with a tenth of their weight, so a retry needs more picks to find them. */
+  readonly rampsReturns: boolean;
   /** The largest request body that can be retried. Null leaves it to Envoy. */
   readonly retryBufferBytes: number | null;
   readonly hasLegacySettings: boolean;
@@ -42,7 +47,20 @@ export function clusterPlanOf(view: BalancerView, cluster: ClusterSlice, protoco
   const retryBufferBytes = view.hasLegacyRetries
     ? null
     : (balancer.envoy?.retryBufferBytes ?? RETRY_BUFFER_BYTES);
-  return { cluster, protocol, isSharded, balance, retryBufferBytes, hasLegacySettings, hasLegacyProtocols };
+  // An Envoy that skipped a shard would store its keys where other Envoys do not look.
+  const skipping = isSharded ? null : envoySkippingOf(cluster, protocol, balancer);
+  const rampsReturns = balancer.slowStartMs > 0 && view.clusters.some(({ skipsFailing }) => skipsFailing);
+  return {
+    cluster,
+    protocol,
+    isSharded,
+    balance,
+    rampsReturns,
+    skipping,
+    retryBufferBytes,
+    hasLegacySettings,
+    hasLegacyProtocols,
+  };
 }
 
 /** Disables Envoy's default circuit breakers (1,024), which suit a service mesh. Nodes set limits with `maxconn`. */
@@ -50,7 +68,7 @@ const NO_LIMIT = 1_000_000;
 
 /** Renders an Envoy cluster (a CDS resource). */
 export function renderCluster(
-  { cluster, protocol, balance, hasLegacySettings }: ClusterPlan,
+  { cluster, protocol, balance, skipping, hasLegacySettings }: ClusterPlan,
   endpoints: ClusterEndpoints,
   { balancer, envoy }: { readonly balancer: BalancerConfig; readonly envoy: EnvoyConfig },
 ): JsonObject {
@@ -62,15 +80,17 @@ export function renderCluster(
     connect_timeout: toProtoDuration(envoy.connectTimeoutMs),
     ...balance.cluster,
     common_lb_config: {
-      // Disables Envoy's own panic mode, which uses dead nodes once half are down. The coordinators decide that.
-      healthy_panic_threshold: { value: 0 },
+      // By default, Envoy uses dead nodes once half are down. With the endpoints' overprovisioning, 1 means all.
+      healthy_panic_threshold: { value: skipping === null ? 0 : 1 },
       // Otherwise Envoy may delay a change of weight or health by a second.
       update_merge_window: "0s",
     },
     ignore_health_on_host_removal: true,
     circuit_breakers: circuitBreakersOf(endpoints.maxConnections),
-    ...healthChecksOf(cluster, balancer.isCheckedByProxy),
-    ...socketsOf(endpoints),
+    ...(skipping === null
+      ? healthChecksOf(cluster, balancer.isCheckedByProxy)
+      : skippingFieldsOf(skipping, protocol)),
+    ...socketsOf(endpoints, skipping?.socket ?? null),
     ...(protocol === "tcp" ? {} : protocolOptions(protocol)),
   };
 }
@@ -105,7 +125,7 @@ const ROLE_RESPONSES = { primary: hex("role:master"), replica: hex("role:slave")
 
 /**
  * Envoy closes TCP sessions only when its own health check fails. So it checks the required role itself, or
- * clients would stay on a demoted primary forever. Other clusters are checked only if the user enables it.
+ * clients would stay on a demoted primary forever. Other sessions are closed only with `check: true`.
  */
 function healthChecksOf(cluster: ClusterSlice, isChecked: boolean): JsonObject {
   const { visibleRole, isPlainPrimary, patienceMs = 0 } = cluster;
@@ -156,17 +176,20 @@ function hex(text: string): string {
   return Buffer.from(text).toString("hex");
 }
 
-function socketsOf({ sockets }: ClusterEndpoints): JsonObject {
-  const [only] = sockets.values();
-  if (sockets.size <= 1) return only == null ? {} : { transport_socket: only };
+function socketsOf({ sockets }: ClusterEndpoints, checkSocket: JsonObject | null): JsonObject {
+  const [only] = sockets.size === 1 ? sockets.values() : [];
+  const tagged = sockets.size > 1 ? [...sockets].sort(([a], [b]) => compareText(a, b)) : [];
+  if (checkSocket !== null) tagged.push([CHECK_SOCKET_TAG, checkSocket]);
+  const matches = tagged.map(([tag, socket]) => ({
+    name: tag,
+    match: { tag },
+    transport_socket: socket ?? PLAIN_SOCKET,
+  }));
   return {
-    transport_socket_matches: [...sockets]
-      .sort(([a], [b]) => compareText(a, b))
-      .map(([tag, socket]) => ({ name: tag, match: { tag }, transport_socket: socket ?? PLAIN })),
+    ...(only != null && { transport_socket: only }),
+    ...(matches.length > 0 && { transport_socket_matches: matches }),
   };
 }
-
-const PLAIN = envoyExtension("raw_buffer", "envoy.extensions.transport_sockets.raw_buffer.v3.RawBuffer");
 
 const OPTIONS = "envoy.extensions.upstreams.http.v3.HttpProtocolOptions";
 

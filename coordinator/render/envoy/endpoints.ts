@@ -12,6 +12,8 @@ import type { ClusterSlice, NodeSlice } from "../balancer-view.js";
 import { renderNodes } from "../render-nodes.js";
 import type { RenderNotes } from "../render-nodes.js";
 import { endpointCheckOf, repeatableRoleCheck } from "./role-check.js";
+import { endpointSkippingOf } from "./skipping.js";
+import type { EnvoySkipping } from "./skipping.js";
 import { socketTagOf, upstreamSocket } from "./tls.js";
 import type { UpstreamTlsContext } from "./tls.js";
 
@@ -48,13 +50,12 @@ type NodePart = {
 };
 
 /**
- * Renders a cluster's endpoints. Nodes out of rotation are included as unhealthy: Envoy would keep the connections of
- * an omitted node, and an empty list looks like an outage.
+ * Renders a cluster's endpoints. Nodes out of rotation are included as unhealthy, except where Envoy has a panic mode.
  * @param certificates Receives the paths of Envoy's client certificates.
  */
 export function renderEndpoints(
   cluster: ClusterSlice,
-  { balancer, ...context }: UpstreamTlsContext & { readonly balancer: BalancerConfig },
+  { balancer, ...context }: Omit<NodeContext, "roleCheck"> & { readonly balancer: BalancerConfig },
   certificates: Set<string>,
   notes: RenderNotes,
 ): ClusterEndpoints {
@@ -80,8 +81,9 @@ export function renderEndpoints(
     sockets.size > 1
       ? { ...endpoint, metadata: { filter_metadata: { "envoy.transport_socket_match": { tag } } } }
       : endpoint;
+  const listed = listedOf(parts, context.skipping);
   const [regular, backups] = [false, true].map((isBackup) =>
-    parts.filter((part) => part.isBackup === isBackup).map(withSocketTag),
+    listed.filter((part) => part.isBackup === isBackup).map(withSocketTag),
   ) as [JsonObject[], JsonObject[]];
   // One priority per backup, so that only one is used at a time, as in HAProxy. Otherwise writes would be split.
   const ranked = backups.slice(0, BACKUP_PRIORITIES_MAX).map((backup) => [backup]);
@@ -97,17 +99,30 @@ export function renderEndpoints(
         ...(context.isHttp2 ? { locality: {}, load_balancing_weight: 1 } : {}),
         lb_endpoints: endpoints,
       })),
-      // By default Envoy spills over to backups as soon as some regular nodes are down.
-      ...(groups.length > 1 ? { policy: { overprovisioning_factor: OVERPROVISIONING_FACTOR } } : {}),
+      // By default Envoy spills over to backups as soon as some regular nodes are down, and may panic.
+      ...(groups.length > 1 || context.skipping !== null
+        ? { policy: { overprovisioning_factor: OVERPROVISIONING_FACTOR } }
+        : {}),
     },
-    hasNames: parts.some(({ hasName }) => hasName),
-    count: parts.length,
+    hasNames: listed.some(({ hasName }) => hasName),
+    count: listed.length,
     sockets,
     maxConnections: maxConnectionsOf(parts, warn),
   };
 }
 
-type NodeContext = UpstreamTlsContext & { readonly roleCheck: CheckConfig | undefined };
+function listedOf(parts: readonly NodePart[], skipping: EnvoySkipping | null): readonly NodePart[] {
+  if (skipping === null) return parts;
+  const usable = parts.filter(({ endpoint }) => endpoint["health_status"] === HEALTH.in);
+  if (skipping.listsIdleBackups) return usable;
+  const regular = usable.filter(({ isBackup }) => !isBackup);
+  return regular.length > 0 ? regular : usable.slice(0, 1);
+}
+
+type NodeContext = UpstreamTlsContext & {
+  readonly skipping: EnvoySkipping | null;
+  readonly roleCheck: CheckConfig | undefined;
+};
 
 function partOf(context: NodeContext, node: NodeSlice, address: Address, warn: Warn): NodePart | null {
   const { addr, attributes } = node;
@@ -121,8 +136,11 @@ function partOf(context: NodeContext, node: NodeSlice, address: Address, warn: W
   if (hasName && node.place === "out") return null;
   const certificates = new Set<string>();
   const socket = upstreamSocket(attributes, address, context, certificates);
-  const check =
-    context.roleCheck === undefined ? {} : endpointCheckOf(context.roleCheck, attributes, address);
+  const { roleCheck, skipping } = context;
+  const check = {
+    ...(roleCheck && endpointCheckOf(roleCheck, attributes, address)),
+    ...(skipping?.check && endpointSkippingOf(skipping.check, attributes, address)),
+  };
   return {
     addr,
     hasName,

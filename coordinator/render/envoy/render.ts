@@ -35,6 +35,7 @@ export function renderEnvoy(view: BalancerView): Rendering {
       const context = {
         balancer,
         isHttp2: plan.protocol === "grpc",
+        skipping: plan.skipping,
         checkedTls: cluster.checkedTls,
         hasLegacySettings: plan.hasLegacySettings,
       };

@@ -8,6 +8,8 @@ import type { ClusterPlan } from "./clusters.js";
 const RETRY_IF_UNSENT = "connect-failure,refused-stream,reset-before-request";
 /** Each retry goes to another node. */
 const RETRIES = 3;
+/** Finds a node at a tenth of its weight behind three that have failed. */
+const RAMP_PICKS = 30;
 /**
  * Envoy keeps reading a body while it waits to retry, and gives up when the buffer is full. In its default wait of up to
  * 25 ms, a fast client can fill the buffer.
@@ -62,7 +64,10 @@ function routeConfigurationOf(plan: ClusterPlan, table: readonly RouteRow[]): Js
 }
 
 /** A request that was already sent is retried only for GET and HEAD. */
-function routesOf(row: RouteRow, { balance, retryBufferBytes }: ClusterPlan): readonly JsonObject[] {
+function routesOf(
+  row: RouteRow,
+  { balance, rampsReturns, retryBufferBytes }: ClusterPlan,
+): readonly JsonObject[] {
   const route = (match: JsonObject, retryOn: string, backOff: JsonObject = {}): JsonObject => ({
     match,
     route: {
@@ -74,7 +79,7 @@ function routesOf(row: RouteRow, { balance, retryBufferBytes }: ClusterPlan): re
         retry_on: retryOn,
         num_retries: RETRIES,
         retry_host_predicate: [{ name: "previous_hosts", typed_config: { "@type": PREVIOUS_HOSTS } }],
-        host_selection_retry_max_attempts: RETRIES,
+        host_selection_retry_max_attempts: rampsReturns ? RAMP_PICKS : RETRIES,
         ...backOff,
       },
       ...(balance.httpHash.length === 0 ? {} : { hash_policy: balance.httpHash }),

@@ -20,6 +20,22 @@ export function envoyExtension(name: string, type: string, config: JsonObject = 
   return { name, typed_config: packAny(type, config) };
 }
 
+export const PLAIN_SOCKET = envoyExtension(
+  "raw_buffer",
+  "envoy.extensions.transport_sockets.raw_buffer.v3.RawBuffer",
+);
+
+/** For a health check without credentials. The CA file of the observers may not exist on Envoy's host. */
+export function unverifiedSocket(serverName: string | null, isHttp2: boolean): JsonObject {
+  return envoyExtension("tls", `${TLS}.UpstreamTlsContext`, {
+    ...(serverName !== null && { sni: serverName }),
+    common_tls_context: {
+      tls_params: { tls_maximum_protocol_version: "TLSv1_3" },
+      ...(isHttp2 && { alpn_protocols: ["h2"] }),
+    },
+  });
+}
+
 /** The socket for a node with `ssl`, or null. Adds its client certificate to `certificates`, for SDS. */
 export function upstreamSocket(
   attributes: NodeAttributes,
