@@ -103,7 +103,8 @@ export function createProxyHealthCheck(
         ? ""
         : spikes.observe(running.worker, { ...running.traffic, atMs: clock.monotonicMs() });
     // Skip further queries if the proxy did not respond.
-    const unanswered = running === null ? [] : await (proxy.unreachableServers?.().catch(() => []) ?? []);
+    const isSilent = running === null && proxy.traffic !== null;
+    const unanswered = isSilent ? [] : await (proxy.unreachableServers?.().catch(() => []) ?? []);
     if (running !== null)
       leaving = (await proxy.drainingConnections?.(running.worker).catch(() => leaving)) ?? null;
     const problems = [
