@@ -72,10 +72,12 @@ export class WebSocketSession {
     } catch (thrown) {
       session.terminate();
       socket.destroy();
-      // Some Node versions report a server that speaks first as a lost connection, and others as a parse error.
-      if (codeOf(thrown) === "ECONNRESET" && socket.bytesRead > 0)
-        throw new ProtocolError("the server's response is not a WebSocket handshake");
-      throw thrown;
+      // If the server speaks first, some Node versions close the connection themselves instead of parsing that.
+      const isClosedByNode =
+        codeOf(thrown) === "ECONNRESET" && !socket.readableEnded && !("syscall" in (thrown as Error));
+      throw isClosedByNode
+        ? new ProtocolError("the server did not wait for the WebSocket handshake")
+        : thrown;
     }
     return session;
   }
