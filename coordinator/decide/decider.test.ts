@@ -122,6 +122,25 @@ test("a decision contains its ballots, and a node is not proposed twice", () => 
   assert.equal(it.until(16_000)?.length, 1);
 });
 
+test("a decision distinguishes a slow node from one that returns errors or is unreachable", () => {
+  const unconnected = { ...TIMED_OUT, detail: "timed out while connecting" };
+  const symptomAfter = (local, remote) => {
+    const it = fixture({ agent: "a1" });
+    for (const consecutive of [1, 2, 3]) {
+      it.see("a1", local, LATER_MS + consecutive, consecutive);
+      it.see(OWN, remote, LATER_MS + consecutive, consecutive);
+    }
+    const [transition] = it.until(LATER_MS + 1_000);
+    assert.equal(transition.to, "down");
+    return transition.symptom;
+  };
+
+  assert.equal(symptomAfter(TIMED_OUT, TIMED_OUT), undefined);
+  assert.equal(symptomAfter(TIMED_OUT, unconnected), undefined);
+  assert.equal(symptomAfter(unconnected, unconnected), "unreachable");
+  assert.equal(symptomAfter({ ...TIMED_OUT, reason: "badStatus" }, TIMED_OUT), "erring");
+});
+
 test("a new leader marks no node down on timeouts until it has warmed up", () => {
   const it = fixture();
   fail(it, 1_000);
@@ -302,9 +321,9 @@ longTest("a thousand simultaneous failures are all committed, in decisions of 25
     mostVoted = Math.max(mostVoted, step.voted.length);
     if (step.decision === null) continue;
     sizes.push(step.decision.length);
-    for (const { node } of step.decision) {
+    for (const { node, symptom } of step.decision) {
       gone.add(nodeKey(node));
-      state.nodes.set(nodeKey(node), aRecord(node, { state: "down", heldState: "down" }));
+      state.nodes.set(nodeKey(node), aRecord(node, { state: "down", heldState: "down", symptom }));
     }
     decider.onCommitted({ type: "cut", transitions: step.decision });
   }

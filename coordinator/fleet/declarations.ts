@@ -164,6 +164,8 @@ export class Declarations {
         type === "nodes" ? namesIn(data["removed"]).map((addr) => nodeKey({ cluster, addr })) : [],
       ),
     );
+    for (const [key, { leavesAtMs }] of this.#options.replica.state.nodes)
+      if (leavesAtMs !== undefined) removed.add(key);
     for (const [agentId, { nodes }] of this.#latest) {
       const hasWaitingChanged = this.#logWaitingIfChanged(agentId);
       if (hasWaitingChanged || nodes.some((node) => added.has(node.cluster) || removed.has(nodeKey(node))))

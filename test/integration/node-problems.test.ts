@@ -262,7 +262,7 @@ longTest("a node's warning ends with its cause, and with the only observer that 
   await problemClears(tier);
 });
 
-longTest("the hint for a flapping node shows its failures", async (t) => {
+longTest("the hint for a flapping node ends the damping, and shows its failures", async (t) => {
   let status = 200;
   const port = await freePort();
   const server = createServer((_request, response) => response.writeHead(status).end());
@@ -286,7 +286,9 @@ longTest("the hint for a flapping node shows its failures", async (t) => {
   }
 
   const { hint } = await problemAppears(tier, /although it is healthy: it is flapping/);
+  assert.match(await succeed(tier, "status"), /All 2 nodes of web are healthy/);
   assert.match(await runHint(tier, hint), /503/);
+  assert.equal((await succeed(tier, "nodes", "list")).match(/ healthy +in /g)?.length, 2);
 });
 
 longTest("the hints for loopback nodes among several hosts get them checked", async (t) => {

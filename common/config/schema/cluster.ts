@@ -44,7 +44,7 @@ const policy = section({
   ),
   /** Above this share, the observers are more likely at fault than the nodes. */
   panicThreshold: defaulted("panic_threshold", fraction, 0.5).describe(
-    "If more than this fraction of nodes is unhealthy, route to all nodes that are not confirmed dead",
+    "If more than this fraction of nodes is unhealthy, route to all nodes that are not known to fail",
   ),
   ejectsOutliers: defaulted("eject_outliers", z.boolean(), false)
     .absentIf(false)

@@ -72,6 +72,8 @@ export class HealthSimulation {
   #isStalled = false;
   #isInputHeld = false;
   #heldCalls: (() => void)[] = [];
+  /** The services that have died or returned errors since they last served. The removal budget protects only the others. */
+  readonly #broken = new Set<SimulatedService>();
 
   constructor(options: HealthSimulationOptions) {
     this.random = seededRandom(options.seed);
@@ -131,10 +133,12 @@ export class HealthSimulation {
   }
 
   kill(service: SimulatedService): void {
+    this.#broken.add(service);
     this.#setMode(service, "dead");
   }
 
   fail(service: SimulatedService): void {
+    this.#broken.add(service);
     this.#setMode(service, "errors");
   }
 
@@ -327,10 +331,15 @@ export class HealthSimulation {
   }
 
   #checkBudget(): void {
-    const removed = [...this.state.nodes.values()].filter(
-      ({ rotation }) =>
-        rotation.place === "out" && (rotation.rule === "state" || rotation.rule === "damping"),
-    );
+    const removed = this.services.filter((service) => {
+      const { state, rotation } = this.state.nodes.get(nodeKey(service.node)) ?? {};
+      if (state === "healthy" && rotation?.place === "in" && service.mode === "answers")
+        this.#broken.delete(service);
+      return (
+        rotation?.place === "out" &&
+        (rotation.rule === "damping" || (rotation.rule === "state" && !this.#broken.has(service)))
+      );
+    });
     const share = this.state.config.value.clusters["web"]?.policy.removalBudget ?? 0;
     const allowed = Math.max(1, Math.floor(this.services.length * share));
     if (removed.length > allowed) {
