@@ -212,7 +212,7 @@ test("production code imports no test", () => {
 
 test("the judge of test/chaos/ imports nothing from the product, not even a type", () => {
   const isJudge = (file: string): boolean =>
-    /^test\/chaos\/(judge\/|history\.ts|schedule\.ts)/.test(file) && !isTest(file);
+    /^test\/chaos\/(traffic\/)?(judge[/.]|history\.ts|schedule\.ts)/.test(file) && !isTest(file);
 
   assert.ok(sources.some(isJudge));
   assert.deepEqual(

@@ -6,6 +6,8 @@ import { hunt } from "./hunt.js";
 import { USAGE, parseOptions } from "./options.js";
 import type { ChaosOptions } from "./options.js";
 import { Simulators } from "./simulators.js";
+import { describeTrafficSchedule } from "./traffic/describe.js";
+import { huntTraffic } from "./traffic/hunt.js";
 
 /** Set inside the namespaces. The shell is process 1 there, so its end takes all servers with it. */
 const ISOLATED = "DUCK_CHAOS_ISOLATED";
@@ -28,10 +30,14 @@ try {
 }
 
 async function run(options: ChaosOptions): Promise<number> {
+  const { traffic } = options;
+  const describe = (seed: number): readonly string[] =>
+    traffic === null
+      ? describeSchedule(options.scheduleOf(seed))
+      : describeTrafficSchedule(traffic.scheduleOf(seed));
   if (options.mode === "help") print(USAGE);
   if (options.mode === "list")
-    for (const seed of options.seeds)
-      print(`seed ${seed}: ${describeSchedule(options.scheduleOf(seed)).join("\n  ")}\n`);
+    for (const seed of options.seeds) print(`seed ${seed}: ${describe(seed).join("\n  ")}\n`);
   if (options.mode !== "play") return 0;
   if (options.isSimulated) {
     const simulators = new Simulators();
@@ -39,7 +45,16 @@ async function run(options: ChaosOptions): Promise<number> {
       simulators.close(),
     );
   }
-  if (process.env[ISOLATED] === undefined) return runIsolated();
+  if (process.env[ISOLATED] === undefined) return runIsolated(options);
+  if (traffic !== null) {
+    const { playTraffic } = await import("./traffic/play.js");
+    return huntTraffic({
+      ...options,
+      ...traffic,
+      play: (schedule) => playTraffic(schedule, traffic.checkout),
+      print,
+    });
+  }
   const { playReal } = await import("./real/real-lab.js");
   // Every refused write creates an error, and their stacks would take CPU time from the servers.
   Error.stackTraceLimit = 0;
@@ -47,17 +62,21 @@ async function run(options: ChaosOptions): Promise<number> {
 }
 
 /** Runs this program again in namespaces of its own: no packet can leave them, and nothing outlives them. */
-async function runIsolated(): Promise<number> {
+async function runIsolated({ traffic }: ChaosOptions): Promise<number> {
   const { installPrograms } = await import("../../scripts/programs/install.mjs");
   const { needProgram } = await import("../support/needs.js");
-  const programs = ["redis-server", "valkey-server", "ip", "nft"] as const;
+  const servers =
+    traffic === null
+      ? (["redis-server", "valkey-server"] as const)
+      : (["haproxy", "nginx", "envoy"] as const);
+  const programs = [...servers, "ip", "nft"] as const;
   await installPrograms([...programs]);
   for (const name of programs) needProgram(name);
   const unshare = [...(process.getuid?.() === 0 ? [] : ["--map-root-user"]), ...ISOLATE];
   const trial = spawnSync("unshare", [...unshare, "true"], { encoding: "utf8" });
   if (trial.status !== 0)
     throw new Error(
-      `Cannot create namespaces: ${trial.error?.message ?? trial.stderr.trim()}. Run as root on Linux, allow user namespaces, or use --simulate`,
+      `Cannot create namespaces: ${trial.error?.message ?? trial.stderr.trim()}. Run as root on Linux, or allow user namespaces${traffic === null ? ", or use --simulate" : ""}`,
     );
   const command = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
   const env = { ...process.env, [ISOLATED]: "1" };

@@ -1,16 +1,22 @@
 /** The command line of `npm run chaos`. */
 import { randomInt } from "node:crypto";
+import { existsSync } from "node:fs";
+import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 
 import { randomSchedule } from "./random-schedule.js";
 import { withOnly } from "./schedule.js";
-import type { Schedule, Wait } from "./schedule.js";
+import type { Schedule, Shrinkable, Wait } from "./schedule.js";
+import { trafficSchedule } from "./traffic/random-schedule.js";
+import type { TrafficSchedule } from "./traffic/schedule.js";
 import { waitSchedule } from "./wait-schedule.js";
 
 export const USAGE = `Usage: npm run chaos -- [OPTIONS]
 
 Plays random schedules of overlapping faults against Redis failover, and judges what the clients saw.
 
+  --traffic          test HTTP traffic through HAProxy, nginx and Envoy instead, beside a plain HAProxy
+  --checkout DIR     with --traffic, test the programs of another built checkout
   --count N          play N new random seeds (default: 5)
   --seeds LIST       play these seeds, such as 7 or 1-100,250
   --faults LIST      play only these faults of one seed, such as 1,3
@@ -30,7 +36,15 @@ Exit codes: 0 no violation, 1 a violation, 2 a wrong option or a schedule that c
 const SEED_MAX = 2 ** 32 - 1;
 const SCHEDULES_MAX = 1_000_000;
 
+export type TrafficOptions = {
+  readonly scheduleOf: (seed: number) => TrafficSchedule;
+  /** An absolute path. Null for this checkout. */
+  readonly checkout: string | null;
+};
+
 export type ChaosOptions = {
+  /** Null without `--traffic`. */
+  readonly traffic: TrafficOptions | null;
   readonly seeds: readonly number[];
   readonly scheduleOf: (seed: number) => Schedule;
   readonly isSimulated: boolean;
@@ -57,6 +71,8 @@ export function parseOptions(args: readonly string[]): ChaosOptions {
       jobs: text,
       logs: text,
       "wait-replicas": text,
+      checkout: text,
+      traffic: flag,
       simulate: flag,
       "no-setting-off": flag,
       "no-sentinel": flag,
@@ -68,6 +84,10 @@ export function parseOptions(args: readonly string[]): ChaosOptions {
   });
   if (values.seeds !== undefined && values.count !== undefined)
     throw new Error("--seeds and --count both choose the seeds: use only one of them");
+  if (values.checkout !== undefined && !values.traffic) throw new Error("--checkout needs --traffic");
+  for (const option of ["simulate", "no-sentinel", "wait-replicas", "no-setting-off"] as const)
+    if (values.traffic && values[option])
+      throw new Error(`--${option} is for Redis failover: use it without --traffic`);
   const seeds =
     values.seeds === undefined ? newSeeds(values.count ?? "5") : numberList("seeds", values.seeds, SEED_MAX);
   const waitText = values["wait-replicas"];
@@ -80,10 +100,18 @@ export function parseOptions(args: readonly string[]): ChaosOptions {
   const faults =
     values.faults === undefined
       ? null
-      : chosenFaults(values.faults, values.seeds === undefined ? [] : seeds, whole);
+      : chosenFaults(
+          values.faults,
+          values.seeds === undefined ? [] : seeds,
+          values.traffic ? trafficSchedule : whole,
+        );
+  const chosen = <Whole extends Shrinkable>(schedule: Whole): Whole =>
+    faults === null ? schedule : withOnly(schedule, faults);
+  const checkout = values.checkout === undefined ? null : builtCheckout(values.checkout);
   return {
+    traffic: values.traffic ? { scheduleOf: (seed) => chosen(trafficSchedule(seed)), checkout } : null,
     seeds,
-    scheduleOf: (seed) => (faults === null ? whole(seed) : withOnly(whole(seed), faults)),
+    scheduleOf: (seed) => chosen(whole(seed)),
     isSimulated: values.simulate,
     jobs: wholeNumber("jobs", values.jobs ?? "1", 16),
     hasSentinel: !values.simulate && !values["no-sentinel"],
@@ -96,6 +124,13 @@ export function parseOptions(args: readonly string[]): ChaosOptions {
   };
 }
 
+function builtCheckout(path: string): string {
+  if (["bin/duckctl.js", "dist"].every((part) => existsSync(resolve(path, part)))) return resolve(path);
+  throw new Error(
+    `--checkout has "${path}": expected a checkout of clusterduck in which "npm run build" has run`,
+  );
+}
+
 function newSeeds(countText: string): readonly number[] {
   const first = randomInt(SCHEDULES_MAX, SEED_MAX - SCHEDULES_MAX);
   return Array.from({ length: wholeNumber("count", countText, SCHEDULES_MAX) }, (_, at) => first + at);
@@ -104,7 +139,7 @@ function newSeeds(countText: string): readonly number[] {
 function chosenFaults(
   text: string,
   [seed, ...others]: readonly number[],
-  scheduleOf: ChaosOptions["scheduleOf"],
+  scheduleOf: (seed: number) => Shrinkable,
 ): readonly number[] {
   if (seed === undefined || others.length > 0)
     throw new Error("--faults needs --seeds with exactly one seed");

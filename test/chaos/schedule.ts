@@ -147,13 +147,16 @@ export function zoneOf({ layout }: Setup, host: Host): string {
   return `zone-${zones.findIndex((zone) => zone.includes(host)) + 1}`;
 }
 
+/** What shrinking and `--faults` need of a schedule. */
+export type Shrinkable = { readonly faults: readonly Pick<Fault, "isOmitted">[] };
+
 /** The numbers of the faults that are played, counted from 1. */
-export function faultNumbers({ faults }: Schedule): readonly number[] {
+export function faultNumbers({ faults }: Shrinkable): readonly number[] {
   return faults.flatMap(({ isOmitted }, at) => (isOmitted ? [] : [at + 1]));
 }
 
-export function withOnly(schedule: Schedule, numbers: readonly number[]): Schedule {
-  const faults = schedule.faults.map((fault, at): Fault =>
+export function withOnly<Whole extends Shrinkable>(schedule: Whole, numbers: readonly number[]): Whole {
+  const faults = schedule.faults.map((fault, at) =>
     numbers.includes(at + 1) ? fault : { ...fault, isOmitted: true },
   );
   return { ...schedule, faults };

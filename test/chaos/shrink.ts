@@ -1,9 +1,9 @@
 /** Reduces a failing schedule to the faults that it needs. */
 import { faultNumbers, withOnly } from "./schedule.js";
-import type { Schedule } from "./schedule.js";
+import type { Shrinkable } from "./schedule.js";
 
 /** Leaves out one fault at a time, the last one first, until the schedule passes without any single one of the rest. */
-export async function shrink(
+export async function shrink<Schedule extends Shrinkable>(
   schedule: Schedule,
   stillFails: (candidate: Schedule) => Promise<boolean>,
 ): Promise<Schedule> {

@@ -35,6 +35,21 @@ describe("chaos", { skip }, () => {
     await playCleanly(t, "--seeds 48 --faults 3,4 --no-sentinel");
   });
 
+  test("traffic: no proxy is worse than a plain HAProxy when a server fails for good", async (t) => {
+    for (const name of ["haproxy", "nginx", "envoy"] as const) needProgram(name);
+    const args = [
+      ..."--traffic --seeds 522 --faults 2 --no-shrink --logs".split(" "),
+      await temporaryFolder(t),
+    ];
+
+    const output = await runNode(ROOT, ["test/chaos/chaos-program.ts", ...args]);
+
+    const [, sent, rival] =
+      /^seed \d+: ok: bad requests of (\d+):.* plain-haproxy (\d+)/m.exec(output) ?? assert.fail(output);
+    // The fault took effect, and the rival is a working proxy.
+    assert.ok(Number(rival) > 0 && Number(rival) < Number(sent) / 2, output);
+  });
+
   test("a power loss discards the unsynced end of an AOF, unless every write is synced", async (t) => {
     for (const [persistence, kept] of [
       ["aof-everysec", ["synced"]],

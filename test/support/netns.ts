@@ -9,8 +9,8 @@ import { setTimeout as delay } from "node:timers/promises";
 
 /** The packets to drop. All others are delivered. */
 export type NetworkFaults = {
-  /** One-way partitions: packets from the first host to the second are dropped. */
-  readonly cuts: readonly (readonly [from: string, to: string])[];
+  /** One-way partitions: packets from the first host to the second are dropped, or only those to these TCP ports. */
+  readonly cuts: readonly (readonly [from: string, to: string, ports?: readonly number[]])[];
   /** Random packet loss between hosts, from 0 to 100. */
   readonly lossPercent: number;
   /** Hosts whose firewall answers every TCP packet from the other hosts with a reset. */
@@ -126,7 +126,9 @@ async function buildNetwork(hosts: readonly string[]): Promise<Network> {
       await Promise.all(
         hosts.map((host) => {
           const peers = hosts.filter((other) => other !== host).map(addressOf);
-          const blocked = cuts.filter(([, to]) => to === host).map(([from]) => addressOf(from));
+          const blocked = cuts
+            .filter(([, to]) => to === host)
+            .map(([from, , ports]) => addressOf(from) + (ports ? ` tcp dport { ${ports.join(", ")} }` : ""));
           return run(
             [...["ip", "netns", "exec", namespaceOf(host)], "nft", "-f", "-"],
             rulesFor(peers, blocked, lossPercent, resetting.includes(host)),
@@ -157,7 +159,7 @@ function rulesFor(
 ): string {
   const drops = [
     ...(resets ? [`ip saddr { ${peers.join(", ")} } meta l4proto tcp reject with tcp reset`] : []),
-    ...blocked.map((address) => `ip saddr ${address} drop`),
+    ...blocked.map((match) => `ip saddr ${match} drop`),
     ...(lossPercent > 0
       ? [`ip saddr { ${peers.join(", ")} } numgen random mod 1000 < ${Math.round(lossPercent * 10)} drop`]
       : []),

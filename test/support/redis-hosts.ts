@@ -1,18 +1,14 @@
 /** Hosts (network namespaces) with one Redis each. The first has the primary, and the others replicate from it. */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import { setTimeout as delay } from "node:timers/promises";
 import { Redis } from "ioredis";
 
 import { atEnd } from "./at-end.js";
 import { DATA_PARENT } from "./data-parent.js";
 import { needProgram } from "./needs.js";
 import { NO_NETWORK_FAULTS, createNetwork } from "./netns.js";
-import type { Network } from "./netns.js";
-import type { RunningProgram } from "./program.js";
+import { ServiceHost } from "./service-host.js";
 import { until } from "./until.js";
 
 export const REDIS_PORT = 6379;
@@ -20,7 +16,6 @@ export const SENTINEL_PORT = 26_379;
 
 export type CleanupContext = Pick<TestContext, "after">;
 export type Service = "redis" | "agent" | "coordinator" | "sentinel";
-type ServiceProcess = Pick<RunningProgram, "signal" | "ended">;
 
 export type RedisHosts = {
   readonly cutLink: (one: RedisHost, other: RedisHost) => Promise<void>;
@@ -66,51 +61,9 @@ export async function startRedisHosts(context: CleanupContext): Promise<RedisHos
   };
 }
 
-/** Methods that take services ignore those that the host does not have. */
-export class RedisHost {
-  readonly name: string;
-  readonly ip: string;
+export class RedisHost extends ServiceHost<Service> {
   /** The address of the host's Redis. */
-  readonly addr: string;
-  readonly folder: string;
-  /** The command prefix that runs a program on this host. */
-  readonly prefix: readonly string[];
-  readonly #context: CleanupContext;
-  readonly #network: Network;
-  readonly #services = new Map<Service, { launch: () => ServiceProcess; running: ServiceProcess }>();
-
-  constructor(context: CleanupContext, network: Network, name: string, folder: string) {
-    this.name = name;
-    this.ip = network.addressOf(name);
-    this.addr = `${this.ip}:${REDIS_PORT}`;
-    this.folder = folder;
-    this.prefix = network.on(name);
-    this.#context = context;
-    this.#network = network;
-    mkdirSync(folder);
-    atEnd(context, () => this.stop("SIGKILL", ...this.#services.keys()));
-  }
-
-  /** Starts a service, and keeps `launch` for `start`. */
-  install(service: Service, launch: () => ServiceProcess): void {
-    this.#services.set(service, { launch, running: launch() });
-  }
-
-  /** With `isGroup`, all signals but SIGTERM reach the program's children too, as under systemd. */
-  installCommand(service: Service, command: readonly string[], { isGroup = false } = {}): void {
-    const [program = "", ...args] = [...this.prefix, ...command];
-    this.install(service, () => {
-      const child = spawn(program, args, { stdio: "ignore", detached: isGroup });
-      const ended = once(child, "exit").then(() => child.exitCode);
-      const signal = (name: NodeJS.Signals): void => {
-        const isRunning = child.exitCode === null && child.signalCode === null;
-        if (isGroup && isRunning && name !== "SIGTERM" && child.pid !== undefined)
-          process.kill(-child.pid, name);
-        else child.kill(name);
-      };
-      return { signal, ended };
-    });
-  }
+  readonly addr: string = `${this.ip}:${REDIS_PORT}`;
 
   /** Starts Redis with its last snapshot, as a primary unless `options` say otherwise. */
   async startRedis(...options: readonly string[]): Promise<void> {
@@ -125,51 +78,11 @@ export class RedisHost {
     rmSync(join(this.folder, "dump.rdb"), { force: true });
   }
 
-  start(...services: readonly Service[]): void {
-    for (const [service, entry] of this.#services)
-      if (services.includes(service)) entry.running = entry.launch();
-  }
-
-  signal(signal: NodeJS.Signals, ...services: readonly Service[]): void {
-    for (const service of services) this.#services.get(service)?.running.signal(signal);
-  }
-
-  async stop(signal: "SIGTERM" | "SIGKILL", ...services: readonly Service[]): Promise<void> {
-    this.signal(signal, ...services);
-    for (const service of services) await this.#services.get(service)?.running.ended;
-  }
-
-  async restart(...services: readonly Service[]): Promise<void> {
-    await this.stop("SIGTERM", ...services);
-    this.start(...services);
-  }
-
-  async pause(durationMs: number, ...services: readonly Service[]): Promise<void> {
-    this.signal("SIGSTOP", ...services);
-    await delay(durationMs);
-    this.signal("SIGCONT", ...services);
-  }
-
-  partitionFor(durationMs: number): Promise<void> {
-    return this.#network.partitionFor(this.name, durationMs);
-  }
-
-  /** Takes the link down before it kills the processes, so that no connection is closed. */
-  async powerOff(): Promise<void> {
-    await this.#network.unplug(this.name);
-    await this.stop("SIGKILL", ...this.#services.keys());
-  }
-
-  /** Starts no service. */
-  powerOn(): Promise<void> {
-    return this.#network.reboot(this.name);
-  }
-
   /** A client on this host. It does not reconnect, and network faults do not affect it. */
   connect(): Redis {
     const path = join(this.folder, "redis.sock");
     const client = new Redis({ path, retryStrategy: () => null, enableReadyCheck: false });
-    atEnd(this.#context, () => client.disconnect());
+    atEnd(this.context, () => client.disconnect());
     return client.on("error", () => undefined);
   }
 

@@ -1,5 +1,14 @@
 import { execFileSync } from "node:child_process";
-import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync, writeSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  statfsSync,
+  writeSync,
+} from "node:fs";
 import { join } from "node:path";
 
 const PIECE = Buffer.alloc(1024 * 1024, 1);
@@ -50,6 +59,18 @@ export class SmallDisk {
     } finally {
       closeSync(file);
     }
+  }
+
+  /** Leaves little free space, so that `fill` is quick on a large disk. */
+  shrink(): void {
+    const { blocks, bfree, bsize } = statfsSync(this.path);
+    this.resize(Math.ceil(((blocks - bfree) * bsize) / PIECE.length) + 10);
+  }
+
+  /** Default: to the original size. */
+  resize(mebibytes = this.#mebibytes): void {
+    // In a user namespace, the current options name a user that does not exist there.
+    execFileSync("mount", ["--options-mode", "ignore", "-o", `remount,size=${mebibytes}m`, this.path]);
   }
 
   free(): void {
