@@ -126,11 +126,12 @@ test("a decision distinguishes a slow node from one that returns errors or is un
   const unconnected = { ...TIMED_OUT, detail: "timed out while connecting" };
   const symptomAfter = (local, remote) => {
     const it = fixture({ agent: "a1" });
+    settle(it, 10_000);
     for (const consecutive of [1, 2, 3]) {
-      it.see("a1", local, LATER_MS + consecutive, consecutive);
-      it.see(OWN, remote, LATER_MS + consecutive, consecutive);
+      it.see("a1", local, 10_000, consecutive);
+      it.see(OWN, remote, 10_000, consecutive);
     }
-    const [transition] = it.until(LATER_MS + 1_000);
+    const [transition] = it.until(11_000) ?? assert.fail(it.explain(11_000).hold);
     assert.equal(transition.to, "down");
     return transition.symptom;
   };
