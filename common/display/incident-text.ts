@@ -4,6 +4,7 @@ import { formatCause } from "./cause-text.js";
 import { formatSpan } from "../text/duration.js";
 import type { AffectedCluster, IncidentReport, UnhealthyNode } from "../model/incident.js";
 import { describeCounts } from "./node-counts.js";
+import { proxySummary, withProxyFailures } from "./proxy-failure-text.js";
 import { counted } from "../text/plural.js";
 import { andList } from "../text/name-list.js";
 import { formatUtcTime } from "../text/time-format.js";
@@ -24,7 +25,9 @@ export function incidentText(report: IncidentReport, nowMs: number): NoticeText 
   const names = shortList(clusters.map(({ name }) => name));
   // Only the incident has a start time: its nodes may have failed later.
   const status = [
-    ...perCluster(clusters, (cluster) => clusterStatus(cluster, clusters.length > 1)),
+    ...perCluster(clusters, (cluster) =>
+      withProxyFailures(cluster, clusterStatus(cluster, clusters.length > 1), "present"),
+    ),
     `The incident began at ${formatUtcTime(sinceMs, nowMs)}`,
   ].join(". ");
   switch (phase) {
@@ -51,7 +54,11 @@ export function incidentText(report: IncidentReport, nowMs: number): NoticeText 
     case "over": {
       // Not "healthy again": removing or setting aside the failed nodes also resolves an incident.
       const resolved = `resolved after ${formatSpan((untilMs ?? nowMs) - sinceMs)}`;
-      const worst = perCluster(clusters, clusterPeak, "were").join("; ");
+      const worst = perCluster(
+        clusters,
+        (cluster) => withProxyFailures(cluster, clusterPeak(cluster), "past"),
+        "were",
+      ).join("; ");
       const rest =
         aside === undefined
           ? ""
@@ -88,6 +95,7 @@ function summaryOf(clusters: readonly AffectedCluster[]): string {
   return [
     ...(total("lost") === 0 ? [] : [`${total("lost")} of ${counted(total("nodes"), "node")} ${state}`]),
     ...(clusters.some(({ lacksPrimary }) => lacksPrimary) ? ["no primary"] : []),
+    ...proxySummary(clusters),
   ].join(", ");
 }
 

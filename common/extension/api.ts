@@ -105,6 +105,13 @@ export type Incident = {
     readonly examples: readonly { readonly addr: string; readonly state: string; readonly cause: string }[];
     /** The cluster has no healthy primary. */
     readonly lacksPrimary: boolean;
+    /** Nodes that pass their checks, but fail for a proxy, which may skip them. Absent if there are none. */
+    readonly proxyFailures?: readonly {
+      readonly addr: string;
+      readonly balancer: string;
+      readonly proxy: string;
+      readonly isSkipped: boolean;
+    }[];
   }[];
   /** Null if not acknowledged. An `untilMs` of null means until the incident is resolved. */
   readonly acknowledged: {

@@ -22,6 +22,17 @@ export type AffectedCluster = {
   readonly examples: readonly UnhealthyNode[];
   /** The cluster is replicated and has no healthy primary. */
   readonly lacksPrimary: boolean;
+  /** Nodes that pass their checks, but fail for a proxy. Absent if there are none. */
+  readonly proxyFailures?: readonly ProxyFailure[];
+};
+
+export type ProxyFailure = {
+  readonly addr: string;
+  readonly balancer: string;
+  /** An agent's ID, an Envoy's node ID, or `local@COORDINATOR`. */
+  readonly proxy: string;
+  /** The proxy is known to send the node's traffic to other nodes. */
+  readonly isSkipped: boolean;
 };
 
 export type UnhealthyNode = { readonly addr: string; readonly state: NodeState; readonly cause: string };

@@ -9,6 +9,7 @@ import type { NodeRef } from "../../common/model/node.js";
 import { COMMIT, VERSION } from "../../common/version.js";
 import { LostAgentWatch } from "../decide/conditions/lost-agent-watch.js";
 import { NodeCertificateWatch } from "../decide/conditions/certificate-watch.js";
+import { ProxyFailureWatch } from "../deliver/proxy-failure-watch.js";
 import { ensureInitialised, raiseFeatureLevel } from "../replica/log-replica.js";
 import type { Declarations } from "../fleet/declarations.js";
 import type { Replica } from "../replica/replica.js";
@@ -144,6 +145,7 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
       agents,
       nodeCertificates,
       lostAgents: new LostAgentWatch(),
+      proxyFailures: new ProxyFailureWatch(config.id, servers.balancers),
       hasKubernetes: config.kubernetes !== undefined,
       logger: logger.child("tier"),
     }),

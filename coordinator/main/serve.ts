@@ -61,6 +61,8 @@ export type RunningServers = {
   readonly notes: AuditNotes;
   /** The sync status of each load balancer's proxies, as this coordinator sees it. */
   readonly syncStatuses: () => readonly BalancerSyncStatus[];
+  /** Likewise, with the local proxies of the other coordinators. */
+  readonly balancers: () => readonly BalancerSyncStatus[];
   /** The web UI's status headline, as of log entry `afterIndex` or later. */
   readonly headline: (afterIndex: number) => string;
   /** The problems that only this coordinator can see. */
@@ -193,6 +195,7 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
     rateLimiter,
     notes,
     syncStatuses,
+    balancers: () => context.balancers.balancers(),
     observedProblems,
     headline: cachedHeadline(context),
   };

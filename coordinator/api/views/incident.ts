@@ -3,7 +3,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Grant } from "../../../common/auth/roles.js";
 import { callerName, incidentText } from "../../../common/display/incident-text.js";
 import type { IncidentSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import { affectedClusters, isTransient } from "../../state/triggers/incidents.js";
+import { affectedClusters, isAffected, isTransient } from "../../state/triggers/incidents.js";
 import type { StateView } from "../../state/model.js";
 import type { IncidentRecord } from "../../state/triggers/model.js";
 import { isInSwitchoverGap } from "../status/switchover-gap.js";
@@ -30,7 +30,7 @@ export function incidentView(
         ? { ...each, lacksPrimary: false }
         : each,
   );
-  const [affected, ...more] = current.filter(({ lost, lacksPrimary }) => lost > 0 || lacksPrimary);
+  const [affected, ...more] = current.filter(isAffected);
   // A switchover alone has opened it. The state machine discards it at the next health check.
   if (current.length > 0 && affected === undefined && news.length === 0) return null;
   const { title, text } = incidentText(

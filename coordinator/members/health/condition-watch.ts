@@ -40,6 +40,7 @@ export type ConditionWatchOptions = {
   /** Finds the expiring and renewed certificates of nodes. */
   readonly nodeCertificates: LeaderWatch;
   readonly lostAgents: LeaderWatch;
+  readonly proxyFailures: LeaderWatch;
   readonly hasKubernetes: boolean;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -74,7 +75,7 @@ export type ConditionInputs = {
  */
 export function watchConditions(options: ConditionWatchOptions): () => void {
   const { id, log, replica, watch, agents, tls, nodeCertificates, lostAgents, clock, logger } = options;
-  const leaderWatches = [nodeCertificates, lostAgents];
+  const leaderWatches = [nodeCertificates, lostAgents, options.proxyFailures];
   const check = async (): Promise<void> => {
     const { leaderId, isLeader } = log.leadership();
     if (!isLeader) for (const each of leaderWatches) each.reset();
@@ -194,7 +195,7 @@ function mayResolve(
 ): boolean {
   const { kind, coordinator } = condition;
   if (kind === "kubernetes") return isLeader && hasKubernetes !== true;
-  if (kind === "nodeCertificate" || kind === "lostAgents") return false;
+  if (kind === "nodeCertificate" || kind === "lostAgents" || kind === "proxyFailures") return false;
   if (kind === "ending" && condition.agent !== undefined)
     return isLeader && agents.some((agent) => agent.isConnected && agent.id === condition.agent);
   if (kind === "ending") return coordinator === "" ? isLeader : coordinator === id;

@@ -10,6 +10,7 @@ import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
 import type { CommandResult, StateView } from "../model.js";
 import type { ConditionRecord, KubernetesCondition, NodeCertificateCondition } from "./model.js";
+import { proxyFailuresKey } from "../proxies/proxy-failures.js";
 import type { State } from "../state.js";
 import { createCertificateRuns, createLostAgentRuns } from "../triggers/create-runs.js";
 
@@ -33,6 +34,7 @@ export function noteCondition(
   if (isOver ? stored === undefined : isReported(stored, condition)) return ACCEPTED;
   if (isOver) conditions.delete(key);
   else conditions.set(key, condition);
+  if (condition.kind === "proxyFailures") context.touch(condition.cluster);
   if (condition.kind === "lostAgents") {
     const before = stored?.kind === "lostAgents" ? stored.agents : [];
     createLostAgentRuns(context, lostAgentsReport(context.state, condition, before));
@@ -44,6 +46,7 @@ export function noteCondition(
 /** Identifies the subject of a condition. A subject has at most one condition at a time. */
 export function conditionKey(condition: ConditionRecord): string {
   if (condition.kind === "kubernetes") return `kubernetes ${condition.cluster} ${condition.object}`;
+  if (condition.kind === "proxyFailures") return proxyFailuresKey(condition.cluster);
   if (condition.kind === "lostAgents") return `agents ${condition.reportedMs}`;
   if (condition.kind === "nodeCertificate") return nodeCertificateKey(condition.cluster, condition.endsAtMs);
   return condition.kind === "missing"
@@ -61,6 +64,7 @@ export function nodeCertificateKey(cluster: string, endsAtMs: number): string {
 
 /** Whether a condition is already reported. A replacement certificate that also expires soon is a new condition. */
 export function isReported(stored: ConditionRecord | undefined, condition: ConditionRecord): boolean {
+  if (condition.kind === "proxyFailures") return false;
   if (stored?.kind === "lostAgents" && condition.kind === "lostAgents")
     return stored.agents.length <= condition.agents.length;
   if (stored?.kind === "kubernetes" && condition.kind === "kubernetes")
@@ -91,7 +95,7 @@ export function forgetCertificateOf({ conditions }: State, agent: string): void 
 }
 
 function emitConditionEvent(context: ApplyContext, condition: ConditionRecord, isOver: boolean): void {
-  if (condition.kind === "kubernetes") return;
+  if (condition.kind === "kubernetes" || condition.kind === "proxyFailures") return;
   // Each agent has its own events.
   if (condition.kind === "lostAgents") return;
   if (condition.kind === "nodeCertificate") return emitNodeCertificateEvent(context, condition, isOver);

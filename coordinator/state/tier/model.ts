@@ -1,4 +1,5 @@
 /** The stored records of the coordinators and the conditions that they report. The rules in ../model.ts apply. */
+import type { ProxyFailure } from "../../../common/model/incident.js";
 import type { CertificateExpiry } from "../../../common/model/node-certificate.js";
 
 /** A coordinator, as it describes itself. The log keeps the set of voters separately. */
@@ -58,7 +59,16 @@ export type ConditionRecord =
     }
   | NodeCertificateCondition
   | LostAgentsCondition
+  | ProxyFailuresCondition
   | KubernetesCondition;
+
+/** Nodes of a cluster pass their checks, but fail for some proxies. */
+type ProxyFailuresCondition = {
+  readonly kind: "proxyFailures";
+  readonly coordinator: "";
+  readonly cluster: string;
+  readonly failures: readonly ProxyFailure[];
+};
 
 /** The leader cannot read or update a Kubernetes object. */
 export type KubernetesCondition = {

@@ -15,6 +15,7 @@ import { soleClaimant } from "../failover/primary.js";
 import { allows } from "../features.js";
 import type { CommandResult, NodeRecord, StateView } from "../model.js";
 import type { IncidentRecord } from "./model.js";
+import { proxyFailuresField } from "../proxies/proxy-failures.js";
 import { isRestartSwitchingOver } from "../restarts/switchover.js";
 import { clusterConfig, heldStateOf, clusterNodes, nodeCounts, stableJson } from "../state.js";
 import { createIncidentRuns } from "./create-runs.js";
@@ -185,11 +186,16 @@ function advance(
 }
 
 /** Whether new failures need an update: each one while a message can name them all, beyond that only a doubling. */
-function hasUnreportedFailures(incident: IncidentRecord, { name, lost, examples }: AffectedCluster): boolean {
+function hasUnreportedFailures(incident: IncidentRecord, cluster: AffectedCluster): boolean {
+  const { name, lost } = cluster;
   const last = lastReported(incident, name);
   if (last === undefined) return false;
   if (lost > MAX_EXAMPLES) return lost >= 2 * last.lost;
-  return last.lost <= MAX_EXAMPLES && examples.some(({ addr }) => !last.addrs.includes(addr));
+  return last.lost <= MAX_EXAMPLES && namedAddrsOf(cluster).some((addr) => !last.addrs.includes(addr));
+}
+
+function namedAddrsOf({ examples, proxyFailures = [] }: AffectedCluster): string[] {
+  return [...new Set([...examples, ...proxyFailures].map(({ addr }) => addr))];
 }
 
 type Reported = NonNullable<IncidentRecord["reported"]>;
@@ -208,7 +214,7 @@ function lastReported({ reported = {} }: IncidentRecord, cluster: string): Repor
 
 function reportedOf(clusters: readonly AffectedCluster[]): Reported {
   return Object.fromEntries(
-    clusters.map(({ name, lost, examples }) => [name, { lost, addrs: examples.map(({ addr }) => addr) }]),
+    clusters.map((each) => [each.name, { lost: each.lost, addrs: namedAddrsOf(each) }]),
   );
 }
 
@@ -375,7 +381,7 @@ function groupingKeyOf(state: Pick<StateView, "config">, cluster: string): strin
 }
 
 function clusterHealth(
-  state: Pick<StateView, "config" | "featureLevel" | "nodes">,
+  state: Pick<StateView, "conditions" | "config" | "featureLevel" | "nodes">,
   name: string,
 ): AffectedCluster {
   const all = clusterNodes(state, name);
@@ -400,6 +406,7 @@ function clusterHealth(
       cause: node.cause.slice(0, MAX_CAUSE_LENGTH),
     })),
     lacksPrimary: nodes.some(({ role }) => role !== null) && !hasPrimary,
+    ...proxyFailuresField(state, name),
   };
 }
 
@@ -409,8 +416,8 @@ function isFailed(node: NodeRecord): boolean {
   return held === "down" || held === "degraded" || node.rotation.rule === "damping";
 }
 
-function isAffected({ lost, lacksPrimary }: AffectedCluster): boolean {
-  return lost > 0 || lacksPrimary;
+export function isAffected({ lost, lacksPrimary, proxyFailures }: AffectedCluster): boolean {
+  return lost > 0 || lacksPrimary || proxyFailures !== undefined;
 }
 
 function hasDownNode({ examples }: AffectedCluster): boolean {
@@ -436,7 +443,7 @@ function severityOf(health: AffectedCluster): number {
 
 function worseOf(worst: AffectedCluster, now: AffectedCluster | undefined): AffectedCluster {
   if (now === undefined || now.lost < worst.lost) return worst;
-  if (now.lost > worst.lost) return now;
+  if (now.lost > worst.lost || (worst.proxyFailures !== undefined && now.lacksPrimary)) return now;
   // The other nodes may have been unchecked when the incident began.
   return now.healthy === undefined || now.nodes !== worst.nodes ? worst : { ...worst, healthy: now.healthy };
 }

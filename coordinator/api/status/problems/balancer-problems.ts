@@ -1,7 +1,9 @@
 /** The problems of load balancers, their proxies and their rollouts. */
 import { balancerConflicts } from "../../../../common/config/proxies/balancer-conflicts.js";
+import { groupBy } from "../../../../common/group-by.js";
 import { formatDuration } from "../../../../common/text/duration.js";
 import { counted } from "../../../../common/text/plural.js";
+import { failingServersOf } from "../../../deliver/failing-servers.js";
 import { LOCAL_TARGET, committedStatus, uniqueProxyName } from "../../../deliver/sync-status.js";
 import type { BalancerSyncStatus, ProxySyncStatus } from "../../../deliver/sync-status.js";
 import { PROXY_EXPIRY_MS } from "../../../state/proxies/deliveries.js";
@@ -51,10 +53,14 @@ export function balancerProblems(status: BalancerSyncStatus, context: ControlCon
     const message = `Its configuration omits ${counted(omitted.length, "node")} in rotation: ${quoteList(omitted)}`;
     addError({ message, hint: `Correct or remove these nodes. For the reasons: ${command("get")}` });
   }
-  for (const { target, health } of proxies) {
-    const servers = health?.unanswered ?? [];
-    if (servers.length === 0) continue;
-    const message = `The proxy gets no response from ${quoteList(servers)}, although ${servers.length === 1 ? "it is" : "they are"} in rotation`;
+  for (const [target, servers] of groupBy(
+    failingServersOf(context.replica.state, status),
+    (each) => each.target,
+  )) {
+    const names = quoteList(servers.map((each) => each.name));
+    const message = servers.every(({ isSkipped }) => isSkipped)
+      ? `The proxy skips ${names}, which ${servers.length === 1 ? "is in rotation but fails" : "are in rotation but fail"} for it`
+      : `The proxy gets no response from ${names}, or only errors, although ${servers.length === 1 ? "it is" : "they are"} in rotation`;
     const hint =
       "Test the connection from the proxy's host, as the proxy's user: a chroot, network namespace or firewall may block it";
     addError({ message, hint }, target);
