@@ -16,7 +16,7 @@ import { ClusterduckError } from "../../common/errors.js";
 import type { ApplyOutcome, ProxyHealth } from "../../common/model/delivery.js";
 import type { ObservationReport } from "../../common/model/observation.js";
 import { encodeApplyOutcome } from "../../common/wire/bundle.js";
-import { proxyHealthToWire } from "../../common/wire/proxy-health.js";
+import { proxyReportToWire } from "../../common/wire/proxy-health.js";
 import { toUint32, toUint64 } from "../../common/wire/values.js";
 import { encodeRunEnd } from "../../common/triggers/order.js";
 import type { RunEnd } from "../../common/triggers/order.js";
@@ -85,6 +85,7 @@ export class StreamSession {
   failure: ClusterduckError | null = null;
   /** Set by a module whose coordinator must notice quickly that the agent is silent. */
   needsFastHeartbeats = false;
+  #sentProxies: ReadonlyMap<string, ProxyHealth> = new Map();
   #heartbeatSequence = 0;
   readonly #time: RunningTime;
   /** When the last message arrived, measured by `#time`. */
@@ -279,9 +280,12 @@ export class StreamSession {
       cpuPressure: selfDoubt.cpuPressure,
       checks: toUint32(checks),
       checkLatenessP99Ms: latenessP99Ms,
-      proxies: [...proxies].map(([balancer, health]) => proxyHealthToWire(balancer, health, nowMs)),
+      proxies: [...proxies].map(([balancer, health]) =>
+        proxyReportToWire(balancer, health, nowMs, this.#sentProxies.get(balancer)),
+      ),
       ...encodeFileTrouble(fileTrouble, nowMs),
     };
+    this.#sentProxies = proxies;
     return {
       message: { case: "heartbeat", value: this.#withModuleFields(own, (hooks) => hooks.heartbeat?.()) },
     };

@@ -59,6 +59,14 @@ export const EVENTS = {
       phase: "`starting`, `serving`, `missing`, `stopping`, `stopped` or `failed`",
     },
   },
+  requests: {
+    when: "A node or a whole cluster began or ceased to fail clients' requests",
+    data: {
+      phase: "`reported`, `ejected`, `trial`, `down`, `shared` or `resolved`",
+      requests: "the requests that were counted",
+      failed: "how many of them failed",
+    },
+  },
   panic: {
     when: "A cluster entered or left panic mode",
     data: { isPanic: "true if panic mode is on", bad: "nodes that are down", total: "all nodes" },

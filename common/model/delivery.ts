@@ -1,4 +1,5 @@
 import type { ProxyType } from "../config/proxies/proxy-rules.js";
+import type { RequestCounters } from "./requests.js";
 
 /** A rendered configuration to be applied to one proxy. */
 export type Bundle = {
@@ -56,6 +57,8 @@ export type ProxyHealth = {
   readonly silentSinceMs: number | null;
   /** Request counters since the proxy's workers started. Null if unknown. */
   readonly traffic: ProxyTraffic | null;
+  /** The HTTP requests per server. Absent if unknown. */
+  readonly requests?: RequestCounters;
   /** Open client connections. Null if unknown. */
   readonly connections: number | null;
   /** The open connections to servers that are out of rotation or draining. Absent if unknown. */

@@ -1,5 +1,30 @@
 /** What proxies count about clients' HTTP requests, and what the leader concludes from it. */
 
+export type RequestCounts = {
+  /** Attempts, including retries and those that have no outcome yet. */
+  readonly sent: number;
+  /** The attempts that could have gone to any server: no hash, cookie or stick table chose this one. */
+  readonly balanced: number;
+  /** Responses with a status below 500. */
+  readonly succeeded: number;
+  /** Responses with a 5xx status, and broken or timed-out ones. */
+  readonly failed: number;
+  /** Attempts that got no connection. */
+  readonly unreached: number;
+};
+
+export const NO_REQUESTS: RequestCounts = { sent: 0, balanced: 0, succeeded: 0, failed: 0, unreached: 0 };
+
+/** Cumulative counters of one server, under the proxy's own names. */
+export type ServerCounters = RequestCounts & { readonly backend: string; readonly server: string };
+
+/** The counters of one proxy. Servers without requests are omitted. */
+export type RequestCounters = {
+  /** Changes when the counters start again at zero. */
+  readonly epoch: string;
+  readonly servers: readonly ServerCounters[];
+};
+
 export type RequestTally = { readonly requests: number; readonly failed: number };
 
 /** The counts of a node and its peers over the same time. */

@@ -2,7 +2,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import { isManagedElsewhere } from "../../agent/appliers/file/disk/file-owner.js";
 import { compareText } from "../../common/text/compare-text.js";
-import { proxyHealthsFromWire, proxyHealthToWire } from "../../common/wire/proxy-health.js";
+import { proxyHealthsFromWire, proxyReportToWire } from "../../common/wire/proxy-health.js";
 import type { LocalProxy, LocalProxySchema } from "../../proto/gen/clusterduck/v1/tier_pb.js";
 import type { ReportedProxies } from "../decide/loop/vote-receiver.js";
 import { LOCAL_TARGET, uniqueProxyName } from "./sync-status.js";
@@ -24,7 +24,7 @@ export function localProxiesToWire(
         balancer,
         boot,
         warnings: [...warnings],
-        ...(health === null ? {} : { health: proxyHealthToWire(balancer, health, nowMs) }),
+        ...(health === null ? {} : { health: proxyReportToWire(balancer, health, nowMs) }),
       })),
   );
 }

@@ -142,7 +142,7 @@ export class FleetAgent {
       cpuPressure: heartbeat.cpuPressure,
     };
     this.fileTrouble = decodeFileTrouble(heartbeat, this.lastMessageAtMs);
-    this.proxyHealth = proxyHealthsFromWire(heartbeat.proxies, this.lastMessageAtMs);
+    this.proxyHealth = proxyHealthsFromWire(heartbeat.proxies, this.lastMessageAtMs, this.proxyHealth);
     this.acknowledge();
   }
 

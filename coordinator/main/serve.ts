@@ -47,6 +47,7 @@ import { tierControl } from "../api/methods/tier-control.js";
 import type { OwnIdentity } from "../members/identity.js";
 import type { ControlLoops } from "./control-loops.js";
 import type { ReportedProxies } from "../decide/loop/vote-receiver.js";
+import { RequestWatch } from "../deliver/requests/request-watch.js";
 
 /** The servers for agents, operators and monitoring: gRPC and HTTP. */
 export type RunningServers = {
@@ -119,6 +120,15 @@ export async function startServers(parts: ServerOptions, closers: Closers): Prom
   const secrets = new KnownSecrets(replica.state, options.env);
   closers.add(secrets.follow(replica, options.clock));
   const context = controlContext(parts, { secrets, sessions, modules }, syncStatuses);
+  closers.own(
+    new RequestWatch({
+      replica,
+      clock,
+      isLeader: () => log.leadership().isLeader,
+      balancers: () => context.balancers.balancers(),
+      logger: logger.child("requests"),
+    }),
+  );
   const core = coreOf(parts, context);
   await modules.open(core, closers);
   const moduleMethods = modules.list.map(({ methods }) => methods?.(core));

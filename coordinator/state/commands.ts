@@ -28,6 +28,7 @@ import { initialise, markMemberRemoved, setMember } from "./tier/members.js";
 import type { CommandResult, StateView } from "./model.js";
 import { addNode, declareNodes, removeNode, setOverlay } from "./nodes/nodes.js";
 import { endServer, missServer, noteServer, startPoolServer, stopPoolServer } from "./nodes/pool-servers.js";
+import { noteRequests } from "./nodes/request-failures.js";
 import { applyFeatureLevel } from "./raise-level.js";
 import { moveRollout } from "./proxies/rollouts.js";
 import { controlRestart, startRestart } from "./restarts/restarts.js";
@@ -121,6 +122,7 @@ const COMMANDS = {
     touches: ({ clusters }) => clusters,
     updates: ["decider"],
   }),
+  noteRequests: define({ apply: noteRequests, touches: ({ cluster }) => [cluster], updates: ["decider"] }),
   agentFound: define({ apply: agentFound, updates: ["observers", "decider", "runHosts", "agents"] }),
   agentLost: define({ apply: agentLost, updates: ["observers", "decider", "agents"] }),
   removeAgent: audited({

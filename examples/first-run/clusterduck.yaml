@@ -3,6 +3,8 @@
 clusters:
   web:
     type: http
+    # A server that passes its check but fails its requests also leaves rotation.
+    policy: { eject_outliers: true }
     nodes:
       - addr: 127.0.0.1:${WEB_1_PORT:-8101}
       - addr: 127.0.0.1:${WEB_2_PORT:-8102}

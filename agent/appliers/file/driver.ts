@@ -2,6 +2,7 @@ import type { Clock } from "../../../common/async/clock.js";
 import type { ProxyType } from "../../../common/config/proxies/proxy-rules.js";
 import type { ProcessId } from "../../../common/process/processes.js";
 import type { LeavingServers, ProxyTraffic } from "../../../common/model/delivery.js";
+import type { RequestCounters } from "../../../common/model/requests.js";
 
 /* The operations that differ between kinds of proxy. This folder implements the rest of an update. */
 
@@ -39,6 +40,8 @@ export type ProxyDriver = {
     /** Validates the installed file, without any cache. */
     readonly validate: (signal: AbortSignal) => Promise<Validation>;
   };
+  /** Reads the request counters per server, given the result of `traffic`. It may throw or hang like that. */
+  readonly requests?: (running: RunningTraffic | null) => Promise<RequestCounters | null>;
   /** Checks for `ProxyHealth.faults`. They may throw or hang like `traffic`. */
   readonly faultChecks?: readonly (() => Promise<readonly string[]>)[];
   /** Warnings about what `forHost` omitted, for the outcome of the update. */
@@ -101,6 +104,8 @@ export type RunningTraffic = {
   readonly worker: string;
   readonly connections: number;
   readonly traffic: ProxyTraffic;
+  /** The requests of all HTTP backends, and those in progress. Absent without such a backend. */
+  readonly http?: { readonly total: number; readonly open: number };
 };
 
 export type Endpoint = { readonly host: string; readonly port: number };

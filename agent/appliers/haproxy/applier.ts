@@ -19,6 +19,7 @@ import { withoutStatsSocket, withStatsSocket } from "./stats-socket.js";
 import { queryTraffic } from "./traffic.js";
 import { createUnreachableCheck } from "./unreachable-servers.js";
 import { validateHaproxyConfig } from "./validate.js";
+import { createRequestReader } from "./server-requests.js";
 
 /** Matches a `backend` or `listen` section up to the start of the next section. */
 const BACKEND = /^(?:backend|listen)[ \t]+(\S+)(?:[ \t].*)?\n(?:(?![a-z]|[ \t]*(?:backend|listen)\b).*\n)*/gm;
@@ -73,6 +74,7 @@ export function haproxyDriver({ target, clock }: Pick<ApplierOptions, "target" |
     traffic: channel === null ? null : () => queryTraffic(channel),
     unreachableServers: channel === null ? null : createUnreachableCheck(channel, clock),
     drainingConnections: channel === null ? null : createDrainCounter(channel, target, clock),
+    ...(channel !== null && { requests: createRequestReader(channel, clock) }),
     otherFiles: () => target.extraFiles,
     wrongFileHint: `check that it was started with "-f ${target.path}". In a container, mount the directory instead of the file`,
     reload: (context, outage) => {

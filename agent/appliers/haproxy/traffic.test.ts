@@ -17,6 +17,7 @@ test("errors are the 5xx responses of HTTP frontends plus the failed connections
     worker: "4711@1700000000",
     connections: 7,
     traffic: { requests: 150, errors: 6 },
+    http: { total: 90, open: 0 },
   });
   assert.equal(parseTraffic("Unknown command\n"), null);
 });

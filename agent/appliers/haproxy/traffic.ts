@@ -17,6 +17,7 @@ export function parseTraffic(text: string): RunningTraffic | null {
   if (header < 0 || info("Pid") === "") return null;
   const columns = lines[header]?.slice(2).split(",") ?? [];
   const sum = { requests: 0, errors: 0 };
+  let http: RunningTraffic["http"];
   for (const line of lines.slice(header + 1)) {
     const cells = line.split(",");
     const count = (name: string): number => Number(cells[columns.indexOf(name)] ?? 0);
@@ -28,11 +29,14 @@ export function parseTraffic(text: string): RunningTraffic | null {
       // In TCP mode, failed connections are the only visible errors.
       sum.requests += count("stot");
       sum.errors += count("econ");
+    } else if (cells[1] === "BACKEND") {
+      http = { total: (http?.total ?? 0) + count("stot"), open: (http?.open ?? 0) + count("scur") };
     }
   }
   return {
     worker: `${info("Pid")}@${info("Start_time_sec")}`,
     connections: Number(info("CurrConns")),
     traffic: sum,
+    ...(http && { http }),
   };
 }

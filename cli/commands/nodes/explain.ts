@@ -102,6 +102,7 @@ export function formatExplanation(response: ExplainResponse, io: CliIo): string 
     `${paint(nodeKey(node), "bold", io)} is ${state} (for ${age(node.since, io)}): ${formatCause(node.cause)}`,
     `  ${rotationSentence(node, response.lateProxies)}`,
     ...(formatRole(node) === "" ? [] : [`  Role: ${formatRole(node)}`]),
+    ...(node.requestFailures === undefined ? [] : [`  Client requests: ${node.requestFailures.summary}`]),
     ...(hold === "" ? [] : [`  State not changed: ${hold}`]),
     ...node.tags.map((tag) => `  Tag: ${tag}`),
     ...section("Latest health checks", evidenceLines(current?.evidence ?? [], io)),

@@ -13,6 +13,7 @@ import { effectiveRotationOf, routedRole } from "../status/effective-rotation.js
 import { replicaReadsOf } from "../status/replica-reads.js";
 import { rotationReasonText } from "../status/rotation-text.js";
 import { optionalTime } from "./optional-time.js";
+import { requestFailuresView } from "./request-failures.js";
 
 /** A node's committed record, with its latest observations. */
 export function nodeView(node: NodeRecord, context: ControlContext): MessageInitShape<typeof NodeSchema> {
@@ -47,6 +48,7 @@ export function nodeView(node: NodeRecord, context: ControlContext): MessageInit
     role: node.role ?? "",
     routedRole: routedRole(context.replica.state, node) ?? "",
     reads: replicaReadsOf(node, context) ?? "",
+    requestFailures: requestFailuresView(node, context),
     roleNote: roleAnomalyOf(node, context)?.text ?? "",
   };
 }

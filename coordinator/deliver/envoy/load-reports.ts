@@ -9,8 +9,9 @@ import { LoadReportingService } from "../../../proto/gen/envoy/service/load_stat
 import type { LoadStatsRequest } from "../../../proto/gen/envoy/service/load_stats/v3/lrs_pb.js";
 import { assertValidEnvoyNode } from "./node-name.js";
 import type { ReplicatedLog } from "../../log/replicated-log.js";
+import { EndpointCounters } from "./endpoint-counters.js";
 
-const REPORT_EVERY_SEC = 2;
+const REPORT_EVERY_SEC = 1;
 
 /**
  * Envoy's load reporting service (LRS). An Envoy's LRS and ADS streams may go to different coordinators, so only the
@@ -22,6 +23,7 @@ export class EnvoyLoadReports {
   readonly #clock: Clock;
   /** Cumulative counters per Envoy, oldest first. Key: `balancer@proxy`. */
   readonly #samples = new Map<string, readonly TrafficSample[]>();
+  readonly #endpoints = new Map<string, EndpointCounters>();
 
   constructor(options: { readonly log: Pick<ReplicatedLog, "leadership">; readonly clock: Clock }) {
     this.#log = options.log;
@@ -41,11 +43,13 @@ export class EnvoyLoadReports {
     if (this.#clock.monotonicMs() - newest.atMs > RECENT_TRAFFIC_MS) return null;
     const { requests, errors } = newest;
     const recent = { requests: requests - before.requests, errors: errors - before.errors };
+    const perEndpoint = this.#endpoints.get(`${balancer}@${proxy}`)?.current;
     return {
       problem: describeErrorSpike(before, recent, `in the last ${RECENT_TRAFFIC_MS / 1_000} s`),
       unanswered: [],
       silentSinceMs: null,
       traffic: { requests, errors },
+      ...(perEndpoint && { requests: perEndpoint }),
       connections: null,
     };
   }
@@ -70,7 +74,12 @@ export class EnvoyLoadReports {
         const nowMs = this.#clock.monotonicMs();
         this.#pruneStale(nowMs);
         this.#samples.set(key, [{ requests: 0, errors: 0, atMs: nowMs }]);
-        yield { loadReportingInterval: { seconds: BigInt(REPORT_EVERY_SEC) }, sendAllClusters: true };
+        this.#endpoints.set(key, new EndpointCounters(String(nowMs)));
+        yield {
+          loadReportingInterval: { seconds: BigInt(REPORT_EVERY_SEC) },
+          sendAllClusters: true,
+          reportEndpointGranularity: true,
+        };
       } else {
         this.#add(key, clusterStats);
       }
@@ -81,10 +90,14 @@ export class EnvoyLoadReports {
   #pruneStale(nowMs: number): void {
     for (const [key, samples] of this.#samples)
       if (nowMs - (samples.at(-1)?.atMs ?? -Infinity) > RECENT_TRAFFIC_MS) this.#samples.delete(key);
+    for (const key of this.#endpoints.keys()) if (!this.#samples.has(key)) this.#endpoints.delete(key);
   }
 
   #add(key: string, reports: LoadStatsRequest["clusterStats"]): void {
     const nowMs = this.#clock.monotonicMs();
+    const endpoints = this.#endpoints.get(key) ?? new EndpointCounters(String(nowMs));
+    this.#endpoints.set(key, endpoints);
+    endpoints.add(reports, nowMs);
     const samples = this.#samples.get(key) ?? [];
     const sum = { requests: 0, errors: 0, ...samples.at(-1), atMs: nowMs };
     for (const { totalErrorRequests, totalSuccessfulRequests } of reports.flatMap(

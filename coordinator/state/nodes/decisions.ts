@@ -10,6 +10,7 @@ import { allows } from "../features.js";
 import type { CommandResult, NodeRecord } from "../model.js";
 import { isRestartSwitchingOver } from "../restarts/switchover.js";
 import { heldStateOf } from "../state.js";
+import { withCurrentFailures } from "./request-failures.js";
 
 /** Commits a decision: the node state changes that the coordinators voted for. "cut" is its stored name. */
 type DecisionCommand = {
@@ -111,7 +112,7 @@ function applyTransition(context: ApplyContext, node: NodeRecord, transition: Tr
   // An external server may be a replica in its own deployment, so it joins only as the recorded primary.
   const isJoining = role === "replica" && !isExternalNode(context.state, node);
   context.replaceNode({
-    ...withDetails(node, transition),
+    ...withDetails(withCurrentFailures(node, to), transition),
     state: to,
     heldState: to === "unknown" ? node.heldState : to,
     cause,

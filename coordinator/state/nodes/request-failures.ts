@@ -1,11 +1,102 @@
 /** The committed evidence that a node fails real requests. */
 import type { PolicyConfig } from "../../../common/config/schema/cluster.js";
-import type { NodeRecord } from "../model.js";
+import { failedRequestsText, requestEvidenceText } from "../../../common/display/request-text.js";
+import { nodeKey } from "../../../common/model/node.js";
+import type { NodeState } from "../../../common/model/node.js";
+import type { RequestFailures } from "../../../common/model/requests.js";
+import { formatSpan } from "../../../common/text/duration.js";
+import { ACCEPTED } from "../context.js";
+import type { ApplyContext } from "../context.js";
+import type { CommandResult, NodeRecord } from "../model.js";
 import { heldStateOf } from "../state.js";
+import type { SharedErrorsCondition } from "../tier/model.js";
+
+const EJECTION_FIRST_MS = 30_000;
+const EJECTION_MAX_MS = 300_000;
 
 /** Whether real requests show that the node fails, so that it must get no traffic while another node works. */
 export function failsRequests(node: NodeRecord, policy: PolicyConfig): boolean {
   const phase = node.requestFailures?.phase;
   if (phase === "down") return heldStateOf(node) === "down";
   return phase === "ejected" && policy.ejectsOutliers === true && node.role !== "primary";
+}
+
+/** The evidence against a node that passes its checks, if there is any. */
+export function outlierEvidenceOf(node: NodeRecord): RequestFailures | undefined {
+  return heldStateOf(node) === "down" ? undefined : node.requestFailures;
+}
+
+/** When an ejected node is tried again, in Unix milliseconds. */
+export function ejectionEndMs({ sinceMs, ejections }: RequestFailures): number {
+  return sinceMs + Math.min(EJECTION_MAX_MS, EJECTION_FIRST_MS * 2 ** (ejections - 1));
+}
+
+/** Drops the evidence when a down node passes its checks again, so that it never delays the return. */
+export function withCurrentFailures(node: NodeRecord, to: NodeState): NodeRecord {
+  return heldStateOf(node) === "down" && (to === "healthy" || to === "degraded")
+    ? withoutFailures(node)
+    : node;
+}
+
+function withoutFailures({ requestFailures: _dropped, ...node }: NodeRecord): NodeRecord {
+  return node;
+}
+
+/** A finding applies only while the node has the `epoch` and the last decision (`cutIndex`) that it was made for. */
+export type RequestFinding = Pick<NodeRecord, "addr" | "epoch" | "cutIndex"> & {
+  /** Null drops the evidence. */
+  readonly failures: Omit<RequestFailures, "sinceMs"> | null;
+};
+
+type NoteRequestsCommand = {
+  readonly type: "noteRequests";
+  readonly cluster: string;
+  readonly findings: readonly RequestFinding[];
+};
+
+export function noteRequests(
+  context: ApplyContext,
+  { cluster, findings }: NoteRequestsCommand,
+): CommandResult {
+  for (const { addr, epoch, cutIndex, failures } of findings) {
+    const node = context.state.nodes.get(nodeKey({ cluster, addr }));
+    if (node?.epoch !== epoch || node.cutIndex !== cutIndex) continue;
+    const requestFailures = failures && { ...failures, sinceMs: context.atMs };
+    context.replaceNode(requestFailures === null ? withoutFailures(node) : { ...node, requestFailures });
+    const { phase = "resolved", requests = 0, failed = 0 } = failures ?? {};
+    const message = describeFinding(requestFailures);
+    context.emit({ type: "requests", cluster, addr, message, data: { phase, requests, failed } });
+  }
+  return ACCEPTED;
+}
+
+function describeFinding(failures: RequestFailures | null): string {
+  if (failures === null) return "no longer known to fail requests";
+  const evidence = requestEvidenceText(failures);
+  switch (failures.phase) {
+    case "down":
+      return `fails requests as well as its checks: ${evidence}`;
+    case "reported":
+      return `passes its checks, but ${evidence}`;
+    case "ejected":
+      return `ejected for ${formatSpan(ejectionEndMs(failures) - failures.sinceMs)}: ${evidence}`;
+    case "trial":
+      return "ejection ended; the node is tried again";
+  }
+}
+
+export function emitSharedErrorsEvent(
+  context: ApplyContext,
+  condition: SharedErrorsCondition,
+  isOver: boolean,
+): void {
+  const { cluster, requests, failed } = condition;
+  context.emit({
+    type: "requests",
+    cluster,
+    message: isOver
+      ? "Requests no longer fail across the cluster"
+      : `Across the cluster, ${failedRequestsText(condition)}`,
+    data: isOver ? { phase: "resolved", requests: 0, failed: 0 } : { phase: "shared", requests, failed },
+  });
 }

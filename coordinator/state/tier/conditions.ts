@@ -9,10 +9,16 @@ import { ACCEPTED } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
 import type { CommandResult, StateView } from "../model.js";
-import type { ConditionRecord, KubernetesCondition, NodeCertificateCondition } from "./model.js";
+import type {
+  ConditionRecord,
+  KubernetesCondition,
+  NodeCertificateCondition,
+  SharedErrorsCondition,
+} from "./model.js";
 import { proxyFailuresKey } from "../proxies/proxy-failures.js";
 import type { State } from "../state.js";
 import { createCertificateRuns, createLostAgentRuns } from "../triggers/create-runs.js";
+import { emitSharedErrorsEvent } from "../nodes/request-failures.js";
 
 type NoteConditionCommand = {
   readonly type: "noteCondition";
@@ -49,6 +55,7 @@ export function conditionKey(condition: ConditionRecord): string {
   if (condition.kind === "proxyFailures") return proxyFailuresKey(condition.cluster);
   if (condition.kind === "lostAgents") return `agents ${condition.reportedMs}`;
   if (condition.kind === "nodeCertificate") return nodeCertificateKey(condition.cluster, condition.endsAtMs);
+  if (condition.kind === "sharedErrors") return `requests ${condition.cluster}`;
   return condition.kind === "missing"
     ? `coordinator ${condition.coordinator}`
     : `certificate ${condition.certificate}`;
@@ -56,6 +63,12 @@ export function conditionKey(condition: ConditionRecord): string {
 
 export function kubernetesConditions({ conditions }: Pick<StateView, "conditions">): KubernetesCondition[] {
   return [...conditions.values()].filter((condition) => condition.kind === "kubernetes");
+}
+
+export function sharedErrorsConditions({
+  conditions,
+}: Pick<StateView, "conditions">): SharedErrorsCondition[] {
+  return [...conditions.values()].filter((condition) => condition.kind === "sharedErrors");
 }
 
 export function nodeCertificateKey(cluster: string, endsAtMs: number): string {
@@ -99,6 +112,7 @@ function emitConditionEvent(context: ApplyContext, condition: ConditionRecord, i
   // Each agent has its own events.
   if (condition.kind === "lostAgents") return;
   if (condition.kind === "nodeCertificate") return emitNodeCertificateEvent(context, condition, isOver);
+  if (condition.kind === "sharedErrors") return emitSharedErrorsEvent(context, condition, isOver);
   const { atMs } = context;
   if (condition.kind === "missing") {
     const { coordinator, sinceMs, cause } = condition;

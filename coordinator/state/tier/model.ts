@@ -1,6 +1,7 @@
 /** The stored records of the coordinators and the conditions that they report. The rules in ../model.ts apply. */
 import type { ProxyFailure } from "../../../common/model/incident.js";
 import type { CertificateExpiry } from "../../../common/model/node-certificate.js";
+import type { RequestTally } from "../../../common/model/requests.js";
 
 /** A coordinator, as it describes itself. The log keeps the set of voters separately. */
 export type MemberRecord = {
@@ -57,6 +58,7 @@ export type ConditionRecord =
       /** Why the coordinator's automatic renewal fails. */
       readonly renewalProblem?: string;
     }
+  | SharedErrorsCondition
   | NodeCertificateCondition
   | LostAgentsCondition
   | ProxyFailuresCondition
@@ -86,6 +88,15 @@ export type KubernetesCondition = {
   readonly sinceMs: number;
   /** The node that a primary Service selected when it was last read. Empty for none, and absent if unknown. */
   readonly selected?: string;
+};
+
+/** Clients' requests fail across a cluster whose nodes pass their checks. The counts are those at `sinceMs`. */
+export type SharedErrorsCondition = RequestTally & {
+  readonly kind: "sharedErrors";
+  readonly coordinator: "";
+  readonly cluster: string;
+  readonly windowMs: number;
+  readonly sinceMs: number;
 };
 
 /** Agents whose loss was reported together, and that have not returned. */

@@ -10,6 +10,7 @@ export const EVENT_KINDS: Readonly<Record<string, string>> = {
   overlay: "Override",
   spares: "Spares",
   pool: "Pool",
+  requests: "Client requests",
   panic: "Panic mode",
   incident: "Incident",
   failover: "Failover",
@@ -54,6 +55,7 @@ const TYPE_TONES: Readonly<Record<string, Tone>> = {
 export function eventTone({ type, data }: Event): Tone {
   if (type === "state") return stateTone(String(data["to"]));
   if (type === "fence.started") return data["isPrimary"] === true ? "down" : "degraded";
+  if (type === "requests") return data["phase"] === "resolved" ? "healthy" : "degraded";
   if (type === "panic") return data["isPanic"] === true ? "down" : "healthy";
   if (type !== "incident") return TYPE_TONES[type] ?? "unknown";
   return data["phase"] === "over" ? "healthy" : data["phase"] === "acknowledged" ? "degraded" : "down";

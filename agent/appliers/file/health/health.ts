@@ -107,6 +107,7 @@ export function createProxyHealthCheck(
     const unanswered = isSilent ? [] : await (proxy.unreachableServers?.().catch(() => []) ?? []);
     if (running !== null)
       leaving = (await proxy.drainingConnections?.(running.worker).catch(() => leaving)) ?? null;
+    const requests = await proxy.requests?.(running).catch(() => null);
     const problems = [
       lost.length === 0
         ? ""
@@ -119,6 +120,7 @@ export function createProxyHealthCheck(
       unanswered,
       silentSinceMs,
       traffic: running?.traffic ?? null,
+      ...(requests && { requests }),
       connections: running?.connections ?? connections,
       ...(leaving === null ? {} : { leaving }),
       ...(shutdownTimeoutMs > 0 && { shutdownTimeoutMs }),

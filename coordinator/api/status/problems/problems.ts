@@ -8,6 +8,7 @@ import { drainProblems } from "./maintenance-problems.js";
 import { mergeProblems } from "./merge-problems.js";
 import { movedHostProblems } from "./moved-hosts.js";
 import { nodeProblems, spareProblems } from "./node-problems.js";
+import { requestProblems } from "./request-problems.js";
 import { sinceField } from "../since-field.js";
 import { uncheckableNodeProblems } from "./uncheckable-nodes.js";
 import { unreportedProblems } from "./unobserved-problems.js";
@@ -24,6 +25,7 @@ export function statusProblemsOf(context: ControlContext): Problem[] {
     ...fileProblems(context),
     ...uncheckableNodeProblems(context),
     ...nodeProblems(context),
+    ...requestProblems(context),
     ...context.balancers.balancers().flatMap((status) => balancerProblems(status, context)),
     ...conflictProblems(context),
     ...rollbackProblems(context),

@@ -32,6 +32,7 @@ export function Status({ node, explanation }: StatusProps) {
       <FactList
         facts={[
           ["Traffic", hasReason ? `${traffic}: ${rotationReason}` : traffic],
+          ["Client requests", node.requestFailures?.summary ?? ""],
           ["Standby reason", hasReason ? "" : rotationReason],
           ["Override reason", rotationReason === overlayReason ? "" : overlayReason],
           ["State change delayed", hold],

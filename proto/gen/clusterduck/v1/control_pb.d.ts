@@ -640,6 +640,13 @@ export declare type Node = Message<"clusterduck.v1.Node"> & {
    * @generated from field: string reads = 26;
    */
   reads: string;
+
+  /**
+   * Unset unless the proxies' counters show that the node fails clients' requests.
+   *
+   * @generated from field: clusterduck.v1.RequestFailures request_failures = 27;
+   */
+  requestFailures?: RequestFailures | undefined;
 };
 
 /**
@@ -647,6 +654,84 @@ export declare type Node = Message<"clusterduck.v1.Node"> & {
  * Use `create(NodeSchema)` to create a new message.
  */
 export declare const NodeSchema: GenMessage<Node>;
+
+/**
+ * The counts are those that led to the finding. They are not updated while it lasts.
+ *
+ * @generated from message clusterduck.v1.RequestFailures
+ */
+export declare type RequestFailures = Message<"clusterduck.v1.RequestFailures"> & {
+  /**
+   * "down": the node fails its checks too. Otherwise it passes them, and is only "reported", "ejected" from rotation,
+   * or back on "trial".
+   *
+   * @generated from field: string phase = 1;
+   */
+  phase: string;
+
+  /**
+   * When the phase began.
+   *
+   * @generated from field: google.protobuf.Timestamp since = 2;
+   */
+  since?: Timestamp | undefined;
+
+  /**
+   * @generated from field: uint32 requests = 3;
+   */
+  requests: number;
+
+  /**
+   * @generated from field: uint32 failed = 4;
+   */
+  failed: number;
+
+  /**
+   * The counts of the cluster's other nodes; 0 in the phase "down".
+   *
+   * @generated from field: uint32 peer_requests = 5;
+   */
+  peerRequests: number;
+
+  /**
+   * @generated from field: uint32 peer_failed = 6;
+   */
+  peerFailed: number;
+
+  /**
+   * The time that the counts cover.
+   *
+   * @generated from field: double window_ms = 7;
+   */
+  windowMs: number;
+
+  /**
+   * The number of ejections in a row.
+   *
+   * @generated from field: uint32 ejections = 8;
+   */
+  ejections: number;
+
+  /**
+   * When the node is tried again; unset unless it is ejected.
+   *
+   * @generated from field: google.protobuf.Timestamp retry_at = 9;
+   */
+  retryAt?: Timestamp | undefined;
+
+  /**
+   * The counts and their consequence, for people.
+   *
+   * @generated from field: string summary = 10;
+   */
+  summary: string;
+};
+
+/**
+ * Describes the message clusterduck.v1.RequestFailures.
+ * Use `create(RequestFailuresSchema)` to create a new message.
+ */
+export declare const RequestFailuresSchema: GenMessage<RequestFailures>;
 
 /**
  * @generated from message clusterduck.v1.AddNodeRequest

@@ -424,6 +424,13 @@ export declare type ProxyHealth = Message<"clusterduck.v1.ProxyHealth"> & {
    * @generated from field: double shutdown_timeout_ms = 8;
    */
   shutdownTimeoutMs: number;
+
+  /**
+   * The HTTP requests per server. Only between daemons; unset if unknown.
+   *
+   * @generated from field: clusterduck.v1.RequestCounters requests = 12;
+   */
+  requests?: RequestCounters | undefined;
 };
 
 /**
@@ -431,6 +438,96 @@ export declare type ProxyHealth = Message<"clusterduck.v1.ProxyHealth"> & {
  * Use `create(ProxyHealthSchema)` to create a new message.
  */
 export declare const ProxyHealthSchema: GenMessage<ProxyHealth>;
+
+/**
+ * @generated from message clusterduck.v1.RequestCounters
+ */
+export declare type RequestCounters = Message<"clusterduck.v1.RequestCounters"> & {
+  /**
+   * Changes when the counters start again at zero.
+   *
+   * @generated from field: string epoch = 1;
+   */
+  epoch: string;
+
+  /**
+   * Servers without requests are omitted.
+   *
+   * @generated from field: repeated clusterduck.v1.ServerCounters servers = 2;
+   */
+  servers: ServerCounters[];
+
+  /**
+   * The counters of the stream's previous heartbeat still apply, and the other fields are unset.
+   *
+   * @generated from field: bool is_unchanged = 3;
+   */
+  isUnchanged: boolean;
+};
+
+/**
+ * Describes the message clusterduck.v1.RequestCounters.
+ * Use `create(RequestCountersSchema)` to create a new message.
+ */
+export declare const RequestCountersSchema: GenMessage<RequestCounters>;
+
+/**
+ * Cumulative counters of one server, under the proxy's own names.
+ *
+ * @generated from message clusterduck.v1.ServerCounters
+ */
+export declare type ServerCounters = Message<"clusterduck.v1.ServerCounters"> & {
+  /**
+   * @generated from field: string backend = 1;
+   */
+  backend: string;
+
+  /**
+   * @generated from field: string server = 2;
+   */
+  server: string;
+
+  /**
+   * Attempts, including retries and those that have no outcome yet.
+   *
+   * @generated from field: uint64 sent = 3;
+   */
+  sent: bigint;
+
+  /**
+   * The attempts for which no hash, cookie or stick table chose the server.
+   *
+   * @generated from field: uint64 balanced = 4;
+   */
+  balanced: bigint;
+
+  /**
+   * Responses with a status below 500.
+   *
+   * @generated from field: uint64 succeeded = 5;
+   */
+  succeeded: bigint;
+
+  /**
+   * Responses with a 5xx status, and broken or timed-out ones.
+   *
+   * @generated from field: uint64 failed = 6;
+   */
+  failed: bigint;
+
+  /**
+   * Attempts that got no connection.
+   *
+   * @generated from field: uint64 unreached = 7;
+   */
+  unreached: bigint;
+};
+
+/**
+ * Describes the message clusterduck.v1.ServerCounters.
+ * Use `create(ServerCountersSchema)` to create a new message.
+ */
+export declare const ServerCountersSchema: GenMessage<ServerCounters>;
 
 /**
  * @generated from message clusterduck.v1.ProxyTraffic

@@ -47,6 +47,11 @@ export declare type LoadStatsResponse = Message<"envoy.service.load_stats.v3.Loa
   loadReportingInterval?: Duration | undefined;
 
   /**
+   * @generated from field: bool report_endpoint_granularity = 3;
+   */
+  reportEndpointGranularity: boolean;
+
+  /**
    * @generated from field: bool send_all_clusters = 4;
    */
   sendAllClusters: boolean;
@@ -101,6 +106,11 @@ export declare type UpstreamLocalityStats = Message<"envoy.service.load_stats.v3
    * @generated from field: uint64 total_error_requests = 4;
    */
   totalErrorRequests: bigint;
+
+  /**
+   * @generated from field: repeated envoy.service.load_stats.v3.UpstreamEndpointStats upstream_endpoint_stats = 7;
+   */
+  upstreamEndpointStats: UpstreamEndpointStats[];
 };
 
 /**
@@ -108,6 +118,104 @@ export declare type UpstreamLocalityStats = Message<"envoy.service.load_stats.v3
  * Use `create(UpstreamLocalityStatsSchema)` to create a new message.
  */
 export declare const UpstreamLocalityStatsSchema: GenMessage<UpstreamLocalityStats>;
+
+/**
+ * @generated from message envoy.service.load_stats.v3.UpstreamEndpointStats
+ */
+export declare type UpstreamEndpointStats = Message<"envoy.service.load_stats.v3.UpstreamEndpointStats"> & {
+  /**
+   * @generated from field: envoy.service.load_stats.v3.Address address = 1;
+   */
+  address?: Address | undefined;
+
+  /**
+   * @generated from field: uint64 total_successful_requests = 2;
+   */
+  totalSuccessfulRequests: bigint;
+
+  /**
+   * @generated from field: uint64 total_requests_in_progress = 3;
+   */
+  totalRequestsInProgress: bigint;
+
+  /**
+   * Includes failed connections.
+   *
+   * @generated from field: uint64 total_error_requests = 4;
+   */
+  totalErrorRequests: bigint;
+
+  /**
+   * Requests that got a connection.
+   *
+   * @generated from field: uint64 total_issued_requests = 7;
+   */
+  totalIssuedRequests: bigint;
+};
+
+/**
+ * Describes the message envoy.service.load_stats.v3.UpstreamEndpointStats.
+ * Use `create(UpstreamEndpointStatsSchema)` to create a new message.
+ */
+export declare const UpstreamEndpointStatsSchema: GenMessage<UpstreamEndpointStats>;
+
+/**
+ * @generated from message envoy.service.load_stats.v3.Address
+ */
+export declare type Address = Message<"envoy.service.load_stats.v3.Address"> & {
+  /**
+   * @generated from field: envoy.service.load_stats.v3.SocketAddress socket_address = 1;
+   */
+  socketAddress?: SocketAddress | undefined;
+
+  /**
+   * @generated from field: envoy.service.load_stats.v3.Pipe pipe = 2;
+   */
+  pipe?: Pipe | undefined;
+};
+
+/**
+ * Describes the message envoy.service.load_stats.v3.Address.
+ * Use `create(AddressSchema)` to create a new message.
+ */
+export declare const AddressSchema: GenMessage<Address>;
+
+/**
+ * @generated from message envoy.service.load_stats.v3.SocketAddress
+ */
+export declare type SocketAddress = Message<"envoy.service.load_stats.v3.SocketAddress"> & {
+  /**
+   * @generated from field: string address = 2;
+   */
+  address: string;
+
+  /**
+   * @generated from field: uint32 port_value = 3;
+   */
+  portValue: number;
+};
+
+/**
+ * Describes the message envoy.service.load_stats.v3.SocketAddress.
+ * Use `create(SocketAddressSchema)` to create a new message.
+ */
+export declare const SocketAddressSchema: GenMessage<SocketAddress>;
+
+/**
+ * @generated from message envoy.service.load_stats.v3.Pipe
+ */
+export declare type Pipe = Message<"envoy.service.load_stats.v3.Pipe"> & {
+  /**
+   * @generated from field: string path = 1;
+   */
+  path: string;
+};
+
+/**
+ * Describes the message envoy.service.load_stats.v3.Pipe.
+ * Use `create(PipeSchema)` to create a new message.
+ */
+export declare const PipeSchema: GenMessage<Pipe>;
 
 /**
  * @generated from service envoy.service.load_stats.v3.LoadReportingService

@@ -1,0 +1,196 @@
+/** Compares the requests of the nodes of one cluster that pass their checks. Pure. */
+import type { RequestEvidence, RequestTally } from "../../../common/model/requests.js";
+import type { NodeRecord } from "../../state/model.js";
+import {
+  differsSignificantly,
+  errorRate,
+  isFarWorse,
+  NOTABLE_ERROR_RATE,
+  sumOfTallies,
+} from "./error-rates.js";
+import { REQUEST_HISTORY_MS, sumOfSamples } from "./request-history.js";
+import type { RequestSample } from "./request-history.js";
+
+/** The shortest window with enough requests decides, so a busy cluster is judged quickly and a quiet one at all. */
+const WINDOWS_MS = [6_000, 12_000, 30_000, REQUEST_HISTORY_MS];
+const NODE_REQUESTS_MIN = 5;
+const CLUSTER_REQUESTS_MIN = 20;
+/** Errors must go on for this long. A shorter burst is over before a removal could help. */
+const LASTING_MS = 4_000;
+/** A node that gets requests and answers none for this long hangs. It exceeds the proxies' default connect timeout. */
+const HANGING_MS = 7_000;
+/** Well below `NOTABLE_ERROR_RATE`, so that a steady error rate is not reported and resolved in turn. */
+const HARMLESS_ERROR_RATE = 0.05;
+/** A recovery needs so many requests that this many would have failed at the reported rate. */
+const AVOIDED_FAILURES_MIN = 15;
+/** The proxies report at different times, so counts that are this close together may describe the same moment. */
+export const REPORT_SKEW_MS = 1_500;
+
+const NONE: RequestTally = { requests: 0, failed: 0 };
+
+type Window = {
+  readonly windowMs: number;
+  readonly tallies: ReadonlyMap<NodeRecord, RequestTally>;
+  /** Without a primary, whose requests differ from those of the replicas. */
+  readonly total: RequestTally;
+  /** The nodes that do no worse than the average. They show what is normal even if most nodes fail. */
+  readonly better: RequestTally;
+};
+
+export class PeerComparison {
+  readonly #samples: ReadonlyMap<NodeRecord, readonly RequestSample[]>;
+  readonly #windows: readonly Window[];
+  readonly #nowMs: number;
+
+  constructor(samples: ReadonlyMap<NodeRecord, readonly RequestSample[]>, nowMs: number) {
+    this.#samples = new Map([...samples].map(([node, own]) => [node, withHangsFailed(node, own, nowMs)]));
+    this.#windows = WINDOWS_MS.map((windowMs) => windowOf(this.#samples, windowMs, nowMs));
+    this.#nowMs = nowMs;
+  }
+
+  /** The evidence that the node keeps failing requests, unlike its peers. Null if there is none. */
+  outlier(node: NodeRecord): RequestEvidence | null {
+    for (const window of this.#windows) {
+      const evidence = evidenceIn(window, node);
+      if (Math.min(evidence.requests, evidence.peers.requests) < NODE_REQUESTS_MIN) continue;
+      if (errorRate(evidence) <= errorRate(evidence.peers) || !isFarWorse(evidence, window.better))
+        return null;
+      const isProven =
+        evidence.failed >= NODE_REQUESTS_MIN &&
+        differsSignificantly(evidence, evidence.peers, this.#samples.size) &&
+        this.#keepsFailing(node, window);
+      if (isProven) return evidence;
+    }
+    return null;
+  }
+
+  /** Why the outlier's errors may be the fault of a client or a proxy. */
+  doubtAbout(node: NodeRecord, evidence: RequestEvidence): "pinned" | "otherProxy" | undefined {
+    const samples = this.#samplesIn(node, evidence);
+    const { sent, balanced } = sumOfSamples(samples);
+    if ((sent - balanced) * 2 >= evidence.failed) return "pinned";
+    const { untroubled } = sumOfSamples(samples, (samples.find(isBad)?.atMs ?? 0) + REPORT_SKEW_MS);
+    return untroubled * errorRate(evidence) >= 1 ? "otherProxy" : undefined;
+  }
+
+  /** Whether the node does as well as its peers again. @param isOld Even a few requests, or none, suffice. */
+  hasRecovered(node: NodeRecord, reported: RequestEvidence, isOld: boolean): boolean {
+    const excessOf = (evidence: RequestEvidence, { better }: Window): number =>
+      errorRate(evidence) - Math.min(errorRate(better), errorRate(evidence.peers));
+    const window = this.#windows.find((each) => isConclusive(evidenceIn(each, node), reported, isOld));
+    return window !== undefined && excessOf(evidenceIn(window, node), window) < HARMLESS_ERROR_RATE;
+  }
+
+  /** Whether the remaining nodes now fail much like the ejected one did, so that its ejection has not helped. */
+  haveErrorsMoved(ejected: RequestEvidence): boolean {
+    const better = this.#windows.find((each) => each.better.requests >= CLUSTER_REQUESTS_MIN)?.better ?? NONE;
+    return !isFarWorse(ejected, better) && differsSignificantly(better, ejected.peers, 1);
+  }
+
+  /** The counts of lasting errors that are spread over the nodes. Null if there are none. */
+  sharedErrors(): (RequestTally & { readonly windowMs: number }) | null {
+    for (const window of this.#windows) {
+      const tallies = ordinaryTallies(window);
+      const total = sumOfTallies(tallies);
+      if (total.requests < CLUSTER_REQUESTS_MIN) continue;
+      const rate = errorRate(total);
+      if (rate < NOTABLE_ERROR_RATE) return null;
+      // A node with few requests may have had no error by chance.
+      const expected = tallies.reduce((sum, { requests }) => sum + 1 - (1 - rate) ** requests, 0);
+      if (tallies.filter((each) => errorRate(each) >= rate / 4).length < expected * 0.9) return null;
+      if (total.failed < AVOIDED_FAILURES_MIN) continue;
+      if ([...window.tallies.keys()].some((node) => this.#keepsFailing(node, window)))
+        return { ...total, windowMs: window.windowMs };
+    }
+    return null;
+  }
+
+  /** Like `hasRecovered`, for shared errors. */
+  haveSharedErrorsEnded(reported: RequestTally, isOld: boolean): boolean {
+    const total = this.#windows
+      .map((window) => ({ ...sumOfTallies(ordinaryTallies(window)), windowMs: window.windowMs }))
+      .find((each) => isConclusive(each, reported, isOld));
+    return total !== undefined && errorRate(total) < HARMLESS_ERROR_RATE;
+  }
+
+  #keepsFailing(node: NodeRecord, window: Window): boolean {
+    const samples = this.#samplesIn(node, window);
+    const [first, last] = [samples.find(isBad), samples.findLast(isBad)];
+    if (first === undefined || last === undefined) return false;
+    // A proxy that cannot connect also loses the requests on its open connections.
+    const { failed, unreached } = sumOfSamples(samples);
+    if (unreached >= failed || sumOfSamples(samples, last.atMs).succeeded >= NODE_REQUESTS_MIN) return false;
+    return node.requestFailures?.phase === "trial" || last.atMs - first.atMs >= LASTING_MS;
+  }
+
+  #samplesIn(node: NodeRecord, { windowMs }: Pick<Window, "windowMs">): readonly RequestSample[] {
+    return this.#samples.get(node)?.filter(({ atMs }) => this.#nowMs - atMs < windowMs) ?? [];
+  }
+}
+
+function windowOf(
+  samples: ReadonlyMap<NodeRecord, readonly RequestSample[]>,
+  windowMs: number,
+  nowMs: number,
+): Window {
+  const tallies = new Map<NodeRecord, RequestTally>();
+  const peers: RequestTally[] = [];
+  for (const [node, own] of samples) {
+    const { succeeded, failed } = sumOfSamples(own, nowMs - windowMs);
+    const tally = { requests: succeeded + failed, failed };
+    tallies.set(node, tally);
+    if (node.role !== "primary") peers.push(tally);
+  }
+  const total = sumOfTallies(peers);
+  return {
+    windowMs,
+    tallies,
+    total,
+    better: sumOfTallies(peers.filter((each) => errorRate(each) <= errorRate(total))),
+  };
+}
+
+function evidenceIn({ tallies, total, windowMs }: Window, node: NodeRecord): RequestEvidence {
+  const { requests, failed } = tallies.get(node) ?? NONE;
+  const peers =
+    node.role === "primary" ? total : { requests: total.requests - requests, failed: total.failed - failed };
+  return { requests, failed, peers, windowMs };
+}
+
+/** The tallies of the nodes that are not reported on their own. */
+function ordinaryTallies({ tallies }: Window): readonly RequestTally[] {
+  return [...tallies].filter(([node]) => node.requestFailures === undefined).map(([, tally]) => tally);
+}
+
+function isConclusive(
+  now: RequestTally & Pick<Window, "windowMs">,
+  reported: RequestTally,
+  isOld: boolean,
+): boolean {
+  return (
+    now.requests * errorRate(reported) >= AVOIDED_FAILURES_MIN ||
+    (isOld && now.windowMs === REQUEST_HISTORY_MS)
+  );
+}
+
+function isBad({ succeeded, failed }: RequestSample): boolean {
+  return errorRate({ requests: succeeded + failed, failed }) >= NOTABLE_ERROR_RATE;
+}
+
+/**
+ * Counts the requests of a node that has stopped answering as failed, long before the proxies' timeouts do. A node that
+ * has never answered may be new and serve long polls. One that gets no more requests may be unreachable for its proxy.
+ */
+function withHangsFailed(
+  node: NodeRecord,
+  samples: readonly RequestSample[],
+  nowMs: number,
+): readonly RequestSample[] {
+  const silentFrom = samples.findLastIndex(({ succeeded, unreached }) => succeeded + unreached > 0) + 1;
+  const [first, last] = [samples[silentFrom], samples.at(-1)];
+  if (first === undefined || last === undefined || (silentFrom === 0 && node.requestFailures === undefined))
+    return samples;
+  const isSteady = samples.length - silentFrom >= NODE_REQUESTS_MIN && nowMs - last.atMs < HANGING_MS;
+  if (!isSteady || last.atMs - first.atMs < HANGING_MS) return samples;
+  return samples.map((sample, at) => (at < silentFrom ? sample : { ...sample, failed: sample.sent }));
+}

@@ -1,0 +1,195 @@
+/** Decides what the leader commits about real requests. Pure; times are Unix milliseconds. */
+import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
+import { nodeKey } from "../../../common/model/node.js";
+import type { NodeKey } from "../../../common/model/node.js";
+import type { EjectionObstacle, RequestEvidence } from "../../../common/model/requests.js";
+import type { Command } from "../../state/commands.js";
+import type { NodeRecord, StateView } from "../../state/model.js";
+import { allowedRemovals } from "../../state/nodes/ranking.js";
+import { ejectionEndMs, failsRequests } from "../../state/nodes/request-failures.js";
+import type { RequestFinding } from "../../state/nodes/request-failures.js";
+import { clusterConfig, clusterNodes, heldStateOf } from "../../state/state.js";
+import { sharedErrorsConditions } from "../../state/tier/conditions.js";
+import type { SharedErrorsCondition } from "../../state/tier/model.js";
+import { errorRate } from "./error-rates.js";
+import { latestFailures } from "./latest-requests.js";
+import { PeerComparison, REPORT_SKEW_MS } from "./peer-comparison.js";
+import { REQUEST_HISTORY_MS, sumOfSamples } from "./request-history.js";
+import type { RequestHistory, RequestSample } from "./request-history.js";
+
+/** A node with this error rate adds so little capacity that the removal budget does not protect it. */
+const USELESS_ERROR_RATE = 0.75;
+/** A node that fails again within this time of its recovery continues with its former counts. */
+const RELAPSE_MS = 600_000;
+
+/** The node's new evidence. Null drops it, and undefined leaves it. */
+type Change = RequestFinding["failures"] | undefined;
+type Past = { readonly ejections: number; readonly refutations: number; readonly atMs: number };
+
+type Round = {
+  readonly cluster: ClusterConfig;
+  readonly peers: PeerComparison;
+  /** When any node last worked. A node that passes its checks works now. */
+  readonly workedAtMs: number;
+  readonly nowMs: number;
+  removalsLeft: number;
+};
+
+/** Lives for one term of leadership. */
+export class RequestPlanner {
+  readonly #history: Pick<RequestHistory, "of" | "size">;
+  readonly #startedAtMs: number;
+  readonly #pasts = new Map<NodeKey, Past>();
+
+  constructor(history: Pick<RequestHistory, "of" | "size">, nowMs: number) {
+    this.#history = history;
+    this.#startedAtMs = nowMs;
+  }
+
+  /** The commands that are due. There are none while no node's phase changes. */
+  plan(state: Pick<StateView, "config" | "nodes" | "conditions">, nowMs: number): readonly Command[] {
+    for (const [key, { atMs }] of this.#pasts) if (nowMs - atMs > RELAPSE_MS) this.#pasts.delete(key);
+    const shared = new Map(sharedErrorsConditions(state).map((each) => [each.cluster, each]));
+    const suspects = new Set(shared.keys());
+    for (const node of state.nodes.values()) if (this.#isSuspect(node)) suspects.add(node.cluster);
+    return [...suspects].flatMap((name): readonly Command[] => {
+      const [cluster, condition] = [clusterConfig(state, name), shared.get(name)];
+      if (cluster !== undefined)
+        return this.#planCluster(cluster, clusterNodes(state, name), condition, nowMs);
+      return condition === undefined ? [] : [{ type: "noteCondition", condition, isOver: true }];
+    });
+  }
+
+  #isSuspect(node: NodeRecord): boolean {
+    if (node.requestFailures !== undefined) return true;
+    const last = this.#history.size === 0 ? undefined : this.#history.of(node).at(-1);
+    return last !== undefined && (last.failed > 0 || last.succeeded === 0 || isDown(node));
+  }
+
+  #planCluster(
+    cluster: ClusterConfig,
+    nodes: readonly NodeRecord[],
+    shared: SharedErrorsCondition | undefined,
+    nowMs: number,
+  ): readonly Command[] {
+    const round = this.#roundOf(cluster, nodes, nowMs);
+    const findings = nodes.flatMap((node): RequestFinding[] => {
+      const failures = isDown(node) ? this.#planDownNode(node, round) : this.#planPassingNode(node, round);
+      return failures === undefined
+        ? []
+        : [{ addr: node.addr, epoch: node.epoch, cutIndex: node.cutIndex, failures }];
+    });
+    if (findings.length > 0) return [{ type: "noteRequests", cluster: cluster.name, findings }];
+    if (shared !== undefined) {
+      const isOver = round.peers.haveSharedErrorsEnded(shared, this.#isOld(shared, nowMs));
+      return isOver ? [{ type: "noteCondition", condition: shared, isOver }] : [];
+    }
+    const counts = round.peers.sharedErrors();
+    if (counts === null) return [];
+    const condition = {
+      kind: "sharedErrors",
+      coordinator: "",
+      cluster: cluster.name,
+      sinceMs: nowMs,
+      ...counts,
+    } as const;
+    return [{ type: "noteCondition", condition, isOver: false }];
+  }
+
+  #roundOf(cluster: ClusterConfig, nodes: readonly NodeRecord[], nowMs: number): Round {
+    const passing = nodes.filter((node) => !isDown(node));
+    const inUse = nodes.filter(({ overlay }) => overlay === null);
+    const removed = inUse.filter((node) => isDown(node) || failsRequests(node, cluster.policy)).length;
+    const workedAtMs = (node: NodeRecord): number =>
+      heldStateOf(node) === "healthy" ? Infinity : this.#lastSuccessMs(node);
+    return {
+      cluster,
+      peers: new PeerComparison(new Map(passing.map((node) => [node, this.#currentSamples(node)])), nowMs),
+      workedAtMs: inUse.reduce((latest, node) => Math.max(latest, workedAtMs(node)), -Infinity),
+      removalsLeft: allowedRemovals(inUse.length, cluster.policy.removalBudget) - removed,
+      nowMs,
+    };
+  }
+
+  #planDownNode(node: NodeRecord, { workedAtMs, nowMs }: Round): Change {
+    const stored = node.requestFailures;
+    const { refutations } = this.#pastOf(node);
+    if (stored?.phase === "down") {
+      if (sumOfSamples(this.#history.of(node), stored.sinceMs).succeeded === 0) return undefined;
+      this.#remember(node, { refutations: refutations + 1, atMs: nowMs });
+      return null;
+    }
+    const evidence = latestFailures(this.#history.of(node), refutations, nowMs);
+    // If all nodes fail together, the first to recover must not get the traffic of all.
+    if (evidence !== null && workedAtMs > this.#lastSuccessMs(node) + REPORT_SKEW_MS)
+      return { ...evidence, phase: "down", ejections: 0 };
+    return stored === undefined || (stored.phase === "ejected" && nowMs < ejectionEndMs(stored))
+      ? undefined
+      : null;
+  }
+
+  #planPassingNode(node: NodeRecord, round: Round): Change {
+    const {
+      cluster: { policy },
+      peers,
+      nowMs,
+    } = round;
+    const stored = node.requestFailures;
+    // Refutations concern one outage. The next one must be noticed as quickly as the first.
+    if (this.#pastOf(node).refutations > 0) this.#remember(node, { refutations: 0 });
+    if (stored !== undefined) this.#remember(node, { ejections: stored.ejections, atMs: nowMs });
+    if (stored?.phase === "ejected") {
+      const isOver =
+        nowMs >= ejectionEndMs(stored) || !failsRequests(node, policy) || peers.haveErrorsMoved(stored);
+      return isOver ? { ...stored, phase: "trial" } : undefined;
+    }
+    const evidence = peers.outlier(node);
+    if (evidence === null)
+      return stored !== undefined && peers.hasRecovered(node, stored, this.#isOld(stored, nowMs))
+        ? null
+        : undefined;
+    const { ejections } = this.#pastOf(node);
+    const obstacle = obstacleOf(node, evidence, round);
+    if (policy.ejectsOutliers && obstacle === undefined) {
+      round.removalsLeft -= 1;
+      return { ...evidence, phase: "ejected", ejections: ejections + 1 };
+    }
+    const isKnown = stored?.phase === "reported" && (stored.obstacle !== undefined || !policy.ejectsOutliers);
+    return isKnown ? undefined : { ...evidence, phase: "reported", ejections, ...(obstacle && { obstacle }) };
+  }
+
+  /** Leaves out the requests from before the node's recovery, ejection or trial. */
+  #currentSamples(node: NodeRecord): readonly RequestSample[] {
+    const { phase = "reported", sinceMs = 0 } = node.requestFailures ?? {};
+    if (phase === "ejected") return [];
+    const fromMs = Math.max(node.sinceMs + REPORT_SKEW_MS, phase === "trial" ? sinceMs : 0);
+    return this.#history.of(node).filter(({ atMs }) => atMs > fromMs);
+  }
+
+  #lastSuccessMs(node: NodeRecord): number {
+    return this.#history.of(node).findLast(({ succeeded }) => succeeded > 0)?.atMs ?? -Infinity;
+  }
+
+  /** A new leader may lack the history, which must not pass for a minute without errors. */
+  #isOld({ sinceMs }: { readonly sinceMs: number }, nowMs: number): boolean {
+    return nowMs - Math.max(sinceMs, this.#startedAtMs) >= REQUEST_HISTORY_MS;
+  }
+
+  #pastOf(node: NodeRecord): Past {
+    return this.#pasts.get(nodeKey(node)) ?? { ejections: 0, refutations: 0, atMs: 0 };
+  }
+
+  #remember(node: NodeRecord, change: Partial<Past>): void {
+    this.#pasts.set(nodeKey(node), { ...this.#pastOf(node), ...change });
+  }
+}
+
+function obstacleOf(node: NodeRecord, evidence: RequestEvidence, round: Round): EjectionObstacle | undefined {
+  if (node.role === "primary") return "primary";
+  const isNeeded = round.removalsLeft <= 0 && errorRate(evidence) < USELESS_ERROR_RATE;
+  return round.peers.doubtAbout(node, evidence) ?? (isNeeded ? "budget" : undefined);
+}
+
+function isDown(node: NodeRecord): boolean {
+  return heldStateOf(node) === "down";
+}
