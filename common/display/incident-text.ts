@@ -145,7 +145,8 @@ function describeFailedNodes(
   return clauses.join("; ");
 }
 
-function describeCondition({ state, cause }: UnhealthyNode): string {
+function describeCondition({ state, cause, isOutlier }: UnhealthyNode): string {
+  if (isOutlier) return `failing requests (${cause})`;
   // The cause of a node that flap damping holds back describes its last successful check.
   if (state !== "down" && state !== "degraded") return "out of rotation (flapping)";
   return cause === "" ? state : `${state} (${shortCause(cause)})`;

@@ -35,7 +35,13 @@ export type ProxyFailure = {
   readonly isSkipped: boolean;
 };
 
-export type UnhealthyNode = { readonly addr: string; readonly state: NodeState; readonly cause: string };
+export type UnhealthyNode = {
+  readonly addr: string;
+  readonly state: NodeState;
+  readonly cause: string;
+  /** The node passes its checks, and `cause` has the counts of its failed requests. */
+  readonly isOutlier?: true;
+};
 
 /** `untilMs` is in Unix milliseconds. Null means until the incident is resolved. */
 export type Acknowledgement = {

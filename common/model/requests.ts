@@ -18,6 +18,9 @@ export const NO_REQUESTS: RequestCounts = { sent: 0, balanced: 0, succeeded: 0, 
 /** Cumulative counters of one server, under the proxy's own names. */
 export type ServerCounters = RequestCounts & { readonly backend: string; readonly server: string };
 
+/** A proxy with more busy servers reports none, because its heartbeat must fit into one message. */
+export const COUNTED_SERVERS_MAX = 20_000;
+
 /** The counters of one proxy. Servers without requests are omitted. */
 export type RequestCounters = {
   /** Changes when the counters start again at zero. */

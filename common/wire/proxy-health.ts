@@ -5,6 +5,7 @@ import type { ProxyHealth } from "../model/delivery.js";
 import { fromText, fromTexts, fromDuration, fromName, fromUint64, toUint64 } from "./values.js";
 import { mapValues } from "../map-values.js";
 import type { RequestCounters } from "../model/requests.js";
+import { COUNTED_SERVERS_MAX } from "../model/requests.js";
 
 /** Encodes a proxy's health, with timestamps as ages. @param nowMs Monotonic time. */
 export function proxyHealthToWire(
@@ -39,7 +40,7 @@ export function proxyReportToWire(
   nowMs: number,
   before?: ProxyHealth,
 ): Init<typeof pb.ProxyHealthSchema> {
-  const { requests } = health;
+  const requests = (health.requests?.servers.length ?? 0) > COUNTED_SERVERS_MAX ? undefined : health.requests;
   return Object.assign(proxyHealthToWire(balancer, health, nowMs), {
     requests: requests && (requests === before?.requests ? { isUnchanged: true } : countersToWire(requests)),
   });

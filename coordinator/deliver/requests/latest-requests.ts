@@ -34,3 +34,9 @@ export function latestFailures(
   }
   return null;
 }
+
+/** Since when every sample of a node has had a success. Infinity if it has none now. */
+export function servingSinceMs(samples: readonly RequestSample[], nowMs: number): number {
+  if (nowMs - (samples.at(-1)?.atMs ?? -Infinity) >= REPORT_SKEW_MS) return Infinity;
+  return samples[samples.findLastIndex(({ succeeded }) => succeeded === 0) + 1]?.atMs ?? Infinity;
+}

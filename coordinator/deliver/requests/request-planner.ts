@@ -12,7 +12,7 @@ import { clusterConfig, clusterNodes, heldStateOf } from "../../state/state.js";
 import { sharedErrorsConditions } from "../../state/tier/conditions.js";
 import type { SharedErrorsCondition } from "../../state/tier/model.js";
 import { errorRate } from "./error-rates.js";
-import { latestFailures } from "./latest-requests.js";
+import { latestFailures, servingSinceMs } from "./latest-requests.js";
 import { PeerComparison, REPORT_SKEW_MS } from "./peer-comparison.js";
 import { REQUEST_HISTORY_MS, sumOfSamples } from "./request-history.js";
 import type { RequestHistory, RequestSample } from "./request-history.js";
@@ -29,8 +29,8 @@ type Past = { readonly ejections: number; readonly refutations: number; readonly
 type Round = {
   readonly cluster: ClusterConfig;
   readonly peers: PeerComparison;
-  /** When any node last worked. A node that passes its checks works now. */
-  readonly workedAtMs: number;
+  /** Since when some node has worked without interruption. Infinity if none works. */
+  readonly worksSinceMs: number;
   readonly nowMs: number;
   removalsLeft: number;
 };
@@ -100,18 +100,18 @@ export class RequestPlanner {
     const passing = nodes.filter((node) => !isDown(node));
     const inUse = nodes.filter(({ overlay }) => overlay === null);
     const removed = inUse.filter((node) => isDown(node) || failsRequests(node, cluster.policy)).length;
-    const workedAtMs = (node: NodeRecord): number =>
-      heldStateOf(node) === "healthy" ? Infinity : this.#lastSuccessMs(node);
+    const worksSinceMs = (node: NodeRecord): number =>
+      heldStateOf(node) === "healthy" ? -Infinity : servingSinceMs(this.#history.of(node), nowMs);
     return {
       cluster,
       peers: new PeerComparison(new Map(passing.map((node) => [node, this.#currentSamples(node)])), nowMs),
-      workedAtMs: inUse.reduce((latest, node) => Math.max(latest, workedAtMs(node)), -Infinity),
+      worksSinceMs: inUse.reduce((earliest, node) => Math.min(earliest, worksSinceMs(node)), Infinity),
       removalsLeft: allowedRemovals(inUse.length, cluster.policy.removalBudget) - removed,
       nowMs,
     };
   }
 
-  #planDownNode(node: NodeRecord, { workedAtMs, nowMs }: Round): Change {
+  #planDownNode(node: NodeRecord, { worksSinceMs, nowMs }: Round): Change {
     const stored = node.requestFailures;
     const { refutations } = this.#pastOf(node);
     if (stored?.phase === "down") {
@@ -121,7 +121,7 @@ export class RequestPlanner {
     }
     const evidence = latestFailures(this.#history.of(node), refutations, nowMs);
     // If all nodes fail together, the first to recover must not get the traffic of all.
-    if (evidence !== null && workedAtMs > this.#lastSuccessMs(node) + REPORT_SKEW_MS)
+    if (evidence !== null && worksSinceMs < (this.#history.of(node).at(-1)?.atMs ?? 0) - 2 * REPORT_SKEW_MS)
       return { ...evidence, phase: "down", ejections: 0 };
     return stored === undefined || (stored.phase === "ejected" && nowMs < ejectionEndMs(stored))
       ? undefined
@@ -164,10 +164,6 @@ export class RequestPlanner {
     if (phase === "ejected") return [];
     const fromMs = Math.max(node.sinceMs + REPORT_SKEW_MS, phase === "trial" ? sinceMs : 0);
     return this.#history.of(node).filter(({ atMs }) => atMs > fromMs);
-  }
-
-  #lastSuccessMs(node: NodeRecord): number {
-    return this.#history.of(node).findLast(({ succeeded }) => succeeded > 0)?.atMs ?? -Infinity;
   }
 
   /** A new leader may lack the history, which must not pass for a minute without errors. */

@@ -30,7 +30,7 @@ export function serverLookupOf(
     balancer.clusters.flatMap((cluster) => clusterNodes(state, cluster)),
     (node) => (balancer.type === "envoy" ? numericAddrOf(node) : serverName(parseAddress(node.addr))),
   );
-  // A backend and its fallback copy begin with the name of their cluster or frontend. The longest match is the right one.
+  // A backend and its checked copy begin with the name of their cluster or frontend. The longest match is the right one.
   const prefixes = [
     ...Object.entries(balancer.frontends).map(([name, { cluster = name }]) => ({ name, cluster })),
     ...balancer.clusters.map((name) => ({ name, cluster: name })),

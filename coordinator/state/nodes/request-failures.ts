@@ -1,6 +1,7 @@
 /** The committed evidence that a node fails real requests. */
 import type { PolicyConfig } from "../../../common/config/schema/cluster.js";
 import { failedRequestsText, requestEvidenceText } from "../../../common/display/request-text.js";
+import type { UnhealthyNode } from "../../../common/model/incident.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeState } from "../../../common/model/node.js";
 import type { RequestFailures } from "../../../common/model/requests.js";
@@ -24,6 +25,12 @@ export function failsRequests(node: NodeRecord, policy: PolicyConfig): boolean {
 /** The evidence against a node that passes its checks, if there is any. */
 export function outlierEvidenceOf(node: NodeRecord): RequestFailures | undefined {
   return heldStateOf(node) === "down" ? undefined : node.requestFailures;
+}
+
+/** How an incident describes an outlier. */
+export function outlierCauseOf(node: NodeRecord): Pick<UnhealthyNode, "cause" | "isOutlier"> | undefined {
+  const evidence = outlierEvidenceOf(node);
+  return evidence && { cause: requestEvidenceText(evidence), isOutlier: true };
 }
 
 /** When an ejected node is tried again, in Unix milliseconds. */

@@ -78,6 +78,7 @@ export function otherHealthyNodes(state: StateView, { cluster, addr }: NodeRecor
       each.addr !== addr &&
       each.overlay === null &&
       each.state === "healthy" &&
+      each.requestFailures === undefined &&
       each.rotation.rule !== "damping",
   );
 }

@@ -19,6 +19,7 @@ import { proxyFailuresField } from "../proxies/proxy-failures.js";
 import { isRestartSwitchingOver } from "../restarts/switchover.js";
 import { clusterConfig, heldStateOf, clusterNodes, nodeCounts, stableJson } from "../state.js";
 import { createIncidentRuns } from "./create-runs.js";
+import { outlierCauseOf } from "../nodes/request-failures.js";
 
 /** A cluster that fails within this time of an incident's start joins it, if both have the same incident triggers. */
 const JOIN_MS = 60_000;
@@ -393,7 +394,7 @@ function clusterHealth(
     ? soleClaimant(state, name) !== undefined
     : all.some(takesWrites);
   const counted = allows(state, "rankedRotation")
-    ? all
+    ? all.filter(({ requestFailures }) => requestFailures === undefined)
     : all.filter(({ rotation }) => rotation.rule !== "damping");
   return {
     name,
@@ -404,6 +405,7 @@ function clusterHealth(
       addr: node.addr,
       state: heldStateOf(node),
       cause: node.cause.slice(0, MAX_CAUSE_LENGTH),
+      ...outlierCauseOf(node),
     })),
     lacksPrimary: nodes.some(({ role }) => role !== null) && !hasPrimary,
     ...proxyFailuresField(state, name),
@@ -412,6 +414,7 @@ function clusterHealth(
 
 /** A node that flap damping holds out of rotation still counts as failed. */
 function isFailed(node: NodeRecord): boolean {
+  if (node.requestFailures !== undefined) return true;
   const held = heldStateOf(node);
   return held === "down" || held === "degraded" || node.rotation.rule === "damping";
 }

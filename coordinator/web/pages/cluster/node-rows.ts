@@ -2,7 +2,7 @@
 import type { ReplicaReads } from "../../../../common/display/role-text.js";
 import type { Tone } from "../../components/badge.js";
 import type { NodeJson } from "../../live/model.js";
-import { isFlapping, nodeLabel, nodeTone } from "../../text/node-label.js";
+import { isFlapping, isOutlier, nodeLabel, nodeTone } from "../../text/node-label.js";
 
 const WORST_FIRST: readonly Tone[] = ["down", "degraded", "unknown", "maintenance", "healthy"];
 
@@ -12,7 +12,7 @@ export function severityRank(node: NodeJson): number {
 }
 
 export function isUnhealthy(node: NodeJson): boolean {
-  return node.state !== "healthy" || isFlapping(node);
+  return node.state !== "healthy" || isFlapping(node) || isOutlier(node);
 }
 
 type StateFilter = {

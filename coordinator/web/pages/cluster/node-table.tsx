@@ -163,6 +163,7 @@ function StateCell({ node }: { readonly node: NodeJson }) {
     overlayReason,
     state === "healthy" ? "" : `${overlay === "" ? "" : `${state}: `}${formatCause(cause)}`,
     rotationRule === "damping" || rotationRule === "data" ? rotationReason : "",
+    node.requestFailures?.summary ?? "",
   ].filter((note) => note !== "");
   return (
     <>

@@ -1,7 +1,7 @@
 /** The sentences that describe a node's current state. */
 import { remainingTrafficText, replicaTrafficText } from "../../../../common/display/role-text.js";
 import type { NodeJson } from "../../live/model.js";
-import { isFlapping } from "../../text/node-label.js";
+import { isFlapping, isOutlier } from "../../text/node-label.js";
 import { clockTime } from "../../text/time.js";
 
 /** Which requests the node gets. */
@@ -22,6 +22,7 @@ export function nodeHeadline(node: NodeJson, nowMs: number): string {
     const until = overlayUntil === null ? "" : `, until ${clockTime(overlayUntil, nowMs)}`;
     return `${addr} is ${OVERRIDE_TEXT[overlay] ?? overlay}${until}.`;
   }
+  if (isOutlier(node)) return `${addr} passes its checks, but fails requests.`;
   if (isFlapping(node)) {
     const until = rotationUntil === null ? "" : ` until ${clockTime(rotationUntil, nowMs)}`;
     return `${addr} is healthy, but flap damping keeps it out of rotation${until}.`;

@@ -1,0 +1,323 @@
+/** Plays client traffic in virtual time, from the proxies' counters to the committed rotation. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { NO_REQUESTS } from "../../../common/model/requests.js";
+import { SCRIPT_START_MS, ScriptedState } from "../../../test/support/scripted-state.js";
+import { seededRandom } from "../../../test/support/seeded-random.js";
+import { activeAddrs } from "../../state/state.js";
+import { RequestHistory } from "./request-history.js";
+import { RequestPlanner } from "./request-planner.js";
+
+/** What a proxy counts for one request. */
+const OUTCOMES = {
+  ok: ["sent", "balanced", "succeeded"],
+  error: ["sent", "balanced", "failed"],
+  stickyError: ["sent", "failed"],
+  hang: ["sent", "balanced"],
+  lateAnswer: ["succeeded"],
+  haproxyCannotConnect: ["sent", "balanced", "unreached"],
+  envoyCannotConnect: ["failed"],
+  skipped: [],
+} as const;
+
+/** An outcome, or an error rate. */
+type Behaviour = (node: number, proxy: number) => keyof typeof OUTCOMES | number;
+type Counts = Record<keyof typeof NO_REQUESTS, number>;
+
+const addrOf = (node: number): string => `n:${node}`;
+const keyOf = (node: number): string => `web/${addrOf(node)}`;
+const only =
+  (nodes: readonly number[], outcome: ReturnType<Behaviour>): Behaviour =>
+  (node) =>
+    nodes.includes(node) ? outcome : "ok";
+
+/** A cluster that has served for ten seconds. Each node in rotation gets `perSecond` requests through each proxy. */
+function serve({ size = 3, ejects = true, perSecond = 3, proxies = 1, seed = 1 } = {}) {
+  const nodes = Array.from({ length: size }, (_, at) => at + 1);
+  const yamlOf = (isOn: boolean): string =>
+    JSON.stringify({ web: { type: "http", policy: { eject_outliers: isOn }, nodes: nodes.map(addrOf) } });
+  const script = new ScriptedState(yamlOf(ejects)).decide(nodes.map(keyOf), "healthy");
+  const { state } = script;
+  const random = seededRandom(seed);
+  const zeros = (): Counts[][] =>
+    Array.from({ length: proxies }, () => nodes.map(() => ({ ...NO_REQUESTS })));
+  let [second, epoch, counters, history] = [0, 0, zeros(), new RequestHistory()];
+  const nowMs = (): number => SCRIPT_START_MS + second * 1_000;
+  let planner = new RequestPlanner(history, nowMs());
+
+  function step(behaviour: Behaviour): void {
+    script.at(++second * 1_000);
+    const due = Math.floor(second * perSecond) - Math.floor((second - 1) * perSecond);
+    const active = new Set(activeAddrs(state, "web"));
+    const readings = counters.map((all, proxy) => {
+      const servers = all.map((counts, at) => {
+        for (let sent = 0; sent < due; sent++) {
+          const wanted = behaviour(at + 1, proxy);
+          const outcome = typeof wanted === "string" ? wanted : random() < wanted ? "error" : "ok";
+          if (active.has(addrOf(at + 1)) || outcome === "lateAnswer")
+            for (const name of OUTCOMES[outcome]) counts[name]++;
+        }
+        return { ...counts, backend: "web", server: keyOf(at + 1) };
+      });
+      const nodeOf = ({ server }: { readonly server: string }) => state.nodes.get(server);
+      return { proxy: String(proxy), counters: { epoch: String(epoch), servers }, nodeOf, isHashed: false };
+    });
+    history.record(readings, nowMs());
+    for (const command of planner.plan(state, nowMs())) script.apply(command);
+  }
+
+  const events = () => state.events.filter(({ type }) => type === "requests");
+  const web = {
+    script,
+    events,
+    play: (seconds: number, behaviour: Behaviour = () => "ok"): void => {
+      for (let left = seconds; left > 0; left--) step(behaviour);
+    },
+    phases: () => events().map(({ data }) => data["phase"]),
+    out: () => nodes.filter((node) => state.nodes.get(keyOf(node))?.rotation.place !== "in"),
+    failuresOf: (node: number) => state.nodes.get(keyOf(node))?.requestFailures,
+    setEjection: (isOn: boolean) => script.configure(yamlOf(isOn)),
+    resetCounters: (isReload: boolean): void => {
+      counters = zeros();
+      epoch += Number(isReload);
+    },
+    changeLeader: (): void => {
+      history = new RequestHistory();
+      planner = new RequestPlanner(history, nowMs());
+    },
+  };
+  web.play(10);
+  return web;
+}
+
+test("by default an outlier is reported within 15 s, once, and stays in rotation", () => {
+  const web = serve({ ejects: false });
+
+  web.play(12, only([2], "error"));
+  assert.match(web.events()[0]?.message ?? "", /\d+ of \d+ requests failed in .*, compared with 0 of \d+/);
+  const { index } = web.script.state;
+  web.play(300, only([2], "error"));
+
+  assert.equal(web.script.state.index, index);
+  assert.deepEqual(web.out(), []);
+  web.script.apply({ type: "rotate", clusters: ["web"] });
+  assert.match(
+    web.script.state.events.at(-1)?.message ?? "",
+    /n:2 in web is failing requests .* 2 of 3 nodes/,
+  );
+  web.play(15);
+  assert.deepEqual(web.phases(), ["reported", "resolved"]);
+});
+
+for (const [name, options, bad, outcome, seconds] of [
+  ["one of two", { size: 2 }, [2], "error", 12],
+  ["two of three", {}, [1, 3], "error", 12],
+  ["four of five", { size: 5, perSecond: 10 }, [1, 2, 3, 4], "error", 12],
+  ["one that fails half", { perSecond: 5 }, [2], 0.5, 12],
+  ["one that answers only its check", {}, [2], "hang", 12],
+  ["one behind three proxies", { proxies: 3 }, [2], "error", 12],
+  ["one with a request per second", { perSecond: 1 }, [2], "error", 12],
+  ["one with a request every five seconds", { perSecond: 0.2 }, [2], "error", 60],
+  ["one of 2,000", { size: 2_000, perSecond: 1 }, [77], "error", 8],
+] as const) {
+  test(`outliers are ejected: ${name}`, () => {
+    const web = serve(options);
+
+    web.play(seconds, only(bad, outcome));
+
+    assert.deepEqual(web.out(), bad);
+    assert.ok(!web.phases().includes("shared"));
+  });
+}
+
+test("each ejection lasts longer, also under a new leader, and a repaired node stays in rotation", () => {
+  const web = serve();
+
+  for (let round = 0; round < 10; round++) {
+    web.play(27, only([2], "error"));
+    web.changeLeader();
+  }
+
+  const times = web.events().map(({ atMs }) => atMs);
+  const [first = 0, trial = 0, second = 0, , third = 0] = times
+    .slice(1)
+    .map((atMs, at) => atMs - (times[at] ?? 0));
+  assert.ok(trial * 5 < first && first < second && second < third, times.join());
+  assert.ok(!web.phases().includes("resolved"));
+  web.play(320);
+  assert.deepEqual([web.out(), web.failuresOf(2)], [[], undefined]);
+});
+
+test("the setting takes effect on a node that fails already", () => {
+  const web = serve({ ejects: false });
+  web.play(12, only([2], "error"));
+
+  web.setEjection(true);
+  web.play(1, only([2], "error"));
+  assert.deepEqual(web.out(), [2]);
+  web.setEjection(false);
+  assert.deepEqual(web.out(), []);
+});
+
+test("errors that all nodes share are reported once and remove nothing", () => {
+  for (const [size, perSecond, rate] of [
+    [1, 5, 1],
+    [2, 3, 0.5],
+    [3, 3, 1],
+    [3, 50, 0.2],
+    [5, 1, 0.9],
+    [200, 0.5, 0.3],
+  ] as const) {
+    const web = serve({ size, perSecond, seed: size });
+
+    web.play(120, () => rate);
+    web.play(40);
+
+    assert.deepEqual(web.phases(), ["shared", "resolved"], `${size} nodes fail ${rate}`);
+  }
+});
+
+test("rare errors, a short burst, a stall, counter resets and a new leader write nothing", () => {
+  const web = serve({ perSecond: 20 });
+  const { index } = web.script.state;
+
+  web.play(120, () => 0.02);
+  web.play(3, only([2], "error"));
+  web.play(20);
+  web.play(4, only([3], "hang"));
+  web.changeLeader();
+  for (const isReload of [true, false]) {
+    web.play(10);
+    web.resetCounters(isReload);
+  }
+  web.play(10);
+
+  assert.equal(web.script.state.index, index);
+});
+
+test("frequent reloads do not hide an outlier", () => {
+  const web = serve();
+
+  for (let second = 0; second < 12; second++) {
+    web.resetCounters(true);
+    web.play(1, only([2], "error"));
+  }
+
+  assert.deepEqual(web.out(), [2]);
+});
+
+test("the errors of a sticky client, of one proxy and of a primary are only reported", () => {
+  const [sticky, proxy, primary] = [serve(), serve({ proxies: 2 }), serve()];
+  primary.script.decide(keyOf(2), "healthy", { role: "primary" });
+
+  sticky.play(90, only([2], "stickyError"));
+  proxy.play(90, (node, through) => (node === 2 && through === 0 ? "error" : "ok"));
+  primary.play(90, only([2], "error"));
+
+  const all = [sticky, proxy, primary];
+  for (const web of all) assert.deepEqual(web.phases(), ["reported"]);
+  assert.deepEqual(
+    all.map((web) => web.failuresOf(2)?.obstacle),
+    ["pinned", "otherProxy", "primary"],
+  );
+});
+
+test("a node to which the only busy proxy cannot connect is no outlier", () => {
+  for (const outcome of ["haproxyCannotConnect", "envoyCannotConnect", "skipped"] as const) {
+    const web = serve();
+
+    web.play(5, only([2], "hang"));
+    web.play(90, only([2], outcome));
+
+    assert.deepEqual(web.phases(), [], outcome);
+  }
+});
+
+test("nodes that serve most requests are ejected only within the removal budget", () => {
+  const web = serve({ perSecond: 100 });
+
+  web.play(25, only([1, 2], 0.3));
+
+  assert.equal(web.out().length, 1);
+});
+
+test("an ejection ends early if the errors move to the other nodes", () => {
+  const web = serve({ perSecond: 50 });
+  web.play(8, only([2], 0.5));
+  assert.deepEqual(web.out(), [2]);
+
+  web.play(8, () => 0.4);
+
+  assert.deepEqual(web.out(), []);
+});
+
+test("a report ends when the traffic does", () => {
+  const web = serve();
+
+  web.play(12, only([2], "error"));
+  web.play(120, () => "skipped");
+
+  assert.deepEqual([web.out(), web.failuresOf(2)], [[], undefined]);
+});
+
+for (const [bad, outcome] of [
+  [[1, 2, 3], "error"],
+  [[1, 2], "hang"],
+] as const) {
+  test(`no safeguard keeps down nodes whose last requests failed, and they return without delay: ${outcome}`, () => {
+    const web = serve({ size: 5, perSecond: 2, ejects: false });
+
+    for (let outage = 0; outage < 2; outage++) {
+      web.play(1, only(bad, outcome));
+      web.script.decide(bad.map(keyOf), "down");
+      web.play(1, only(bad, "skipped"));
+      assert.deepEqual(web.out(), bad);
+      web.changeLeader();
+      web.play(600);
+      assert.deepEqual(web.out(), bad);
+
+      web.script.decide(bad.map(keyOf), "healthy");
+      assert.deepEqual(web.out(), []);
+      web.play(5);
+    }
+    assert.deepEqual(new Set(web.phases()), new Set(["down"]));
+  });
+}
+
+test("with a wrong check, neither some errors nor a common outage remove a node", () => {
+  const web = serve();
+  web.script.decide([1, 2, 3].map(keyOf), "down");
+
+  web.play(120, () => 0.2);
+  web.play(10, () => "error");
+  web.play(1, only([2, 3], "error"));
+  web.play(10);
+
+  assert.deepEqual(web.out(), []);
+});
+
+test("a late answer shows that a down node is merely slow", () => {
+  const web = serve({ size: 5 });
+  web.script.decide([1, 2].map(keyOf), "down");
+  const [kept = 0] = [1, 2].filter((node) => !web.out().includes(node));
+  web.play(3, only([kept], "hang"));
+  assert.deepEqual(web.out(), [1, 2]);
+
+  web.play(1, only([kept], "lateAnswer"));
+
+  assert.equal(web.out().length, 1);
+});
+
+test("a finding from before a node's recovery is ignored", () => {
+  const web = serve();
+  web.script.decide(keyOf(2), "down");
+  const { addr, epoch, cutIndex } = web.script.state.nodes.get(keyOf(2)) ?? assert.fail();
+  const counts = { requests: 3, failed: 3 };
+  const failures = { ...counts, peers: counts, windowMs: 1, phase: "down", ejections: 0 } as const;
+
+  web.script.decide(keyOf(2), "healthy");
+  web.script.apply({ type: "noteRequests", cluster: "web", findings: [{ addr, epoch, cutIndex, failures }] });
+
+  assert.equal(web.failuresOf(2), undefined);
+});
