@@ -35,9 +35,10 @@ export type RequestEvidence = RequestTally & { readonly peers: RequestTally; rea
 
 /**
  * Why an outlier must not be ejected: it is a `primary`; clients are `pinned` to it, so one client can cause all its
- * errors; it works for an `otherProxy`; or it still serves many requests, and the removal `budget` is used up.
+ * errors; it works for an `otherProxy`; ejections were `futile`, because the errors moved to its peers; or it still
+ * serves many requests, and the removal `budget` is used up.
  */
-export type EjectionObstacle = "primary" | "pinned" | "otherProxy" | "budget";
+export type EjectionObstacle = "primary" | "pinned" | "otherProxy" | "futile" | "budget";
 
 /** The finding that a node fails real requests. It is stored, so its fields must not be renamed. */
 export type RequestFailures = RequestEvidence & {

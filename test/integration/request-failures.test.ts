@@ -29,6 +29,7 @@ const SETUPS = [
   },
   { name: "envoy", type: "envoy", phase: "ejected" },
   { name: "envoy-hash", type: "envoy", phase: "reported", settings: { algorithm: "uri" } },
+  { name: "envoy-file", type: "envoy", phase: "ejected" },
 ] as const;
 const PATHS = 30;
 
@@ -109,6 +110,11 @@ async function startProxies(t: TestContext, nodes: readonly string[]) {
         path: pathOf(name, "cfg"),
         reload: { master: pathOf(name, "sock") },
       }),
+      ...(name === "envoy-file" && {
+        mode: "file",
+        path: pathOf(name, "yaml"),
+        admin: `127.0.0.1:${await freePort()}`,
+      }),
       ...("settings" in setup && setup.settings),
     };
   }
@@ -119,7 +125,8 @@ async function startProxies(t: TestContext, nodes: readonly string[]) {
   atEnd(t, () => tier.stop());
   for (const { name, type } of SETUPS) {
     const file = pathOf(name, type === "envoy" ? "yaml" : "cfg");
-    if (type === "envoy") await writeFile(file, await succeed(tier, "balancers", "bootstrap", name));
+    if (type === "envoy" && name !== "envoy-file")
+      await writeFile(file, await succeed(tier, "balancers", "bootstrap", name));
     await until(() => existsSync(file), `the file of ${name}`);
     const proxy = await (type === "envoy"
       ? startEnvoy({ file })

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { Clock } from "../../../common/async/clock.js";
 import { raceDeadline, withDeadline } from "../../../common/async/deadline.js";
 import type { EnvoyResources } from "../../../common/model/envoy-resources.js";
+import type { RequestCounters } from "../../../common/model/requests.js";
 import { formatAddress } from "../../../common/model/address.js";
 import { generationOf, markerOf } from "../../../common/model/generation.js";
 import {
@@ -28,6 +29,7 @@ import {
   toXdsFiles,
 } from "./xds-files.js";
 import type { XdsFile } from "./xds-files.js";
+import { hostRequestsIn } from "./host-requests.js";
 
 /** Envoy reads a file within milliseconds, but a listener may have to wait for its certificate. */
 const LOAD_TIMEOUT_MS = 5_000;
@@ -48,7 +50,7 @@ export function createFileXds(options: {
   readonly balancer: string;
   readonly rendered: string;
   readonly clock: Clock;
-}): Pick<ProxyDriver, "link" | "reload" | "unreachableServers"> {
+}): Pick<ProxyDriver, "link" | "reload" | "unreachableServers" | "requests"> {
   const { path, rendered, clock } = options;
 
   /** Reads and splits the rendered file. Null if it is missing or cannot be parsed. */
@@ -159,14 +161,15 @@ export function createFileXds(options: {
 
   const findFailedHosts = createFailedHostCheck(clock);
   let failedHosts: readonly string[] = [];
+  let requests: RequestCounters | null = null;
   const checkHosts = throttleByCost(
     clock,
     async () => {
       const text = (await readOrNull(rendered)) ?? "";
-      const admin = /"(health_checks|outlier_detection)"/.test(text) ? adminAddressOf(text) : "";
-      failedHosts = findFailedHosts(
-        admin === "" ? "" : await getFromEnvoy(admin, "/clusters").catch(() => ""),
-      );
+      const admin = /"(health_checks|outlier_detection|http_filters)"/.test(text) ? adminAddressOf(text) : "";
+      const clusters = admin === "" ? "" : await getFromEnvoy(admin, "/clusters").catch(() => "");
+      failedHosts = findFailedHosts(clusters);
+      requests = clusters === "" ? null : hostRequestsIn(clusters);
       return failedHosts;
     },
     HOSTS_PAUSE_MAX_MS,
@@ -176,6 +179,7 @@ export function createFileXds(options: {
     link: { inspect, reconcile: inspect, worker: async () => null },
     reload,
     unreachableServers: () => raceDeadline(clock, HOSTS_WAIT_MS, checkHosts(), failedHosts),
+    requests: async () => requests,
   };
 }
 

@@ -33,7 +33,7 @@ export function scopedContext(
         runs: new Map([...runs].filter(([, run]) => isInScope(run))),
         restarts: new Map([...state.restarts].filter(([, restart]) => isInScope(restart))),
         conditions: new Map(
-          [...state.conditions].filter(([, each]) => each.kind !== "kubernetes" || isInScope(each)),
+          [...state.conditions].filter(([, each]) => !("cluster" in each) || isInScope(each)),
         ),
         events: events.filter((event) => isEventVisible({ clusters }, event, state)),
         rollouts: new Map(

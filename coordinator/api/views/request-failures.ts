@@ -16,6 +16,7 @@ const OBSTACLES: Readonly<Record<EjectionObstacle, string>> = {
   primary: "no other node can stand in for a primary",
   pinned: "with sticky or hashed balancing, one client can cause all these errors",
   otherProxy: "requests through another proxy succeed",
+  futile: "after earlier ejections, the errors moved to the other nodes",
   budget: "many requests still succeed, and the removal budget is used up",
 };
 

@@ -23,6 +23,8 @@ const HANGING_MS = 7_000;
 const HARMLESS_ERROR_RATE = 0.05;
 /** A recovery needs so many requests that this many would have failed at the reported rate. */
 const AVOIDED_FAILURES_MIN = 15;
+/** An ejection is futile if this share of the errors appears on the other nodes. */
+const MOVED_SHARE_MIN = 0.8;
 /** The proxies report at different times, so counts that are this close together may describe the same moment. */
 export const REPORT_SKEW_MS = 1_500;
 
@@ -81,10 +83,15 @@ export class PeerComparison {
     return window !== undefined && excessOf(evidenceIn(window, node), window) < HARMLESS_ERROR_RATE;
   }
 
-  /** Whether the remaining nodes now fail much like the ejected one did, so that its ejection has not helped. */
+  /** Whether the remaining nodes now have the errors of the ejected one, so that its ejection has not helped. */
   haveErrorsMoved(ejected: RequestEvidence): boolean {
-    const better = this.#windows.find((each) => each.better.requests >= CLUSTER_REQUESTS_MIN)?.better ?? NONE;
-    return !isFarWorse(ejected, better) && differsSignificantly(better, ejected.peers, 1);
+    const window = this.#windows.find(({ better }) => better.requests >= CLUSTER_REQUESTS_MIN);
+    if (window === undefined) return false;
+    const { better, total, windowMs } = window;
+    // A second outlier leaves the better nodes unaffected.
+    if (errorRate(better) < errorRate(total) / 2 || total.failed < NODE_REQUESTS_MIN) return false;
+    const added = total.failed - total.requests * errorRate(ejected.peers);
+    return added / windowMs >= (MOVED_SHARE_MIN * ejected.failed) / ejected.windowMs;
   }
 
   /** The counts of lasting errors that are spread over the nodes. Null if there are none. */

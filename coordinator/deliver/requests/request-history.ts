@@ -83,7 +83,7 @@ export class RequestHistory {
       // A server that is deleted and added again, or `clear counters`, resets the counters within an epoch.
       const isReset = before?.counters.epoch !== counters.epoch || counts.sent < last.counts.sent;
       const baseline = before === undefined ? counts : isReset ? NO_REQUESTS : last.counts;
-      const grown = combine(counts, baseline, (now, then) => Math.max(0, now - then));
+      const grown = growthOf(counts, baseline);
       // Envoy counts a failed connection as an error too, but not as a request that was sent.
       const reached = Math.max(0, last.open + grown.sent - grown.succeeded - grown.unreached);
       const failed = Math.min(grown.failed, reached);
@@ -93,14 +93,9 @@ export class RequestHistory {
       const node = grown.sent + grown.succeeded + failed + unreached > 0 ? nodeOf(counts) : undefined;
       if (node === undefined) continue;
       const untroubled = atMs - failedAtMs > GAP_MAX_MS ? grown.succeeded : 0;
-      this.#add(node, {
-        ...grown,
-        balanced: isHashed ? 0 : grown.balanced,
-        failed,
-        unreached,
-        untroubled,
-        atMs,
-      });
+      const { sent, succeeded } = grown;
+      const balanced = isHashed ? 0 : grown.balanced;
+      this.#add(node, { sent, balanced, succeeded, failed, unreached, untroubled, atMs });
     }
     this.#proxies.set(proxy, { counters, servers, seenAtMs: atMs });
   }
@@ -108,19 +103,17 @@ export class RequestHistory {
   #add(node: NodeRef, sample: RequestSample): void {
     const samples = this.#samples.get(nodeKey(node)) ?? [];
     const sameTime = samples.at(-1)?.atMs === sample.atMs ? samples.splice(-1) : [];
-    samples.push({ ...sumOfSamples([...sameTime, sample]), atMs: sample.atMs });
+    samples.push(sumOfSamples([...sameTime, sample]));
     this.#samples.set(nodeKey(node), samples);
   }
 }
 
-/** Sums up the samples that are newer than `afterMs`. */
-export function sumOfSamples(
-  samples: readonly RequestSample[],
-  afterMs = -Infinity,
-): Omit<RequestSample, "atMs"> {
-  const sum = { sent: 0, balanced: 0, succeeded: 0, failed: 0, unreached: 0, untroubled: 0 };
+/** Sums up the samples that are newer than `afterMs`. The sum has the time of the last. */
+export function sumOfSamples(samples: readonly RequestSample[], afterMs = -Infinity): RequestSample {
+  const sum = { sent: 0, balanced: 0, succeeded: 0, failed: 0, unreached: 0, untroubled: 0, atMs: afterMs };
   for (const sample of samples) {
     if (sample.atMs <= afterMs) continue;
+    sum.atMs = sample.atMs;
     sum.sent += sample.sent;
     sum.balanced += sample.balanced;
     sum.succeeded += sample.succeeded;
@@ -131,16 +124,12 @@ export function sumOfSamples(
   return sum;
 }
 
-function combine(
-  a: RequestCounts,
-  b: RequestCounts,
-  operation: (a: number, b: number) => number,
-): RequestCounts {
+function growthOf(now: RequestCounts, before: RequestCounts): RequestCounts {
   return {
-    sent: operation(a.sent, b.sent),
-    balanced: operation(a.balanced, b.balanced),
-    succeeded: operation(a.succeeded, b.succeeded),
-    failed: operation(a.failed, b.failed),
-    unreached: operation(a.unreached, b.unreached),
+    sent: Math.max(0, now.sent - before.sent),
+    balanced: Math.max(0, now.balanced - before.balanced),
+    succeeded: Math.max(0, now.succeeded - before.succeeded),
+    failed: Math.max(0, now.failed - before.failed),
+    unreached: Math.max(0, now.unreached - before.unreached),
   };
 }

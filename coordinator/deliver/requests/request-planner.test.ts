@@ -252,6 +252,26 @@ test("an ejection ends early if the errors move to the other nodes", () => {
   assert.deepEqual(web.out(), []);
 });
 
+test("bad requests that round robin happens to send to one node do not keep it out", () => {
+  const web = serve({ size: 2, perSecond: 10 });
+  const alternating = (): void => web.play(1, web.out().length === 0 ? only([2], "error") : () => 1);
+  for (let second = 0; second < 40; second++) alternating();
+  const { index } = web.script.state;
+
+  for (let second = 0; second < 100; second++) alternating();
+
+  assert.deepEqual([web.out(), web.script.state.index], [[], index]);
+});
+
+test("a second outlier does not end the ejection of the first", () => {
+  const web = serve({ perSecond: 10 });
+
+  web.play(10, only([1], "error"));
+  web.play(12, only([1, 2], "error"));
+
+  assert.deepEqual(web.phases(), ["ejected", "ejected"]);
+});
+
 test("a report ends when the traffic does", () => {
   const web = serve();
 

@@ -21,10 +21,19 @@ import type { RequestHistory, RequestSample } from "./request-history.js";
 const USELESS_ERROR_RATE = 0.75;
 /** A node that fails again within this time of its recovery continues with its former counts. */
 const RELAPSE_MS = 600_000;
+/** One may be a coincidence, such as a database outage during an ejection. */
+const FUTILE_EJECTIONS_MAX = 2;
 
 /** The node's new evidence. Null drops it, and undefined leaves it. */
 type Change = RequestFinding["failures"] | undefined;
-type Past = { readonly ejections: number; readonly refutations: number; readonly atMs: number };
+type Past = {
+  readonly ejections: number;
+  /** The ejections in a row after which the errors appeared on the other nodes. */
+  readonly futile: number;
+  /** How often the down node has served a request after it was found to fail them. */
+  readonly refutations: number;
+  readonly atMs: number;
+};
 
 type Round = {
   readonly cluster: ClusterConfig;
@@ -138,18 +147,20 @@ export class RequestPlanner {
     // Refutations concern one outage. The next one must be noticed as quickly as the first.
     if (this.#pastOf(node).refutations > 0) this.#remember(node, { refutations: 0 });
     if (stored !== undefined) this.#remember(node, { ejections: stored.ejections, atMs: nowMs });
+    else if (this.#pastOf(node).futile > 0) this.#remember(node, { futile: 0 });
     if (stored?.phase === "ejected") {
-      const isOver =
-        nowMs >= ejectionEndMs(stored) || !failsRequests(node, policy) || peers.haveErrorsMoved(stored);
-      return isOver ? { ...stored, phase: "trial" } : undefined;
+      const isFutile = peers.haveErrorsMoved(stored);
+      if (!isFutile && nowMs < ejectionEndMs(stored) && failsRequests(node, policy)) return undefined;
+      this.#remember(node, { futile: isFutile ? this.#pastOf(node).futile + 1 : 0 });
+      return { ...stored, phase: "trial" };
     }
     const evidence = peers.outlier(node);
     if (evidence === null)
       return stored !== undefined && peers.hasRecovered(node, stored, this.#isOld(stored, nowMs))
         ? null
         : undefined;
-    const { ejections } = this.#pastOf(node);
-    const obstacle = obstacleOf(node, evidence, round);
+    const { ejections, futile } = this.#pastOf(node);
+    const obstacle = futile >= FUTILE_EJECTIONS_MAX ? "futile" : obstacleOf(node, evidence, round);
     if (policy.ejectsOutliers && obstacle === undefined) {
       round.removalsLeft -= 1;
       return { ...evidence, phase: "ejected", ejections: ejections + 1 };
@@ -172,7 +183,7 @@ export class RequestPlanner {
   }
 
   #pastOf(node: NodeRecord): Past {
-    return this.#pasts.get(nodeKey(node)) ?? { ejections: 0, refutations: 0, atMs: 0 };
+    return this.#pasts.get(nodeKey(node)) ?? { ejections: 0, futile: 0, refutations: 0, atMs: 0 };
   }
 
   #remember(node: NodeRecord, change: Partial<Past>): void {

@@ -63,6 +63,9 @@ function eventText({ type, cluster, addr, message, data = {} }: DemoEvent): stri
       if (field("from") === field("to")) return null;
       if (field("to") !== "healthy") return `${node} is ${field("to")}: ${field("cause")}`;
       return `${node} is healthy${field("role") === "" ? "" : `, as a ${field("role")}`}`;
+    case "requests":
+      if (field("phase") === "down") return null;
+      return addr === "" ? prefix + message : `${node}: ${message}`;
     case "overlay":
       return `${node}: ${message}`;
     case "failover": {
