@@ -16,7 +16,8 @@ const MAY_IMPORT: Record<string, readonly string[]> = {
   proto: [],
   common: ["proto"],
   "agent/checks": ["common", "proto"],
-  "agent/appliers": ["common"],
+  // nginx has no active checks, so its applier runs them.
+  "agent/appliers": ["agent/checks", "common"],
   agent: ["common", "proto"],
   // A coordinator can run checks and update proxies itself.
   coordinator: ["agent/appliers", "agent/checks", "common", "proto"],

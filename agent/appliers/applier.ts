@@ -24,6 +24,8 @@ export interface Applier {
   observe(): Promise<ObservedProxy & { warnings?: readonly string[] }>;
   /** Checks the health of the proxy itself. Never throws. */
   health(): Promise<ProxyHealth>;
+  /** Ends the work that the applier does on its own. The proxy keeps its configuration. */
+  close?(): void;
 }
 
 /** A proxy on this host. `mode` says whether clusterduck writes the main file, an included file or marker blocks. */

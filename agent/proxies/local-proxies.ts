@@ -36,12 +36,16 @@ export class LocalProxies {
 
   /** Replaces the set of proxies. Resolves when the state of every new proxy is known. */
   configure(targets: AgentConfig["proxies"]): Promise<void> {
+    const before = this.#proxies;
     this.#proxies = this.#buildProxies(targets);
+    for (const [balancer, proxy] of before)
+      if (this.#proxies.get(balancer) !== proxy) proxy.applier.close?.();
     return this.dispatcher.replace(this.#proxies);
   }
 
   async run(signal: AbortSignal): Promise<void> {
     await Promise.all([this.#pollDrift(signal), this.#pollHealth(signal)]);
+    for (const { applier } of this.#proxies.values()) applier.close?.();
   }
 
   /** An unchanged proxy keeps its applier, which knows what was applied last. */

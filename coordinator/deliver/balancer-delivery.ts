@@ -200,6 +200,7 @@ export class BalancerDelivery {
 
   close(): void {
     for (const target of this.#targets.values()) target.close();
+    this.#local?.applier.close?.();
   }
 
   #wanted(): BundleTracker {
@@ -285,7 +286,7 @@ export class BalancerDelivery {
       target.close();
       this.#targets.delete(name);
     }
-    if (this.#config.deliver === "local") this.#reconcileApplier();
+    this.#reconcileApplier();
     for (const name of wanted) {
       if (!this.#targets.has(name)) this.#targets.set(name, this.#newTarget(name));
     }
@@ -298,13 +299,15 @@ export class BalancerDelivery {
   }
 
   #reconcileApplier(): void {
-    const { type: kind, name: balancer, target, mode } = this.#config;
-    if (target === null) {
+    const { type: kind, name: balancer, target, mode, deliver } = this.#config;
+    if (target === null || deliver !== "local") {
+      this.#local?.applier.close?.();
       this.#local = null;
       return;
     }
     const key = stableJson([kind, target, mode]);
     if (this.#local?.key === key) return;
+    this.#local?.applier.close?.();
     this.#local = {
       key,
       health: this.#local?.health ?? null,

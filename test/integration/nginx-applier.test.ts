@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
-import { chmod, readFile, rm, writeFile } from "node:fs/promises";
+import { chmod, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { createServer } from "node:net";
 import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
@@ -244,42 +244,49 @@ longTest("when nginx is killed, the new file is written and takes effect at its 
   assert.deepEqual(await answering(), new Set([String(webs[1]?.port)]));
 });
 
-longTest(
-  "a full disk at any step of a change leaves nginx serving, and the error names the cause",
-  async (t) => {
-    needProgram("nginx");
-    if (process.getuid?.() !== 0) {
-      t.skip("to mount a file system needs root");
-      return;
-    }
-    const disk = new SmallDisk(await temporaryFolder(t), 1);
-    disk.mount();
-    atEnd(t, () => disk.unmount());
-    const { apply, path, answering, webs, make } = await serving(t, disk.path);
-    const [both, second] = [webs.map(({ port }) => String(port)), [String(webs[1]?.port)]];
-    const errors: string[] = [];
+longTest("a full disk at any step of a change does not stop it, and a warning names the cause", async (t) => {
+  needProgram("nginx");
+  if (process.getuid?.() !== 0) {
+    t.skip("to mount a file system needs root");
+    return;
+  }
+  const disk = new SmallDisk(await temporaryFolder(t), 1);
+  disk.mount();
+  atEnd(t, () => disk.unmount());
+  const { apply, path, answering, webs, make } = await serving(t, disk.path);
+  const [both, second] = [webs.map(({ port }) => String(port)), [String(webs[1]?.port)]];
+  const { mode } = await stat(path);
 
-    // Each round frees one more page, until the whole change fits.
-    for (let pages = 0; errors.at(-1) !== ""; pages++) {
-      const before = await apply({});
-      assert.equal(before.error, "");
-      await writeFile(join(disk.path, "room"), "x".repeat(4_096 * pages));
+  // Each round leaves one more page free. The disk stays full through a restart and further changes.
+  for (let pages = 0; pages < 4; pages++) {
+    assert.deepEqual((await apply({})).warnings, []);
+    await writeFile(join(disk.path, "room"), "x".repeat(4_096 * pages));
+    disk.fill();
+    await rm(join(disk.path, "room"));
+    for (const [step, out] of [[0], [], [0]].entries()) {
+      const outcome = await apply({ out }, step === 2 ? make() : undefined);
       disk.fill();
-      await rm(join(disk.path, "room"));
-      const outcome = await apply({ out: [0] });
 
-      errors.push(outcome.error);
-      const isNew = outcome.appliedGeneration === outcome.wantedGeneration;
-      assert.deepEqual([...(await answering())].sort(), (isNew ? second : both).sort(), outcome.error);
+      assert.equal(outcome.error, "");
+      assert.deepEqual(await answering(), new Set(out.length > 0 ? second : both));
       execFileSync("nginx", ["-t", "-q", "-c", path]);
-      assert.equal((await make().observe()).appliedGeneration, outcome.appliedGeneration);
-      disk.free();
+      assert.equal((await make().observe()).appliedGeneration, outcome.wantedGeneration);
+      assert.equal((await stat(path)).mode, mode);
+      if (step > 0) assert.match(String(outcome.warnings), /is full.*free up disk space/);
     }
+    disk.free();
+  }
 
-    assert.ok(errors.length > 2, errors.join("\n"));
-    for (const error of errors.slice(0, -1)) assert.match(error, /ENOSPC.*free up disk space/);
-  },
-);
+  await apply({});
+  disk.fill();
+  const before = await readFile(path, "utf8");
+  const invalid = await apply({ changes: { backendOptions: ["nonsense;"] } });
+  const tooLarge = await apply({ changes: { backendOptions: Array(5_000).fill("# a long file") } });
+  assert.match(invalid.error, /unknown directive "nonsense"/);
+  assert.match(tooLarge.error, /ENOSPC.*free up disk space/);
+  assert.equal(await readFile(path, "utf8"), before);
+  assert.deepEqual(await answering(), new Set(both));
+});
 
 longTest("a hung validator does not block a later change", async (t) => {
   const { apply, make, folder, answering, webs } = await serving(t);

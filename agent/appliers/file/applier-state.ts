@@ -5,7 +5,7 @@ import * as z from "zod";
 import type { ProxyType } from "../../../common/config/proxies/proxy-rules.js";
 import type { ProxyTargetConfig } from "../../../common/config/schema/balancers/proxy-target.js";
 import { causedBy, tryOr } from "../../../common/errors.js";
-import { readOrNull, stageFile } from "./disk/replace-file.js";
+import { isOutOfSpace, readOrNull, stageFile } from "./disk/replace-file.js";
 
 /** The state file of an applier, which survives restarts. The field names are stored on disk. */
 const stateSchema = z.object({
@@ -82,6 +82,39 @@ export function applierStateStore(base: string, path: string): ApplierStateStore
     save: (state) => writeStateFile(`${base}.json`, JSON.stringify(state)),
     loadLastGood: () => readOrNull(lastGoodPath),
     saveLastGood: (text) => writeStateFile(lastGoodPath, text),
+  };
+}
+
+/**
+ * Keeps in memory what does not fit on a full disk, until a later `load` can write it. After a restart in between, the
+ * applier has older state: it may reload needlessly, or accept a former leader's update, which the leader then replaces.
+ */
+export function toleratingFullDisk(store: ApplierStateStore): ApplierStateStore {
+  let state: ApplierState | null = null;
+  let lastGood: string | null = null;
+  const unwritten = <Value>(write: Promise<void>, value: Value): Promise<Value | null> =>
+    write.then(
+      () => null,
+      (thrown: unknown) => {
+        if (isOutOfSpace(thrown)) return value;
+        throw thrown;
+      },
+    );
+  const save = async (next: ApplierState): Promise<void> => {
+    state = await unwritten(store.save(next), next);
+  };
+  const saveLastGood = async (text: string): Promise<void> => {
+    lastGood = await unwritten(store.saveLastGood(text), text);
+  };
+  return {
+    save,
+    saveLastGood,
+    load: async () => {
+      if (state !== null) await save(state);
+      if (lastGood !== null) await saveLastGood(lastGood);
+      return state ?? store.load();
+    },
+    loadLastGood: async () => lastGood ?? store.loadLastGood(),
   };
 }
 

@@ -2,33 +2,43 @@ import { ClusterduckError, messageOf } from "../../../common/errors.js";
 import { readOrEmpty } from "../../../common/system/read-or-empty.js";
 import type { Applier, ApplierOptions, ApplyOutcome, Bundle } from "../applier.js";
 import { updateProxy, updateServersOnly } from "./update-proxy.js";
-import { composeFile } from "./desired-file.js";
+import { composeFile, toDesiredFile } from "./desired-file.js";
 import { canQuery } from "./driver.js";
 import type { ProxyDriver } from "./driver.js";
 import { createProxyHealthCheck } from "./health/health.js";
 import { createFaultCheck } from "./faults.js";
 import { readKeptLines } from "./takeover.js";
+import { fileWithSpares } from "./disk/spare-files.js";
 import { fileOwner } from "./disk/file-owner.js";
 import { managedFiles, pathsOf, pathMismatchOf } from "./disk/managed-files.js";
-import { statePathPrefix, applierStateStore } from "./applier-state.js";
+import { statePathPrefix, applierStateStore, toleratingFullDisk } from "./applier-state.js";
 import type { ApplierState } from "./applier-state.js";
 import { isOlderToken, createApplyQueue } from "./apply-queue.js";
-import type { AttemptResult } from "./apply-job.js";
+import type { ApplyTools, AttemptResult } from "./apply-job.js";
 import { isRunningStructure, parseDiskState } from "./disk/disk-state.js";
 
 /** Each retry omits the lines that the validator rejected. It reports many per run, so a few attempts are enough. */
 const ATTEMPTS_MAX = 8;
+
+export interface FileApplier extends Applier {
+  /**
+   * Changes what `forHost` has added to the installed file, which clusterduck must own entirely. The generation stays.
+   * @returns The error, or empty.
+   */
+  rewrite(edit: (text: string) => string, signal: AbortSignal): Promise<string>;
+}
 
 /**
  * Applies bundles (rendered files) to one proxy that is configured by a file. An update first changes servers through
  * the runtime API, which takes a millisecond. It then validates and replaces the file, reloads the proxy if the change
  * requires it, and reads the running state back.
  */
-export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): Applier {
+export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): FileApplier {
   const { balancer, target, clock } = options;
   const statePrefix = statePathPrefix(proxy.kind, options.stateDir, balancer, target);
-  const store = applierStateStore(statePrefix, target.path);
-  const files = managedFiles(target, statePrefix);
+  const diskStore = applierStateStore(statePrefix, target.path);
+  const store = proxy.reservesSpace ? toleratingFullDisk(diskStore) : diskStore;
+  const files = proxy.reservesSpace ? fileWithSpares(target.path) : managedFiles(target, statePrefix);
   const owners = pathsOf(target).map((path) => fileOwner(path, options.stateDir, clock));
   const reloads = { lastMs: null as number | null };
   let last: { readonly bundle: Bundle; readonly signal: AbortSignal; readonly error: string } | null = null;
@@ -94,10 +104,7 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
       const message = `Cannot apply generation ${bundle.generation} to load balancer "${balancer}": ${pathMismatch}`;
       throw new ClusterduckError("CONFLICT", message);
     }
-    for (const owner of owners) {
-      const conflict = await owner.claim();
-      if (conflict !== null) throw new ClusterduckError("CONFLICT", conflict);
-    }
+    await claimFiles();
     const onDisk = await files.read(stored.files).catch(async (thrown: unknown) => {
       await reconcileWithoutFile(bundle, stored);
       throw thrown;
@@ -105,21 +112,44 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
     const kept = bundle.files[0]?.role === "config" ? await readKeptLines(target.path, onDisk, proxy) : [];
     const desired = composeFile(bundle, onDisk, target.path, stored, proxy, kept);
     if (desired.kind === "refused") throw new ClusterduckError("CONFLICT", desired.problem);
-    const preemption = queue.preemption();
-    const tools = {
-      target,
-      files,
-      store,
-      proxy,
-      clock,
-      reloads,
-      preemption,
-      hasNewer: () => queue.hasNewer(),
-    };
+    const tools = currentTools();
     const job = { bundle, stored, onDisk, desired, signal };
     const result = await updateProxy(tools, job);
     const isRejected = result.method === "refused" || result.method === "restored";
     return isRejected && bundle.mustReload !== true ? updateServersOnly(tools, job, result) : result;
+  }
+
+  async function rewrite(edit: (text: string) => string, signal: AbortSignal): Promise<string> {
+    const stored = await store.load();
+    const onDisk = await files.read(stored.files);
+    if (onDisk === null || signal.aborted) return "";
+    await claimFiles();
+    const { generation } = parseDiskState(onDisk, "all", stored, proxy);
+    const bundle = {
+      balancer,
+      kind: proxy.kind,
+      generation,
+      files: [],
+      fencing: stored.fencing,
+      isUrgent: true,
+    };
+    const desired = toDesiredFile(edit(onDisk), "all", null, proxy);
+    // A waiting bundle may be debounced or refused, so only a new primary may replace this reload.
+    const tools = currentTools();
+    const hasNewer = (): boolean => tools.preemption.aborted;
+    return (await updateProxy({ ...tools, hasNewer }, { bundle, stored, onDisk, desired, signal })).error;
+  }
+
+  async function claimFiles(): Promise<void> {
+    for (const owner of owners) {
+      const conflict = await owner.claim();
+      if (conflict !== null) throw new ClusterduckError("CONFLICT", conflict);
+    }
+  }
+
+  function currentTools(): ApplyTools {
+    const preemption = queue.preemption();
+    return { target, files, store, proxy, clock, reloads, preemption, hasNewer: () => queue.hasNewer() };
   }
 
   /** Takes dead servers out of rotation even if the file is unreadable. Marker mode cannot work without the file. */
@@ -191,6 +221,7 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
   return {
     apply: (bundle, signal) => queue.submit(bundle, signal),
     observe: () => queue.whenIdle(retryAndObserve),
+    rewrite: (edit, signal) => queue.whenIdle(() => rewrite(edit, signal)).catch(messageOf),
     health: async () => {
       // A failed update is reported already, and the checks would repeat its cause.
       const [health, found] = await Promise.all([

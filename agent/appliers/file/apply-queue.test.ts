@@ -104,6 +104,24 @@ test("after an update with a new primary fails, no timer delays the next update,
   assert.deepEqual(seen, ["g1 true", "g2 true", "g3 false"]);
 });
 
+test("an update that takes over the reload of an urgent one is not debounced", async () => {
+  const clock = new VirtualClock();
+  const executed: string[] = [];
+  const execute = async (wanted: Bundle) => {
+    executed.push(wanted.generation);
+    await clock.sleep(10);
+    return { ...outcomeOf(wanted), error: "The reload was skipped" };
+  };
+  const queue = createApplyQueue({ clock, quietMs: 1_000, quietMaxMs: 1_000, execute });
+
+  void queue.submit(bundle(1, true), signal);
+  await clock.advance(5);
+  void queue.submit(bundle(2), signal);
+  await clock.advance(50);
+
+  assert.deepEqual(executed, ["g1", "g2"]);
+});
+
 function harness(options: {
   readonly quietMs: number;
   readonly quietMaxMs: number;

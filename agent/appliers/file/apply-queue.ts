@@ -56,12 +56,18 @@ export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQ
         preemption = new AbortController();
         const outcome = await execute(bundle, next.signal);
         isPrimaryPending = hasNewPrimary && outcome.error !== "";
+        if (next.isUrgent && outcome.error !== "") hurry();
         for (const resolve of next.resolvers) resolve(outcome);
         return true;
       });
       if (!didApply || waiting === null) break;
     }
     isRunning = false;
+  }
+
+  /** An urgent update leaves its reload to a newer one, which then carries the removal. */
+  function hurry(): void {
+    if (waiting !== null) waiting.isUrgent = true;
   }
 
   async function debounce(): Promise<void> {

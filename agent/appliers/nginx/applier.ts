@@ -14,20 +14,26 @@ import type {
 import { checksumOf } from "../file/desired-file.js";
 import { isHeaderLine } from "../file/disk/marker-block.js";
 import { reloadByProcess } from "../reload-by-process.js";
-import { replaceServerLines } from "../replace-server-lines.js";
 import { validateStagedFile, validateIncludedFile } from "./validate.js";
 import { HalfClose } from "./half-close.js";
 import { hostLines, isNginxMainFile, processLinesOf } from "./host-lines.js";
 import { findUnresolved, readDnsError, restoreNames, disableNames } from "./host-names.js";
 import { includedDirectives } from "./included-files.js";
 import { checkNginxAlive, createProcessLink, notRunningError } from "./process-link.js";
+import { SkipLoop } from "./skip/skip-loop.js";
+import { replaceUpstreamServers, withoutSkipMarks } from "./skip/upstream-text.js";
 
 /** Applier for one nginx. Without a runtime API, every change is a reload, verified in the process table. */
 export function createNginxApplier(options: ApplierOptions): Applier {
   const { path } = options.target;
   let unresolved: ReadonlySet<string> = new Set();
+  const skipping: SkipLoop = new SkipLoop(options, (edit, signal) => applier.rewrite(edit, signal));
   const applier = createFileApplier(
-    driverOf(options, () => unresolved),
+    driverOf(
+      options,
+      () => unresolved,
+      (text) => skipping.checks.mark(text),
+    ),
     options,
   );
   /** Reports an error while a server's host name is unresolved, so that the update is retried. */
@@ -35,15 +41,27 @@ export function createNginxApplier(options: ApplierOptions): Applier {
     result.error === "" ? { ...result, error: await readDnsError(path) } : result;
   return {
     apply: async (bundle, signal) => {
-      unresolved = await findUnresolved(bundle.files.map(({ text }) => text).join("\n"));
-      return withDnsError(await applier.apply(bundle, signal));
+      const rendered = bundle.files.map(({ text }) => text).join("\n");
+      skipping.checks.recheckReturning(rendered);
+      [unresolved] = await Promise.all([findUnresolved(rendered), skipping.refresh()]);
+      const outcome = await applier.apply(bundle, signal);
+      await skipping.refresh();
+      return withDnsError(outcome);
     },
     observe: async () => withDnsError(await applier.observe()),
-    health: () => applier.health(),
+    health: async () => {
+      await skipping.refresh();
+      return skipping.addTo(await applier.health());
+    },
+    close: () => skipping.close(),
   };
 }
 
-function driverOf(options: ApplierOptions, unresolved: () => ReadonlySet<string>): ProxyDriver {
+function driverOf(
+  options: ApplierOptions,
+  unresolved: () => ReadonlySet<string>,
+  markSkipped: (text: string) => string,
+): ProxyDriver {
   const { target } = options;
   const lines = hostLines(target);
   const mainFolder = dirname(target.extraFiles[0] ?? target.path);
@@ -51,13 +69,16 @@ function driverOf(options: ApplierOptions, unresolved: () => ReadonlySet<string>
   return {
     kind: "nginx",
     link: createProcessLink(options),
+    reservesSpace: true,
     read: parseConfig,
-    forHost: (text, kept) => halfClose.forHost(lines.forHost(disableNames(text, unresolved()), kept)),
+    forHost: (text, kept) =>
+      markSkipped(halfClose.forHost(lines.forHost(disableNames(text, unresolved()), kept))),
     isGenerated: (text) => /^# (nginx configuration|Upstreams) of clusterduck's balancer /m.test(text),
     linesToKeep: (text) => processLinesOf(text, target),
-    asRendered: (text) => lines.asRendered(halfClose.asRendered(restoreNames(text))),
+    asRendered: (text) => lines.asRendered(halfClose.asRendered(restoreNames(withoutSkipMarks(text)))),
     canRetry: () => halfClose.needsRetry,
-    withServers: (good, wanted) => replaceServerLines(good, wanted, UPSTREAM),
+    withServers: (good, wanted) =>
+      markSkipped(replaceUpstreamServers(withoutSkipMarks(good), withoutSkipMarks(wanted))),
     validate: async (temporaryPath, signal) => {
       const validation = await validateStagedFile(target, temporaryPath, signal);
       halfClose.learnFrom(validation);
@@ -83,7 +104,6 @@ function driverOf(options: ApplierOptions, unresolved: () => ReadonlySet<string>
 }
 
 const USUAL_MAIN_FILE = "/etc/nginx/nginx.conf";
-const UPSTREAM = /^[ \t]*upstream[ \t]+(\S+)[ \t]*\{\n(?:(?![ \t]*\}).*\n)*/gm;
 
 async function reload(target: ProxyTargetConfig, context: ReloadContext): Promise<ReloadOutcome> {
   const { reload: method } = target;

@@ -48,8 +48,15 @@ export function restoreNames(text: string): string {
 /** An error that lists the commented-out servers of a file, or empty. */
 export async function readDnsError(path: string): Promise<string> {
   const text = await readOrEmpty(path);
-  const servers = text.split(PLACED).slice(1);
+  const servers = [
+    ...new Set(
+      text
+        .split(PLACED)
+        .slice(1)
+        .map((rest) => /^server ([^ ;]+)/.exec(rest)?.[1]),
+    ),
+  ];
   if (servers.length === 0) return "";
-  const names = servers.slice(0, 3).map((rest) => /^server ([^ ;]+)/.exec(rest)?.[1]);
+  const names = servers.slice(0, 3);
   return `nginx is running without ${names.join(", ")}${servers.length > 3 ? ", …" : ""}: host name not found on this host`;
 }

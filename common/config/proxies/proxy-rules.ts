@@ -60,7 +60,8 @@ export const PROXY_RULES: Readonly<Record<ProxyType, ProxyRules>> = {
     reloadSignal: "SIGHUP",
     algorithms: COMMON_ALGORITHMS,
     unsupportedKeys: {
-      check: 'is not supported by nginx: use the node attributes "max_fails" and "fail_timeout" instead',
+      check:
+        'is not supported by nginx, except as false: mode: file checks the servers by default, and other modes need the node attribute "max_fails"',
       agent_check:
         'is not supported by nginx: use the node attributes "max_fails" and "fail_timeout" instead',
       slow_start:

@@ -5,6 +5,9 @@ import { PROXY_RULES } from "../../../common/config/proxies/proxy-rules.js";
 import { booleanOf, commentOf, integerOf, warnInvalid, type Warn } from "../attribute-values.js";
 import type { NodeSlice } from "../balancer-view.js";
 
+/** nginx refuses a comment that does not fit its read buffer of 4,096 bytes. */
+export const LINE_BYTES_MAX = 4_000;
+
 const UNSUPPORTED = PROXY_RULES.nginx.attributes;
 const COUNT_MAX = 10_000_000;
 /** Whole seconds or larger units: `10s`, `2m`, `30`. */
@@ -47,7 +50,7 @@ export function nginxServerLine(
   const parts = [`server ${formatAddress(address)}`];
   if (weight !== null && weight > 0) parts.push(`weight=${weight}`);
   if (maxConns !== null && maxConns > 0) parts.push(`max_conns=${maxConns}`);
-  // By default, one failed request would disable a server for 10 s, even the last one.
+  // By default, one failed request would disable a server for 10 s, even the last one. See `withPassiveChecks`.
   parts.push(`max_fails=${maxFails ?? (failTimeout === null ? 0 : 1)}`);
   if (failTimeout !== null) parts.push(`fail_timeout=${failTimeout}`);
   if (isBackup && backups.isAllowed) parts.push("backup");

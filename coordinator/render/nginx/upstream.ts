@@ -9,7 +9,8 @@ import { booleanOf, integerOf } from "../attribute-values.js";
 import { userLinesOf, type BalancerView, type ClusterSlice, type NodeSlice } from "../balancer-view.js";
 import { renderNodes } from "../render-nodes.js";
 import type { RenderNotes } from "../render-nodes.js";
-import { isBackup, nginxServerLine } from "./server-line.js";
+import { LINE_BYTES_MAX, isBackup, nginxServerLine } from "./server-line.js";
+import { checkComments, withPassiveChecks } from "./skipping.js";
 import { unlessSet, indented } from "./lines.js";
 
 /** A cluster as an nginx `upstream` block. */
@@ -19,6 +20,8 @@ export type Upstream = {
   /** The load balancing directive. Null for round robin. */
   readonly method: string | null;
   readonly servers: readonly string[];
+  /** Comments for the applier, which precede the servers. */
+  readonly checks: readonly string[];
   /** See `ClusterSlice`. */
   readonly patienceMs?: number | undefined;
   /** Directive that `withZones` adds once all names are final. */
@@ -45,7 +48,7 @@ export function upstreamOf(view: BalancerView, cluster: ClusterSlice, notes: Ren
   const backups = { isAllowed: allowsBackups, active };
   const isHashRing = [method ?? "", ...balancer.backendOptions].some((line) => /\sconsistent\s*;/.test(line));
   const divisor = isHashRing && !hasLegacySettings ? weightDivisorOf(cluster.nodes) : 1;
-  const servers = renderNodes(
+  const lines = renderNodes(
     cluster,
     {
       balancer,
@@ -62,8 +65,10 @@ export function upstreamOf(view: BalancerView, cluster: ClusterSlice, notes: Ren
     },
     notes,
   );
+  const servers = allowsBackups ? withPassiveChecks(lines, cluster, balancer, protocol) : lines;
   return {
     name: cluster.name,
+    checks: checkComments(cluster, balancer),
     protocol,
     method: method ?? null,
     patienceMs: cluster.patienceMs,
@@ -100,9 +105,6 @@ function weightOf({ attributes }: NodeSlice): number {
   return weight >= 0 && weight <= WEIGHT_MAX ? weight : 1;
 }
 
-/** nginx refuses a comment that does not fit its read buffer of 4,096 bytes. */
-const LINE_BYTES_MAX = 4_000;
-
 function withShortComment(line: string): string {
   return Buffer.from(line).toString("utf8", 0, LINE_BYTES_MAX);
 }
@@ -137,7 +139,7 @@ function variableOf(key: HashKey): string {
 }
 
 export function upstreamBlock(upstream: Upstream, { backendOptions }: BalancerConfig): readonly string[] {
-  const { name, protocol, method, zone, servers } = upstream;
+  const { name, protocol, method, zone, checks, servers } = upstream;
   // Many servers close idle connections after 5 s. Closing first avoids a race with a new request.
   const keepalive = protocol === "tcp" ? [] : ["keepalive 32;", "keepalive_timeout 4s;"];
   // nginx needs the method before the servers, and `keepalive` after the method.
@@ -146,6 +148,7 @@ export function upstreamBlock(upstream: Upstream, { backendOptions }: BalancerCo
     ...indented([
       ...unlessSet(backendOptions, [zone ?? [], method ?? []].flat()),
       ...backendOptions,
+      ...checks,
       ...servers,
       ...unlessSet(backendOptions, keepalive),
     ]),

@@ -147,6 +147,12 @@ export function toWriteError(path: string, thrown: unknown): ClusterduckError {
   return new ClusterduckError("DISK_FAILED", `Cannot write "${path}": ${problem}`, { cause: thrown });
 }
 
+/** Whether a write failed because the disk or the quota is full. */
+export function isOutOfSpace(thrown: unknown): boolean {
+  const cause = thrown instanceof ClusterduckError ? thrown.cause : thrown;
+  return hasCode(cause, "ENOSPC") || hasCode(cause, "EDQUOT");
+}
+
 /** A hint to append to the system's error message, or empty. */
 function hintFor(path: string, thrown: unknown): string {
   if (hasCode(thrown, "ELOOP")) return "; the symbolic link forms a loop, point it to a file";
