@@ -13,7 +13,12 @@ import { pickVariables } from "../common/system/inherited-environment.js";
 import type { Logger } from "../common/logging/logger.js";
 import { shellQuote } from "../common/text/shell-quote.js";
 import { syncDirectory } from "../common/system/sync-directory.js";
-import { ALWAYS_PASSED, EMPTY_OUTCOME, failedOutcome } from "../common/triggers/actions/action.js";
+import {
+  ALWAYS_PASSED,
+  EMPTY_OUTCOME,
+  failedOutcome,
+  notStartedOutcome,
+} from "../common/triggers/actions/action.js";
 import type { ActionOutcome } from "../common/triggers/actions/action.js";
 import { RunKeeper } from "../common/triggers/keeper.js";
 import type { RunAttempt } from "../common/triggers/run-notes.js";
@@ -139,7 +144,7 @@ export class TriggerRuns {
       }
       return await this.#runCommands(order);
     } catch (thrown) {
-      return failedOutcome(`Cannot run the command: ${messageOf(thrown)}`);
+      return notStartedOutcome(`Cannot run the command: ${messageOf(thrown)}`);
     }
   }
 

@@ -14,6 +14,8 @@ export type KeeperRun = {
   /** The path of the run's record on disk (`note`). It also identifies the run in messages. */
   readonly path: string;
   readonly note: RunNote;
+  /** The record could not be written, so there is no order to claim. */
+  readonly isUnrecorded?: boolean;
   /** Run in order until one fails. */
   readonly actions: readonly KeeperAction[];
   /** Unique to the run, and the same for all its attempts. Letters, digits, `_` and `-`. */

@@ -3,19 +3,20 @@
  * survive when the daemon (coordinator or agent) is killed. It then finishes the runs in flight, writes each outcome to
  * the run's note for the next daemon, and exits.
  */
+import { statfsSync } from "node:fs";
 import { systemClock } from "../async/clock.js";
 import { identifyProcess } from "../process/processes.js";
 import { afterPendingInput } from "../async/deadline.js";
-import { messageOf } from "../errors.js";
+import { messageOf, tryOr } from "../errors.js";
 import type { FromKeeper, KeeperRun, ToKeeper } from "./keeper-messages.js";
 import { KEEPER_SLACK_MS } from "./keeper.js";
 import { runAction } from "./run-action.js";
 import { appendRunNote, claimOrder } from "./run-notes.js";
 import type { RunNote } from "./run-notes.js";
-import { EMPTY_OUTCOME, failedOutcome } from "./actions/action.js";
+import { EMPTY_OUTCOME, notStartedOutcome } from "./actions/action.js";
 import type { ActionOutcome } from "./actions/action.js";
 
-const WITHDRAWN = failedOutcome("The run was not started: its record on disk was removed");
+const WITHDRAWN = notStartedOutcome("The run was not started: its record on disk was removed");
 /** The part of the run's time limit that is reserved for the IPC message and for killing its commands. */
 const LIMIT_MARGIN_MS = (2 / 3) * KEEPER_SLACK_MS;
 const inFlight = new Map<string, AbortController>();
@@ -34,7 +35,8 @@ for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const) {
 async function executeRun(run: KeeperRun): Promise<void> {
   const abort = new AbortController();
   inFlight.set(run.path, abort);
-  const outcome = claimOrder(run.path) ? await runWithinLimit(run, abort) : WITHDRAWN;
+  const outcome =
+    run.isUnrecorded === true || claimOrder(run.path) ? await runWithinLimit(run, abort) : WITHDRAWN;
   if (outcome !== WITHDRAWN) tryAppendNote(run.path, { ...run.note, outcome });
   inFlight.delete(run.path);
   const message: FromKeeper = { kind: "ended", path: run.path, outcome };
@@ -51,7 +53,7 @@ async function runWithinLimit(run: KeeperRun, abort: AbortController): Promise<A
       abort.abort();
     }),
   );
-  const outcome = await runActions(run, abort.signal).finally(cancel);
+  const outcome = blameFullDisk(await runActions(run, abort.signal).finally(cancel), run.path);
   const error = "The run was stopped: it exceeded the combined timeouts of its actions";
   return isOverLimit && !outcome.isSuccess ? { ...outcome, error } : outcome;
 }
@@ -72,12 +74,20 @@ async function runActions(
       recipients = outcome.recipients ?? recipients;
       if (result.isSuccess || !outcome.isSuccess) result = outcome;
       if (!result.isSuccess) result = { ...result, position };
+      if (position > 0 && result.isNotStarted === true) result = { ...result, isNotStarted: false };
       if (!outcome.isSuccess && outcome.isPartial !== true) break;
     }
   } catch (thrown) {
     result = { ...result, isSuccess: false, error: messageOf(thrown) };
   }
   return recipients === undefined ? result : { ...result, recipients };
+}
+
+/** A command that fails while the disk fills up counts as interrupted, and so has no exit code of its own. */
+function blameFullDisk(outcome: ActionOutcome, path: string): ActionOutcome {
+  if (outcome.isSuccess || outcome.exitCode === null) return outcome;
+  const isFull = tryOr(() => statfsSync(path).bavail === 0, false);
+  return isFull ? { ...outcome, exitCode: null, error: `${outcome.error}; the disk is full` } : outcome;
 }
 
 function tryAppendNote(path: string, content: RunNote): void {

@@ -9,7 +9,7 @@ import { exitOf, forkHelper } from "../process/child.js";
 import type { FromKeeper, KeeperRun, ToKeeper } from "./keeper-messages.js";
 import { killRunGroup, readRunNote, RunNotes } from "./run-notes.js";
 import type { RunAttempt, RunNote } from "./run-notes.js";
-import { failedOutcome } from "./actions/action.js";
+import { failedOutcome, notStartedOutcome } from "./actions/action.js";
 import type { ActionOutcome } from "./actions/action.js";
 
 const PROGRAM = import.meta.url.endsWith(".ts") ? "./keeper-program.ts" : "./duck-trigger-keeper.js";
@@ -41,6 +41,8 @@ export type PreparedRun = { readonly child: ChildProcess; readonly note: RunNote
 type RunRequest = Pick<KeeperRun, "actions" | "key" | "input" | "recipients"> & {
   /** The result of `prepare`, or null if the run was not prepared. */
   readonly order: PreparedRun | null;
+  /** Run even if the record cannot be written. A crash of the daemon then loses the outcome. */
+  readonly isUrgent?: boolean;
   readonly signal: AbortSignal;
 };
 
@@ -52,6 +54,8 @@ export class RunKeeper {
   readonly #options: RunKeeperOptions;
   readonly #notes: RunNotes;
   readonly #pending = new Map<string, (outcome: ActionOutcome) => void>();
+  /** The outcomes of runs without a record on disk, by path, until they are committed. */
+  readonly #unrecorded = new Map<string, ActionOutcome>();
   #child: ChildProcess | null = null;
 
   constructor(options: RunKeeperOptions) {
@@ -68,21 +72,30 @@ export class RunKeeper {
   }
 
   /** Runs the actions in order until one fails, and stops them when `signal` aborts. Never rejects. */
-  async run(run: RunAttempt, { signal, order, ...work }: RunRequest): Promise<ActionOutcome> {
+  async run(run: RunAttempt, { signal, order, isUrgent, ...work }: RunRequest): Promise<ActionOutcome> {
     const path = this.#notes.pathOf(run);
     try {
       const isReady = order !== null && order.child === this.#child;
-      const { child, note } = isReady
+      const limitMs = runLimitMs(work.actions.map(({ action }) => action));
+      const recorded = isReady
         ? order
-        : await this.#writeOrder(run, runLimitMs(work.actions.map(({ action }) => action)));
-      return await this.#dispatch(child, { path, note, ...work }, signal);
+        : await (isUrgent === true ? this.prepare(run, limitMs) : this.#writeOrder(run, limitMs));
+      const isUnrecorded = recorded === null;
+      // A leftover order would tell the next daemon that the run has not started.
+      if (isUnrecorded) await this.#notes.remove(run);
+      const { child, note } = recorded ?? this.#newOrder(run, limitMs);
+      const outcome = await this.#dispatch(child, { path, note, isUnrecorded, ...work }, signal);
+      if (isUnrecorded) this.#unrecorded.set(path, outcome);
+      return outcome;
     } catch (thrown) {
-      return failedOutcome(`Cannot run the command: ${messageOf(thrown)}`);
+      return notStartedOutcome(`Cannot run the command: ${messageOf(thrown)}`);
     }
   }
 
   /** Waits for a run of a previous daemon process to end, at most until its time limit. */
   async inherited(run: RunAttempt, signal: AbortSignal): Promise<InheritedRun> {
+    const outcome = this.#unrecorded.get(this.#notes.pathOf(run));
+    if (outcome !== undefined) return { kind: "ended", outcome };
     if (this.#notes.withdraw(run)) return { kind: "notBegun" };
     const { clock } = this.#options;
     const sinceMs = clock.monotonicMs();
@@ -103,6 +116,7 @@ export class RunKeeper {
 
   /** Removes the run's note. Call it after the outcome is committed. */
   async forget(run: RunAttempt): Promise<void> {
+    this.#unrecorded.delete(this.#notes.pathOf(run));
     await this.#notes.remove(run);
   }
 
@@ -131,12 +145,17 @@ export class RunKeeper {
 
   /** Starts the keeper if needed and records the run on disk. Rejects if either fails. */
   async #writeOrder(run: RunAttempt, limitMs: number): Promise<PreparedRun> {
+    const order = this.#newOrder(run, limitMs);
+    await this.#notes.writeOrder(this.#notes.pathOf(run), order.note);
+    return order;
+  }
+
+  #newOrder(run: RunAttempt, limitMs: number): PreparedRun {
     const child = this.#ensureKeeper();
     const keeper = child.pid === undefined ? null : identifyProcess(child.pid);
     if (keeper === null) throw new Error("the supervisor process duck-trigger-keeper failed to start");
     const { id: runId, attempts: attempt, createdAtMs } = run;
     const note = { runId, attempt, createdAtMs, limitMs, keeper, group: null, outcome: null };
-    await this.#notes.writeOrder(this.#notes.pathOf(run), note);
     return { child, note };
   }
 

@@ -96,6 +96,7 @@ export function encodeRunEnd({ start, outcome }: RunEnd): MessageInitShape<typeo
     ...(exitCode === null ? {} : { exitCode }),
     ...(position === undefined ? {} : { position }),
     signal: signal ?? "",
+    isNotStarted: outcome.isNotStarted === true,
   };
 }
 
@@ -109,6 +110,7 @@ export function decodeRunEnd({ start, exitCode, signal, position, ...wire }: Run
       signal: signal === "" ? null : fromText(signal),
       outputTail: wire.outputTail.slice(-OUTPUT_TAIL_BYTES),
       error: fromText(wire.error),
+      ...(wire.isNotStarted ? { isNotStarted: true } : {}),
       ...(position === undefined ? {} : { position }),
     },
   };

@@ -20,6 +20,8 @@ import type { MemberClients } from "../members/member-clients.js";
 import type { RunRecord } from "../state/model.js";
 import { AgentRunDispatcher } from "../triggers/agent-runs.js";
 import { AlertResender } from "../triggers/alert-resender.js";
+import { FullDiskAlert } from "../triggers/full-disk-alert.js";
+import { startRestoreRecovery } from "../triggers/restore-recovery.js";
 import { ownerOfRun } from "../triggers/run-owners.js";
 import { startTriggerRunner } from "../triggers/runner.js";
 import type { Closers } from "../../common/async/closers.js";
@@ -109,6 +111,8 @@ export function startControlLoops(parts: ControlLoopOptions, closers: Closers) {
   const triggers = startTriggerRunner({ ...forTriggers, ...ownership, env, dir: join(dataDir, "runs") });
   closers.add(() => triggers.stop(config.triggerStopTimeoutMs));
   const agentRuns = closers.own(new AgentRunDispatcher({ ...forTriggers, fleet }));
+  closers.add(startRestoreRecovery({ ...forTriggers, dataDir }));
+  closers.own(new FullDiskAlert({ ...forTriggers, dataDir }));
   const alerts = closers.own(new AlertResender(forTriggers));
   closers.add(
     log.onLeadership(() => {
@@ -165,6 +169,8 @@ function runOwnershipIn({ options, opened: { log, watch, clock }, tier }: Contro
       ownId: options.file.config.coordinator.id,
       isLeader: log.leadership().isLeader,
       presenceOf: (other) => tier()?.presenceOf(other),
+      logSilenceOf: (other) =>
+        watch.members().find(({ id, state }) => id === other && state === "missing")?.silentMs ?? 0,
       leadershipMs: watch.leadershipMs(),
       nowMs: clock.monotonicMs(),
     });

@@ -35,6 +35,8 @@ export type OpenedState = {
   /** The installation's ID: from the state, or from the tier file until a leader has committed it. */
   readonly installationId: () => string;
   readonly watch: TierWatch;
+  /** Null with etcd. */
+  readonly space: Pick<FreeSpaceMonitor, "isFull"> | null;
   /** Null for a standalone coordinator, and with etcd. */
   readonly memberReadiness: MemberReadiness | null;
   readonly gaps: Pick<GapRecorder, "unconfirmedSinceMs">;
@@ -109,6 +111,7 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
     replica,
     installationId,
     watch,
+    space,
     memberReadiness,
     gaps,
     clock: decisionClock,

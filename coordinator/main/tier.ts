@@ -13,6 +13,7 @@ import { founderOf } from "../members/identity.js";
 import { bootId } from "../../common/process/processes.js";
 import { localProxiesToWire } from "../deliver/local-proxies.js";
 import { LeaderHistory } from "../members/health/leader-history.js";
+import { handOverWhenUnfit } from "../members/health/unfit-leader.js";
 import { supportsRejoinOf } from "../members/joining/former-member.js";
 import { introduceHandler, introduceTo } from "../members/joining/introduction.js";
 import { rejoinAfterMsOf } from "../members/joining/rejoin.js";
@@ -89,6 +90,11 @@ export async function startTier(parts: TierOptions, closers: Closers): Promise<T
     clients.close();
     watch.close();
   });
+  const fault = (): string | null => {
+    if (opened.space?.isFull === true) return "the disk is full";
+    return parts.loops.triggers.isImpaired() ? "trigger commands cannot start on this host" : null;
+  };
+  closers.add(handOverWhenUnfit({ log, watch, fault, clock, logger }));
   const diskIdAt = ({ id: member, address }: Peer): Promise<string | null> =>
     introduceTo(clients.at(address), address, foundingViewOf(parts, member), {
       version: self().version,

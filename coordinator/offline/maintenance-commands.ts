@@ -21,6 +21,7 @@ import { replaceMemberHint, RESTORE_HINT } from "../log/storage/recover.js";
 import { inspectSnapshot, restoreSnapshot } from "../log/storage/restore-snapshot.js";
 import { verifyLog } from "../log/storage/verify.js";
 import type { LogReport } from "../log/storage/verify.js";
+import { markRestored } from "../triggers/restore-recovery.js";
 import { quoteList } from "../state/state.js";
 import { resetTierFileForSnapshot, readTierFile } from "../members/tier-file.js";
 
@@ -80,6 +81,7 @@ export function addMaintenanceCommands({ program, io, exit, withCommonFlags }: D
       const { id, dataDir, store } = readOfflineConfig(configPathOf(command));
       if (store !== null) {
         const { index, term } = await restoreFileIntoEtcd(store, file, dataDir, flags.yes === true);
+        await markRestored(dataDir);
         io.out(`Restored into etcd up to index ${index} (term ${term})\n`);
         return;
       }
@@ -90,7 +92,10 @@ export function addMaintenanceCommands({ program, io, exit, withCommonFlags }: D
         snapshotPath: file,
         memberId: id,
         clock: systemClock,
-        beforeReplacing: () => resetTierFileForSnapshot(clusterId, dataDir),
+        beforeReplacing: async () => {
+          await resetTierFileForSnapshot(clusterId, dataDir);
+          await markRestored(dataDir);
+        },
       });
       io.err(movedTo === null ? "" : `The old log was moved to ${movedTo}\n`);
       io.out(`Restored up to index ${last.index} (term ${last.term})\n`);

@@ -20,6 +20,7 @@ import type { LogPosition } from "../log/replicated-log.js";
 import { realDisk, createAtomically } from "../log/storage/disk.js";
 import { LogStorage } from "../log/storage/log-storage.js";
 import { newestMembers } from "../log/storage/read-directory.js";
+import { markRestored } from "../triggers/restore-recovery.js";
 import { termBeyond } from "../log/storage/restore-snapshot.js";
 import { verifyLog } from "../log/storage/verify.js";
 import type { LocalIdentity } from "../log/transport/peer-auth.js";
@@ -82,6 +83,7 @@ export async function forceNewTier(
     const lost = members.map(({ id }) => coordinatorIdOf(id)).filter((id) => id !== coordinatorId);
     // Do this first, so that even after a crash the changed log never meets members that have the old one.
     await beginIncarnation(directory);
+    await markRestored(directory);
     await storage.append({
       entries: [{ index, term, kind: "members", payload: encodeMembership(soleMember) }],
       // This log is the only one left, so all of its entries count as committed.

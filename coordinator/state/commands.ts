@@ -33,6 +33,7 @@ import { applyFeatureLevel } from "./raise-level.js";
 import { moveRollout } from "./proxies/rollouts.js";
 import { controlRestart, startRestart } from "./restarts/restarts.js";
 import { stepRestart } from "./restarts/steps.js";
+import { adoptAlert, noteRestore } from "./triggers/restore.js";
 import { finishRun, startRun } from "./triggers/runs.js";
 import { runTrigger } from "./triggers/create-runs.js";
 
@@ -163,6 +164,8 @@ const COMMANDS = {
   }),
   startRun: define({ apply: startRun, updates: [] }),
   finishRun: define({ apply: finishRun, updates: [] }),
+  noteRestore: define({ apply: noteRestore, updates: [] }),
+  adoptAlert: define({ apply: adoptAlert, updates: [] }),
   recordDelivery: define({ apply: recordDelivery, updates: [] }),
   moveRollout: audited({
     apply: moveRollout,

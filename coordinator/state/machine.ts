@@ -11,6 +11,7 @@ import { placementsOf, reconcileHostRuns } from "./triggers/host-runs.js";
 import type { CommandResult, EventRecord, StateView } from "./model.js";
 import { NodeRecords } from "./nodes/node-records.js";
 import { resultOfDuplicate, rememberRequest } from "./requests.js";
+import { resolveEndedAlerts } from "./triggers/resolve-alerts.js";
 import { RunRecords } from "./triggers/run-records.js";
 import { reconcileRestarts } from "./restarts/reconcile.js";
 import { pruneRunsOfRemovedClusters } from "./triggers/runs.js";
@@ -90,6 +91,7 @@ export class StateMachine {
     applyDerivedChanges(context, new Set(newClusters));
     trackAvailability(context, command);
     if (placements !== null) reconcileHostRuns(context, placements, agentId);
+    resolveEndedAlerts(context);
     if (requestId !== undefined) rememberRequest(context, requestId, { command, result });
     return { position, command, result, events: context.events };
   }

@@ -3,6 +3,7 @@
  * All field names and string tags are stored in logs and snapshots, so they must not be renamed. Points in time are Unix
  * milliseconds, and `index` is a log index.
  */
+import type { ActionConfig } from "../../common/config/schema/triggers/action.js";
 import type { EventType } from "../../common/events/catalogue.js";
 import type { EventContent } from "../../common/events/cloud-event.js";
 import type { Transition } from "../../common/model/decision.js";
@@ -27,7 +28,7 @@ import type { FailoverRecord, Prediction } from "./failover/model.js";
 import type { DeliveryRecord, RolloutRecord } from "./proxies/model.js";
 import type { RestartRecord } from "./restarts/model.js";
 import type { ConditionRecord, LeaderRecord, MemberRecord } from "./tier/model.js";
-import type { IncidentRecord, TriggerEventData } from "./triggers/model.js";
+import type { CatchUpPlan, IncidentRecord, SentAlert, TriggerEventData } from "./triggers/model.js";
 
 /** The replicated state, read-only. Only the state machine changes it. */
 export type StateView = {
@@ -63,6 +64,8 @@ export type StateView = {
   readonly predictions: readonly Prediction[];
   /** By ID. Oldest first, bounded. Open incidents are always kept. */
   readonly incidents: ReadonlyMap<string, IncidentRecord>;
+  /** The alerts whose resolution has not been sent yet. Key: `sentAlertKey()`. */
+  readonly sentAlerts: ReadonlyMap<string, SentAlert>;
   /** Rolling restarts, by ID. Oldest first, bounded. Unfinished ones are always kept. */
   readonly restarts: ReadonlyMap<string, RestartRecord>;
   /** The servers that agents run for pools, and recently failed ones, by ID. */
@@ -264,6 +267,14 @@ export type RunRecord = {
   readonly action?: number;
   /** The index of the entry that started the latest attempt. Only for runs with a `host`. */
   readonly startIndex?: number;
+  /** The term in which the latest attempt started. Absent in older records. */
+  readonly startTerm?: number;
+  /** An attempt that the leader gave up, and whose coordinator has not reported its end since. */
+  readonly lostAttempt?: number;
+  /** Set for a catch-up run. `after` is the ID of the run that it follows. */
+  readonly catchUp?: Omit<CatchUpPlan, "atMs"> & { readonly after: string };
+  /** Replaces the trigger's actions: the receiver that got the alert which this run resolves. */
+  readonly receiver?: ActionConfig;
   /** Mail recipients that the next attempt skips. Only while the run is pending or started. */
   readonly recipients?: readonly RecipientResult[];
 };

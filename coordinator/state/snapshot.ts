@@ -40,6 +40,7 @@ const MAPS = [
   "nodeAvailability",
   "clusterAvailability",
   "restarts",
+  "sentAlerts",
 ] as const;
 const LISTS = ["formerConfigs", "events", "cuts", "audit", "refusals", "dataGaps", "predictions"] as const;
 

@@ -41,6 +41,7 @@ export function emptyState(): State {
     failovers: new FailoverRecords(),
     predictions: [],
     incidents: new Map(),
+    sentAlerts: new Map(),
     restarts: new Map(),
     poolServers: new Map(),
     members: new Map(),

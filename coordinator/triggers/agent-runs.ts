@@ -9,9 +9,10 @@ import type { Replica } from "../replica/replica.js";
 import type { AgentSession, Fleet } from "../fleet/fleet.js";
 import { mayAccessCluster } from "../fleet/declaration-rules.js";
 import type { RunRecord } from "../state/model.js";
+import { triggerOf } from "../state/triggers/run-config.js";
 import { runHostName, openRuns, slotOf } from "../state/triggers/run-records.js";
 import { eventJson, eventVariables } from "./environment.js";
-import { finishCommandOf, runLogFields, triggerOf } from "./run-attempts.js";
+import { finishCommandOf, runLogFields } from "./run-attempts.js";
 
 /** The delay before another attempt to commit a run's start or result. */
 const PROPOSE_RETRY_MS = 500;
@@ -100,7 +101,7 @@ export class AgentRunDispatcher {
     const runOn = triggerOf(replica, run)?.runOn;
     const commands = runOn?.kind === "agents" ? runOn.commands.map(({ name }) => name) : [];
     const error = dispatchError(run, session, commands);
-    if (error !== null) return void this.#finish(run, failedOutcome(error));
+    if (error !== null) return void this.#finish(run, { ...failedOutcome(error), retryAfterMs: null });
     const isSent = fleet.run(session.id, {
       start: startOf(run),
       commands,

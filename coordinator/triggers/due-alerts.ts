@@ -16,7 +16,7 @@ import { currentIncidentReport, homeClusterOf, incidentTriggers } from "../state
 import type { StateView } from "../state/model.js";
 import { eventAddrsOf } from "../state/triggers/new-run.js";
 import { eventJson } from "./environment.js";
-import { actionsOf, triggerOf } from "./run-attempts.js";
+import { actionsOf, triggerOf } from "../state/triggers/run-config.js";
 
 /** An alert's lifetime during an upgrade, when an older coordinator that does not resend may become the leader. */
 const VALID_WITHOUT_RESEND_MS = 86_400_000;

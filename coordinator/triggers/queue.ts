@@ -56,7 +56,8 @@ export function nextRuns({ runs, executing, nowMs, ownershipOf, ...view }: RunsV
     const isOwn = run.host?.kind === "coordinator" && run.host.id === view.ownId;
     if (run.host !== undefined && !isOwn) continue;
     const mayStart = view.isLeader || isOwn;
-    const lane = `${run.cluster}/${run.trigger}/${run.action ?? ""}`;
+    // A former receiver may be gone, and must not delay the current one.
+    const lane = run.receiver !== undefined ? run.id : `${run.cluster}/${run.trigger}/${run.action ?? ""}`;
     if (busyLanes.has(lane)) continue;
     const isWaiting = run.outcome === "pending" && run.notBeforeMs > nowMs;
     if (!isWaiting || view.mayBeOvertaken?.(run) !== true) busyLanes.add(lane);

@@ -1,28 +1,15 @@
-/** Looks up the actions of a run, and turns an attempt's outcome into a result or a retry. */
+/** Turns an attempt's outcome into a result, a retry or a catch-up run. */
 import { backoffMs } from "../../common/async/backoff.js";
-import type { ActionConfig } from "../../common/config/schema/triggers/action.js";
 import type { TriggerConfig } from "../../common/config/schema/triggers/trigger.js";
 import type { ActionOutcome } from "../../common/triggers/actions/action.js";
-import type { Replica } from "../replica/replica.js";
 import type { Command } from "../state/commands.js";
 import type { RunRecord } from "../state/model.js";
+import { actionsOf } from "../state/triggers/run-config.js";
+import { planCatchUp } from "./catch-up-plan.js";
 
 const RETRY_BACKOFF = { firstMs: 1_000, maxMs: 60_000 };
 /** Caps the delay that a receiver can request, because later events of the trigger wait behind the retry. */
 const RETRY_AFTER_MAX_MS = 3_600_000;
-
-export function triggerOf(replica: Pick<Replica, "state">, run: RunRecord): TriggerConfig | undefined {
-  return replica.state.config.value.clusters[run.cluster]?.triggers.find((each) => each.id === run.trigger);
-}
-
-/** The actions that a run executes on a coordinator. */
-export function actionsOf(
-  { action }: RunRecord,
-  trigger: TriggerConfig | undefined,
-): readonly ActionConfig[] {
-  const actions = trigger?.actions ?? [];
-  return action === undefined ? actions : actions.slice(action, action + 1);
-}
 
 /** Whether a run only has to retry some recipients of one mail. Newer mails to the other recipients do not wait for it. */
 export function isPartlyDeliveredMail(run: RunRecord, trigger: TriggerConfig | undefined): boolean {
@@ -36,15 +23,19 @@ export function runLogFields({ id, cluster, trigger }: RunRecord, outcome: Actio
   return { run: id, cluster, trigger, is_success: isSuccess, exit_code: exitCode, error };
 }
 
-/** Builds the command that records an attempt's outcome and schedules the retry, if any. */
+/** Builds the command that records an attempt's outcome and schedules the retry or catch-up run, if any. */
 export function finishCommandOf(
   run: RunRecord,
   trigger: TriggerConfig | undefined,
   outcome: ActionOutcome,
   nowMs: number,
+  isDeposed = false,
 ): Extract<Command, { type: "finishRun" }> {
-  const { isSuccess, exitCode, signal, outputTail, error, recipients } = outcome;
+  const { isSuccess, exitCode, signal, outputTail, error, recipients, position } = outcome;
   const retryAtMs = retryTime(run, trigger, outcome, nowMs);
+  const failure = { outcome, actions: actionsOf(run, trigger), isDeposed, nowMs };
+  const plan = isSuccess || retryAtMs !== null ? null : planCatchUp(run, failure);
+  const earliestMs = nowMs + Math.min(RETRY_AFTER_MAX_MS, outcome.retryAfterMs ?? 0);
   const { id: runId, attempts: attempt } = run;
   return {
     type: "finishRun",
@@ -56,6 +47,8 @@ export function finishCommandOf(
     outputTail,
     error,
     retryAtMs,
+    ...(position === undefined ? {} : { position }),
+    ...(plan === null ? {} : { catchUp: { ...plan, atMs: Math.max(plan.atMs, earliestMs) } }),
     ...(recipients === undefined || retryAtMs === null ? {} : { recipients }),
   };
 }

@@ -49,3 +49,10 @@ test("a run that a standalone coordinator started belongs to the leader", () => 
     assert.equal(ownerOfRun(run, { ...LEADER, isLeader: false }), "elsewhere");
   }
 });
+
+test("a run is lost if its coordinator stays connected but takes no part in the log", () => {
+  const after = (silentMs: number) =>
+    ownerOfRun(runStartedBy("coordinator:c2#b1"), { ...withPresence(true, 0), logSilenceOf: () => silentMs });
+
+  assert.deepEqual([after(5_000), after(60_000)], ["elsewhere", "lost"]);
+});

@@ -10,6 +10,8 @@ export type OwnersView = {
   readonly isLeader: boolean;
   /** The connection status of another coordinator. Known only on the leader. */
   readonly presenceOf: (id: string) => MemberPresence | undefined;
+  /** For how many milliseconds a coordinator has taken no part in the log. On a full disk, it stays connected. */
+  readonly logSilenceOf?: (id: string) => number;
   /** How long this coordinator has been the leader. It has no connection status from before that. */
   readonly leadershipMs: number;
   readonly nowMs: number;
@@ -32,10 +34,10 @@ export function ownerOfRun(run: Pick<RunRecord, "startedBy" | "limitMs">, view: 
   // A standalone coordinator started it, and then became the first member of the tier.
   if (ownerId === undefined) return "here";
   const presence = view.presenceOf(ownerId);
-  if (presence?.isConnected === true) return "elsewhere";
+  const disconnectedMs = presence === undefined ? Infinity : view.nowMs - presence.sinceMs;
   const absentMs = Math.min(
     view.leadershipMs,
-    presence === undefined ? Infinity : view.nowMs - presence.sinceMs,
+    presence?.isConnected === true ? (view.logSilenceOf?.(ownerId) ?? 0) : disconnectedMs,
   );
   return absentMs < (run.limitMs ?? DEFAULT_LIMIT_MS) ? "elsewhere" : "lost";
 }

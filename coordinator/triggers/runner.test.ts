@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { mkdtemp, readFile, rm } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -18,6 +19,7 @@ import { until } from "../../test/support/until.js";
 import { RunKeeper } from "../../common/triggers/keeper.js";
 import { leaderClock } from "../main/leader-clock.js";
 import type { Replica } from "../replica/replica.js";
+import { FEATURE_LEVEL } from "../state/features.js";
 import type { RunRecord } from "../state/model.js";
 import { startTriggerRunner } from "./runner.js";
 import type { TriggerRunner, TriggerRunnerOptions } from "./runner.js";
@@ -77,6 +79,54 @@ test("a run interrupted by a coordinator crash is recorded as failed and not exe
   assert.equal(finished(replica)[0]?.outcome, "failed");
   assert.match(finished(replica)[0]?.error ?? "", /stopped before it could record/);
   assert.deepEqual(await lines(), []);
+});
+
+test("without a writable disk, a webhook is sent once, and a command catches up afterwards", async (t) => {
+  const fixture = await setUp(t);
+  const { replica, command, lines, dir } = fixture;
+  const { url, received } = await startReceiver(t, [respondWith(204)]);
+  await replica.propose({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: "1" }, "test");
+  const triggers = [
+    { ...triggerOf("hook", ["active"]), actions: [webhookOf(url)] },
+    { ...triggerOf("list", ["active"]), actions: [shellOf(`${command} $nodes_active_addrs`)] },
+  ];
+  await configure(replica, { triggers });
+  await writeFile(dir, "not a directory");
+  let refusals = 0;
+  const propose: Replica["propose"] = async (request, by) => {
+    if (request.type === "finishRun" && request.isSuccess && refusals++ === 0) throw new Error("unexpected");
+    return replica.propose(request, by);
+  };
+  const runner = run(t, { dir, replica: withPropose(replica, propose) });
+
+  await decide(replica, A, "unknown", "healthy");
+  await until(() => finished(replica).some(({ outcome }) => outcome === "succeeded"), "the webhook");
+  assert.ok(runner.isImpaired());
+  await rm(dir);
+  await until(async () => (await lines()).length > 0, "the command");
+
+  assert.deepEqual([await lines(), received.length, runner.isImpaired()], [[`["${A}"]`], 1, false]);
+});
+
+test("a run that ends after the leader gave it up is followed by the current list", async (t) => {
+  const fixture = await setUp(t);
+  const { replica, command, lines, dir } = fixture;
+  await replica.propose({ type: "raiseFeatureLevel", level: FEATURE_LEVEL, version: "1" }, "test");
+  const stall = `: > ${dir}.begun; until [ $nodes_active_count = 2 ] || [ -e ${dir}.go ]; do sleep 0.05; done`;
+  await configure(replica, { command: `${stall}; ${command} $nodes_active_count` });
+  let isFirstLeader = true;
+  run(t, fixture, systemClock, { isLeader: () => isFirstLeader, ownershipOf: () => "elsewhere" });
+  await decide(replica, A, "unknown", "healthy");
+  await until(() => existsSync(`${dir}.begun`), "the first command");
+
+  isFirstLeader = false;
+  await decide(replica, B, "unknown", "healthy");
+  run(t, { replica, dir: `${dir}2` }, systemClock, { owner: "coordinator:c2#b", ownershipOf: () => "lost" });
+  await until(() => finished(replica).length === 2, "the new leader's run");
+  await writeFile(`${dir}.go`, "");
+  await until(() => finished(replica).length === 3, "the catch-up run");
+
+  assert.deepEqual(await lines(), ["2", "1", "2"]);
 });
 
 test("committing a result is retried after transient errors, and the command runs once", async (t) => {

@@ -5,6 +5,7 @@ import type { ErrorCode } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
 import type { Replica } from "../replica/replica.js";
 import type { RunRecord } from "../state/model.js";
+import { actionsOf, triggerOf } from "../state/triggers/run-config.js";
 import { openRuns } from "../state/triggers/run-records.js";
 import { environmentOf, eventJson } from "./environment.js";
 import { isMessageAction } from "../../common/triggers/describe-action.js";
@@ -14,13 +15,7 @@ import { admitRuns } from "./admission.js";
 import type { RunCost } from "./admission.js";
 import { nextRuns } from "./queue.js";
 import type { RunOwnership } from "./queue.js";
-import {
-  actionsOf,
-  finishCommandOf,
-  isPartlyDeliveredMail,
-  runLogFields,
-  triggerOf,
-} from "./run-attempts.js";
+import { finishCommandOf, isPartlyDeliveredMail, runLogFields } from "./run-attempts.js";
 import { coordinatorOf } from "./run-owners.js";
 import { failedOutcome } from "../../common/triggers/actions/action.js";
 import type { ActionOutcome } from "../../common/triggers/actions/action.js";
@@ -63,6 +58,8 @@ export type TriggerRunnerOptions = {
 export type TriggerRunner = {
   /** Starts the runs that are due. Call it after becoming the leader, and when the configured clusters change. */
   readonly wake: () => void;
+  /** Whether this host could not prepare the latest run of the current term, as on a full or read-only disk. */
+  readonly isImpaired: () => boolean;
   /** Waits up to `graceMs` for running commands, then kills them and records their runs as failed. */
   readonly stop: (graceMs: number) => Promise<void>;
 };
@@ -74,7 +71,7 @@ type ActiveRun = { readonly settled: Promise<void>; readonly cost: RunCost; read
  * Executes the runs assigned to this coordinator and, on the leader, those without a host. A run is committed as
  * started before its command begins and as finished after it ends, so no run is lost or executed twice. If the
  * coordinator crashes, the command continues under its keeper process. After the restart, the coordinator waits for it
- * and records its outcome, or that the outcome is unknown. Only then is the run retried, if `retries` allows.
+ * and records its outcome, or that the outcome is unknown. Only then is the run retried, or followed by a catch-up run.
  */
 export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner {
   const { replica, clock, logger } = options;
@@ -89,6 +86,7 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
   // Each run listens to these signals, and there may be hundreds of runs.
   setMaxListeners(0, kill.signal, stopping.signal, stopCommitting.signal);
   let cancelTimer: (() => void) | null = null;
+  let impairedInTerm: number | null = null;
 
   const costOf = (run: RunRecord): RunCost =>
     triggerOf(replica, run)?.actions.every(isMessageAction) === true ? "request" : "command";
@@ -146,6 +144,7 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
     const limitMs = runLimitMs(actionsOf(run, triggerOf(replica, run)));
     await cleanedUp;
     const order = await keeper.prepare({ ...run, attempts: run.attempts + 1 }, limitMs);
+    impairedInTerm = order === null ? replica.state.term : null;
     const proposedAtMs = clock.monotonicMs();
     const { result } = await replica.propose({ type: "startRun", runId: run.id, limitMs }, options.owner);
     // Rejected if the run was already started, for example before a restart, or if its cluster was removed.
@@ -188,15 +187,22 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
       key,
       input: eventJson(run),
       recipients,
+      // Other commands wait for disk space, because they could replace a file with an empty one.
+      isUrgent: run.event.type === "incident" || actions.every(({ action }) => isMessageAction(action)),
       signal: kill.signal,
     });
   };
 
   const finish = async (run: RunRecord, outcome: ActionOutcome): Promise<void> => {
-    const end = finishCommandOf(run, triggerOf(replica, run), outcome, clock.wallMs());
-    while (isCurrentAttempt(replica, run)) {
+    const isLost = outcome === LOST_OUTCOME;
+    // The end of an attempt that the leader gave up is reported too, because it may have undone a later run.
+    const isLate = (): boolean => !isLost && replica.state.runs.get(run.id)?.lostAttempt === run.attempts;
+    let isDeposed = false;
+    while (isCurrentAttempt(replica, run) || isLate()) {
+      isDeposed ||= run.host === undefined && run.startedBy === options.owner && !options.isLeader();
+      const end = finishCommandOf(run, triggerOf(replica, run), outcome, clock.wallMs(), isDeposed);
       try {
-        await replica.propose(end, options.owner);
+        await replica.propose(isLost ? { ...end, isLost } : end, options.owner);
         break;
       } catch (thrown) {
         const isTransient = thrown instanceof ClusterduckError && TRANSIENT_ERRORS.includes(thrown.code);
@@ -229,6 +235,7 @@ export function startTriggerRunner(options: TriggerRunnerOptions): TriggerRunner
 
   return {
     wake,
+    isImpaired: () => impairedInTerm === replica.state.term,
     stop: async (graceMs) => {
       stopping.abort();
       for (const unsubscribe of subscriptions) unsubscribe();

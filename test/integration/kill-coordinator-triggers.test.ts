@@ -27,12 +27,12 @@ async function startRun(t: TestContext, action: string) {
   return { started, begun, folder, again: () => startCoordinatorProgram(t, yaml, folder) };
 }
 
-async function endedRun({ control }: CoordinatorProgram) {
+async function endedRun({ control }: CoordinatorProgram, catchUps = 0) {
   for (;;) {
     const { runs } = await control.listRuns({ cluster: "web" });
-    const [run] = runs;
-    assert.equal(runs.length, 1);
+    const run = runs.at(-1);
     if (run?.outcome === "failed" || run?.outcome === "succeeded") {
+      assert.equal(runs.length, 1 + catchUps);
       const { outcome, exitCode, attempts, outputTail, error } = run;
       return { outcome, exitCode, attempts, outputTail, error };
     }
@@ -147,7 +147,8 @@ longTest(
 );
 
 for (const retries of [0, 1]) {
-  const title = retries === 0 ? "is failed and not repeated" : "is repeated once, as retries allow it";
+  const title =
+    retries === 0 ? "is failed and followed by a new run" : "is repeated once, as retries allow it";
   longTest(
     `a run whose coordinator and keeper were both killed ${title}, and its command is stopped`,
     async (t) => {
@@ -162,25 +163,28 @@ for (const retries of [0, 1]) {
       process.kill(note?.keeper.pid ?? 0, "SIGKILL");
       await until(() => identifyProcess(note?.keeper.pid ?? 0) === null, "the keeper is gone", WAIT_MS);
       assert.ok(identifyProcess(shell) !== null, "the command is still running");
-      const run = await endedRun(await again());
+      const run = await endedRun(await again(), 1 - retries);
 
       await until(() => identifyProcess(shell) === null, "the command has ended", WAIT_MS);
       assert.equal(run.attempts, retries + 1);
       assert.equal(run.outcome, retries === 0 ? "failed" : "succeeded");
-      assert.equal(begun().length, retries + 1);
+      await until(() => begun().length === 2, "the retry or the catch-up run", WAIT_MS);
       if (retries === 0) assert.match(run.error, /was killed, so the command was stopped too/);
     },
   );
 }
 
 longTest("a run whose note is lost fails with an explanation", async (t) => {
-  const { started, begun, again, folder } = await startRun(t, `commands: ['echo $$ >> begun; sleep 600']`);
+  const { started, begun, again, folder } = await startRun(
+    t,
+    `commands: ['echo $$ >> begun; test "$(wc -l < begun)" -ge 2 || sleep 600']`,
+  );
   const shell = Number(begun()[0]);
   t.after(() => identifyProcess(shell) !== null && process.kill(-shell, "SIGKILL"));
 
   await started.program.kill();
   rmSync(join(folder, "data", "runs"), { recursive: true });
-  const run = await endedRun(await again());
+  const run = await endedRun(await again(), 1);
 
   assert.equal(run.outcome, "failed");
   assert.match(run.error, /stopped before it could record the result/);
@@ -196,9 +200,9 @@ longTest("killing only the keeper fails the run and stops the command, and the n
   const [note] = notesIn(folder);
 
   process.kill(note?.keeper.pid ?? 0, "SIGKILL");
-  const run = await endedRun(started);
+  const run = await endedRun(started, 1);
   await started.control.addNode({ node: { cluster: "web", addr: "10.0.0.2:80" } });
-  await until(() => begun().length === 2, "the next run", WAIT_MS);
+  await until(() => begun().length >= 2, "the next run", WAIT_MS);
 
   assert.equal(run.outcome, "failed");
   assert.match(run.error, /was killed, so the command was stopped too/);

@@ -147,6 +147,17 @@ test("when a majority of the disks are full there is no leader, and each affecte
   );
 });
 
+test("a leader with a full disk hands over before its log needs space", async (t) => {
+  const disks = await tierOnSmallDisks(t, STABLE_LEADER);
+  if (disks === null) return;
+  const leader = await disks.tier.leader();
+
+  disks.fill(leader.id);
+
+  await leader.program().event(({ event }) => event === "tier.handed_over");
+  assert.notEqual((await disks.tier.leader()).id, leader.id);
+});
+
 async function tierOnSmallDisks(
   t: TestContext,
   raft = "",

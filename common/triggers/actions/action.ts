@@ -16,6 +16,8 @@ export type ActionOutcome = {
   readonly error: string;
   /** The index of the action that failed. Absent if unknown. */
   readonly position?: number;
+  /** Nothing was executed, so another run repeats no effect. */
+  readonly isNotStarted?: boolean;
   /** After a failure, the minimum delay before a retry. Null if the failure is permanent. */
   readonly retryAfterMs?: number | null;
   /** The action failed for only some recipients, so the following actions still run. */
@@ -36,6 +38,11 @@ export const EMPTY_OUTCOME: ActionOutcome = {
 /** A failure without an exit code or output. */
 export function failedOutcome(error: string): ActionOutcome {
   return { ...EMPTY_OUTCOME, isSuccess: false, error };
+}
+
+/** A failure before anything was executed. */
+export function notStartedOutcome(error: string): ActionOutcome {
+  return { ...failedOutcome(error), isNotStarted: true };
 }
 
 export type ActionContext = {

@@ -29,6 +29,7 @@ export async function runModuleAction(action: ModuleAction, context: ActionConte
       isSuccess,
       exitCode: command.kind === "exited" ? command.code : null,
       signal: command.kind === "killed" ? command.signal : null,
+      ...(command.kind === "notStarted" ? { isNotStarted: true } : {}),
       outputTail: command.output,
       error: isSuccess ? "" : `Module ${JSON.stringify(action.path)} failed: ${answer.error}`,
     };

@@ -7,7 +7,7 @@ import type { CommandOutcome } from "../../process/run-command.js";
 import { lookUpUser } from "../../system/users.js";
 import type { UserAccount } from "../../system/users.js";
 import { messageOf } from "../../errors.js";
-import { OUTPUT_TAIL_BYTES, failedOutcome } from "./action.js";
+import { OUTPUT_TAIL_BYTES, notStartedOutcome } from "./action.js";
 import type { ActionContext, ActionOutcome } from "./action.js";
 
 /** Runs the commands in order, each in its own shell, until one fails. They share the action's timeout. */
@@ -16,7 +16,7 @@ export async function runShell(action: ShellAction, context: ActionContext): Pro
   try {
     user = action.user === null ? undefined : await lookUpUser(action.user);
   } catch (thrown) {
-    return failedOutcome(messageOf(thrown));
+    return notStartedOutcome(messageOf(thrown));
   }
   const deadlineMs = context.clock.monotonicMs() + action.timeoutMs;
   let output = "";
@@ -42,6 +42,7 @@ export async function runShell(action: ShellAction, context: ActionContext): Pro
         signal: outcome.kind === "killed" ? outcome.signal : null,
         outputTail: output,
         error,
+        ...(outcome.kind === "notStarted" && at === 0 ? { isNotStarted: true } : {}),
       };
     }
   }

@@ -6,6 +6,8 @@ import type { LostAgentsReport } from "../../model/lost-agents.js";
 import type { IncidentReport } from "../../model/incident.js";
 import { expiryDay } from "../../model/node-certificate.js";
 import type { CertificateReport } from "../../model/node-certificate.js";
+import { fullDiskText } from "./full-disk.js";
+import type { FullDiskReport } from "./full-disk.js";
 import type { Notice } from "./notice.js";
 
 /** How long Alertmanager keeps an alert firing after it was last sent. */
@@ -31,6 +33,7 @@ export function alertOf(notice: Notice, configured: Labels, nowMs: number): Aler
   if (incident !== null) return incidentAlert(incident, { cluster, atMs: notice.atMs }, configured);
   if (notice.certificate !== undefined) return certificateAlert(notice.certificate, notice.atMs, configured);
   if (notice.agents !== undefined) return lostAgentsAlert(notice.agents, notice.atMs, configured);
+  if (notice.disk !== undefined) return fullDiskAlert(notice.disk, notice.atMs, configured);
   // A test carries the time of the last log entry, which may be days old.
   const sinceMs = isTest ? nowMs : notice.atMs;
   const identity = isTest
@@ -104,6 +107,21 @@ export function lostAgentsAlert(report: LostAgentsReport, atMs: number, configur
     annotations: { summary: title, description: text },
     sinceMs: report.reportedMs,
     end: report.phase === "resolved" ? { resolvedAtMs: atMs } : { expiresInMs: ALERT_VALID_MS },
+  };
+}
+
+function fullDiskAlert(report: FullDiskReport, atMs: number, configured: Labels): Alert {
+  const { coordinator, sinceMs, phase } = report;
+  const { title, text } = fullDiskText(report);
+  return {
+    labels: labelsOf(
+      configured,
+      { alertname: "ClusterduckDiskFull" },
+      { coordinator, reported: iso(sinceMs) },
+    ),
+    annotations: { summary: title, description: text },
+    sinceMs,
+    end: phase === "resolved" ? { resolvedAtMs: atMs } : { expiresInMs: ALERT_VALID_MS },
   };
 }
 

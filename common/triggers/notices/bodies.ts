@@ -70,10 +70,10 @@ const PAGERDUTY_ACTIONS: Readonly<Record<IncidentPhase, PagerdutyAction>> = {
 };
 
 function pagerdutyActions(notice: Notice): readonly PagerdutyAction[] {
-  const { incident, failover, certificate, fence, agents, isTest } = notice;
+  const { incident, failover, certificate, fence, agents, disk, page, isTest } = notice;
   // Resolving an alert that was never triggered validates the routing key without paging.
-  if (isTest) return ["resolve"];
-  const lasting = certificate ?? agents;
+  if (isTest || page !== undefined) return ["resolve"];
+  const lasting = certificate ?? agents ?? disk;
   if (lasting !== undefined) return [lasting.phase === "resolved" ? "resolve" : "trigger"];
   // PagerDuty alerts do not expire, and no later notice would resolve this one.
   if (failover !== undefined || fence !== undefined) return ["trigger", "resolve"];
@@ -90,7 +90,7 @@ function pagerdutyBody(routingKey: string, action: PagerdutyAction, notice: Noti
     client: "clusterduck",
     payload: {
       summary: truncate(text, SUMMARY_MAX),
-      source: notice.agents === undefined ? cluster : "clusterduck",
+      source: (notice.agents ?? notice.disk) === undefined ? cluster : "clusterduck",
       severity: severityOf(notice),
       timestamp: new Date(atMs).toISOString(),
       custom_details: {
@@ -102,7 +102,8 @@ function pagerdutyBody(routingKey: string, action: PagerdutyAction, notice: Noti
   };
 }
 
-function severityOf({ incident, failover, certificate, agents }: Notice): string {
+function severityOf({ incident, failover, certificate, agents, disk }: Notice): string {
+  if (disk !== undefined) return "critical";
   if (certificate !== undefined || agents !== undefined) return "warning";
   if (failover !== undefined) return (failover.lostBytes ?? 0) > 0 ? "error" : "warning";
   return incident?.clusters.some(({ nodes, lost }) => lost === nodes) === true ? "critical" : "error";

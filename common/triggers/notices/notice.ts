@@ -9,6 +9,8 @@ import type { LostAgentsReport } from "../../model/lost-agents.js";
 import type { IncidentReport } from "../../model/incident.js";
 import type { CertificateReport } from "../../model/node-certificate.js";
 import { counted } from "../../text/plural.js";
+import { fullDiskText } from "./full-disk.js";
+import type { FullDiskReport } from "./full-disk.js";
 
 /** The subject of an event or notice. At most one is set. */
 type SubjectReports = {
@@ -20,6 +22,9 @@ type SubjectReports = {
   readonly fence?: FenceReport;
   /** Agents are lost, or have returned. */
   readonly agents?: LostAgentsReport;
+  readonly disk?: FullDiskReport;
+  /** Resolves the PagerDuty alert that this run sent for the event at this time. */
+  readonly page?: { readonly run: string; readonly atMs: number };
 };
 
 /** The content of a notification, independent of the type of receiver. */
@@ -69,7 +74,7 @@ export function noticeOf(input: string): Notice {
 }
 
 function contentOf(event: ActionEvent): Omit<Notice, "event" | "addrs"> {
-  const { atMs, incident, failover, certificate, fence, agents } = event;
+  const { atMs, incident, failover, certificate, fence, agents, disk, page } = event;
   // Receivers identify an incident by the cluster in which it began, so the notice always names that one.
   const cluster = incident?.began ?? event.cluster;
   const base = { cluster, atMs, incident: null, isTest: false };
@@ -83,6 +88,10 @@ function contentOf(event: ActionEvent): Omit<Notice, "event" | "addrs"> {
     const thread = `clusterduck-agents-${agents.reportedMs}`;
     return { ...base, ...lostAgentsText(agents), agents, thread };
   }
+  if (disk !== undefined) {
+    const thread = `clusterduck-disk-${disk.coordinator}-${disk.sinceMs}`;
+    return { ...base, ...fullDiskText(disk), disk, thread };
+  }
   if (fence !== undefined) {
     const thread = `clusterduck-${cluster}-fence-${fence.id}`;
     return { ...base, ...fenceText(fence, atMs), fence, thread };
@@ -92,8 +101,8 @@ function contentOf(event: ActionEvent): Omit<Notice, "event" | "addrs"> {
     return { ...base, ...certificateText(certificate), certificate, thread };
   }
   if (incident === undefined || event.test !== undefined) {
-    const thread = `clusterduck-${cluster}-${event.run}-${atMs}`;
-    return { ...base, ...textOf(event), isTest: event.test !== undefined, thread };
+    const thread = `clusterduck-${cluster}-${(page ?? event).run}-${(page ?? event).atMs}`;
+    return { ...base, ...textOf(event), isTest: event.test !== undefined, ...(page && { page }), thread };
   }
   // Two installations can use the same incident ID, so the start time makes the key unique.
   const thread = `clusterduck-${cluster}-${incident.id}-${incident.sinceMs}`;

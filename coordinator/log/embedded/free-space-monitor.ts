@@ -34,6 +34,7 @@ export class FreeSpaceMonitor {
   readonly #clock: Clock;
   readonly #closing = new AbortController();
   #warning: MemberTrouble | null = null;
+  #isFull = false;
 
   constructor(directory: string, clock: Clock) {
     this.#directory = directory;
@@ -45,6 +46,11 @@ export class FreeSpaceMonitor {
     return this.#warning;
   }
 
+  /** Whether the log could not create its next segment. */
+  get isFull(): boolean {
+    return this.#isFull;
+  }
+
   close(): void {
     this.#closing.abort();
   }
@@ -52,7 +58,11 @@ export class FreeSpaceMonitor {
   async #run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       // The log itself reports a directory that cannot be used.
-      const shortage = await statfs(this.#directory).then(describeShortage, () => null);
+      const stats = await statfs(this.#directory).catch(() => null);
+      const shortage = stats && describeShortage(stats);
+      this.#isFull =
+        stats !== null &&
+        (stats.bavail * stats.bsize < REQUIRED_BYTES || (stats.files > 0 && stats.ffree === 0));
       this.#warning = shortage === null ? null : this.#warningFor(shortage);
       await this.#clock.sleep(CHECK_INTERVAL_MS, signal);
     }

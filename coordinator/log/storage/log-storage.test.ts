@@ -203,6 +203,18 @@ test("on a full disk, appends that need a new segment fail until space is freed"
   assert.equal((await openOn(disk)).last.index, index + 1);
 });
 
+test("whenever the disk fills up, the log still has room for a small entry", async () => {
+  for (let count = 1; count <= 60; count++) {
+    const disk = newDisk();
+    const storage = await openOn(disk);
+    for (let index = 1; index <= count; index++) await storage.append({ entries: [entry(index)] });
+
+    disk.capacityBytes = disk.usedBytes();
+
+    await assert.doesNotReject(storage.append({ entries: [entry(count + 1)] }));
+  }
+});
+
 test("the log can be reopened after the disk fills up during a write", async () => {
   const disk = newDisk();
   const storage = await openOn(disk);

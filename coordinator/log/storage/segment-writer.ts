@@ -16,6 +16,8 @@ import { listSnapshots } from "./snapshot-file.js";
 
 /** A slower sync is logged as a warning. */
 const SLOW_SYNC_MS = 500;
+/** The end of a segment that is used only on a full disk, so that decisions and notifications continue for a while. */
+const HEADROOM_SHARE = 1 / 8;
 
 type SegmentWriterOptions = RecoverOptions & {
   readonly clock: Clock;
@@ -53,8 +55,12 @@ export class SegmentWriter {
   async write(records: readonly LogRecord[], start: SegmentStart): Promise<void> {
     const encoded = records.map(encodeRecord);
     const bodyBytes = encoded.reduce((sum, record) => sum + record.length, 0);
-    if (this.#segment.offset + frameBytes(bodyBytes) > this.#segment.bytes)
-      await this.#roll(bodyBytes, start);
+    const leftBytes = this.#segment.bytes - this.#segment.offset - frameBytes(bodyBytes);
+    if (leftBytes < HEADROOM_SHARE * this.#options.segmentBytes) {
+      await this.#roll(bodyBytes, start).catch((thrown: unknown) => {
+        if (leftBytes < 0 || !isDiskFull(thrown)) throw thrown;
+      });
+    }
     const segment = this.#segment;
     const { clock, logger } = this.#options;
     const frame = encodeFrame(encoded, segment.chainCrc);

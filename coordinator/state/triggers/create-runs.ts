@@ -13,10 +13,12 @@ import { MAX_PENDING_TRIGGER_RUNS } from "../bounds.js";
 import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
+import { yieldCatchUps } from "./catch-up.js";
 import { createHostRuns, hostsOf } from "./host-runs.js";
 import type { CommandResult, RunRecord } from "../model.js";
 import type { TriggerEventData } from "./model.js";
-import { earliestStartMs, eventAddrsOf, newEvent, newRun, runIds } from "./new-run.js";
+import { earliestStartMs, eventAddrsOf, newEvent, newRun, replaceEvent, runIds } from "./new-run.js";
+import { isResolution } from "./subject.js";
 import { primaryRecord, soleClaimant } from "../failover/primary.js";
 import { clusterConfig, clusterNodes, isActive } from "../state.js";
 import type { State } from "../state.js";
@@ -48,18 +50,18 @@ export function createRuns(context: ApplyContext, firings: readonly Firing[]): v
     for (const trigger of cluster.triggers) {
       const fired = firingsOf(trigger, inCluster);
       if (fired.length === 0) continue;
+      const events = fired.map((firing) => eventData(context, firing, addrs));
+      yieldCatchUps(context, trigger.id, events);
       const hosts = hostsOf(context.state, trigger);
       if (hosts !== null) {
-        const events = fired.map((firing) => eventData(context, firing, addrs));
         createHostRuns(context, { trigger, hosts, events, newId });
         continue;
       }
       const mergeable = mergeableRuns(context.state, name, trigger.id);
-      for (const firing of fired) {
-        const event = eventData(context, firing, addrs);
+      for (const event of events) {
         const run = mergeable.get(event.node?.addr ?? "");
         if (run === undefined) createRun(context, trigger, event, newId);
-        else context.state.runs.set(run.id, { ...run, event, eventIndex: context.index });
+        else replaceEvent(context, run, event);
       }
     }
   }
@@ -82,6 +84,7 @@ export function runTrigger(
   const hosts = hostsOf(state, trigger);
   if (hosts?.length === 0)
     return refused("CONFLICT", `Cannot run trigger "${id}": no agent has the labels in its run_on`);
+  yieldCatchUps(context, id, [event]);
   if (hosts === null) createRun(context, now, event, runIds(context));
   else createHostRuns(context, { trigger: now, hosts, events: [event], newId: runIds(context) });
   return ACCEPTED;
@@ -121,7 +124,11 @@ function firingsOf(trigger: TriggerConfig, firings: readonly Firing[]): readonly
 function mergeableRuns(state: State, cluster: string, trigger: string): ReadonlyMap<string, RunRecord> {
   const waiting = [...state.runs.open.values()].filter(
     (run) =>
-      run.outcome === "pending" && run.attempts === 0 && run.cluster === cluster && run.trigger === trigger,
+      run.receiver === undefined &&
+      run.outcome === "pending" &&
+      run.attempts === 0 &&
+      run.cluster === cluster &&
+      run.trigger === trigger,
   );
   if (waiting.length < MAX_PENDING_TRIGGER_RUNS || !allows(state, "boundedRuns")) return new Map();
   return new Map(waiting.map((run) => [run.event.node?.addr ?? "", run]));
@@ -142,6 +149,7 @@ export function createIncidentRuns(
   const event = { ...newEvent(context, { type: "incident", cluster }), incident };
   const newId = runIds(context);
   for (const each of triggers) {
+    yieldCatchUps(context, each.id, [event]);
     const hosts = hostsOf(state, each);
     if (hosts !== null) {
       createHostRuns(context, { trigger: each, hosts, events: [event], newId });
@@ -155,7 +163,8 @@ export function createIncidentRuns(
       );
       const last = queue.at(-1);
       const isSuperseded = isNotifyOnly && last?.event.incident?.id === incident.id;
-      if (last !== undefined && (isSuperseded || queue.length >= MAX_PENDING_TRIGGER_RUNS)) {
+      const isFull = queue.length >= MAX_PENDING_TRIGGER_RUNS && !endsWithNeededResolution(state, queue);
+      if (last !== undefined && (isSuperseded || isFull)) {
         state.runs.set(last.id, { ...last, event, eventIndex: index });
         continue;
       }
@@ -163,6 +172,13 @@ export function createIncidentRuns(
       state.runs.set(run.id, action === undefined ? run : { ...run, action });
     }
   }
+}
+
+/** Whether the last run resolves an incident that an earlier one reports. Replacing it would leave that alert open. */
+function endsWithNeededResolution(state: State, queue: readonly RunRecord[]): boolean {
+  const last = queue.at(-1)?.event;
+  if (last === undefined || !isResolution(last) || !allows(state, "convergentTriggers")) return false;
+  return queue.slice(0, -1).some(({ event }) => event.incident?.id === last.incident?.id);
 }
 
 /**
@@ -246,8 +262,12 @@ function pendingRuns(
   lane: { readonly cluster: string; readonly trigger: string; readonly action: number | undefined },
 ): readonly RunRecord[] {
   return [...state.runs.values()].filter(
-    ({ outcome, cluster, trigger, action }) =>
-      outcome === "pending" && cluster === lane.cluster && trigger === lane.trigger && action === lane.action,
+    ({ outcome, cluster, trigger, action, receiver }) =>
+      outcome === "pending" &&
+      receiver === undefined &&
+      cluster === lane.cluster &&
+      trigger === lane.trigger &&
+      action === lane.action,
   );
 }
 
@@ -261,7 +281,7 @@ function createRun(
   const { state, atMs, index } = context;
   const { cluster } = event;
   const earlier = trigger.throttleMs > 0 ? state.runs.ofCluster(cluster) : [];
-  const previous = earlier.findLast((run) => run.trigger === trigger.id);
+  const previous = earlier.findLast((run) => run.trigger === trigger.id && run.receiver === undefined);
   if (previous?.outcome === "pending" && previous.attempts === 0) {
     state.runs.set(previous.id, { ...previous, event, eventIndex: index });
     return;

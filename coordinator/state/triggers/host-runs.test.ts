@@ -43,7 +43,7 @@ test("a newer event supersedes a run that waits for a retry", () => {
   assert.deepEqual(tier.runs(), ["agent a1 failed 0", "agent a1 pending 2"]);
 });
 
-test("events about different nodes are not merged", () => {
+test("events about different nodes are not merged, and the newest comes last", () => {
   const tier = new Tier(ON_WEB, { on: ["state"] }).agent("a1");
   for (const addr of [A, B]) tier.add(addr);
 
@@ -53,8 +53,8 @@ test("events about different nodes are not merged", () => {
 
   const delivered = tier.records().map(({ event }) => [event.node?.addr, event.node?.to]);
   assert.deepEqual(delivered, [
-    [A, "healthy"],
     [B, "down"],
+    [A, "healthy"],
   ]);
 });
 

@@ -4,9 +4,10 @@ import type { ApplyContext } from "../context.js";
 import { allows, currentMembers } from "../features.js";
 import type { AgentRecord, RunHost, RunRecord, StateView } from "../model.js";
 import type { TriggerEventData } from "./model.js";
-import { earliestStartMs, newEvent, newRun, runIds } from "./new-run.js";
+import { earliestStartMs, newEvent, newRun, replaceEvent, runIds } from "./new-run.js";
 import { runHostName, newestRuns, slotOf } from "./run-records.js";
 import { failRun } from "./runs.js";
+import { isResolution } from "./subject.js";
 import { clusterConfig, clusterNodes, isAssessed } from "../state.js";
 
 /*
@@ -40,23 +41,29 @@ export function createHostRuns(
     readonly newId: () => string;
   },
 ): void {
-  const { state, atMs, index: eventIndex } = context;
+  const { state, atMs } = context;
   const { trigger, hosts, events, newId } = spec;
   const { id, throttleMs } = trigger;
   // A run's subject is one node or the whole cluster. With a throttle, all events share one subject.
   const subjectOf = (host: RunHost, { node }: TriggerEventData): string =>
     `${runHostName(host)} ${throttleMs > 0 ? "" : (node?.addr ?? "")}`;
   const waiting = new Map<string, RunRecord>();
+  const resolving = new Set<string>();
   for (const run of state.runs.open.values()) {
     if (run.host === undefined || run.cluster !== events[0]?.cluster || run.trigger !== id) continue;
-    if (run.outcome === "pending") waiting.set(subjectOf(run.host, run.event), run);
+    if (run.outcome !== "pending") continue;
+    const subject = subjectOf(run.host, run.event);
+    // A host's first waiting resolution is never replaced, because the host may have reported that incident.
+    const isKept = isResolution(run.event) && !resolving.has(subject) && allows(state, "convergentTriggers");
+    if (isKept) resolving.add(subject);
+    else waiting.set(subject, run);
   }
   for (const event of events) {
     for (const host of hosts) {
       const subject = subjectOf(host, event);
       const superseded = waiting.get(subject);
       if (superseded?.attempts === 0) {
-        state.runs.set(superseded.id, { ...superseded, event, eventIndex });
+        replaceEvent(context, superseded, event);
         continue;
       }
       const last = state.runs.newest.get(slotOf({ cluster: event.cluster, trigger: id, host }));

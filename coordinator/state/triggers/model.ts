@@ -1,4 +1,5 @@
 /** The stored records of trigger events and incidents. The rules in ../model.ts apply. */
+import type { ActionConfig } from "../../../common/config/schema/triggers/action.js";
 import type { FailoverReport } from "../../../common/model/redis/failover.js";
 import type { FenceReport } from "../../../common/model/redis/fence.js";
 import type {
@@ -39,6 +40,27 @@ export type TriggerEventData = {
   readonly certificate?: CertificateReport;
   readonly fence?: FenceReport;
   readonly agents?: LostAgentsReport;
+  /** Resolves the PagerDuty alert that this run sent for the event at this time. */
+  readonly page?: { readonly run: string; readonly atMs: number };
+};
+
+/** When a catch-up run may start, and how the runs before it ended. */
+export type CatchUpPlan = {
+  readonly atMs: number;
+  /** How many runs in a row have failed. */
+  readonly failures: number;
+  /** How many of them may have executed a command. */
+  readonly interruptions: number;
+};
+
+/** An alert that a receiver may have got, with all that its resolution needs if the configuration changes. */
+export type SentAlert = {
+  readonly trigger: string;
+  readonly receiver: ActionConfig;
+  /** The event of the latest message, without its address lists. */
+  readonly event: TriggerEventData;
+  /** For lost agents. The event names only the first few. */
+  readonly agentIds?: readonly string[];
 };
 
 /** Failures that began at about the same time. It closes once all its clusters have been healthy for a while. */

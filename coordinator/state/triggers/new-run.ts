@@ -1,7 +1,9 @@
 /** Builds new runs (executions of triggers), their IDs and their events. */
 import type { ApplyContext } from "../context.js";
+import { allows } from "../features.js";
 import type { RunRecord, StateView } from "../model.js";
 import type { TriggerEventData } from "./model.js";
+import { slotOf } from "./run-records.js";
 import { activeAddrs, allAddrs } from "../state.js";
 
 export function newRun(
@@ -27,6 +29,13 @@ export function newRun(
     outputTail: "",
     error: "",
   };
+}
+
+/** Gives a waiting run a newer event. The run moves to the end of its queue, so that the newest lists arrive last. */
+export function replaceEvent({ state, index }: ApplyContext, run: RunRecord, event: TriggerEventData): void {
+  const isLast = state.runs.newest.get(slotOf(run))?.id === run.id;
+  if (!isLast && allows(state, "convergentTriggers")) state.runs.delete(run.id);
+  state.runs.set(run.id, { ...run, event, eventIndex: index });
 }
 
 /** Returns a generator of IDs for the runs that an entry creates. Store each run before taking the next ID. */

@@ -94,7 +94,14 @@ function updateTotals(group: ClusterRuns, run: RunRecord | undefined, sign: 1 | 
 }
 
 /** A key that identifies a trigger and, if it has one, the host that it runs on. */
-export function slotOf({ cluster, trigger, host }: Pick<RunRecord, "cluster" | "trigger" | "host">): string {
+export function slotOf({
+  cluster,
+  trigger,
+  host,
+  receiver,
+}: Pick<RunRecord, "cluster" | "trigger" | "host" | "receiver">): string {
+  // The success of a separate resolution must not hide a failure of the trigger.
+  if (receiver !== undefined) return `${cluster}/${trigger} resolution`;
   return host === undefined ? `${cluster}/${trigger}` : `${cluster}/${trigger} ${runHostName(host)}`;
 }
 
@@ -124,7 +131,7 @@ export function newestOfEachAction(
   const ofCluster = indexed(runs).ofCluster(newest.cluster);
   const byAction = new Map<number, RunRecord>();
   for (const run of ofCluster) {
-    if (run.trigger !== newest.trigger) continue;
+    if (run.trigger !== newest.trigger || run.receiver !== undefined) continue;
     // A manual run covers all actions.
     if (run.action === undefined) byAction.clear();
     else byAction.set(run.action, run);

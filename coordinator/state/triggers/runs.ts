@@ -10,7 +10,11 @@ import { ACCEPTED, refused } from "../context.js";
 import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
 import type { CommandResult, RunRecord } from "../model.js";
+import { catchUpAfterFailure, catchUpAfterLateEnd } from "./catch-up.js";
+import type { CatchUpPlan } from "./model.js";
+import { triggerOf } from "./run-config.js";
 import { runHostName } from "./run-records.js";
+import { forgetResolvedAlerts, recordPages, recordSentAlerts } from "./sent-alerts.js";
 import { clusterConfig } from "../state.js";
 
 type StartRunCommand = {
@@ -26,12 +30,15 @@ export function startRun(context: ApplyContext, { runId, limitMs }: StartRunComm
   if (run === undefined) return unknownRun(runId);
   if (run.outcome !== "pending")
     return refused("CONFLICT", `Cannot start run ${runId}: its outcome is "${run.outcome}", not "pending"`);
+  const converges = allows(context.state, "convergentTriggers");
+  if (converges) recordSentAlerts(context.state, run);
   context.state.runs.set(runId, {
     ...run,
     outcome: "started",
     startedAtMs: context.atMs,
     attempts: run.attempts + 1,
     startedBy: context.by,
+    ...(converges ? { startTerm: context.term } : {}),
     ...(run.host === undefined ? {} : { startIndex: context.index }),
     ...(limitMs === undefined ? {} : { limitMs }),
   });
@@ -52,11 +59,23 @@ type FinishRunCommand = {
   readonly retryAtMs: number | null;
   /** The mail recipients that the next attempt skips. If absent, the stored value is kept. */
   readonly recipients?: readonly RecipientResult[];
+  /** The position of the action that failed, if known. */
+  readonly position?: number;
+  /** The leader gives the attempt up, because its coordinator is absent. */
+  readonly isLost?: true;
+  /** Follow this last attempt with a catch-up run. */
+  readonly catchUp?: CatchUpPlan;
 };
 
 export function finishRun(context: ApplyContext, command: FinishRunCommand): CommandResult {
   const run = context.state.runs.get(command.runId);
   if (run === undefined) return unknownRun(command.runId);
+  const { lostAttempt, ...reported } = run;
+  if (lostAttempt !== undefined && lostAttempt === command.attempt && command.isLost !== true) {
+    context.state.runs.set(run.id, reported);
+    catchUpAfterLateEnd(context, run);
+    return ACCEPTED;
+  }
   if (run.outcome !== "started") {
     return refused("CONFLICT", `Cannot finish run ${run.id}: its outcome is "${run.outcome}", not "started"`);
   }
@@ -65,8 +84,10 @@ export function finishRun(context: ApplyContext, command: FinishRunCommand): Com
     const message = `Cannot finish attempt ${attempt} of run ${run.id}: attempt ${run.attempts} is in progress`;
     return refused("CONFLICT", message);
   }
+  const converges = allows(context.state, "convergentTriggers");
   const finished: RunRecord = {
     ...run,
+    ...(converges && command.isLost === true ? { lostAttempt: run.attempts } : {}),
     outcome: isSuccess ? "succeeded" : retryAtMs === null ? "failed" : "pending",
     notBeforeMs: isSuccess ? run.notBeforeMs : (retryAtMs ?? run.notBeforeMs),
     finishedAtMs: context.atMs,
@@ -75,19 +96,22 @@ export function finishRun(context: ApplyContext, command: FinishRunCommand): Com
     outputTail: command.outputTail.slice(-MAX_OUTPUT_TAIL),
     error,
   };
-  const { recipients } = command;
+  const { recipients, catchUp, position = Infinity } = command;
+  if (converges) recordPages(context.state, run, position);
   const progress = recipients !== undefined && allows(context.state, "mailRelays") ? { recipients } : {};
   if (finished.outcome === "pending") context.state.runs.set(run.id, { ...finished, ...progress });
-  else closeRun(context, finished);
+  else {
+    if (converges && catchUp !== undefined) catchUpAfterFailure(context, finished, catchUp);
+    else forgetResolvedAlerts(context.state, run, position + 1);
+    closeRun(context, finished);
+  }
   return ACCEPTED;
 }
 
 /** Fails the pending runs of triggers that were removed from the configuration, as they would never start. */
 export function cancelOrphanedRuns(context: ApplyContext): void {
   for (const run of [...context.state.runs.open.values()]) {
-    if (run.outcome !== "pending") continue;
-    const cluster = clusterConfig(context.state, run.cluster);
-    if (cluster?.triggers.some((trigger) => trigger.id === run.trigger) === true) continue;
+    if (run.outcome !== "pending" || triggerOf(context, run) !== undefined) continue;
     failRun(context, run, "The trigger was removed from the configuration");
   }
 }
@@ -104,6 +128,13 @@ function closeRun(context: ApplyContext, { recipients: _settled, ...run }: RunRe
     ? MAX_FINISHED_RUNS_SIZE_PER_CLUSTER
     : Infinity;
   context.state.runs.dropOldest(cluster, MAX_FINISHED_RUNS_PER_CLUSTER, maxSize);
+  // A lasting fault keeps only its first and its latest run, so that it does not evict other runs and events.
+  const before = context.state.runs.get(run.catchUp?.after ?? "");
+  if (outcome === "failed" && before?.error === error) {
+    if (before.catchUp !== undefined && before.lostAttempt === undefined)
+      context.state.runs.delete(before.id);
+    return;
+  }
   context.emit({
     type: "run.finished",
     cluster,

@@ -3,7 +3,7 @@ import type { RunRecord } from "../../../state/model.js";
 import { currentRuns } from "../../../state/triggers/host-runs.js";
 import { runHostName, newestOfEachAction, openRuns } from "../../../state/triggers/run-records.js";
 import { clusterConfig, quoteList } from "../../../state/state.js";
-import { actionsOf, triggerOf } from "../../../triggers/run-attempts.js";
+import { actionsOf, triggerOf } from "../../../state/triggers/run-config.js";
 import type { ControlContext, Problem } from "../../context.js";
 import { sinceField } from "../since-field.js";
 
@@ -15,6 +15,8 @@ export function runProblems({ replica }: Pick<ControlContext, "replica">): Probl
   const byTrigger = new Map<string, { readonly run: RunRecord; readonly hosts: string[] }>();
   const failed = currentRuns(replica.state)
     .flatMap((run) => newestOfEachAction(replica.state.runs, run))
+    // A failure lasts until its catch-up run has succeeded.
+    .map((run) => (isOpen(run) ? (replica.state.runs.get(run.catchUp?.after ?? "") ?? run) : run))
     // The action may have been removed from its trigger.
     .filter((run) => run.action === undefined || actionsOf(run, triggerOf(replica, run)).length > 0)
     .filter(({ outcome }) => outcome === "failed");
@@ -30,6 +32,8 @@ export function runProblems({ replica }: Pick<ControlContext, "replica">): Probl
   ]) {
     // Runs outlive their trigger, and no later run could clear the failure of a removed one.
     if (!clusterConfig(replica.state, run.cluster)?.triggers.some(({ id }) => id === run.trigger)) continue;
+    // The operator cannot repair a receiver that has left the configuration.
+    if (run.receiver !== undefined) continue;
     const subject = `trigger ${run.cluster}/${run.trigger}`;
     const known = byTrigger.get(subject) ?? { run, hosts: [] };
     if (run.host !== undefined) known.hosts.push(runHostName(run.host));
@@ -46,6 +50,10 @@ export function runProblems({ replica }: Pick<ControlContext, "replica">): Probl
     hint: runHint(run),
     ...sinceField(run.finishedAtMs),
   }));
+}
+
+function isOpen({ outcome }: RunRecord): boolean {
+  return outcome === "pending" || outcome === "started";
 }
 
 function runHint({ cluster, trigger, outcome }: RunRecord): string {

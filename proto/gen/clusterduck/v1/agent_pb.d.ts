@@ -2911,6 +2911,13 @@ export declare type RunEnded = Message<"clusterduck.v1.RunEnded"> & {
    * @generated from field: optional uint32 position = 7;
    */
   position?: number | undefined;
+
+  /**
+   * No command was executed, for example because the disk is full.
+   *
+   * @generated from field: bool is_not_started = 8;
+   */
+  isNotStarted: boolean;
 };
 
 /**
