@@ -76,6 +76,25 @@ longTest("routes, stickiness and drain counts hold while a server is skipped", a
   await stream.body?.cancel();
 });
 
+longTest(
+  "a TCP connection survives failing checks, and is closed when its server leaves rotation",
+  async (t) => {
+    const { servers, apply, skips, port, stats } = await setUp(t);
+    const [a, b] = servers;
+    const balancer = `${FAST}, protocol: tcp`;
+    await apply({ balancer });
+    await skips([a, b]);
+    const stream = await fetch(`http://127.0.0.1:${port}/stream`);
+    const closed = assert.rejects(stream.text());
+
+    await skips(servers);
+    assert.ok(parseStats(await stats()).some(({ scur }) => scur === "1"));
+
+    await apply({ balancer, attributes: ["", "", "disabled: true"] });
+    await closed;
+  },
+);
+
 longTest("a backup stands in, and a wrong check does not favour an unchecked server", async (t) => {
   const { servers, apply, skips, used } = await setUp(t);
   const [a, b] = servers;

@@ -9,6 +9,7 @@ import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 
 import { HAPROXY_SECTIONS } from "../../../common/config/proxies/lines/haproxy-directives.js";
+import { originalBackendOf } from "../../../common/model/checked-backend.js";
 import { GENERATION_VARIABLE } from "../../../common/model/generation.js";
 import { haproxyWords } from "../../../common/text/haproxy-quote.js";
 import type { ParsedProxyConfig, Endpoint, OwnedServer } from "../file/driver.js";
@@ -21,6 +22,7 @@ import { isHeaderLine, readMarker } from "../file/disk/marker-block.js";
 export function parseHaproxyConfig(text: string, owned: "all" | "markers"): ParsedProxyConfig {
   const hash = createHash("sha256");
   const servers: OwnedServer[] = [];
+  const pinned = new Set<string>();
   let section = "";
   let isInBlock = false;
   for (const raw of text.split("\n")) {
@@ -34,7 +36,10 @@ export function parseHaproxyConfig(text: string, owned: "all" | "markers"): Pars
     const isManaged = owned === "all" || isInBlock;
     if (word === "server" && isManaged) {
       const [server, structuralPart] = parseServerLine(line, section);
-      servers.push(server);
+      // A checked copy follows its backend, and its clients are as pinned.
+      const original = `${originalBackendOf(section)}/${server.name}`;
+      servers.push(pinned.has(original) ? { ...server, hasPinnedClients: true } : server);
+      if (server.hasPinnedClients) pinned.add(original);
       hash.update(structuralPart);
     } else if (!isManaged || !(isHeaderLine(line) || isGenerationLine(line))) {
       hash.update(raw);

@@ -1,6 +1,7 @@
 /* Plans the runtime API commands that bring HAProxy's servers to the wanted state. Pure. */
 import ipaddr from "ipaddr.js";
 
+import { isCheckedBackend } from "../../../common/model/checked-backend.js";
 import type { OwnedServer } from "../file/driver.js";
 import { serverKey } from "./runtime-state.js";
 import type { RunningProxy } from "./runtime-state.js";
@@ -20,7 +21,7 @@ export function planRemovals(wanted: readonly OwnedServer[], before: readonly Ow
   const commands: string[] = [];
   const toDisconnect: OwnedServer[] = [];
   const disable = (server: OwnedServer): void => {
-    commands.push(disableCommand(server));
+    commands.push(...disableCommands(server));
     if (server.hasPinnedClients === true) toDisconnect.push(server);
   };
   for (const server of wanted) {
@@ -40,7 +41,7 @@ export function planRemovals(wanted: readonly OwnedServer[], before: readonly Ow
 export function disableRemoved(removed: readonly OwnedServer[], running: RunningProxy): readonly string[] {
   return removed
     .filter((server) => running.servers.get(serverKey(server))?.isDisabled === false)
-    .map(disableCommand);
+    .flatMap(disableCommands);
 }
 
 export type RuntimePlan = {
@@ -74,7 +75,7 @@ export function planRuntime(wanted: readonly OwnedServer[], running: RunningProx
       const move = `set server ${key} addr ${ip}`;
       // Disable the server during the move, or its clients would stay connected to the old address.
       const mustDisconnect = server.hasPinnedClients === true && !actual.isDisabled;
-      removals.push(...(mustDisconnect ? [disableCommand(server), move] : [move]));
+      removals.push(...(mustDisconnect ? [...disableCommands(server), move] : [move]));
       if (mustDisconnect && !server.isDisabled) removals.push(`set server ${key} state ready`);
     }
     const weight = server.weight ?? actual.initialWeight;
@@ -83,7 +84,7 @@ export function planRuntime(wanted: readonly OwnedServer[], running: RunningProx
     } else if (weight !== actual.weight) {
       (weight === 0 ? removals : additions).push(`set server ${key} weight ${weight}`);
     }
-    if (server.isDisabled && !actual.isDisabled) removals.push(disableCommand(server));
+    if (server.isDisabled && !actual.isDisabled) removals.push(...disableCommands(server));
     if (server.isDisabled) continue;
     // Undoing the "drain" of another program's agent check would send the server traffic until the next response.
     const mayDrainItself = actual.hasAgent && server.queriesDuckAgent !== true;
@@ -106,6 +107,9 @@ function normalizeIp(text: string): string | null {
   return ipaddr.isValid(text) ? ipaddr.parse(text).toString() : null;
 }
 
-function disableCommand(server: OwnedServer): string {
-  return `set server ${serverKey(server)} state maint`;
+function disableCommands(server: OwnedServer): readonly string[] {
+  const key = serverKey(server);
+  // In other backends, `on-marked-down` closes the connections.
+  const mustClose = server.hasPinnedClients === true && isCheckedBackend(server.backend);
+  return [`set server ${key} state maint`, ...(mustClose ? [`shutdown sessions server ${key}`] : [])];
 }

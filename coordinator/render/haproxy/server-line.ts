@@ -171,7 +171,7 @@ function byParameterOrder([a]: readonly [string, unknown], [b]: readonly [string
 function addDefaults(
   values: ParameterValues,
   address: Address,
-  { balancer, protocol, patienceMs, inherited }: ServerLineContext,
+  { balancer, protocol, patienceMs, inherited, probe }: ServerLineContext,
 ): void {
   const unlessInherited = (name: string, value: string): void => {
     if (serverDefaultOf(inherited, name) === undefined) setDefault(values, name, value);
@@ -194,7 +194,8 @@ function addDefaults(
   if (balancer.slowStartMs === DEFAULT_SLOW_START_MS) unlessInherited("slowstart", slowStart);
   else if (balancer.slowStartMs > 0) setDefault(values, "slowstart", slowStart);
   // Otherwise clients with persistent connections would stay on a dead or demoted server forever.
-  if (protocol === "tcp") setDefault(values, "on-marked-down", "shutdown-sessions");
+  // In a checked copy the applier closes them instead, because a wrong check must not.
+  if (protocol === "tcp" && probe === undefined) setDefault(values, "on-marked-down", "shutdown-sessions");
   if (protocol === "grpc" && values.get("ssl") !== true) unlessInherited("proto", "h2");
   // HAProxy rejects the whole configuration if `ssl` has no verification settings, so add the secure default.
   if (values.get("ssl") === true && !values.has("verify") && !values.has("ca-file")) {
