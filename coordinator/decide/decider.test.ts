@@ -129,9 +129,9 @@ test("a decision distinguishes a slow node from one that returns errors or is un
     settle(it, 10_000);
     for (const consecutive of [1, 2, 3]) {
       it.see("a1", local, 10_000, consecutive);
-      it.see(OWN, remote, 10_000, consecutive);
+      it.see(OWN, remote, 10_000 + remote.latencyMs + consecutive, consecutive);
     }
-    const [transition] = it.until(11_000) ?? assert.fail(it.explain(11_000).hold);
+    const [transition] = it.until(13_000) ?? assert.fail(it.explain(13_000).hold);
     assert.equal(transition.to, "down");
     return transition.symptom;
   };
