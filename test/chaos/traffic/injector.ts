@@ -29,6 +29,7 @@ export class TrafficInjector {
   /** The links that are cut, as text. Null if a rebooted host has forgotten its rules. */
   #cuts: string | null = "";
   #pausedUntilMs = 0;
+  #hasLimits = true;
 
   constructor(hosts: TrafficHosts, setup: TrafficSetup) {
     this.#hosts = hosts;
@@ -92,6 +93,12 @@ export class TrafficInjector {
     };
   }
 
+  /** Lasting faults can leave too few servers for the traffic, and an overloaded server neither works nor fails. */
+  liftCapacityLimits(): void {
+    this.#hasLimits = false;
+    for (const host of HOSTS) this.#writeBehaviour(host);
+  }
+
   conditionOf(host: Host): Ending["truth"][string] {
     if (this.#wanted(host, "server") !== "running" || this.#fails(host, "checks")) return "fails";
     return this.#fails(host, "requests") ? "fails requests" : "works";
@@ -104,7 +111,9 @@ export class TrafficInjector {
         loadPercent,
         ...this.#on(host).map((span) => (span.kind === "overload" ? span.loadPercent : 0)),
       ) / 100;
-    const workMs = (load * SLOWNESS[host] * servers.length * 1_000) / REQUESTS_PER_SECOND;
+    const workMs = this.#hasLimits
+      ? (load * SLOWNESS[host] * servers.length * 1_000) / REQUESTS_PER_SECOND
+      : 0;
     this.#hosts.write(
       `${host}.json`,
       JSON.stringify({

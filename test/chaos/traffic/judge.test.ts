@@ -114,8 +114,23 @@ test("status must respond, and show each node's true health", () => {
   assert.equal(untrue({ ...HEALTHY, status: null }), "status");
   assert.equal(untrue(endingWith("works", "down", false, NAMES_B)), "status");
   assert.equal(untrue(endingWith("fails", "healthy", false, NAMES_B)), "status");
-  for (const change of [{ healthy: 1 }, { headline: "No healthy nodes in shop" }])
+  for (const change of [
+    { healthy: 1 },
+    { headline: "1 of 2 nodes of shop is healthy." },
+    { headline: "No healthy nodes in shop" },
+  ])
     assert.equal(untrue({ ...HEALTHY, status: { ...HEALTHY.status, ...change } }), "status");
+});
+
+test("one problem may report several nodes, if their number is right", () => {
+  const one = endingWith("fails", "down", false, ["cluster shop: 2 of 3 nodes of shop are down"]);
+  const nodes = [...one.status.nodes, { addr: "h3:8080", state: "down", active: false }];
+
+  assert.equal(
+    untrue({ ...one, truth: { ...one.truth, "h3:8080": "fails" }, status: { ...one.status, nodes } }),
+    "",
+  );
+  assert.equal(untrue(one), "status");
 });
 
 test("nodes may stay in rotation if all fail, but status must report that", () => {

@@ -70,21 +70,27 @@ function falseStatus({ truth, status }: Ending): readonly string[] {
   if (status === null) return ["duckctl fails"];
   const { nodes, healthy, headline, problems } = status;
   const working = Object.values(truth).filter((each) => each === "works").length;
+  // Status may report a problem once for the cluster, with the number of nodes that have it.
+  const isAboutGroup = (problem: string, condition: string): boolean => {
+    const alike = nodes.filter(
+      ({ addr, active }) => truth[addr] === condition && (condition !== "works" || !active),
+    ).length;
+    const count = Number(/(\d+) of \d+ nodes/.exec(problem)?.[1]);
+    return problem.startsWith("cluster ") && (working === 0 || (count > 0 && count <= alike));
+  };
   const texts = Object.entries(truth).flatMap(([name, condition]) => {
     const node = nodes.find(({ addr }) => addr === name);
-    // A failure of all nodes may be reported for the cluster as a whole.
-    const isReported = problems.some(
-      (problem) => problem.includes(name) || (working === 0 && /^cluster /.test(problem)),
-    );
+    const isReported = problems.some((problem) => problem.includes(name) || isAboutGroup(problem, condition));
     if (node === undefined) return [`${name} is configured, but not listed`];
     if (condition !== "fails requests" && (node.state === "healthy") !== (condition === "works"))
       return [`${name} ${condition}, but is shown as ${node.state}`];
     if (isReported || (condition === "works" && node.active)) return [];
     return [
-      `${name} ${condition === "works" ? "works and is out of rotation" : condition}, but no problem names it`,
+      `${name} ${condition === "works" ? "works and is out of rotation" : condition}, but no problem reports it`,
     ];
   });
   const deniesAll = [headline, ...problems].some((text) => /no healthy nodes/i.test(text));
-  const claimed = deniesAll ? 0 : healthy;
+  const inHeadline = /^(\d+) of \d+ nodes.{0,20} (is|are) healthy/.exec(headline)?.[1];
+  const claimed = deniesAll ? 0 : Math.min(healthy, Number(inHeadline ?? healthy));
   return claimed < working ? [...texts, `counts ${claimed} of ${working} working nodes as healthy`] : texts;
 }

@@ -108,6 +108,7 @@ class Player {
     const endMs = lengthMs(this.#schedule);
     this.#originMs = Date.now();
     await this.#playUntil(endMs + SLOW_MS + STEP_MS);
+    this.#injector.liftCapacityLimits();
     let ending = await this.#observe();
     for (
       let pauseMs = 1_000;
