@@ -118,6 +118,40 @@ if (!USES_ETCD_STORE)
     },
   );
 
+longTest("the status names a node that an Envoy skips, but not one that leastconn finds busy", async (t) => {
+  let failsEnvoy = true;
+  const [good] = await startWebServers(t);
+  const [port, skippedPort, busyPort] = [await freePort(), await freePort(), await freePort()];
+  for (const nodePort of [skippedPort, busyPort]) {
+    const node = createHttpServer(({ url, headers }, response) => {
+      const isFailing = nodePort === skippedPort && failsEnvoy && headers["user-agent"] === "Envoy/HC";
+      response.writeHead(isFailing ? 503 : 200).write(".");
+      if (nodePort !== busyPort || url === "/health") response.end();
+    });
+    await once(node.listen(nodePort, "127.0.0.1"), "listening");
+    atEnd(t, () => void node.close().closeAllConnections());
+  }
+  const nodes = [good, { addr: `127.0.0.1:${skippedPort}` }, { addr: `127.0.0.1:${busyPort}` }];
+  const { tier } = await startWithEnvoy(
+    t,
+    webYaml(nodes, port).replace("slow_start", "algorithm: leastconn, slow_start"),
+  );
+  const open: Response[] = [];
+  const statusAfterTraffic = async (): Promise<string> => {
+    for (let count = 0; count < 3; count++) open.push(await fetch(`http://127.0.0.1:${port}/`));
+    const { out } = await tier.duckctl("status");
+    assert.doesNotMatch(out, new RegExp(`skips .*:${busyPort}`));
+    return out;
+  };
+
+  await until(
+    async () => new RegExp(`e1.* skips .*:${skippedPort}`).test(await statusAfterTraffic()),
+    "the report",
+  );
+  failsEnvoy = false;
+  await until(async () => !(await statusAfterTraffic()).includes("The proxy skips"), "the recovery");
+});
+
 test("an Envoy that uses state-of-the-world xDS is also served", async (t) => {
   const [first, second] = await startWebServers(t);
   const port = await freePort();

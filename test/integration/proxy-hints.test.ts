@@ -146,12 +146,9 @@ balancers: {edge: {type: template, deliver: agents, agents: {site: ${site}}, clu
     const envoy = await start(tier);
     atEnd(t, () => envoy.stop());
 
-    await followHint(tier, /Envoy sends no traffic to .*its own health check fails/, {
-      before: async () => {
-        const again = await startWebServer(web.port);
-        atEnd(t, () => again.stop());
-      },
-    });
+    await problemAppears(tier, new RegExp(`The proxy gets no response from .*${web.addr}`));
+    const again = await startWebServer(web.port);
+    atEnd(t, () => again.stop());
 
     await problemClears(tier);
     assert.equal(await fetchText(port), String(web.port));

@@ -88,3 +88,20 @@ function renderWith(place: "in" | "out", changes: Parameters<typeof envoyConfig>
   assert.equal(rendering.kind, "rendered");
   return rendering.files[0]?.text ?? "";
 }
+
+test("last good settings with a panic mode get no endpoint that is out of rotation", () => {
+  const textOf = (value: number, ...statuses: readonly string[]): string =>
+    JSON.stringify({
+      clusters: [{ name: "web", common_lb_config: { healthy_panic_threshold: { value } } }],
+      endpoints: [
+        {
+          cluster_name: "web",
+          endpoints: [{ lb_endpoints: statuses.map((health_status) => ({ health_status })) }],
+        },
+      ],
+    });
+
+  const merged = withEndpoints(textOf(1), textOf(0, "DRAINING", "HEALTHY", "UNHEALTHY"));
+
+  assert.deepEqual(JSON.parse(merged), JSON.parse(textOf(1, "HEALTHY")));
+});

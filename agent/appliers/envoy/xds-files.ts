@@ -127,7 +127,10 @@ export function withEndpoints(lastGood: string, wanted: string): string {
     EnvoyResources,
     EnvoyResources,
   ];
-  const endpoints = new Map(next.endpoints.map((each) => [each["cluster_name"], each]));
+  const panicking = new Set(old.clusters.filter(hasPanicMode).map(({ name }) => name));
+  const fit = (assignment: JsonObject): JsonObject =>
+    panicking.has(assignment["cluster_name"]) ? onlyHealthy(assignment) : assignment;
+  const endpoints = new Map(next.endpoints.map((each) => [each["cluster_name"], fit(each)]));
   const assignments = new Map(next.clusters.map((each) => [each["name"], each["load_assignment"]]));
   return formatEnvoyJson({
     ...old,
@@ -136,8 +139,24 @@ export function withEndpoints(lastGood: string, wanted: string): string {
       const assignment = assignments.get(each["name"]);
       return assignment === undefined || each["load_assignment"] === undefined
         ? each
-        : { ...each, load_assignment: assignment };
+        : { ...each, load_assignment: fit(assignment as JsonObject) };
     }),
     endpoints: old.endpoints.map((each) => endpoints.get(each["cluster_name"]) ?? each),
   });
+}
+
+function hasPanicMode(cluster: JsonObject): boolean {
+  const config = cluster["common_lb_config"] as { healthy_panic_threshold?: { value: number } } | undefined;
+  return (config?.healthy_panic_threshold?.value ?? 0) > 0;
+}
+
+/** Envoy's panic mode uses every listed endpoint, and settings without it list the nodes out of rotation too. */
+function onlyHealthy(assignment: JsonObject): JsonObject {
+  const endpoints = (assignment["endpoints"] as readonly JsonObject[]).map((group) => ({
+    ...group,
+    lb_endpoints: (group["lb_endpoints"] as readonly JsonObject[]).filter(
+      (each) => each["health_status"] === "HEALTHY",
+    ),
+  }));
+  return { ...assignment, endpoints };
 }

@@ -1,7 +1,10 @@
 import { formatAddress } from "../../../common/model/address.js";
 import { NO_REQUESTS } from "../../../common/model/requests.js";
 import type { RequestCounters, ServerCounters } from "../../../common/model/requests.js";
-import type { ClusterStats } from "../../../proto/gen/envoy/service/load_stats/v3/lrs_pb.js";
+import type {
+  ClusterStats,
+  UpstreamEndpointStats,
+} from "../../../proto/gen/envoy/service/load_stats/v3/lrs_pb.js";
 
 /** Addresses come and go, so an idle one is dropped. It starts at zero again with its next request. */
 const IDLE_MAX_MS = 60_000;
@@ -23,12 +26,7 @@ export class EndpointCounters {
     let hasChanged = false;
     for (const { clusterName: backend, upstreamLocalityStats } of reports) {
       for (const stats of upstreamLocalityStats.flatMap((locality) => locality.upstreamEndpointStats)) {
-        const { socketAddress: socket, pipe } = stats.address ?? {};
-        const server = formatAddress(
-          socket
-            ? { kind: "tcp", host: socket.address, port: socket.portValue }
-            : { kind: "unix", path: pipe?.path ?? "" },
-        );
+        const server = reportedAddressOf(stats);
         const key = `${backend} ${server}`;
         if (endpoints.size >= ENDPOINTS_MAX && !endpoints.has(key)) continue;
         const before = endpoints.get(key)?.counters ?? { backend, server, ...NO_REQUESTS };
@@ -44,4 +42,13 @@ export class EndpointCounters {
     if (hasChanged)
       this.current = { ...this.current, servers: [...endpoints.values()].map(({ counters }) => counters) };
   }
+}
+
+export function reportedAddressOf({ address }: UpstreamEndpointStats): string {
+  const { socketAddress: socket, pipe } = address ?? {};
+  return formatAddress(
+    socket
+      ? { kind: "tcp", host: socket.address, port: socket.portValue }
+      : { kind: "unix", path: pipe?.path ?? "" },
+  );
 }

@@ -10,6 +10,11 @@ import type { LoadStatsRequest } from "../../../proto/gen/envoy/service/load_sta
 import { assertValidEnvoyNode } from "./node-name.js";
 import type { ReplicatedLog } from "../../log/replicated-log.js";
 import { EndpointCounters } from "./endpoint-counters.js";
+import { SkippedEndpoints } from "./skipped-endpoints.js";
+import type { XdsSnapshot } from "./snapshot.js";
+
+/** What the Envoy `BALANCER@PROXY` runs. Null while that is unknown. */
+type RunningSnapshotOf = (key: string) => XdsSnapshot | null;
 
 const REPORT_EVERY_SEC = 1;
 
@@ -24,8 +29,14 @@ export class EnvoyLoadReports {
   /** Cumulative counters per Envoy, oldest first. Key: `balancer@proxy`. */
   readonly #samples = new Map<string, readonly TrafficSample[]>();
   readonly #endpoints = new Map<string, EndpointCounters>();
+  readonly #skipped = new Map<string, SkippedEndpoints>();
+  readonly #runningSnapshotOf: RunningSnapshotOf;
 
-  constructor(options: { readonly log: Pick<ReplicatedLog, "leadership">; readonly clock: Clock }) {
+  constructor(
+    options: { readonly log: Pick<ReplicatedLog, "leadership">; readonly clock: Clock },
+    runningSnapshotOf: RunningSnapshotOf = () => null,
+  ) {
+    this.#runningSnapshotOf = runningSnapshotOf;
     this.#log = options.log;
     this.#clock = options.clock;
     this.service = bindService(
@@ -46,7 +57,7 @@ export class EnvoyLoadReports {
     const perEndpoint = this.#endpoints.get(`${balancer}@${proxy}`)?.current;
     return {
       problem: describeErrorSpike(before, recent, `in the last ${RECENT_TRAFFIC_MS / 1_000} s`),
-      unanswered: [],
+      unanswered: this.#skipped.get(`${balancer}@${proxy}`)?.list() ?? [],
       silentSinceMs: null,
       traffic: { requests, errors },
       ...(perEndpoint && { requests: perEndpoint }),
@@ -75,6 +86,7 @@ export class EnvoyLoadReports {
         this.#pruneStale(nowMs);
         this.#samples.set(key, [{ requests: 0, errors: 0, atMs: nowMs }]);
         this.#endpoints.set(key, new EndpointCounters(String(nowMs)));
+        this.#skipped.delete(key);
         yield {
           loadReportingInterval: { seconds: BigInt(REPORT_EVERY_SEC) },
           sendAllClusters: true,
@@ -91,6 +103,7 @@ export class EnvoyLoadReports {
     for (const [key, samples] of this.#samples)
       if (nowMs - (samples.at(-1)?.atMs ?? -Infinity) > RECENT_TRAFFIC_MS) this.#samples.delete(key);
     for (const key of this.#endpoints.keys()) if (!this.#samples.has(key)) this.#endpoints.delete(key);
+    for (const key of this.#skipped.keys()) if (!this.#samples.has(key)) this.#skipped.delete(key);
   }
 
   #add(key: string, reports: LoadStatsRequest["clusterStats"]): void {
@@ -98,6 +111,10 @@ export class EnvoyLoadReports {
     const endpoints = this.#endpoints.get(key) ?? new EndpointCounters(String(nowMs));
     this.#endpoints.set(key, endpoints);
     endpoints.add(reports, nowMs);
+    const skipped = this.#skipped.get(key) ?? new SkippedEndpoints();
+    this.#skipped.set(key, skipped);
+    const snapshot = this.#runningSnapshotOf(key);
+    if (snapshot !== null) skipped.add(reports, snapshot, nowMs);
     const samples = this.#samples.get(key) ?? [];
     const sum = { requests: 0, errors: 0, ...samples.at(-1), atMs: nowMs };
     for (const { totalErrorRequests, totalSuccessfulRequests } of reports.flatMap(

@@ -20,6 +20,7 @@ import { bundleFixture } from "../../../test/support/delivery-fixtures.js";
 import { fakeReplica } from "../../../test/support/fake-replica.js";
 import { until } from "../../../test/support/until.js";
 import { NOT_CONNECTED } from "../../state/proxies/deliveries.js";
+import { loadEncoder } from "./encode.js";
 import { EnvoyService } from "./service.js";
 
 test("an Envoy that died with its coordinator is unreachable, but one connected to another coordinator is not", async (t) => {
@@ -106,6 +107,40 @@ test("an Envoy that requests an unknown load balancer is refused", async (t) => 
   assert.deepEqual(states(), []);
 });
 
+for (const fault of ["has no leader", "applies no entries"])
+  test(`a coordinator that ${fault} sends its Envoys to another, but not after a short gap`, async (t) => {
+    const { envoys, replica, clock, log } = startOnLeader(t);
+    replica.setBalancers([{ name: "edge", clusters: [], deliver: "ads" } as unknown as BalancerConfig]);
+    const [healthy, faulty] = [
+      { ...log },
+      fault === "has no leader" ? { leaderId: null } : { commitIndex: 2 },
+    ];
+    const ended = assert.rejects(nack(envoys, "e1", { why: "", isOver: () => true }), {
+      code: "UNREACHABLE",
+    });
+    await loadEncoder();
+    await until(() => envoys.connected().length === 1, "the stream");
+
+    Object.assign(log, faulty);
+    await clock.advance(1_100);
+    Object.assign(log, healthy);
+    replica.installSnapshot();
+    await clock.advance(5_000);
+    assert.deepEqual(envoys.connected(), ["edge@e1"]);
+
+    Object.assign(log, faulty, "commitIndex" in faulty && { commitIndex: 3 });
+    await clock.advance(2_000);
+    await ended;
+  });
+
+test("a starting Envoy first gets time to find a coordinator with a leader", async (t) => {
+  const { envoys, replica, log } = startOnLeader(t);
+  replica.setBalancers([{ name: "edge", clusters: [], deliver: "ads" } as unknown as BalancerConfig]);
+  log.leaderId = null;
+
+  await assert.rejects(nack(envoys, "e1", { why: "", isOver: () => true }), { code: "UNREACHABLE" });
+});
+
 const CONTEXT = {
   signal: new AbortController().signal,
   caller: "",
@@ -138,13 +173,14 @@ function startOnLeader(t: TestContext) {
   // Matches the timestamps of the fake replica's records.
   const clock = new VirtualClock({ wallStartMs: 0 });
   const replica = fakeReplica([], []);
+  const log = { leaderId: "c1" as string | null, commitIndex: 0 };
   const envoys = new EnvoyService({
     replica,
     clock,
     logger: silentLogger,
     log: {
-      leadership: () => ({ leaderId: "c1", term: 1, isLeader: true }),
-      status: () => ({ commitIndex: 0 }),
+      leadership: () => ({ leaderId: log.leaderId, term: 1, isLeader: true }),
+      status: () => log,
     },
   });
   t.after(() => envoys.close());
@@ -159,5 +195,5 @@ function startOnLeader(t: TestContext) {
   };
   const states = (): readonly string[] =>
     envoys.statuses("edge").map(({ target, state }) => `${target} ${state}`);
-  return { clock, envoys, record, replica, states };
+  return { log, clock, envoys, record, replica, states };
 }

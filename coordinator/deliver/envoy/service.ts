@@ -107,7 +107,7 @@ export class EnvoyService {
     // Each coordinator commits the results of its own streams, even as a follower.
     this.#recorder = new DeliveryRecorder({ replica, logger, mayRecord: () => true });
     this.#refusals = new RefusalLog(logger);
-    this.#loadReports = new EnvoyLoadReports(options);
+    this.#loadReports = new EnvoyLoadReports(options, (key) => this.#runningSnapshotOf(key));
     this.#cancelPresenceCheck = repeatEvery(options.clock, PRESENCE_CHECK_MS, () => {
       this.#endStaleStreams();
       this.#checkPresence();
@@ -379,14 +379,28 @@ export class EnvoyService {
     }
   }
 
+  /** The wanted snapshot, if the Envoy has it. One that rejects a listener still takes the endpoints. */
+  #runningSnapshotOf(key: string): XdsSnapshot | null {
+    const record = this.#options.replica.state.deliveries.get(key);
+    const wanted = record && this.#desired.get(record.balancer);
+    if (record === undefined || wanted === undefined) return null;
+    const snapshot = snapshotFor(record.target, wanted);
+    return snapshot?.generation === record.wantedGeneration ? snapshot : null;
+  }
+
   *#streamsOf(balancer: string): Iterable<EnvoyStream> {
     for (const stream of this.#streams) if (stream.balancer === balancer) yield stream;
   }
 }
 
 function pushSnapshot(stream: EnvoyStream, wanted: DesiredConfig): void {
-  const bundle = wanted.bundleFor(stream.proxy);
-  if (bundle === null) return;
+  const snapshot = snapshotFor(stream.proxy, wanted);
+  if (snapshot !== null) stream.setSnapshot(snapshot);
+}
+
+function snapshotFor(proxy: string, wanted: DesiredConfig): XdsSnapshot | null {
+  const bundle = wanted.bundleFor(proxy);
+  if (bundle === null) return null;
   const { generation, files } = bundle;
   const [newest = null] = wanted.snapshots;
   let snapshot = wanted.snapshots.find((each) => each.generation === generation);
@@ -394,7 +408,7 @@ function pushSnapshot(stream: EnvoyStream, wanted: DesiredConfig): void {
     snapshot = toXdsSnapshot(generation, files[0]?.text ?? "", newest);
     wanted.snapshots = newest === null ? [snapshot] : [snapshot, newest];
   }
-  stream.setSnapshot(snapshot);
+  return snapshot;
 }
 
 function unknownBalancer(name: string): ClusterduckError {

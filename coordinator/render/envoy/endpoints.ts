@@ -81,7 +81,7 @@ export function renderEndpoints(
     sockets.size > 1
       ? { ...endpoint, metadata: { filter_metadata: { "envoy.transport_socket_match": { tag } } } }
       : endpoint;
-  const listed = listedOf(parts, context.skipping);
+  const listed = context.skipping === null ? parts : usableOf(parts, balancer);
   const [regular, backups] = [false, true].map((isBackup) =>
     listed.filter((part) => part.isBackup === isBackup).map(withSocketTag),
   ) as [JsonObject[], JsonObject[]];
@@ -111,10 +111,13 @@ export function renderEndpoints(
   };
 }
 
-function listedOf(parts: readonly NodePart[], skipping: EnvoySkipping | null): readonly NodePart[] {
-  if (skipping === null) return parts;
+/**
+ * The nodes that may get traffic. Idle backups are among them only with `check: true`: panic mode ignores priorities, and
+ * one failed connect would send this Envoy's writes to a backup.
+ */
+function usableOf(parts: readonly NodePart[], { isCheckedByProxy }: BalancerConfig): readonly NodePart[] {
   const usable = parts.filter(({ endpoint }) => endpoint["health_status"] === HEALTH.in);
-  if (skipping.listsIdleBackups) return usable;
+  if (isCheckedByProxy) return usable;
   const regular = usable.filter(({ isBackup }) => !isBackup);
   return regular.length > 0 ? regular : usable.slice(0, 1);
 }

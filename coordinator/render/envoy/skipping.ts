@@ -20,8 +20,6 @@ export type EnvoySkipping = {
   readonly check: ProxyCheck | null;
   /** The check's transport socket. Null if it is that of each node's traffic. */
   readonly socket: JsonObject | null;
-  /** Panic mode ignores priorities, so a mistyped request would spread the traffic over all listed backups. */
-  readonly listsIdleBackups: boolean;
 };
 
 /** Null if Envoy follows only the coordinators, or has a check that closes TCP sessions. */
@@ -32,17 +30,15 @@ export function envoySkippingOf(
 ): EnvoySkipping | null {
   const { skipsFailing, proxyCheck, visibleRole } = cluster;
   if (!skipsFailing || visibleRole !== null || (isCheckedByProxy && protocol === "tcp")) return null;
-  if (proxyCheck === undefined)
-    return protocol === "tcp" ? { check: null, socket: null, listsIdleBackups: true } : null;
+  if (proxyCheck === undefined) return protocol === "tcp" ? { check: null, socket: null } : null;
   const socket =
     proxyCheck.request === null ? "unsupported" : checkSocketOf(proxyCheck.request, cluster, protocol);
-  if (socket !== "unsupported") return { check: proxyCheck, socket, listsIdleBackups: isCheckedByProxy };
+  if (socket !== "unsupported") return { check: proxyCheck, socket };
   // Behind an HTTP check on another port may be a server that bans hosts which only connect.
   const mayConnect = proxyCheck.request === null || protocol !== "tcp";
   return {
     check: mayConnect ? { ...proxyCheck, request: null } : null,
     socket: null,
-    listsIdleBackups: true,
   };
 }
 
