@@ -16,10 +16,9 @@ import { createProxyLink } from "./proxy-link.js";
 import { RejectedServers, uncommentRejected } from "./rejected-servers.js";
 import { withoutStaleCopies } from "./skipped-servers.js";
 import { withoutStatsSocket, withStatsSocket } from "./stats-socket.js";
-import { queryTraffic } from "./traffic.js";
+import { createCounterReader, queryTraffic } from "./traffic.js";
 import { createUnreachableCheck } from "./unreachable-servers.js";
 import { validateHaproxyConfig } from "./validate.js";
-import { createRequestReader } from "./server-requests.js";
 
 /** Matches a `backend` or `listen` section up to the start of the next section. */
 const BACKEND = /^(?:backend|listen)[ \t]+(\S+)(?:[ \t].*)?\n(?:(?![a-z]|[ \t]*(?:backend|listen)\b).*\n)*/gm;
@@ -74,7 +73,7 @@ export function haproxyDriver({ target, clock }: Pick<ApplierOptions, "target" |
     traffic: channel === null ? null : () => queryTraffic(channel),
     unreachableServers: channel === null ? null : createUnreachableCheck(channel, clock),
     drainingConnections: channel === null ? null : createDrainCounter(channel, target, clock),
-    ...(channel !== null && { requests: createRequestReader(channel, clock) }),
+    ...(channel !== null && { requests: createCounterReader(channel, clock) }),
     otherFiles: () => target.extraFiles,
     wrongFileHint: `check that it was started with "-f ${target.path}". In a container, mount the directory instead of the file`,
     reload: (context, outage) => {
