@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -51,6 +51,11 @@ async function runsWhen(tier: TestTier, isDone: (runs: readonly Run[]) => boolea
 }
 
 const hasEnded = (run: Run | undefined): boolean => run?.outcome === "succeeded" || run?.outcome === "failed";
+
+/** The oldest run, once it has ended. Catch-up runs may follow it. */
+async function firstRun(tier: TestTier): Promise<Run | undefined> {
+  return (await runsWhen(tier, (runs) => hasEnded(runs.at(-1)))).at(-1);
+}
 
 longTest("a command gets the status headline in $HEADLINE", async (t) => {
   const tier = await tierWith(
@@ -128,11 +133,11 @@ test("a command that exceeds its timeout is killed with all its children, and th
   const tier = await tierWith(
     t,
     `{name: t, on: [active], do: [{type: shell, cwd: FOLDER, timeout: 500ms, commands:
-        ['echo begun; sleep 60 & echo $! > child; wait', 'touch never']}]}`,
+        ['test ! -e child || exit 1; echo begun; sleep 60 & echo $! > child; wait', 'touch never']}]}`,
   );
 
   await tier.duckctl("nodes", "add", "web", "10.0.0.1:80");
-  const [run] = await runsWhen(tier, ([newest]) => hasEnded(newest));
+  const run = await firstRun(tier);
 
   assert.deepEqual([run?.outcome, run?.exitCode, run?.outputTail], ["failed", null, "begun\n"]);
   assert.match(run?.error ?? "", /exceeded the action's timeout of 500ms/);
@@ -216,7 +221,7 @@ longTest(
     await tier.duckctl("nodes", "add", "web", "10.0.0.1:80");
     await other.duckctl("nodes", "add", "web", "10.0.0.1:80");
     const [run] = await runsWhen(tier, ([newest]) => hasEnded(newest));
-    const [failed] = await runsWhen(other, ([newest]) => hasEnded(newest));
+    const failed = await firstRun(other);
 
     assert.equal(run?.outputTail, "nobody\n");
     assert.equal(failed?.outcome, "failed");
@@ -224,34 +229,38 @@ longTest(
   },
 );
 
-longTest("a command whose directory does not exist fails with the directory's name", async (t) => {
+longTest("a command whose directory is missing fails with its name, and catches up later", async (t) => {
   const tier = await tierWith(
     t,
     `{name: t, on: [nodes], do: [{type: shell, cwd: FOLDER/none, commands: ['true']}]}`,
   );
 
   await tier.duckctl("nodes", "add", "web", "10.0.0.1:80");
-  const [run] = await runsWhen(tier, ([newest]) => hasEnded(newest));
+  const run = await firstRun(tier);
 
   assert.match(run?.error ?? "", /Cannot run in cwd ".*\/none": no such directory/);
+  assert.match((await tier.duckctl("triggers", "list")).out, /failed/);
+  mkdirSync(join(tier.folder, "none"));
+  await runsWhen(tier, ([newest]) => newest?.outcome === "succeeded");
 });
 
 longTest(
-  "a run is stopped and recorded when its coordinator stops, and is not repeated after a restart",
+  "a run is stopped and recorded when its coordinator stops, and a new run follows after a restart",
   async (t) => {
     const tier = await tierWith(
       t,
-      `{name: t, on: [nodes], do: [{type: shell, cwd: FOLDER, commands: ['echo x >> begun; sleep 60']}]}`,
+      `{name: t, on: [nodes], do: [{type: shell, cwd: FOLDER, commands: ['echo $RUN_ID >> begun; test $(wc -l < begun) = 2 || sleep 60']}]}`,
     );
     await tier.duckctl("nodes", "add", "web", "10.0.0.1:80");
     await runsWhen(tier, ([newest]) => newest?.outcome === "started");
     await until(() => existsSync(join(tier.folder, "begun")), "the command begins");
 
     await tier.restart();
-    const [run] = await runsWhen(tier, ([newest]) => hasEnded(newest));
+    const [next, run] = await runsWhen(tier, ([newest]) => hasEnded(newest));
 
     assert.equal(run?.outcome, "failed");
     assert.match(run?.error ?? "", /clusterduck is shutting down/);
-    assert.equal(readFileSync(join(tier.folder, "begun"), "utf8"), "x\n");
+    assert.equal(next?.outcome, "succeeded");
+    assert.equal(readFileSync(join(tier.folder, "begun"), "utf8"), `${run?.id}\n${next?.id}\n`);
   },
 );

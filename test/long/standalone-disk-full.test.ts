@@ -49,7 +49,9 @@ clusters:
   for (let change = 0; !program.events.some(({ event }) => event === "raft.disk_full"); change++) {
     assert.ok(change < 20, "twenty large changes left room");
     const padding = Array.from({ length: 3 * 1024 }, () => `# ${randomBytes(768).toString("base64")}\n`);
-    await control.applyConfig({ yaml: yaml + padding.join("") }).catch(() => undefined);
+    await control
+      .applyConfig({ yaml: yaml + padding.join("") })
+      .catch((thrown: unknown) => assert.match(String(thrown), /Cannot extend the log/));
   }
   await notified("has a full disk");
 

@@ -11,7 +11,7 @@ import {
 } from "../../../common/triggers/describe-action.js";
 import type { RunRecord, StateView } from "../../state/model.js";
 import { currentRuns } from "../../state/triggers/host-runs.js";
-import { runHostName } from "../../state/triggers/run-records.js";
+import { reportedRun, runHostName } from "../../state/triggers/run-records.js";
 import { coordinatorOf } from "../../triggers/run-owners.js";
 import { optionalTime } from "./optional-time.js";
 
@@ -61,7 +61,7 @@ export function triggerViews(
     runs.set(key, { count: (runs.get(key)?.count ?? 0) + 1, last: run });
   }
   // If a trigger runs on several hosts, show the most urgent outcome.
-  for (const run of currentRuns(state)) {
+  for (const run of currentRuns(state).map((each) => reportedRun(state.runs, each))) {
     const known = runs.get(`${run.cluster}/${run.trigger}`);
     if (known !== undefined && URGENCY[run.outcome] > URGENCY[known.last.outcome]) known.last = run;
   }

@@ -139,6 +139,11 @@ export function newestOfEachAction(
   return [...byAction.values()];
 }
 
+/** The run that stands for this one in a summary. A failure lasts until its catch-up run has ended. */
+export function reportedRun(runs: ReadonlyMap<string, RunRecord>, run: RunRecord): RunRecord {
+  return isFinished(run) ? run : (runs.get(run.catchUp?.after ?? "") ?? run);
+}
+
 function indexed(runs: ReadonlyMap<string, RunRecord>): RunRecords {
   return runs instanceof RunRecords ? runs : new RunRecords(runs);
 }

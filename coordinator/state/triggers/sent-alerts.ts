@@ -18,9 +18,15 @@ const DESTINATION_KEYS = new Set([
   "to",
 ]);
 
+/** Every log entry computes the keys of all waiting resolutions. Not part of the replicated state. */
+const destinations = new WeakMap<ActionConfig, string>();
+
 export function sentAlertKey({ event, receiver }: Pick<SentAlert, "event" | "receiver">): string {
-  const destination = Object.entries(receiver).filter(([key]) => DESTINATION_KEYS.has(key));
-  return `${alertSubject(event)} ${stableJson(Object.fromEntries(destination))}`;
+  if (!destinations.has(receiver)) {
+    const settings = Object.entries(receiver).filter(([key]) => DESTINATION_KEYS.has(key));
+    destinations.set(receiver, stableJson(Object.fromEntries(settings)));
+  }
+  return `${alertSubject(event)} ${destinations.get(receiver)}`;
 }
 
 /** Call it when an attempt starts, because a message can arrive even if the attempt fails. */

@@ -1,7 +1,12 @@
 /** Trigger runs and Alertmanager resends that fail. */
 import type { RunRecord } from "../../../state/model.js";
 import { currentRuns } from "../../../state/triggers/host-runs.js";
-import { runHostName, newestOfEachAction, openRuns } from "../../../state/triggers/run-records.js";
+import {
+  runHostName,
+  newestOfEachAction,
+  openRuns,
+  reportedRun,
+} from "../../../state/triggers/run-records.js";
 import { clusterConfig, quoteList } from "../../../state/state.js";
 import { actionsOf, triggerOf } from "../../../state/triggers/run-config.js";
 import type { ControlContext, Problem } from "../../context.js";
@@ -15,8 +20,7 @@ export function runProblems({ replica }: Pick<ControlContext, "replica">): Probl
   const byTrigger = new Map<string, { readonly run: RunRecord; readonly hosts: string[] }>();
   const failed = currentRuns(replica.state)
     .flatMap((run) => newestOfEachAction(replica.state.runs, run))
-    // A failure lasts until its catch-up run has succeeded.
-    .map((run) => (isOpen(run) ? (replica.state.runs.get(run.catchUp?.after ?? "") ?? run) : run))
+    .map((run) => reportedRun(replica.state.runs, run))
     // The action may have been removed from its trigger.
     .filter((run) => run.action === undefined || actionsOf(run, triggerOf(replica, run)).length > 0)
     .filter(({ outcome }) => outcome === "failed");
@@ -50,10 +54,6 @@ export function runProblems({ replica }: Pick<ControlContext, "replica">): Probl
     hint: runHint(run),
     ...sinceField(run.finishedAtMs),
   }));
-}
-
-function isOpen({ outcome }: RunRecord): boolean {
-  return outcome === "pending" || outcome === "started";
 }
 
 function runHint({ cluster, trigger, outcome }: RunRecord): string {
