@@ -14,6 +14,8 @@ import type { RequestSample } from "./request-history.js";
 /** The shortest window with enough requests decides, so a busy cluster is judged quickly and a quiet one at all. */
 const WINDOWS_MS = [6_000, 12_000, 30_000, REQUEST_HISTORY_MS];
 const NODE_REQUESTS_MIN = 5;
+/** Slow start gives a node on trial few counted requests, while nginx and DNS clients send it their full share. */
+const TRIAL_REQUESTS_MIN = 3;
 const CLUSTER_REQUESTS_MIN = 20;
 /** Errors must go on for this long. A shorter burst is over before a removal could help. */
 const LASTING_MS = 4_000;
@@ -52,13 +54,14 @@ export class PeerComparison {
 
   /** The evidence that the node keeps failing requests, unlike its peers. Null if there is none. */
   outlier(node: NodeRecord): RequestEvidence | null {
+    const requestsMin = node.requestFailures?.phase === "trial" ? TRIAL_REQUESTS_MIN : NODE_REQUESTS_MIN;
     for (const window of this.#windows) {
       const evidence = evidenceIn(window, node);
-      if (Math.min(evidence.requests, evidence.peers.requests) < NODE_REQUESTS_MIN) continue;
+      if (Math.min(evidence.requests, evidence.peers.requests) < requestsMin) continue;
       if (errorRate(evidence) <= errorRate(evidence.peers) || !isFarWorse(evidence, window.better))
         return null;
       const isProven =
-        evidence.failed >= NODE_REQUESTS_MIN &&
+        evidence.failed >= requestsMin &&
         differsSignificantly(evidence, evidence.peers, this.#samples.size) &&
         this.#keepsFailing(node, window);
       if (isProven) return evidence;

@@ -32,3 +32,19 @@ test("other nodes are labelled with their override or their state", () => {
     "down",
   ]);
 });
+
+test("a node that passes its checks but fails requests is not labelled healthy", () => {
+  const counts = { requests: 9, failed: 9, peerRequests: 9, peerFailed: 0, windowMs: 6_000, ejections: 0 };
+  const requestFailures = { ...counts, phase: "reported", since: null, retryAt: null, summary: "" };
+  const outlier = {
+    state: "healthy",
+    overlay: "",
+    since: null,
+    rotationRule: "state",
+    rotationSince: null,
+    requestFailures,
+  };
+
+  assert.equal(nodeLabel(outlier), "failing requests");
+  assert.equal(nodeLabel({ ...outlier, state: "down" }), "down");
+});
