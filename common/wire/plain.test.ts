@@ -36,6 +36,7 @@ test("toPlain() converts enums, integers, times and Structs, and includes every 
     overlayReason: "",
     overlayUntil: null,
     reads: "",
+    requestFailures: null,
     role: "",
     roleNote: "",
     routedRole: "",
