@@ -12,7 +12,7 @@ import type { ClientRequest, Ending } from "./history.js";
 import { huntTraffic } from "./hunt.js";
 import type { TrafficHunt } from "./hunt.js";
 import { judgeEnding, judgeTraffic } from "./judge.js";
-import { MANAGED } from "./schedule.js";
+import { MANAGED, PROXIES } from "./schedule.js";
 import type { Proxy } from "./schedule.js";
 
 const [A, B] = ["h1:8080", "h2:8080"] as const;
@@ -78,6 +78,17 @@ test("the plain nginx is the rival only of nginx, and only while the agent is mi
   assert.equal(worse(all, failed("plain-nginx", 100, alone)), "haproxy,envoy");
   assert.equal(worse(all, failed("plain-haproxy", 100, alone)), "nginx");
   assert.equal(worse(failed("nginx", 100), failed("plain-nginx", 100)), "nginx");
+});
+
+test("requests that are bad at every proxy are counted, and stay in the totals", () => {
+  const requests = [
+    ...PROXIES.flatMap((proxy) => failed(proxy, 1)),
+    ...failed("plain-haproxy", 1, { sentMs: 1 }),
+  ];
+
+  const { bad, badEverywhere } = judgeTraffic({ requests, ending: HEALTHY });
+
+  assert.deepEqual([badEverywhere, bad.envoy, bad["plain-haproxy"]], [1, 1, 2]);
 });
 
 test("DNS and the trigger must end with the rotation", () => {

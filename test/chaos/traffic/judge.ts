@@ -17,6 +17,8 @@ export type TrafficJudgement = {
   /** To each proxy. */
   readonly sent: number;
   readonly bad: Readonly<Record<Proxy, number>>;
+  /** The requests that were bad at every proxy, as when no server works. They excuse nothing. */
+  readonly badEverywhere: number;
 };
 
 export function isBad({ outcome, durationMs }: ClientRequest): boolean {
@@ -35,7 +37,18 @@ export function judgeTraffic({ requests, ending }: TrafficHistory): TrafficJudge
     if (bad[rule] <= rival * MARGIN.factor + MARGIN.requests) return [];
     return [{ rule, text: `${bad[rule]} bad requests, and its rival had ${rival}` }];
   });
-  return { violations: [...worse, ...judgeEnding(ending)], sent: requests.length / PROXIES.length, bad };
+  const badTimes = PROXIES.map(
+    (name) => new Set(all.filter(({ proxy }) => proxy === name).map(({ sentMs }) => sentMs)),
+  );
+  const badEverywhere = all.filter(
+    ({ proxy, sentMs }) => proxy === "plain-haproxy" && badTimes.every((times) => times.has(sentMs)),
+  ).length;
+  return {
+    violations: [...worse, ...judgeEnding(ending)],
+    sent: requests.length / PROXIES.length,
+    bad,
+    badEverywhere,
+  };
 }
 
 export function judgeEnding(ending: Ending): readonly TrafficViolation[] {

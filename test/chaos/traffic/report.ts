@@ -25,6 +25,10 @@ export function trafficReport(results: readonly TrafficResult[]): string {
     ["", ...PROXIES],
     ["Requests", ...PROXIES.map(() => results.reduce((sum, { sent }) => sum + sent, 0))],
     ...badRows("Bad requests", results),
+    [
+      "  bad at every proxy",
+      ...PROXIES.map(() => results.reduce((sum, each) => sum + each.badEverywhere, 0)),
+    ],
     ...badRows(`In the ${truthful.length} without a false alarm`, truthful),
     ["Schedules worse than the rival", ...MANAGED.map(violating)],
     [],
