@@ -99,7 +99,7 @@ balancers:
   assert.deepEqual(runs.slice(runsBefore.length), [`["${first.addr}"]`]);
   const config = await readFile(join(tier.folder, "haproxy.cfg"), "utf8");
   const servers = config.split("\n").filter((line) => /^\s+server /.test(line) && !/ disabled/.test(line));
-  assert.equal(servers.length, 1, config);
+  assert.deepEqual(new Set(servers.map((line) => line.trim().split(" ")[1])), new Set([first.addr]), config);
 });
 
 describe("leader faults", () => {

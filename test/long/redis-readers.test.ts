@@ -71,7 +71,7 @@ balancers: {edge: {type: haproxy, mode: file, path: ${file}, reload: {command: "
         (line) => /^\s*server \S+:(\d+) (?!.*(?:disabled|backup))/.exec(line)?.[1] ?? [],
       );
       const expected = sorted(servers.map(({ port }) => port));
-      return [await sentinelOffers(), resolved, routed.map(Number)].every((ports) =>
+      return [await sentinelOffers(), resolved, [...new Set(routed)].map(Number)].every((ports) =>
         isDeepStrictEqual(sorted(ports), expected),
       );
     }, what);

@@ -181,7 +181,9 @@ export type Shown = {
 };
 
 export function serverLines(haproxyConfig: string): readonly string[] {
+  // Older programs rendered no checked copies.
   return haproxyConfig
+    .replaceAll(/^backend \S+:checked\n(?: .*\n)*/gm, "")
     .split("\n")
     .map((line) => line.trim())
     .filter((line) => line.startsWith("server "));
