@@ -79,6 +79,20 @@ longTest(
   },
 );
 
+longTest("a new primary does not wait for a local skip that reload_every delays", async (t) => {
+  const { applier, make, bundle, modes, settlesOn, path } = await serving(t);
+  applier.close?.();
+  const paced = make(3_600_000);
+  await paced.apply(bundle([{ attributes: { weight: 2 } }]), t.signal);
+  modes[0] = "unavailable";
+  await until(async () => (await readFile(path, "utf8")).includes(" down;"), "a mark");
+
+  const outcome = await paced.apply({ ...bundle([{}, { place: "out" }]), hasNewPrimary: true }, t.signal);
+
+  assert.equal(outcome.error, "");
+  await settlesOn("2");
+});
+
 longTest("the user's backup serves only when all other servers fail", async (t) => {
   const { apply, modes, send, responses, settlesOn } = await serving(t);
   await apply([{}, {}, { attributes: { backup: true } }]);
@@ -139,8 +153,13 @@ async function serving(
   const folder = await temporaryFolder(t, "duck-nginx-");
   const [path, pidFile, port] = [join(folder, "nginx.conf"), join(folder, "nginx.pid"), await freePort()];
   const { modes, addrs, stop } = await startServers(t);
-  const make = () => {
-    const target = proxyTarget({ path, program: "nginx", reload: { kind: "pidFile", path: pidFile } });
+  const make = (reloadEveryMs = 0) => {
+    const target = proxyTarget({
+      path,
+      reloadEveryMs,
+      program: "nginx",
+      reload: { kind: "pidFile", path: pidFile },
+    });
     const made = createNginxApplier({
       balancer: "front",
       mode: "file",
@@ -168,7 +187,7 @@ async function serving(
   assert.ok(derived);
   const applier = make();
   let index = 0;
-  const apply = (nodes: readonly Partial<NodeSlice>[] = [], changes: Partial<BalancerConfig> = {}) => {
+  const bundle = (nodes: readonly Partial<NodeSlice>[] = [], changes: Partial<BalancerConfig> = {}) => {
     const frontends = { web: { bind: [`127.0.0.1:${port}`], options: [] } };
     const config = nginxConfig({
       frontends,
@@ -183,8 +202,9 @@ async function serving(
     const rendering = renderNginx(viewOf(config, [slice]));
     assert.equal(rendering.kind, "rendered");
     const fencing = { term: 1, index: ++index };
-    return applier.apply({ ...rendering, kind: "nginx", fencing, isUrgent: true }, t.signal);
+    return { ...rendering, kind: "nginx", fencing, isUrgent: true } as const;
   };
+  const apply = (...wanted: Parameters<typeof bundle>) => applier.apply(bundle(...wanted), t.signal);
   await apply();
   const nginx = await startNginx({ file: path, pidFile });
   atEnd(t, () => nginx.stop());
@@ -210,7 +230,7 @@ async function serving(
       async () => (await responses()) === wanted && (await nginx.workers()).length === 1,
       `only ${wanted} respond`,
     );
-  return { applier, apply, make, modes, addrs, stop, send, responses, settlesOn, path };
+  return { applier, apply, bundle, make, modes, addrs, stop, send, responses, settlesOn, path };
 }
 
 async function startServers(t: TestContext) {

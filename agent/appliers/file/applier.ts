@@ -23,6 +23,7 @@ const ATTEMPTS_MAX = 8;
 export interface FileApplier extends Applier {
   /**
    * Changes what `forHost` has added to the installed file, which clusterduck must own entirely. The generation stays.
+   * Leaves the change to an urgent bundle that is waiting, which a reload of its own would delay by `reload_every`.
    * @returns The error, or empty.
    */
   rewrite(edit: (text: string) => string, signal: AbortSignal): Promise<string>;
@@ -122,7 +123,7 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
   async function rewrite(edit: (text: string) => string, signal: AbortSignal): Promise<string> {
     const stored = await store.load();
     const onDisk = await files.read(stored.files);
-    if (onDisk === null || signal.aborted) return "";
+    if (onDisk === null || signal.aborted || queue.hasUrgent()) return "";
     await claimFiles();
     const { generation } = parseDiskState(onDisk, "all", stored, proxy);
     const bundle = {
@@ -134,10 +135,8 @@ export function createFileApplier(proxy: ProxyDriver, options: ApplierOptions): 
       isUrgent: true,
     };
     const desired = toDesiredFile(edit(onDisk), "all", null, proxy);
-    // A waiting bundle may be debounced or refused, so only a new primary may replace this reload.
-    const tools = currentTools();
-    const hasNewer = (): boolean => tools.preemption.aborted;
-    return (await updateProxy({ ...tools, hasNewer }, { bundle, stored, onDisk, desired, signal })).error;
+    const tools = { ...currentTools(), hasNewer: () => queue.hasUrgent() };
+    return (await updateProxy(tools, { bundle, stored, onDisk, desired, signal })).error;
   }
 
   async function claimFiles(): Promise<void> {

@@ -20,6 +20,8 @@ export interface ApplyQueue {
   whenIdle<Result>(read: () => Promise<Result>): Promise<Result>;
   /** Whether another bundle is waiting behind the current one. */
   hasNewer(): boolean;
+  /** Whether that bundle will be applied without debouncing. */
+  hasUrgent(): boolean;
   /** Aborts when a bundle with a new primary is waiting, so that the current update stops waiting for its reload. */
   preemption(): AbortSignal;
 }
@@ -110,6 +112,7 @@ export function createApplyQueue({ clock, quietMs, quietMaxMs, execute }: ApplyQ
       }),
     whenIdle: exclusively,
     hasNewer: () => waiting !== null,
+    hasUrgent: () => waiting?.isUrgent === true,
     preemption: () => preemption.signal,
   };
 }

@@ -7,7 +7,7 @@ import { LocalChecks } from "./local-checks.js";
 
 /** Results that arrive within this time share a reload. */
 const ROUND_MS = 100;
-const RETRY_MS = 5_000;
+const RETRY_MS = 2_000;
 
 /** Keeps the marks in nginx's file in line with this host's checks. It needs no coordinator. */
 export class SkipLoop {
@@ -17,7 +17,7 @@ export class SkipLoop {
   readonly #closed = new AbortController();
   readonly #inOrder = serialQueue();
   #isRunning = false;
-  /** A process that stopped between writing marks and reloading has left nginx with other marks than the file's. */
+  /** nginx may run other marks than the file's: after an error, or if the previous process stopped before its reload. */
   #mayNeedReload: boolean | null = null;
   #error = "";
 
@@ -63,13 +63,17 @@ export class SkipLoop {
     do {
       await clock.sleep(ROUND_MS, signal);
       if (checks.isEmpty || !(checks.isOutdated || this.#mayNeedReload === true)) continue;
-      this.#mayNeedReload = false;
       const error = await this.#rewrite((text) => checks.mark(text), signal);
       await this.refresh();
-      const hasFailed = error !== "" && checks.isOutdated;
-      this.#error = hasFailed && !isManagedElsewhere(error) ? error : "";
-      if (hasFailed) await clock.sleep(RETRY_MS, signal);
-    } while (checks.isOutdated || checks.hasUnmarkedFailure);
+      // A first error may only mean that an update has taken over the reload.
+      const isStuck = error !== "" && this.#mayNeedReload === true;
+      this.#mayNeedReload = error !== "";
+      this.#error = isStuck && !isManagedElsewhere(error) ? error : "";
+      if (isStuck) await clock.sleep(RETRY_MS, signal);
+    } while (
+      !checks.isEmpty &&
+      (this.#mayNeedReload === true || checks.isOutdated || checks.hasUnmarkedFailure)
+    );
     this.#isRunning = false;
   }
 }
