@@ -50,7 +50,7 @@ clusters:
     assert.ok(change < 20, "twenty large changes left room");
     const padding = Array.from({ length: 3 * 1024 }, () => `# ${randomBytes(768).toString("base64")}\n`);
     await control
-      .applyConfig({ yaml: yaml + padding.join("") })
+      .applyConfig({ yaml: `${yaml}  more${change}: {type: tcp}\n${padding.join("")}` })
       .catch((thrown: unknown) => assert.match(String(thrown), /Cannot extend the log/));
   }
   await notified("has a full disk");
