@@ -49,6 +49,11 @@ export function isSuppressed({ damping, rotation }: NodeRecord, nowMs: number): 
   return damping.penalty >= SUPPRESS_AT && !hasExpired && decayedPenalty(damping, nowMs) > REUSE_AT;
 }
 
+/** True for about 25 s after a single failure, and longer after several. */
+export function hasFailedRecently({ damping }: NodeRecord, nowMs: number): boolean {
+  return damping.penalty > REUSE_AT && decayedPenalty(damping, nowMs) > REUSE_AT;
+}
+
 /** When suppression ends, in Unix milliseconds. For display only: coordinators may round it differently. */
 export function returnAtMs({ penalty, atMs }: Damping): number {
   const halfLives = Math.min(Math.log2(Math.max(penalty / REUSE_AT, 1)), HALF_LIVES_MAX);

@@ -85,14 +85,13 @@ function restart(script, names) {
   return script;
 }
 
-test("repeated rolling restarts leave two of three servers in rotation, and all count as healthy", () => {
+test("repeated rolling restarts keep every running server in rotation", () => {
   const script = healthyCluster("abc");
 
   for (const key of keys("abcabcabcabc")) {
     assert.equal(inRotation(script.decide(key, "down", { isConclusive: true })).length, 2);
-    assert.ok(inRotation(script.decide(key, "healthy")).length >= 2);
+    assert.equal(inRotation(script.decide(key, "healthy")), "abc");
   }
-  assert.equal(nodeCounts([...script.state.nodes.values()]).healthy, 3);
 });
 
 test("a node that flaps alone stays out until it is stable, is needed, or an operator enables it", () => {
@@ -105,6 +104,7 @@ test("a node that flaps alone stays out until it is stable, is needed, or an ope
   };
 
   assert.equal(inRotation(flapped()), "bc");
+  assert.equal(nodeCounts([...flapped().state.nodes.values()]).healthy, 3);
   assert.equal(
     inRotation(
       flapped()

@@ -4,7 +4,7 @@ import type { Placement } from "../../../common/model/node.js";
 import { compareText } from "../../../common/text/compare-text.js";
 import type { NodeRecord } from "../model.js";
 import { heldStateOf, isActive } from "../state.js";
-import { isSuppressed } from "./damping.js";
+import { hasFailedRecently, isSuppressed } from "./damping.js";
 import { failsRequests } from "./request-failures.js";
 
 /** Best first. `slow` and `erring` are doubtful: the cluster may be overloaded, or the check wrong. */
@@ -28,6 +28,10 @@ export function chooseRotation(
   const budget = allowedRemovals(size, policy.removalBudget);
   const ranked = nodes.map((node) => ({ node, rank: rankOf(node, inputs) })).sort(bestFirst);
   const best = ranked[0]?.rank;
+  // Damping helps only against a node that is less stable than the others, not after a deploy or a shared fault.
+  const steady = ranked.filter(
+    ({ node, rank }) => rank === "healthy" && !hasFailedRecently(node, inputs.atMs),
+  ).length;
 
   let used = 0;
   let better = 0;
@@ -36,7 +40,7 @@ export function chooseRotation(
     const isDoubtful = rank === "unstable" || rank === "slow" || rank === "erring";
     let wanted = 0;
     if (rank === "healthy" || (isInPanic && (isDoubtful || rank === best))) wanted = peers.length;
-    else if (rank === "unstable") wanted = Math.min(peers.length, size - budget - better);
+    else if (rank === "unstable") wanted = steady < size - budget ? peers.length : 0;
     else if (rank === "slow" || rank === best) wanted = peers.length - budget;
     if (wanted > 0) used = better + wanted;
     better += peers.length;
