@@ -124,11 +124,12 @@ test("a decision contains its ballots, and a node is not proposed twice", () => 
 
 test("a decision distinguishes a slow node from one that returns errors or is unreachable", () => {
   const unconnected = { ...TIMED_OUT, detail: "timed out while connecting" };
-  const symptomAfter = (local, remote) => {
-    const it = fixture({ agent: "a1" });
+  const symptomAfter = (local, remote, known) => {
+    const it = fixture({ agent: local && "a1" });
     settle(it, 10_000);
+    if (known) it.set({ state: "down", heldState: "down", symptom: known });
     for (const consecutive of [1, 2, 3]) {
-      it.see("a1", local, 10_000, consecutive);
+      if (local) it.see("a1", local, 10_000, consecutive);
       it.see(OWN, remote, 10_000 + remote.latencyMs + consecutive, consecutive);
     }
     const [transition] = it.until(13_000) ?? assert.fail(it.explain(13_000).hold);
@@ -138,7 +139,9 @@ test("a decision distinguishes a slow node from one that returns errors or is un
 
   assert.equal(symptomAfter(TIMED_OUT, TIMED_OUT), undefined);
   assert.equal(symptomAfter(TIMED_OUT, unconnected), undefined);
-  assert.equal(symptomAfter(unconnected, unconnected), "unreachable");
+  assert.equal(symptomAfter(unconnected, unconnected), undefined, "a full accept queue");
+  assert.equal(symptomAfter(null, unconnected), "unreachable");
+  assert.equal(symptomAfter(null, TIMED_OUT, "unreachable"), undefined);
   assert.equal(symptomAfter({ ...TIMED_OUT, reason: "badStatus" }, TIMED_OUT), "erring");
 });
 

@@ -1,6 +1,6 @@
 import type { NodeSymptom } from "../../common/model/node.js";
 import { CONNECT_TIMED_OUT } from "../../common/model/observation.js";
-import type { CheckReason, Observation } from "../../common/model/observation.js";
+import type { CheckReason } from "../../common/model/observation.js";
 import { isCounted } from "./evidence.js";
 import type { Evidence } from "./evidence.js";
 
@@ -15,25 +15,30 @@ const DOUBTFUL_REASONS: ReadonlySet<CheckReason> = new Set([
   "slow",
 ]);
 
-/**
- * What the checks of a node that is down show beyond timeouts. A later timeout or a first pass refutes nothing, so the
- * `known` symptom stays until another one replaces it.
- */
+/** What the checks of a node that is down show beyond timeouts. The `known` symptom stays until a failure refutes it. */
 export function failureSymptom(
   evidence: readonly Evidence[],
   known: NodeSymptom | undefined,
 ): NodeSymptom | undefined {
-  const results = evidence
-    .filter((each) => isCounted(each) && !each.isOverdue)
-    .map(({ history }) => history.report.observation);
-  if (results.length > 0 && results.every(couldNotConnect)) return "unreachable";
-  if (results.some((each) => each.outcome === "failed" && !DOUBTFUL_REASONS.has(each.reason)))
-    return "erring";
-  return known === "unreachable" || known === "erring" ? known : undefined;
+  const current = evidence.filter((each) => isCounted(each) && !each.isOverdue);
+  const failures = current
+    .map(({ history }) => history.report.observation)
+    .filter((each) => each.outcome === "failed");
+  if (current.length > 0 && current.every(couldNotConnect)) return "unreachable";
+  if (known === "erring" || failures.some(({ reason }) => !DOUBTFUL_REASONS.has(reason))) return "erring";
+  return known === "unreachable" && failures.length === 0 ? known : undefined;
 }
 
-function couldNotConnect(observation: Observation): boolean {
+/** On the node's own host, a connection times out because the accept queue is full, which is an overload. */
+function couldNotConnect({
+  role,
+  history: {
+    report: { observation },
+  },
+}: Evidence): boolean {
   if (observation.outcome !== "failed") return false;
   const { reason, detail } = observation;
-  return reason === "refused" || reason === "unreachable" || detail === CONNECT_TIMED_OUT;
+  return (
+    reason === "refused" || reason === "unreachable" || (detail === CONNECT_TIMED_OUT && role !== "local")
+  );
 }

@@ -40,7 +40,7 @@ const policy = section({
   ),
   /** One node is always allowed. The rest must be able to carry the load. */
   removalBudget: defaulted("removal_budget", fraction, 0.34).describe(
-    "Maximum fraction of nodes that timeouts alone can take out of rotation",
+    "Maximum fraction of nodes that leave rotation for being slow or flapping",
   ),
   /** Above this share, the observers are more likely at fault than the nodes. */
   panicThreshold: defaulted("panic_threshold", fraction, 0.5).describe(

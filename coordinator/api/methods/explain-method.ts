@@ -101,7 +101,7 @@ function rulesOf(node: NodeRecord, state: StateView): string[] {
         `fails after ${counted(check.fall, "consecutive failure")}, recovers after ${counted(check.rise, "consecutive pass", "consecutive passes")}`,
     ),
     `Quorum of coordinators: ${policy.quorum}`,
-    `Removal budget: ${removable} of ${counted(size, "node")} (${Math.round(policy.removalBudget * 100)} % of the cluster, minimum 1); only timeouts and degraded nodes count`,
+    `Removal budget: ${removable} of ${counted(size, "node")} (${Math.round(policy.removalBudget * 100)} % of the cluster, minimum 1); only slow and flapping nodes count`,
     `Panic mode: when more than ${Math.round(policy.panicThreshold * 100)} % of the nodes are unhealthy`,
     `Flap damping: ${policy.isDampingEnabled ? "on" : "off"}`,
   ];

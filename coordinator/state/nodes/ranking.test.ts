@@ -124,6 +124,12 @@ test("errors take out more nodes than the removal budget, and timeouts do not", 
   assert.equal(inRotation(healthyCluster("abcde", "{removal_budget: 1}").decide(keys("ab"), "down")), "cde");
 });
 
+test("nodes that become slow under the load of failed ones stay", () => {
+  const script = healthyCluster("abcdef").decide(keys("abc"), "down", { symptom: "erring" });
+
+  assert.equal(inRotation(script.decide(keys("de"), "degraded")), "def");
+});
+
 test("panic mode does not return a powered-off host while a server works", () => {
   const script = healthyCluster("abc").decide(keys("c"), "down", { symptom: "unreachable" });
 

@@ -26,6 +26,8 @@ export function chooseRotation(
 ): ReadonlyMap<NodeRecord, Placement> {
   const { policy, size, isInPanic } = inputs;
   const budget = allowedRemovals(size, policy.removalBudget);
+  // Degraded nodes cause no panic, but they too must not leave the load to a small rest.
+  const fewest = Math.floor(size * (1 - Math.max(policy.panicThreshold, policy.removalBudget)));
   const ranked = nodes.map((node) => ({ node, rank: rankOf(node, inputs) })).sort(bestFirst);
   const best = ranked[0]?.rank;
   // Damping helps only against a node that is less stable than the others, not after a deploy or a shared fault.
@@ -41,7 +43,9 @@ export function chooseRotation(
     let wanted = 0;
     if (rank === "healthy" || (isInPanic && (isDoubtful || rank === best))) wanted = peers.length;
     else if (rank === "unstable") wanted = steady < size - budget ? peers.length : 0;
-    else if (rank === "slow" || rank === best) wanted = peers.length - budget;
+    else if (rank === "slow")
+      wanted = Math.max(peers.length - budget, Math.min(peers.length, fewest - better));
+    else if (rank === best) wanted = peers.length - budget;
     if (wanted > 0) used = better + wanted;
     better += peers.length;
   }

@@ -38,7 +38,7 @@ for (const [source, list] of Object.entries(SOURCES)) {
 
     assert.equal(shown(script), "abc of abcxyz");
     assert.equal(shown(script.decide(keys("a"), "down", { isConclusive: true })), "bc of abcxyz");
-    assert.equal(shown(script.decide(keys("x"), "healthy")), "bcx of abcxyz");
+    assert.equal(shown(script.decide(keys("xyz"), "down").decide(keys("x"), "healthy")), "bcx of abcxyz");
     assert.equal(shown(script.decide(keys("ayz"), "healthy")), "xyz of xyz");
   });
 

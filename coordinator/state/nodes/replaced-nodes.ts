@@ -3,7 +3,7 @@ import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import type { ApplyContext } from "../context.js";
 import { allows } from "../features.js";
 import type { NodeRecord, StateView } from "../model.js";
-import { clusterConfig, clusterNodes, heldStateOf, isActive, isAssessed } from "../state.js";
+import { clusterConfig, clusterNodes, heldStateOf, isActive } from "../state.js";
 import { acceptsTraffic } from "./accepts-traffic.js";
 import { allowedRemovals } from "./ranking.js";
 
@@ -45,7 +45,7 @@ function awaitsNewNodes(state: StateView, cluster: ClusterConfig, atMs: number):
   );
   if (healthy === 0) return added.length > 0;
   return (
-    added.filter((node) => !isAssessed(node)).length >
+    added.filter((node) => heldStateOf(node) !== "healthy").length >
     allowedRemovals(remaining.length, cluster.policy.removalBudget)
   );
 }
