@@ -4,12 +4,18 @@
  *
  * `/work/PROXY` waits in a queue that serves one request at a time. Each proxy has its own queue, so that one proxy's
  * mistake cannot slow down its rival. `/health/PROXY/...` waits for the mean length of these proxies' queues.
+ * A managed proxy's own check has the same URL as clusterduck's, but waits only in that proxy's queue.
  */
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 
 /** A longer queue rejects requests. */
 const QUEUE_MAX_MS = 2_000;
+/** The proxies that send checks, by their User-Agent header. */
+const CHECKERS = new Map([
+  [undefined, "haproxy"],
+  ["Envoy/HC", "envoy"],
+]);
 
 const [host, file, ...ports] = process.argv.slice(2);
 const busyUntilMs = new Map();
@@ -17,7 +23,9 @@ const queueMs = (proxy) => Math.max(0, (busyUntilMs.get(proxy) ?? 0) - performan
 
 function serve(request, response) {
   const { failsChecks, failsRequests, workMs } = JSON.parse(readFileSync(file, "utf8"));
-  const [, route, ...proxies] = request.url.split("/");
+  const [, route, ...named] = request.url.split("/");
+  const checker = CHECKERS.get(request.headers["user-agent"]);
+  const proxies = named.includes(checker) ? [checker] : named;
   const respond = (status, afterMs = 0) =>
     setTimeout(() => response.writeHead(status, { "x-server": host, "content-length": 0 }).end(), afterMs);
   const waitMs = proxies.reduce((sum, proxy) => sum + queueMs(proxy) / proxies.length, 0);
