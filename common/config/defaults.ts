@@ -80,3 +80,11 @@ export const DEFAULT_CONFIG_PATH = "/etc/clusterduck/clusterduck.yaml";
 /** A load balancer's `algorithm` and `slow_start`. With these values, the user's own lines for the proxy take precedence. */
 export const DEFAULT_ALGORITHM = "roundrobin";
 export const DEFAULT_SLOW_START_MS = 30_000;
+
+/** Whether a load balancer leaves `slow_start` unset. Stored configurations have the default's value in that case too. */
+export function hasDefaultSlowStart(balancer: {
+  readonly slowStartMs: number;
+  readonly isSlowStartSet?: boolean;
+}): boolean {
+  return balancer.slowStartMs === DEFAULT_SLOW_START_MS && balancer.isSlowStartSet !== true;
+}

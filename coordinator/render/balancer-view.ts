@@ -1,3 +1,7 @@
+import { hasFlag } from "../../common/config/attribute-flags.js";
+import { hasDefaultSlowStart } from "../../common/config/defaults.js";
+import { protocolOf } from "../../common/config/proxies/protocol.js";
+import { memoizeByObject } from "../../common/memoize.js";
 import { CLUSTER_TYPES, isRoleCheck } from "../../common/config/cluster-types.js";
 import type { CheckConfig } from "../../common/config/checks/index.js";
 import type { BalancerConfig } from "../../common/config/schema/balancers/balancer.js";
@@ -123,7 +127,7 @@ export function balancerView(state: StateView, balancer: BalancerConfig): Balanc
     };
     const checkedTls = checkedTlsOf(config.checks);
     const patienceMs = primaryPatienceMs(state, cluster);
-    const skipping = skippingOf(state, balancer, config);
+    const skipping = skippingOf(state, balancer, config, nodes);
     clusterSlices.push(
       ...slicesPerFrontend({ ...slice, ...(checkedTls && { checkedTls }) }, balancer, config, state).map(
         (each) => ({
@@ -134,7 +138,8 @@ export function balancerView(state: StateView, balancer: BalancerConfig): Balanc
     );
   }
   return {
-    balancer,
+    balancer:
+      skipsServers(state, balancer) && hasDefaultSlowStart(balancer) ? withoutSlowStart(balancer) : balancer,
     clusters: clusterSlices,
     missing,
     ...(!allows(state, "rewordedComments") && { hasLegacyComments: true }),
@@ -146,12 +151,33 @@ export function balancerView(state: StateView, balancer: BalancerConfig): Balanc
   };
 }
 
+function skipsServers(state: StateView, { type, mode, isProxyCheckOff }: BalancerConfig): boolean {
+  return allows(state, "proxyChecks") && type !== "template" && mode === "file" && !isProxyCheckOff;
+}
+
+/**
+ * A server that was skipped for being busy must return with its full weight, or the overload would spread to the others.
+ * Memoized, because server lines are cached by the identity of the settings.
+ */
+const withoutSlowStart = memoizeByObject((balancer: BalancerConfig): BalancerConfig => ({
+  ...balancer,
+  slowStartMs: 0,
+}));
+
 function skippingOf(
   state: StateView,
-  { type, mode, isProxyCheckOff }: BalancerConfig,
+  balancer: BalancerConfig,
   cluster: ClusterConfig,
+  nodes: readonly NodeSlice[],
 ): Pick<ClusterSlice, "skipsFailing" | "proxyCheck"> {
-  if (!allows(state, "proxyChecks") || type === "template" || mode !== "file" || isProxyCheckOff) return {};
+  const { type, isCheckedByProxy } = balancer;
+  // A proxy that switched to a database's backup by itself would leave clients on both. Envoy is not sent idle backups.
+  const couldSplitClients =
+    type !== "envoy" &&
+    !isCheckedByProxy &&
+    protocolOf(balancer, cluster.type) === "tcp" &&
+    nodes.some(({ attributes }) => hasFlag(attributes, "backup"));
+  if (!skipsServers(state, balancer) || couldSplitClients) return {};
   const proxyCheck = proxyCheckOf(cluster, type, state.config.secretValues ?? []);
   return { skipsFailing: true, ...(proxyCheck && { proxyCheck }) };
 }

@@ -47,18 +47,50 @@ test("a primary is never skipped", () => {
 test("check: false and the user's own checks keep HAProxy's file as it is at an older feature level", () => {
   const generations = (keys: string) =>
     new Set(
-      [0, 1].map((age) => renderConfig(WEB, `bind: ":80", ${keys}`, SINCE.proxyChecks - age).generation),
+      [0, 1].map(
+        (age) =>
+          renderConfig(WEB, `bind: ":80", slow_start: 5s, ${keys}`, SINCE.proxyChecks - age).generation,
+      ),
     );
 
   assert.equal(generations("").size, 2);
   for (const keys of [
     "check: false",
+    "options: [default-server track monitor/a]",
+    "options: [default-server maxconn 10]",
     "defaults: [default-server no-check]",
     "check: true, options: [option httpchk]",
     "options: [option tcp-check, default-server check]",
   ])
     assert.equal(generations(keys).size, 1, keys);
 });
+
+test("HAProxy runs no check that would split, harm or overfill the servers", () => {
+  const database = (attribute) =>
+    `type: tcp, nodes: ["a:1", {addr: "b:1", ${attribute}}], health_checks: [{ type: tcp }]`;
+
+  assert.match(textOf(database("weight: 1")), / check/);
+  assert.doesNotMatch(textOf(database("backup: true")), / check/);
+  assert.doesNotMatch(textOf(database("maxconn: 10")), / check/);
+  assert.doesNotMatch(textOf(database("weight: 1"), "defaults: [option httpchk GET /health]"), / check/);
+  assert.doesNotMatch(textOf(database("track: own"), 'options: ["server own c:1 check"]'), /b:1 .*check/);
+});
+
+test("the user's rules keep their meaning beside HAProxy's check", () => {
+  assert.match(textOf(WEB, `options: ['stick on src if { src "$NET" }']`), /table web if \{ src "\$NET" \}/);
+  assert.match(textOf(WEB, "options: [http-check expect status 200]"), /option httpchk GET \//);
+  assert.match(textOf(WEB, "options: [http-check disable-on-404]"), /option httpchk/);
+});
+
+test("a proxy that skips servers ramps them up only if slow_start is set", () => {
+  assert.doesNotMatch(textOf(WEB), /slowstart/);
+  assert.match(textOf(WEB, "slow_start: 30s"), /slowstart 30000ms/);
+  assert.match(textOf(WEB, "check: false"), /slowstart 30000ms/);
+});
+
+function textOf(cluster: string, keys = "") {
+  return renderConfig(cluster, `bind: ":80", ${keys}`).files[0].text;
+}
 
 function sliceOf(type: string, check: string, frontend = "") {
   const { view } = configuredTier(

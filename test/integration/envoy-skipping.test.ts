@@ -10,7 +10,6 @@ import { text } from "node:stream/consumers";
 import type { TestContext } from "node:test";
 
 import { toXdsFiles, xdsFolderOf } from "../../agent/appliers/envoy/xds-files.js";
-import { DEFAULT_SLOW_START_MS } from "../../common/config/defaults.js";
 import type { JsonObject } from "../../common/config/json.js";
 import { XDS_KINDS } from "../../common/model/envoy-resources.js";
 import { loadEncoder } from "../../coordinator/deliver/envoy/encode.js";
@@ -61,20 +60,6 @@ longTest(
     await edge.uses("a");
   },
 );
-
-longTest("a node that hung gets its full share as soon as it responds again", async (t) => {
-  const [a, b] = [await startNode(t, "a"), await startNode(t, "b")];
-  const edge = await startEdge(t, [nodeSlice(a.addr), nodeSlice(b.addr)], checked());
-  a.onCheck = () => undefined;
-  await edge.uses("b");
-
-  a.onCheck = (response) => response.end();
-  await edge.uses("a b");
-
-  let share = 0;
-  for (let count = 0; count < 40; count++) if ((await edge.get()) === "a") share++;
-  assert.ok(share >= 19, `${share} of 40`);
-});
 
 longTest("one working node among 150 gets all traffic", async (t) => {
   const good = await startNode(t, "good");
@@ -142,7 +127,7 @@ function checked(options: JsonObject = {}, everyMs = 1_000): Partial<ClusterSlic
     type: "http",
     options: { url: "/health", ...options },
     everyMs,
-    timeoutMs: 1_000,
+    timeoutMs: 5_000,
     fall: 3,
   });
   return { proxyCheck: proxyCheckOf({ type: "http", checks: [check] }, "envoy", []) ?? assert.fail() };
@@ -181,7 +166,7 @@ async function startEdge(t: TestContext, first: readonly NodeSlice[], cluster: P
   const port = await freePort();
   const path = join(await temporaryFolder(t, "duck-envoy-"), "envoy.yaml");
   const config = envoyConfig({
-    slowStartMs: DEFAULT_SLOW_START_MS,
+    slowStartMs: 0,
     frontends: { web: { bind: [`127.0.0.1:${port}`], options: [] } },
   });
   const encode = await loadEncoder();

@@ -1,6 +1,5 @@
 import { parseAlgorithm } from "../../../common/config/proxies/algorithm.js";
 import { CLUSTER_TYPES } from "../../../common/config/cluster-types.js";
-import { DEFAULT_SLOW_START_MS } from "../../../common/config/defaults.js";
 import type { JsonObject } from "../../../common/config/json.js";
 import type { BalancerConfig, EnvoyConfig } from "../../../common/config/schema/balancers/balancer.js";
 import type { Protocol } from "../../../common/config/proxies/protocol.js";
@@ -42,17 +41,15 @@ export function clusterPlanOf(view: BalancerView, cluster: ClusterSlice, protoco
   const lbPolicy = balancer.envoy?.lbPolicy ?? null;
   const isSharded = lbPolicy !== null && CLUSTER_TYPES[cluster.type].speaksResp;
   const algorithm = parseAlgorithm(balancer.algorithm) ?? { kind: "roundrobin" };
-  // An Envoy that skipped a shard would store its keys where other Envoys do not look.
-  const skipping = isSharded ? null : envoySkippingOf(cluster, protocol, balancer);
-  // With skipping, Envoy also ramps up every node that returns, which prolongs an overload of the others.
-  const chosenRampMs = balancer.slowStartMs === DEFAULT_SLOW_START_MS ? 0 : balancer.slowStartMs;
-  const rampsReturns = chosenRampMs > 0 && view.clusters.some(({ skipsFailing }) => skipsFailing);
   const balance: LbSettings = isSharded
     ? { cluster: { lb_policy: lbPolicy }, httpHash: [], tcpHash: [] }
-    : lbSettingsOf(algorithm, skipping === null ? balancer.slowStartMs : chosenRampMs);
+    : lbSettingsOf(algorithm, balancer.slowStartMs);
   const retryBufferBytes = view.hasLegacyRetries
     ? null
     : (balancer.envoy?.retryBufferBytes ?? RETRY_BUFFER_BYTES);
+  // An Envoy that skipped a shard would store its keys where other Envoys do not look.
+  const skipping = isSharded ? null : envoySkippingOf(cluster, protocol, balancer);
+  const rampsReturns = balancer.slowStartMs > 0 && view.clusters.some(({ skipsFailing }) => skipsFailing);
   return {
     cluster,
     protocol,

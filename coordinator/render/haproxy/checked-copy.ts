@@ -9,9 +9,10 @@ import {
 } from "../../../common/config/proxies/lines/haproxy-directives.js";
 import type { Directive } from "../../../common/config/proxies/lines/haproxy-directives.js";
 import { CHECK_ONLY } from "../../../common/config/proxies/lines/haproxy-keywords.js";
+import { protocolOf } from "../../../common/config/proxies/protocol.js";
 import { routedClustersOf } from "../../../common/config/proxies/route-table.js";
 import { checkedBackendOf } from "../../../common/model/checked-backend.js";
-import { haproxyQuote, haproxyWords } from "../../../common/text/haproxy-quote.js";
+import { haproxyQuote, haproxyRawWords } from "../../../common/text/haproxy-quote.js";
 import { booleanOf } from "../attribute-values.js";
 import { frontendOf } from "../balancer-view.js";
 import type { BalancerView, ClusterSlice, NodeSlice } from "../balancer-view.js";
@@ -48,7 +49,16 @@ export function checkedCopyOf(
     ...sectionDirectives(balancer.defaultsOptions, "defaults"),
     ...sectionDirectives(balancer.backendOptions),
   ];
-  const probe = own.some(definesProbe) ? "custom" : (proxyCheck.request ?? "connect");
+  const settings = own.filter(definesProbe).map(settingOf);
+  const probe = settings.every((each) => each === "http-check")
+    ? (proxyCheck.request ?? "connect")
+    : "custom";
+  // A line for the load balancer's web servers must not send requests to its databases.
+  const isMisdirected =
+    settings.includes("option httpchk") &&
+    proxyCheck.request === null &&
+    protocolOf(balancer, cluster.type) === "tcp";
+  if (isMisdirected || breaksOwnSettings(nodes, own)) return null;
   const [ownCheck] = serverDefaultOf(own, "check") ?? [];
   // With the user's `check`, the original backend runs the same probe, unless ours is a request.
   const isRedundant = (balancer.isCheckedByProxy || ownCheck === "check") && typeof probe === "string";
@@ -57,7 +67,7 @@ export function checkedCopyOf(
     name,
     probe,
     lines: [
-      ...(typeof probe === "string" ? [] : requestLines(probe, nodes)),
+      ...(typeof probe === "string" ? [] : requestLines(probe, nodes, own)),
       ...timingLines(proxyCheck, own),
     ],
     conditions: conditionsOf(cluster, own),
@@ -74,16 +84,25 @@ export function copyRules(view: BalancerView, backend: string | null, route = ""
 /** The user's backend lines for the copy. Clients keep their servers, because both backends use one stick table. */
 export function optionsOfCopy(options: readonly string[], original: string): readonly string[] {
   return options.flatMap((line) => {
-    const words = haproxyWords(line);
+    const words = haproxyRawWords(line);
     if (words[0] === "id" || words[0] === "guid") return [];
     if (words[0] !== "stick" || words[3] === "table") return line;
-    return words.toSpliced(3, 0, "table", original).map(haproxyQuote).join(" ");
+    return words.toSpliced(3, 0, "table", original).join(" ");
   });
 }
 
 /** Whether a node's attributes rule out a check. A `track` that names no server is a label, such as `stable`. */
 export function isExempt({ attributes: { check = true, track = "" } }: NodeSlice): boolean {
   return booleanOf(check) !== true || /[/:]/.test(String(track));
+}
+
+/** A copy would admit a second `maxconn` to each server, and HAProxy cannot both check and track one. */
+function breaksOwnSettings(nodes: readonly NodeSlice[], own: readonly Directive[]): boolean {
+  const servers = own.flatMap(([keyword, name]) => (keyword === "server" ? [name] : []));
+  return (
+    ["maxconn", "track"].some((parameter) => serverDefaultOf(own, parameter) !== undefined) ||
+    nodes.some(({ attributes }) => "maxconn" in attributes || servers.includes(String(attributes["track"])))
+  );
 }
 
 function definesProbe(words: Directive): boolean {
@@ -119,7 +138,11 @@ function timingLines(
   ];
 }
 
-function requestLines(request: CheckRequest, nodes: readonly NodeSlice[]): readonly string[] {
+function requestLines(
+  request: CheckRequest,
+  nodes: readonly NodeSlice[],
+  own: readonly Directive[],
+): readonly string[] {
   const { method, path, host, headers, statuses } = request;
   // Header values are log formats, in which `%` starts an expression.
   const literal = (value: string): string => haproxyQuote(value.replaceAll("%", "%%"));
@@ -129,6 +152,10 @@ function requestLines(request: CheckRequest, nodes: readonly NodeSlice[]): reado
     ...Object.entries(headers).map(([name, value]) => `hdr ${name} ${literal(value)}`),
   ];
   const expected = statuses.map(([low, high]) => (low === high ? low : `${low}-${high}`));
+  const has = (...verbs: readonly string[]): boolean =>
+    own.some(([keyword, verb = ""]) => keyword === "http-check" && verbs.includes(verb));
+  // The user's rules come first, so only `option httpchk` can still name the request for their `expect`.
+  if (has("expect", "send")) return [`option httpchk ${method} ${haproxyQuote(path)}`];
   return ["option httpchk", send.join(" "), `http-check expect status ${expected.join()}`];
 }
 

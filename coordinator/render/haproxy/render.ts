@@ -1,6 +1,4 @@
 import type { BalancerConfig } from "../../../common/config/schema/balancers/balancer.js";
-import { DEFAULT_SLOW_START_MS } from "../../../common/config/defaults.js";
-import { memoizeByObject } from "../../../common/memoize.js";
 import { assertNever } from "../../../common/errors.js";
 import type { RenderedFile } from "../../../agent/appliers/applier.js";
 import { withAlpn } from "../../../common/config/proxies/alpn.js";
@@ -159,14 +157,9 @@ function checkedBackend(view: BalancerView, block: Block, routeRules: readonly s
   const { cluster } = block;
   const copy = checkedCopyOf(view, cluster);
   if (copy === null) return [];
-  const balancer = withoutDefaultSlowStart(view.balancer);
+  const { balancer } = view;
   // The original backend has reported the same notes.
-  const lines = serverLines(
-    { ...view, balancer },
-    cluster,
-    { routable: new Set(), warnings: [] },
-    copy.probe,
-  );
+  const lines = serverLines(view, cluster, { routable: new Set(), warnings: [] }, copy.probe);
   const backendOptions = [...optionsOfCopy(balancer.backendOptions, cluster.name), ...copy.lines];
   return [
     `# Gets the traffic of "${cluster.name}" while some of its servers, but not all, fail HAProxy's own check.`,
@@ -177,15 +170,6 @@ function checkedBackend(view: BalancerView, block: Block, routeRules: readonly s
     ),
   ];
 }
-
-/**
- * A server that was skipped for being busy must return with its full weight, or the overload would spread to the others.
- * Memoized, because server lines are cached by the identity of the settings.
- */
-const withoutDefaultSlowStart = memoizeByObject((balancer: BalancerConfig): BalancerConfig => ({
-  ...balancer,
-  ...(balancer.slowStartMs === DEFAULT_SLOW_START_MS && { slowStartMs: 0 }),
-}));
 
 const SECTION = /^\s*(?:frontend|backend|listen|defaults|log-forward)\s+([\w.:-]+)/;
 

@@ -53,7 +53,7 @@ export function clustersYaml(level: number, algorithm: string): string {
       - ${nodeAddr("dead")}
       - { addr: "${nodeAddr("spare")}", spare: true }
     health_checks: [{ type: http, url: /health, timeout: 20s, fall: 2, rise: 1 }]
-    triggers: [{ name: note, on: [nodes], do: [{ type: shell, commands: ["echo noted"] }] }]
+${since(23, "    policy: { eject_outliers: true }\n")}    triggers: [{ name: note, on: [nodes], do: [{ type: shell, commands: ["echo noted"] }] }]
     balancers:
       - { name: edge, type: haproxy, mode: file, path: ${HERE}/haproxy.cfg, bind: 8080, reload: none, program: "true", algorithm: ${algorithm}${since(17, ", validate_timeout: 1m, health_timeout: 10s")} }
   app:
@@ -74,7 +74,7 @@ ${since(18, '    tags: [v2, "rule=Host(`a`, `b`)"]\n')}    health_checks: [{ typ
       - { type: exec, command: probe }${since(18, LEVEL_18_ROLES)}${since(22, LEVEL_22_HANDSHAKES)}
 ${since(14, `    pool: { start: server${since(17, ", start_timeout: 2m")} }\n${LEVEL_14_CLUSTER}`)}${since(17, LEVEL_17_MAIL)}${since(17, LEVEL_17_HEADERS)}${since(20, LEVEL_20_RECEIVER)}balancers:
   remote: { type: haproxy, clusters: [cache, other], deliver: agents, may_be_empty: true }
-${since(14, LEVEL_14_BALANCERS)}${since(18, LEVEL_18_ROUTES)}${since(20, LEVEL_20_STRIP_PREFIX)}${since(22, "    retry_buffer: 4MiB\n")}`;
+${since(14, LEVEL_14_BALANCERS)}${since(18, LEVEL_18_ROUTES)}${since(20, LEVEL_20_STRIP_PREFIX)}${since(22, "    retry_buffer: 4MiB\n")}${since(23, "    check: false\n    slow_start: 30s\n")}`;
 }
 
 const LEVEL_16_NOTIFICATIONS =

@@ -1,6 +1,6 @@
 import * as z from "zod";
 import { formatAddress } from "../../../model/address.js";
-import { DEFAULT_ALGORITHM, DEFAULT_SLOW_START_MS } from "../../defaults.js";
+import { DEFAULT_ALGORITHM, DEFAULT_SLOW_START_MS, hasDefaultSlowStart } from "../../defaults.js";
 import { parseAlgorithm } from "../../proxies/algorithm.js";
 import { parseBind } from "../../proxies/bind.js";
 import { PROXY_RULES } from "../../proxies/proxy-rules.js";
@@ -124,7 +124,7 @@ const balancerKeys = {
   ),
   backendOptions: defaulted("options", lines, []).describe("Extra directives for every backend or upstream"),
   check: optional("check", z.union([z.boolean(), fileCheck])).describe(
-    "Whether the proxy checks the servers itself, and skips those that fail. Default: on with mode file or ads. With type template: a command that validates the new file ($FILE)",
+    "By default, a proxy with mode file or ads skips servers that fail its own check, but never all. true lets it skip all, and false none. With type template: a command that validates the new file ($FILE)",
   ),
   agentCheckPort: optional("agent_check", z.int().min(1).max(65_535)).describe(
     "HAProxy: port of the agent check on each node's host, a fallback for when the coordinators are unavailable",
@@ -136,8 +136,8 @@ const balancerKeys = {
     "Render the file even if none of its clusters has a node",
   ),
   /** The weight ramps from 10% to 100%, so that the node's caches can warm up. 0 gives it full weight immediately. */
-  slowStartMs: defaulted("slow_start", delay, `${DEFAULT_SLOW_START_MS / 1_000}s`).describe(
-    "Time over which a recovered node's weight ramps up",
+  slowStartMs: optional("slow_start", delay).describe(
+    "Time over which a recovered node's weight ramps up. Default: none if the proxy skips failing servers, otherwise 30s",
   ),
   canaryMs: optional("canary", timer).describe(
     "Canary rollout: one proxy gets changed settings first, the others after it has been healthy for this long. Default: all proxies together",
@@ -184,6 +184,8 @@ function toBalancer({ check, ...fields }: FieldsOf<typeof listedKeys>, place: Pl
     isCheckedByProxy: check === true,
     /** A field of its own, because stored configurations have `isCheckedByProxy: false` for an unset key too. */
     ...(check === false && type !== "template" && { isProxyCheckOff: true }),
+    slowStartMs: settings.slowStartMs ?? DEFAULT_SLOW_START_MS,
+    ...(settings.slowStartMs === DEFAULT_SLOW_START_MS && { isSlowStartSet: true }),
     template: settings.template || (host.module === undefined ? "" : MODULE_TEMPLATE),
     ...(type === "envoy" && { envoy }),
   } as const;
@@ -198,6 +200,7 @@ export function printBalancer({ target, envoy, deliver, ...settings }: BalancerC
     ...target,
     ...envoy,
     ...(deliver === "ads" ? { mode: deliver } : { deliver }),
+    slowStartMs: hasDefaultSlowStart(settings) ? undefined : settings.slowStartMs,
     path: target?.files ?? target?.path,
     check: target?.check || settings.isCheckedByProxy || (settings.isProxyCheckOff ? false : undefined),
   };
@@ -254,7 +257,7 @@ function checkBalancer(value: BalancerInput, report: ReportKey): void {
   const isSet = {
     check: value.check === true,
     agent_check: value.agent_check !== undefined,
-    slow_start: value.slow_start !== 0 && value.slow_start !== balancerKeys.slowStartMs.unsetValue,
+    slow_start: ![0, DEFAULT_SLOW_START_MS].includes(value.slow_start ?? 0),
     stats_socket: value.stats_socket !== undefined,
   };
   for (const [key, message] of Object.entries(rules.unsupportedKeys))
