@@ -66,6 +66,13 @@ export function isSilence(observation: Observation): boolean {
   return observation.reason === "timedOut" || observation.reason === "unreachable";
 }
 
+/** Whether an HTTP or gRPC server sent a response that fails the check, which proves that it runs. */
+export function isErrorResponse(observation: Observation): boolean {
+  return (
+    observation.outcome === "failed" && ["badStatus", "badBody", "notServing"].includes(observation.reason)
+  );
+}
+
 /** An observation with its context, as sent to the coordinators. */
 export type ObservationReport = {
   readonly node: NodeRef;

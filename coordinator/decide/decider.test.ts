@@ -145,6 +145,18 @@ test("a decision distinguishes a slow node from one that returns errors or is un
   assert.equal(symptomAfter({ ...TIMED_OUT, reason: "badStatus" }, TIMED_OUT), "erring");
 });
 
+test("a server that restarts and then fails only its check is not taken for dead", () => {
+  const notFound = { ...TIMED_OUT, reason: "badStatus" };
+  const it = fixture({ agent: "a1", record: { state: "down", heldState: "down", isConclusive: true } });
+  it.decider.onReports("a1", [aReport(NODE, REFUSED, 9_000, { hasProcessExited: true })], 9_000);
+  it.see("a1", notFound, 10_000, 4);
+  it.see(OWN, notFound, 10_500, 4);
+
+  const [{ to, isConclusive, symptom }] = it.until(13_000) ?? [{}];
+
+  assert.deepEqual([to, isConclusive, symptom], ["down", false, "erring"]);
+});
+
 test("a new leader marks no node down on timeouts until it has warmed up", () => {
   const it = fixture();
   fail(it, 1_000);

@@ -3,7 +3,7 @@ import { GroupedMap } from "../state/grouped-map.js";
 import { nodeKey } from "../../common/model/node.js";
 import type { NodeKey } from "../../common/model/node.js";
 import type { Facts, ObservationReport } from "../../common/model/observation.js";
-import { differsOnlyInFigures } from "../../common/model/observation.js";
+import { differsOnlyInFigures, isErrorResponse } from "../../common/model/observation.js";
 
 /** The state of an observer: an agent or this coordinator. */
 export type ObserverState = {
@@ -214,7 +214,7 @@ function busyStartMs(
 
 /** When the process exited. An exit is reported once, and remains valid until the node responds. */
 function exitTimeMs(known: CheckHistory | undefined, report: ObservationReport): number | null {
-  if (hasResponded(report)) return null;
+  if (hasResponded(report) || isErrorResponse(report.observation)) return null;
   return known?.exitedAtMs ?? (report.hasProcessExited ? report.takenAtMs : null);
 }
 

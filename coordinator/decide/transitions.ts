@@ -16,6 +16,7 @@ import { SILENCE_MS } from "./tally.js";
 import type { Tally } from "./tally.js";
 import type { DeciderContext, MemberVote } from "./context.js";
 import { failureSymptom } from "./failure-symptom.js";
+import { isErrorResponse } from "../../common/model/observation.js";
 
 /** The state that the votes call for, else the committed one. `silentMs`: time since a majority had evidence. */
 export function desiredState(record: NodeRecord, tally: Tally, silentMs: number): NodeState {
@@ -31,8 +32,13 @@ export function desiredChange(
   votes: readonly MemberVote[],
   { evidence, verdict, runId: reportedRunId }: EvaluatedNode,
 ): NodeStateChange {
+  // A server that restarts under a wrong check stays down, but panic mode may use it again. Its role would be outdated.
+  const isRunningAgain = (): boolean =>
+    record.role === null &&
+    evidence.some((each) => isCounted(each) && isErrorResponse(each.history.report.observation));
   const isConclusive =
-    isConclusivelyDown(to, votes) || (to === "down" && to === record.state && record.isConclusive);
+    isConclusivelyDown(to, votes) ||
+    (to === "down" && to === record.state && record.isConclusive && !isRunningAgain());
   // What the service reports about itself is incomplete until every check has passed on this coordinator.
   const isComplete = to === "healthy" && verdict.state === "healthy" && allows(state, "rotation");
   const reported = isComplete ? roleOf(evidence) : record;
