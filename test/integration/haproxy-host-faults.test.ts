@@ -2,15 +2,15 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
-import { chmod, copyFile, mkdir, readFile, rm, rmdir, writeFile } from "node:fs/promises";
+import { appendFile, chmod, copyFile, mkdir, readFile, rm, rmdir, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
 import { createHaproxyApplier } from "../../agent/appliers/haproxy/applier.js";
 import { systemClock } from "../../common/async/clock.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { longTest } from "../support/effort.js";
-import { nodeSlice, proxyTarget } from "../support/haproxy-views.js";
-import { distinctResponses, startHaproxyFixture } from "../support/haproxy-fixture.js";
+import { haproxyConfig, nodeSlice, proxyTarget } from "../support/haproxy-views.js";
+import { bundleOf, distinctResponses, startHaproxyFixture } from "../support/haproxy-fixture.js";
 import { SmallDisk } from "../support/small-disk.js";
 import { until } from "../support/until.js";
 
@@ -36,7 +36,7 @@ longTest("a directory at the file's path is reported, and a dead server is still
 });
 
 longTest(
-  "a dead server is taken out although the disk is full, and the file is updated when space is available",
+  "a dead server is taken out although the file outgrows a full disk, and the file is updated when space is available",
   async (t) => {
     if (process.getuid?.() !== 0) {
       t.skip("to mount a file system needs root");
@@ -50,7 +50,8 @@ longTest(
     const before = await readFile(path, "utf8");
 
     disk.fill();
-    const bundle = front([nodeSlice(dead, { place: "out" }), nodeSlice(alive)]);
+    const backendOptions = Array<string>(2_000).fill("# larger than the reserved space");
+    const bundle = front([nodeSlice(dead, { place: "out" }), nodeSlice(alive)], { backendOptions });
     const refused = await applier.apply(bundle, signal);
     const whileFull = await readFile(path, "utf8");
     const answered = await distinctResponses(front.port, 4);
@@ -63,6 +64,53 @@ longTest(
     assert.deepEqual([recovered.error, recovered.observedGeneration], ["", bundle.generation]);
   },
 );
+
+for (const mode of ["file", "marker"] as const) {
+  longTest(`all servers are replaced on a full disk, in ${mode} mode`, async (t) => {
+    if (process.getuid?.() !== 0) {
+      t.skip("to mount a file system needs root");
+      return;
+    }
+    const disk = new SmallDisk(await temporaryFolder(t), 1);
+    disk.mount();
+    atEnd(t, () => disk.unmount());
+    const { front, webs, path, masterSocket } = await startHaproxyFixture(t, { webs: 3, home: disk.path });
+    const target = proxyTarget({ path, reload: { kind: "master", socket: masterSocket } });
+    const stateDir = join(disk.path, "state");
+    const start = () =>
+      createHaproxyApplier({ balancer: "front", mode, target, stateDir, clock: systemClock });
+    let applier = start();
+    const switchTo = async (index: number): Promise<string> => {
+      const { addr, port } = webs[index] ?? assert.fail();
+      const nodes = [nodeSlice(addr)];
+      const bundle = mode === "file" ? front(nodes) : bundleOf(haproxyConfig({ mode }), nodes);
+      const { error, warnings } = await applier.apply(bundle, signal);
+      assert.deepEqual(await distinctResponses(front.port, 4), new Set([String(port)]));
+      const seen = await applier.observe();
+      assert.deepEqual([error, seen.error, seen.observedGeneration], ["", "", bundle.generation]);
+      return String(warnings);
+    };
+    if (mode === "marker")
+      await writeFile(
+        path,
+        `listen mine\n  mode http\n  bind 127.0.0.1:${front.port}\n  #<servers>\n  #</servers>\n`,
+      );
+    await switchTo(0);
+    const before = await readFile(path, "utf8");
+
+    for (const [step, index] of [1, 2, 0, 1].entries()) {
+      disk.fill();
+      if (step === 2) applier = start();
+      assert.match(await switchTo(index), /is full.*free up disk space/);
+    }
+    disk.free();
+    const appended = mode === "marker" ? "  maxconn 100\n" : "";
+    await appendFile(path, appended);
+
+    assert.doesNotMatch(await switchTo(0), /is full/);
+    assert.equal(await readFile(path, "utf8"), before + appended);
+  });
+}
 
 longTest("only the servers with an attribute that HAProxy rejects are omitted", async (t) => {
   const { applier, front, webs, path } = await startHaproxyFixture(t, { webs: 2 });

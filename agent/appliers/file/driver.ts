@@ -34,7 +34,7 @@ export type ProxyDriver = {
   };
   /** The proxy watches its files, so `reload` does not apply. Only a forced reload makes it read its certificates. */
   readonly isWatchingFiles?: true;
-  /** Only a new file can take a server out, so updates must also work on a full disk. */
+  /** Only a new file can replace the servers, so updates must also work on a full disk. */
   readonly reservesSpace?: true;
   readonly certificates?: {
     /** The paths of the certificates, keys and CAs that a file names. */

@@ -38,6 +38,7 @@ export function haproxyDriver({ target, clock }: Pick<ApplierOptions, "target" |
   const link = createProxyLink(target);
   return {
     kind: "haproxy",
+    reservesSpace: true,
     link,
     processes: haproxyProcesses(reload),
     read: parseHaproxyConfig,

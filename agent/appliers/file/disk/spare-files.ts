@@ -23,7 +23,10 @@ import {
  */
 
 const PADDING_COMMENT = "\n#\tpadded by clusterduck, because the disk was full\n";
-const PADDING = new RegExp(`${PADDING_COMMENT} *`);
+/** A proxy may reject a very long line, and a last line without a line feed. */
+const PADDING_LINE = `${" ".repeat(79)}\n`;
+/** Excludes the indentation of a line that the user has appended. Older versions wrote no line feeds. */
+const PADDING = new RegExp(`${PADDING_COMMENT}(?:[ \n]*(?:\n|$))?`);
 const SPARE_BYTES_MIN = 16_384;
 
 /** Implements `ManagedFiles` for one file whose syntax has `#` comments. */
@@ -72,8 +75,9 @@ async function stageInSpare(path: string, text: string): Promise<StagedFile | nu
   const sizes = await Promise.all([usableSizeOf(first), usableSizeOf(second)]);
   const [spare, other] = sizes[0] >= sizes[1] ? [first, second] : [second, first];
   const content = encodeFile(text + PADDING_COMMENT);
-  const padded = Buffer.alloc(Math.max(...sizes), " ");
+  const padded = Buffer.alloc(Math.max(...sizes), PADDING_LINE);
   if (content.copy(padded) < content.length) return null;
+  padded.write("\n", padded.length - 1);
   const old = await stat(target);
   const warnings = [`The disk of "${path}" is full, so the update used reserved space; free up disk space`];
   const file = await open(spare, constants.O_WRONLY | constants.O_NOFOLLOW);
