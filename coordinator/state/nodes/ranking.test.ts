@@ -74,7 +74,7 @@ forAnyCluster("the rotation stays the same without news, and when all observers 
 const keys = (names) => [...names].map((name) => `web/${name}:1`);
 const inRotation = ({ state }) => activeAddrs(state, "web").join("").replaceAll(":1", "");
 
-function healthyCluster(names, policy = "{}", level = undefined) {
+function healthyCluster(names, policy = "{}", level?: number) {
   const nodes = JSON.stringify([...names].map((name) => `${name}:1`));
   const config = `{web: {type: http, policy: ${policy}, nodes: ${nodes}, health_checks: [{type: tcp}]}}`;
   return new ScriptedState(config, level).decide(keys(names), "healthy");
