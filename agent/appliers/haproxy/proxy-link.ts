@@ -53,7 +53,7 @@ export function createProxyLink(target: ProxyTargetConfig): ProxyLink {
     // Removals go first: reading 10,000 servers takes 0.1 s, during which failed servers would still get requests.
     if (removals.length > 0) await send(removals);
     const planned = await query(wanted, removed);
-    const commands = [...disableRemoved(removed, planned.running), ...planned.commands];
+    const commands = [...disableRemoved(removed, wanted, planned.running), ...planned.commands];
     if (commands.length === 0) return statusOf(planned, removals.length);
     const response = messageOf((await send(commands)).trim());
     return statusOf(await query(wanted, removed), removals.length + commands.length, response);

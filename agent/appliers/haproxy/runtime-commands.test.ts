@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { planRuntime } from "./runtime-commands.js";
+import { disableRemoved, planRemovals, planRuntime } from "./runtime-commands.js";
 import { parseStaleAgentDown, parseServersState } from "./runtime-state.js";
 import { parseHaproxyConfig } from "./config-parser.js";
 
@@ -177,4 +177,17 @@ test("in marker mode only the lines between the markers are managed", () => {
   );
   assert.notEqual(parseHaproxyConfig(text.replace(" disabled", ""), "markers").structure, facts.structure);
   assert.equal(parseHaproxyConfig(text.replace(" weight 0", ""), "markers").structure, facts.structure);
+});
+
+test("a removed HTTP server keeps its traffic until HAProxy has loaded a successor", () => {
+  const successor = wanted("server new 10.0.0.1:80");
+  const isDisabled = (parameters, next, ...rows) => {
+    const { commands, removed } = planRemovals(next, wanted(`server old 10.0.0.1:80 ${parameters}`));
+    return [...commands, ...disableRemoved(removed, next, running(row("old", 0, 1, 1), ...rows))].length > 0;
+  };
+
+  assert.equal(isDisabled("", successor), false);
+  assert.equal(isDisabled("", successor, row("new", 5, 1, 1)), true);
+  assert.equal(isDisabled("", []), true);
+  assert.equal(isDisabled("on-marked-down shutdown-sessions", successor), true);
 });

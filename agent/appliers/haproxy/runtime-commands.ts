@@ -33,13 +33,26 @@ export function planRemovals(wanted: readonly OwnedServer[], before: readonly Ow
     else if (server.weight === 0 && previous.weight !== 0) commands.push(`set server ${key} weight 0`);
   }
   const removed = [...unmatched.values()];
-  for (const server of removed) if (!server.isDisabled) disable(server);
+  for (const server of removed) if (!server.isDisabled && server.hasPinnedClients === true) disable(server);
   return { commands, removed, toDisconnect };
 }
 
-/** Disables the removed servers that the running worker still uses. */
-export function disableRemoved(removed: readonly OwnedServer[], running: RunningProxy): readonly string[] {
+/**
+ * Disables the removed servers that the running worker still uses. If all their successors need a reload, they serve until
+ * then, except for pinned clients, whose writes could be lost.
+ */
+export function disableRemoved(
+  removed: readonly OwnedServer[],
+  wanted: readonly OwnedServer[],
+  running: RunningProxy,
+): readonly string[] {
+  const successors =
+    removed.length === 0 ? [] : wanted.filter(({ isDisabled, weight }) => !isDisabled && weight !== 0);
+  const awaitingReload = new Set(successors.map(({ backend }) => backend));
+  for (const server of successors)
+    if (running.servers.has(serverKey(server))) awaitingReload.delete(server.backend);
   return removed
+    .filter((server) => server.hasPinnedClients === true || !awaitingReload.has(server.backend))
     .filter((server) => running.servers.get(serverKey(server))?.isDisabled === false)
     .flatMap(disableCommands);
 }
