@@ -6,7 +6,7 @@ import type { ActionOutcome } from "../../common/triggers/actions/action.js";
 import { isMessageAction } from "../../common/triggers/describe-action.js";
 import type { RunRecord } from "../state/model.js";
 import type { CatchUpPlan } from "../state/triggers/model.js";
-import { eventSubject, isResolution } from "../state/triggers/subject.js";
+import { eventSubject, isRepeatable, isResolution } from "../state/triggers/subject.js";
 
 const BACKOFF = { firstMs: 1_000, factor: 1.5, maxMs: 60_000 };
 /** A command may cause its own interruption, for example by hanging or by rebooting its host. */
@@ -36,9 +36,8 @@ export function planCatchUp(
   if (mayHaveRunCommand) {
     const failed = actions[position];
     const hasOwnResult = exitCode !== null || (failed !== undefined && isMessageAction(failed));
-    // A command for an open incident may be a repair, which must not be done twice.
-    const isRepeatable = event.type !== "incident" || isResolution(event);
-    if ((hasOwnResult && !isDeposed) || !isRepeatable || interruptions > INTERRUPTIONS_MAX) return null;
+    if ((hasOwnResult && !isDeposed) || !isRepeatable(event) || interruptions > INTERRUPTIONS_MAX)
+      return null;
   }
   const failures = (catchUp?.failures ?? 0) + 1;
   return { atMs: nowMs + Math.round(backoffMs(BACKOFF, failures)), failures, interruptions };

@@ -81,6 +81,50 @@ for (const [place, more] of Object.entries({ "the leader": {}, "an agent": ON_AG
     assert.deepEqual([tier.delivered.length, listOf(tier)], [2, [A, B, C]]);
   });
 
+  test(`on ${place}, a list catches up after a throttle has merged it with transitions`, () => {
+    for (const failingMs of [0, 3 * MINUTE]) {
+      const trigger: TriggerConfig = {
+        ...triggerOf("t", ["state", "nodes"]),
+        actions: [SHELL],
+        throttleMs: MINUTE,
+        ...more,
+      };
+      const tier = afterFailure(trigger);
+      tier.configure(
+        clusterOf({ name: "web", nodes: [A, B].map((addr) => nodeOf(addr)), triggers: [trigger] }),
+      );
+      tier.work(failingMs, NO_SPACE);
+      tier.judge("web", "healthy", [B]);
+      tier.judge("web", "down", [A]);
+      tier.delivered.length = 0;
+
+      tier.work(3 * MINUTE, NO_SPACE);
+      tier.work(5 * MINUTE);
+
+      assert.deepEqual(
+        tier.delivered.map(({ type, node, allAddrs }) => [type, node, allAddrs]),
+        [["nodes", null, [A, B]]],
+      );
+    }
+  });
+
+  test(`on ${place}, a late end repeats an incident's command only if the incident is over`, () => {
+    for (const isOver of [false, true]) {
+      const tier = afterFailure({ ...more, on: ["incident"] });
+      tier.wait(MINUTE);
+      const frozen = tier.start();
+      frozen.end(UNKNOWN, { isLost: true });
+      tier.judge("web", isOver ? "healthy" : "down", isOver ? [B] : [A, C]);
+      tier.work(20 * MINUTE);
+      const before = tier.attempts.length;
+
+      frozen.end(EMPTY_OUTCOME);
+      tier.work(MINUTE);
+
+      assert.equal(tier.attempts.length - before, Number(isOver));
+    }
+  });
+
   test(`on ${place}, a command that exits with an error runs once, and one that always hangs is given up`, () => {
     const [exits, hangs] = [afterFailure(more), afterFailure(more)];
 

@@ -67,12 +67,13 @@ export function sanitizeVariable(value: string): string {
 
 /** The whole event, for the command's standard input. */
 export function eventJson(run: RunRecord): string {
+  const { replaced: _internal, ...fields } = run.event;
   // Only `notify` actions get "failover", "fence", "certificate" and "agents" events, so the extension API lacks them.
   const event: Omit<TriggerEvent, "type"> = {
     run: run.id,
     trigger: run.trigger,
     attempt: run.attempts,
-    ...run.event,
+    ...fields,
   };
   return `${JSON.stringify(event)}\n`;
 }

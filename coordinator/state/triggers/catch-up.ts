@@ -1,12 +1,13 @@
 /** Catch-up runs: new runs for the present state, after a run that may have left its target with an older one. */
+import { isMessageAction } from "../../../common/triggers/describe-action.js";
 import type { ApplyContext } from "../context.js";
 import type { RunRecord } from "../model.js";
 import { stableJson } from "../state.js";
 import type { CatchUpPlan, TriggerEventData } from "./model.js";
 import { earliestStartMs, newEvent, newRun, runIds } from "./new-run.js";
-import { triggerOf } from "./run-config.js";
+import { actionsOf, triggerOf } from "./run-config.js";
 import { slotOf } from "./run-records.js";
-import { alertSubject, eventSubject } from "./subject.js";
+import { alertSubject, eventSubject, isRepeatable } from "./subject.js";
 
 /** Follows a failed run with a new one, unless a later run has the same subject. */
 export function catchUpAfterFailure(context: ApplyContext, run: RunRecord, plan: CatchUpPlan): void {
@@ -19,6 +20,9 @@ export function catchUpAfterLateEnd(context: ApplyContext, run: RunRecord): void
   // A retry of the same run may have carried a newer event.
   const isUnchanged = newest.id === run.id && run.event.atMs <= run.createdAtMs;
   if (eventSubject(run.event) === null || isUnchanged || newest.outcome === "pending") return;
+  const actions = actionsOf(newest, triggerOf(context, newest));
+  const sendsOnlyMessages = actions.length > 0 && actions.every(isMessageAction);
+  if (!sendsOnlyMessages && !isRepeatable(newest.event)) return;
   createCatchUp(context, newest, { atMs: context.atMs, failures: 0, interruptions: 0 });
 }
 
@@ -52,13 +56,15 @@ function createCatchUp(context: ApplyContext, run: RunRecord, { atMs, ...counts 
   const trigger = triggerOf(context, run);
   // The trigger may have been removed, or moved to other hosts, while the run was in progress.
   if (trigger === undefined || (trigger.runOn?.kind === "agents") !== (run.host?.kind === "agent")) return;
-  const isAlert = alertSubject(run.event) !== null;
+  const { replaced, ...own } = run.event;
+  const missed = { ...own, ...replaced };
+  const isAlert = alertSubject(missed) !== null;
   // A manual run of an incident trigger has the event `active`, but keeps no list.
-  if (!isAlert && !trigger.on.some((type) => type === run.event.type)) return;
+  if (!isAlert && !trigger.on.some((type) => type === missed.type)) return;
   const { action, receiver } = run;
   // Receivers identify and date an alert by the time of its event.
-  const kept = isAlert ? { atMs: run.event.atMs } : { node: run.event.node };
-  const event = { ...run.event, ...newEvent(context, run.event), ...kept };
+  const kept = isAlert ? { atMs: missed.atMs } : { node: missed.node };
+  const event = { ...missed, ...newEvent(context, missed), ...kept };
   const id = runIds(context)();
   context.state.runs.set(id, {
     ...newRun({ ...run, id }, event, earliestStartMs(run, trigger.throttleMs, atMs)),

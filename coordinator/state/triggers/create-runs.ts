@@ -17,7 +17,15 @@ import { yieldCatchUps } from "./catch-up.js";
 import { createHostRuns, hostsOf } from "./host-runs.js";
 import type { CommandResult, RunRecord } from "../model.js";
 import type { TriggerEventData } from "./model.js";
-import { earliestStartMs, eventAddrsOf, newEvent, newRun, replaceEvent, runIds } from "./new-run.js";
+import {
+  earliestStartMs,
+  eventAddrsOf,
+  mergedEvent,
+  newEvent,
+  newRun,
+  replaceEvent,
+  runIds,
+} from "./new-run.js";
 import { isResolution } from "./subject.js";
 import { primaryRecord, soleClaimant } from "../failover/primary.js";
 import { clusterConfig, clusterNodes, isActive } from "../state.js";
@@ -283,7 +291,11 @@ function createRun(
   const earlier = trigger.throttleMs > 0 ? state.runs.ofCluster(cluster) : [];
   const previous = earlier.findLast((run) => run.trigger === trigger.id && run.receiver === undefined);
   if (previous?.outcome === "pending" && previous.attempts === 0) {
-    state.runs.set(previous.id, { ...previous, event, eventIndex: index });
+    state.runs.set(previous.id, {
+      ...previous,
+      event: mergedEvent(state, previous, event),
+      eventIndex: index,
+    });
     return;
   }
   const notBeforeMs = earliestStartMs(previous, trigger.throttleMs, atMs);

@@ -4,7 +4,7 @@ import type { ApplyContext } from "../context.js";
 import { allows, currentMembers } from "../features.js";
 import type { AgentRecord, RunHost, RunRecord, StateView } from "../model.js";
 import type { TriggerEventData } from "./model.js";
-import { earliestStartMs, newEvent, newRun, replaceEvent, runIds } from "./new-run.js";
+import { earliestStartMs, mergedEvent, newEvent, newRun, replaceEvent, runIds } from "./new-run.js";
 import { runHostName, newestRuns, slotOf } from "./run-records.js";
 import { failRun } from "./runs.js";
 import { isResolution } from "./subject.js";
@@ -70,7 +70,11 @@ export function createHostRuns(
       const notBeforeMs = earliestStartMs(last, throttleMs, atMs);
       // The earlier run has already failed once, and a retry would deliver a stale event.
       if (superseded !== undefined) failRun(context, superseded, superseded.error);
-      const run = newRun({ id: newId(), trigger: id, host }, event, notBeforeMs);
+      const run = newRun(
+        { id: newId(), trigger: id, host },
+        mergedEvent(state, superseded, event),
+        notBeforeMs,
+      );
       state.runs.set(run.id, run);
       waiting.set(subject, run);
     }

@@ -40,6 +40,8 @@ export type TriggerEventData = {
   readonly certificate?: CertificateReport;
   readonly fence?: FenceReport;
   readonly agents?: LostAgentsReport;
+  /** For `state`, the waiting event that a throttle replaced with it. A catch-up run delivers that one. */
+  readonly replaced?: Pick<TriggerEventData, "type" | "node" | "failover">;
   /** Resolves the PagerDuty alert that this run sent for the event at this time. */
   readonly page?: { readonly run: string; readonly atMs: number };
 };

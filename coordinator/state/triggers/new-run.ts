@@ -35,7 +35,19 @@ export function newRun(
 export function replaceEvent({ state, index }: ApplyContext, run: RunRecord, event: TriggerEventData): void {
   const isLast = state.runs.newest.get(slotOf(run))?.id === run.id;
   if (!isLast && allows(state, "convergentTriggers")) state.runs.delete(run.id);
-  state.runs.set(run.id, { ...run, event, eventIndex: index });
+  state.runs.set(run.id, { ...run, event: mergedEvent(state, run, event), eventIndex: index });
+}
+
+/** The event that takes the place of a waiting run's. A transition inherits the need to catch up. */
+export function mergedEvent(
+  state: StateView,
+  waiting: RunRecord | undefined,
+  event: TriggerEventData,
+): TriggerEventData {
+  if (waiting === undefined || event.type !== "state" || !allows(state, "convergentTriggers")) return event;
+  const { type, node, failover } = waiting.event.replaced ?? waiting.event;
+  if (type !== "active" && type !== "nodes" && type !== "primary") return event;
+  return { ...event, replaced: { type, node, ...(failover && { failover }) } };
 }
 
 /** Returns a generator of IDs for the runs that an entry creates. Store each run before taking the next ID. */

@@ -5,8 +5,9 @@ import type { TriggerEventData } from "./model.js";
 export function eventSubject(event: TriggerEventData): string | null {
   const alert = alertSubject(event);
   if (alert !== null) return alert;
-  if (event.type === "active" || event.type === "nodes") return "lists";
-  return event.type === "primary" ? "primary" : null;
+  const { type } = event.replaced ?? event;
+  if (type === "active" || type === "nodes") return "lists";
+  return type === "primary" ? "primary" : null;
 }
 
 /** Null unless the event opens, updates or resolves an alert. It includes a time, because IDs repeat after a restore. */
@@ -16,6 +17,11 @@ export function alertSubject({ incident, certificate, agents, page }: TriggerEve
   if (certificate !== undefined)
     return `certificate ${certificate.cluster} ${certificate.endsAtMs} ${certificate.sinceMs}`;
   return agents === undefined ? null : `agents ${agents.reportedMs}`;
+}
+
+/** A command for an open incident may be a repair, which must not be done twice. */
+export function isRepeatable(event: TriggerEventData): boolean {
+  return event.type !== "incident" || isResolution(event);
 }
 
 export function isResolution({ incident, certificate, agents, page }: TriggerEventData): boolean {
