@@ -49,6 +49,26 @@ test("an intent is reported as unchanged only if it holds in the latest state", 
   assert.deepEqual(replica.proposed, [{ type: "setOverlay", node: NODE, overlay: null }]);
 });
 
+test("enable ends an ejection, and undrain does not", async () => {
+  const counts = { requests: 9, failed: 9 };
+  const requestFailures = {
+    ...counts,
+    peers: counts,
+    windowMs: 1,
+    phase: "ejected",
+    sinceMs: 0,
+    ejections: 1,
+  } as const;
+  const { methods, replica } = lagging((nodes) =>
+    nodes.set(KEY, nodeRecord(NODE.cluster, NODE.addr, { requestFailures })),
+  );
+
+  await methods.setNodeIntent(intent("undrain"), CALL);
+  await methods.setNodeIntent(intent("enable"), CALL);
+
+  assert.deepEqual(replica.proposed, [{ type: "setOverlay", node: NODE, overlay: null, endsEjection: true }]);
+});
+
 test("undrain does not clear a different override that was set concurrently", async () => {
   const { methods, replica } = lagging((nodes) =>
     nodes.set(KEY, nodeRecord(NODE.cluster, NODE.addr, { overlay: MAINTENANCE })),

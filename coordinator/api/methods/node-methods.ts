@@ -106,10 +106,17 @@ export function nodeMethods(context: ControlContext): NodeMethods {
             request.intent === "enable" &&
             record.rotation.rule === "damping" &&
             allows(replica.state, "rankedRotation");
-          if (isSameOverlay(overlay, record.overlay) && !endsDamping) {
+          const endsEjection = request.intent === "enable" && record.requestFailures?.phase === "ejected";
+          if (isSameOverlay(overlay, record.overlay) && !endsDamping && !endsEjection) {
             return { ...respond({ index: replica.state.index, node: record }), isUnchanged: true };
           }
-          const command = { type: "setOverlay", node, overlay, ...(endsDamping && { endsDamping }) } as const;
+          const command = {
+            type: "setOverlay",
+            node,
+            overlay,
+            ...(endsDamping && { endsDamping }),
+            ...(endsEjection && { endsEjection }),
+          } as const;
           return respond(await proposeNodeChange(context, requester, command));
         },
         replay: (first) => respond(recordedResult(context, node, first)),

@@ -341,3 +341,104 @@ test("a finding from before a node's recovery is ignored", () => {
 
   assert.equal(web.failuresOf(2), undefined);
 });
+
+/** Five nodes that serve although all fail their checks. */
+function serveWithWrongCheck() {
+  const web = serve({ size: 5, ejects: false });
+  web.script.decide([1, 2, 3, 4, 5].map(keyOf), "down", { symptom: "erring" });
+  web.play(10);
+  return web;
+}
+
+test("with a wrong check, all nodes return soon after each rolling deploy", () => {
+  const web = serveWithWrongCheck();
+
+  for (let deploy = 0; deploy < 4; deploy++) {
+    for (const node of [1, 2, 3, 4]) web.play(3, only([node], "error"));
+    web.play(10);
+
+    assert.deepEqual(web.out(), []);
+  }
+});
+
+test("with a wrong check, broken nodes are tried rarely, but immediately when the last node fails", () => {
+  const web = serveWithWrongCheck();
+  let secondsIn = 0;
+  for (let second = 0; second < 300; second++) {
+    web.play(1, only([1, 2, 3, 4], "error"));
+    secondsIn += Number(web.out().length < 4);
+  }
+  assert.ok(secondsIn < 30, `${secondsIn} s`);
+
+  web.play(10, only([5], "error"));
+
+  assert.ok(
+    web.out().every((node) => node === 5),
+    `Out: ${web.out().join()}`,
+  );
+});
+
+test("a general overload does not leave all traffic to the last node that answers", () => {
+  const web = serve({ size: 5 });
+  web.script.decide([1, 2, 3, 4].map(keyOf), "down");
+  web.play(10, only([1, 2, 3, 4], "hang"));
+  web.script.decide(keyOf(5), "down");
+
+  for (let second = 0; second < 60; second++) {
+    web.play(1, only([1, 2, 3, 4], "hang"));
+    assert.ok(web.out().length <= 2, `Out: ${web.out().join()}`);
+  }
+  web.play(70);
+
+  assert.deepEqual(web.out(), []);
+});
+
+test("broken nodes are out again after a short outage of the healthy ones", () => {
+  const web = serve({ size: 5 });
+  web.script.decide([1, 2, 3].map(keyOf), "down");
+  web.play(120, only([1, 2, 3], "error"));
+
+  web.script.decide([4, 5].map(keyOf), "down");
+  web.play(3, () => "error");
+  web.script.decide([4, 5].map(keyOf), "healthy");
+  web.play(120, only([1, 2, 3], "skipped"));
+
+  assert.deepEqual(web.out(), [1, 2, 3]);
+});
+
+for (const down of [[2], [1, 2]]) {
+  test(`a node that serves most requests returns when the budget is exceeded: ${down.length} of 2 down`, () => {
+    const web = serve({ size: 2, perSecond: 200 });
+    web.play(12, only([1], 0.2));
+    assert.deepEqual(web.out(), [1]);
+
+    web.script.decide(down.map(keyOf), "down");
+    web.play(1, (node) => (node === 1 ? 0.2 : "hang"));
+
+    assert.ok(!web.out().includes(1), `Out: ${web.out().join()}`);
+  });
+}
+
+test("a node that fails every request stays ejected beyond the budget", () => {
+  const web = serve();
+  web.play(12, only([1], "error"));
+
+  web.script.decide(keyOf(2), "down");
+  web.play(5, only([1], "error"));
+
+  assert.deepEqual(web.phases(), ["ejected"]);
+});
+
+test("after an operator ends an ejection, only new errors cause another", () => {
+  const web = serve();
+  web.play(8, only([2], "error"));
+  assert.deepEqual(web.out(), [2]);
+
+  const node = { cluster: "web", addr: addrOf(2) };
+  web.script.apply({ type: "setOverlay", node, overlay: null, endsEjection: true });
+  web.play(2);
+  assert.deepEqual(web.out(), []);
+
+  web.play(8, only([2], "error"));
+  assert.deepEqual(web.out(), [2]);
+});

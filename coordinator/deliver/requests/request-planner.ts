@@ -1,14 +1,15 @@
 /** Decides what the leader commits about real requests. Pure; times are Unix milliseconds. */
+import { backoffMs } from "../../../common/async/backoff.js";
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import { nodeKey } from "../../../common/model/node.js";
 import type { NodeKey } from "../../../common/model/node.js";
-import type { EjectionObstacle, RequestEvidence } from "../../../common/model/requests.js";
+import type { EjectionObstacle, RequestEvidence, RequestFailures } from "../../../common/model/requests.js";
 import type { Command } from "../../state/commands.js";
 import type { NodeRecord, StateView } from "../../state/model.js";
 import { allowedRemovals } from "../../state/nodes/ranking.js";
 import { ejectionEndMs, failsRequests } from "../../state/nodes/request-failures.js";
 import type { RequestFinding } from "../../state/nodes/request-failures.js";
-import { clusterConfig, clusterNodes, heldStateOf } from "../../state/state.js";
+import { clusterConfig, clusterNodes, heldStateOf, isActive } from "../../state/state.js";
 import { sharedErrorsConditions } from "../../state/tier/conditions.js";
 import type { SharedErrorsCondition } from "../../state/tier/model.js";
 import { errorRate } from "./error-rates.js";
@@ -23,6 +24,8 @@ const USELESS_ERROR_RATE = 0.75;
 const RELAPSE_MS = 600_000;
 /** One may be a coincidence, such as a database outage during an ejection. */
 const FUTILE_EJECTIONS_MAX = 2;
+/** How long failed requests keep a down node out while no node passes its checks. */
+const RETRY_BACKOFF = { firstMs: 5_000, factor: 2, maxMs: 60_000 };
 
 /** The node's new evidence. Null drops it, and undefined leaves it. */
 type Change = RequestFinding["failures"] | undefined;
@@ -32,6 +35,9 @@ type Past = {
   readonly futile: number;
   /** How often the down node has served a request after it was found to fail them. */
   readonly refutations: number;
+  /** How often in a row the evidence against the down node has expired, and when it last did. */
+  readonly retries: number;
+  readonly retriedAtMs: number;
   readonly atMs: number;
 };
 
@@ -41,7 +47,13 @@ type Round = {
   /** Since when some node has worked without interruption. Infinity if none works. */
   readonly worksSinceMs: number;
   readonly nowMs: number;
+  /** Without such a node, the check may be wrong or the cluster overloaded, so a down node may never pass it again. */
+  readonly hasPassingNode: boolean;
+  /** No node passes its checks, and the nodes that remain in rotation fail their requests. */
+  readonly isOutage: boolean;
   removalsLeft: number;
+  /** Like `removalsLeft`, but counts only the nodes that are out for their requests. */
+  requestRemovalsLeft: number;
 };
 
 /** Lives for one term of leadership. */
@@ -110,31 +122,62 @@ export class RequestPlanner {
     const inUse = nodes.filter(({ overlay }) => overlay === null);
     const removed = inUse.filter((node) => isDown(node) || failsRequests(node, cluster.policy)).length;
     const worksSinceMs = (node: NodeRecord): number =>
-      heldStateOf(node) === "healthy" ? -Infinity : servingSinceMs(this.#history.of(node), nowMs);
+      heldStateOf(node) === "healthy" && !failsRequests(node, cluster.policy)
+        ? -Infinity
+        : servingSinceMs(this.#history.of(node), nowMs);
+    const budget = allowedRemovals(inUse.length, cluster.policy.removalBudget);
+    const remaining = inUse.filter((node) => !failsRequests(node, cluster.policy));
+    const hasPassingNode = remaining.some((node) => ["healthy", "degraded"].includes(heldStateOf(node)));
+    const isFailing = (node: NodeRecord): boolean =>
+      latestFailures(this.#samplesSinceRetry(node), 0, nowMs) !== null;
     return {
       cluster,
+      hasPassingNode,
+      isOutage: !hasPassingNode && remaining.filter(isActive).every(isFailing),
       peers: new PeerComparison(new Map(passing.map((node) => [node, this.#currentSamples(node)])), nowMs),
       worksSinceMs: inUse.reduce((earliest, node) => Math.min(earliest, worksSinceMs(node)), Infinity),
-      removalsLeft: allowedRemovals(inUse.length, cluster.policy.removalBudget) - removed,
+      removalsLeft: budget - removed,
+      requestRemovalsLeft: budget - (inUse.length - remaining.length),
       nowMs,
     };
   }
 
-  #planDownNode(node: NodeRecord, { worksSinceMs, nowMs }: Round): Change {
+  #planDownNode(node: NodeRecord, round: Round): Change {
+    const { worksSinceMs, hasPassingNode, isOutage, nowMs } = round;
     const stored = node.requestFailures;
-    const { refutations } = this.#pastOf(node);
-    if (stored?.phase === "down") {
-      if (sumOfSamples(this.#history.of(node), stored.sinceMs).succeeded === 0) return undefined;
+    if (stored?.phase === "down") return this.#planReturn(node, stored, round);
+    // Proxies skip a down node while another passes its checks, so its earlier requests are all the evidence there is.
+    const samples = hasPassingNode ? this.#history.of(node) : this.#samplesSinceRetry(node);
+    const evidence = latestFailures(samples, this.#pastOf(node).refutations, nowMs);
+    // If all nodes fail together, the first to recover must not get the traffic of all.
+    const hasSubstitute = !isOutage && worksSinceMs < (samples.at(-1)?.atMs ?? 0) - 2 * REPORT_SKEW_MS;
+    // Checks that merely time out suggest a general overload, which each removal makes worse.
+    const isNeeded = !hasPassingNode && node.symptom === undefined && round.requestRemovalsLeft <= 0;
+    if (evidence !== null && hasSubstitute && !isNeeded) {
+      round.requestRemovalsLeft -= 1;
+      if (sumOfSamples(samples).succeeded > 0) this.#remember(node, { retries: 0 });
+      return { ...evidence, phase: "down", ejections: 0 };
+    }
+    return stored === undefined || (stored.phase === "ejected" && staysEjected(stored, round))
+      ? undefined
+      : null;
+  }
+
+  /** Drops the evidence against a down node once a success refutes it, or the node is due to be tried again. */
+  #planReturn(
+    node: NodeRecord,
+    { sinceMs }: RequestFailures,
+    { hasPassingNode, isOutage, nowMs }: Round,
+  ): Change {
+    const { refutations, retries } = this.#pastOf(node);
+    if (sumOfSamples(this.#history.of(node), sinceMs).succeeded > 0) {
       this.#remember(node, { refutations: refutations + 1, atMs: nowMs });
       return null;
     }
-    const evidence = latestFailures(this.#history.of(node), refutations, nowMs);
-    // If all nodes fail together, the first to recover must not get the traffic of all.
-    if (evidence !== null && worksSinceMs < (this.#history.of(node).at(-1)?.atMs ?? 0) - 2 * REPORT_SKEW_MS)
-      return { ...evidence, phase: "down", ejections: 0 };
-    return stored === undefined || (stored.phase === "ejected" && nowMs < ejectionEndMs(stored))
-      ? undefined
-      : null;
+    const isDue = isOutage || nowMs - sinceMs >= backoffMs(RETRY_BACKOFF, retries + 1);
+    if (hasPassingNode || !isDue) return undefined;
+    this.#remember(node, { retries: retries + 1, retriedAtMs: nowMs, atMs: nowMs });
+    return null;
   }
 
   #planPassingNode(node: NodeRecord, round: Round): Change {
@@ -144,13 +187,15 @@ export class RequestPlanner {
       nowMs,
     } = round;
     const stored = node.requestFailures;
-    // Refutations concern one outage. The next one must be noticed as quickly as the first.
-    if (this.#pastOf(node).refutations > 0) this.#remember(node, { refutations: 0 });
+    // Refutations and retries concern one outage. The next one must be noticed as quickly as the first.
+    if (this.#pastOf(node).refutations + this.#pastOf(node).retries > 0)
+      this.#remember(node, { refutations: 0, retries: 0 });
     if (stored !== undefined) this.#remember(node, { ejections: stored.ejections, atMs: nowMs });
     else if (this.#pastOf(node).futile > 0) this.#remember(node, { futile: 0 });
     if (stored?.phase === "ejected") {
       const isFutile = peers.haveErrorsMoved(stored);
-      if (!isFutile && nowMs < ejectionEndMs(stored) && failsRequests(node, policy)) return undefined;
+      if (!isFutile && staysEjected(stored, round) && failsRequests(node, policy)) return undefined;
+      if (node.overlay === null && failsRequests(node, policy)) round.removalsLeft += 1;
       this.#remember(node, { futile: isFutile ? this.#pastOf(node).futile + 1 : 0 });
       return { ...stored, phase: "trial" };
     }
@@ -177,18 +222,36 @@ export class RequestPlanner {
     return this.#history.of(node).filter(({ atMs }) => atMs > fromMs);
   }
 
+  #samplesSinceRetry(node: NodeRecord): readonly RequestSample[] {
+    const { retriedAtMs } = this.#pastOf(node);
+    return this.#history.of(node).filter(({ atMs }) => atMs > retriedAtMs);
+  }
+
   /** A new leader may lack the history, which must not pass for a minute without errors. */
   #isOld({ sinceMs }: { readonly sinceMs: number }, nowMs: number): boolean {
     return nowMs - Math.max(sinceMs, this.#startedAtMs) >= REQUEST_HISTORY_MS;
   }
 
   #pastOf(node: NodeRecord): Past {
-    return this.#pasts.get(nodeKey(node)) ?? { ejections: 0, futile: 0, refutations: 0, atMs: 0 };
+    return (
+      this.#pasts.get(nodeKey(node)) ?? {
+        ejections: 0,
+        futile: 0,
+        refutations: 0,
+        retries: 0,
+        retriedAtMs: 0,
+        atMs: 0,
+      }
+    );
   }
 
   #remember(node: NodeRecord, change: Partial<Past>): void {
     this.#pasts.set(nodeKey(node), { ...this.#pastOf(node), ...change });
   }
+}
+
+function staysEjected(ejected: RequestFailures, { removalsLeft, nowMs }: Round): boolean {
+  return nowMs < ejectionEndMs(ejected) && (removalsLeft >= 0 || errorRate(ejected) >= USELESS_ERROR_RATE);
 }
 
 function obstacleOf(node: NodeRecord, evidence: RequestEvidence, round: Round): EjectionObstacle | undefined {

@@ -14,6 +14,7 @@ import { firstRotation } from "./rotation.js";
 import { allAddrs, clusterConfig, declaredNodes, quoteList, stableJson } from "../state.js";
 import type { State } from "../state.js";
 import { retireNode } from "./replaced-nodes.js";
+import { endEjection } from "./request-failures.js";
 
 export type NewNode = Pick<NodeRecord, "addr" | "attributes" | "source" | "declaredBy" | "overlay"> &
   Pick<NodeRecord, "secretValues" | "isStopped"> & {
@@ -207,6 +208,8 @@ type SetOverlayCommand = {
   readonly ifUntilMs?: number;
   /** Also clear the penalty of flap damping. */
   readonly endsDamping?: true;
+  /** Also put an ejected node on trial. */
+  readonly endsEjection?: true;
 };
 
 export function setOverlay(context: ApplyContext, command: SetOverlayCommand): CommandResult {
@@ -225,6 +228,7 @@ export function setOverlay(context: ApplyContext, command: SetOverlayCommand): C
     : existing;
   if (record !== existing) context.replaceNode(record);
   setNodeOverlay(context, record, overlay, overlay?.reason ?? "");
+  if (command.endsEjection) endEjection(context, record);
   return ACCEPTED;
 }
 

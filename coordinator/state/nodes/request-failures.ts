@@ -77,6 +77,14 @@ export function noteRequests(
   return ACCEPTED;
 }
 
+/** Starts the trial of an ejected node early. Without a trial, its earlier errors would eject it again. */
+export function endEjection(context: ApplyContext, node: NodeRecord): void {
+  const { cluster, addr, epoch, cutIndex, requestFailures } = node;
+  if (requestFailures?.phase !== "ejected") return;
+  const failures = { ...requestFailures, phase: "trial" } as const;
+  noteRequests(context, { type: "noteRequests", cluster, findings: [{ addr, epoch, cutIndex, failures }] });
+}
+
 function describeFinding(failures: RequestFailures | null): string {
   if (failures === null) return "no longer known to fail requests";
   const evidence = requestEvidenceText(failures);
