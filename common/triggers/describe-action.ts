@@ -19,8 +19,3 @@ export function describeAction(action: ActionConfig): string {
 export function describeAgentCommand({ name }: AgentCommand): string {
   return `command: ${name}`;
 }
-
-/** Whether the action only sends a message. Such an action is cheap, and safe to run with a test event. */
-export function isMessageAction({ type }: ActionConfig): boolean {
-  return type === "webhook" || type === "notify";
-}

@@ -3,7 +3,7 @@ import { backoffMs } from "../../common/async/backoff.js";
 import type { ActionConfig } from "../../common/config/schema/triggers/action.js";
 import { DAY_MS } from "../../common/text/duration.js";
 import type { ActionOutcome } from "../../common/triggers/actions/action.js";
-import { isMessageAction } from "../../common/triggers/describe-action.js";
+import { isMessageAction } from "../state/triggers/run-config.js";
 import type { RunRecord } from "../state/model.js";
 import type { CatchUpPlan } from "../state/triggers/model.js";
 import { eventSubject, isRepeatable, isResolution } from "../state/triggers/subject.js";

@@ -10,7 +10,7 @@ import type { Clock } from "../../common/async/clock.js";
 import { repeatWithPause } from "../../common/async/repeat.js";
 import { messageOf } from "../../common/errors.js";
 import type { Logger } from "../../common/logging/logger.js";
-import { isMessageAction } from "../../common/triggers/describe-action.js";
+import { isMessageAction } from "../state/triggers/run-config.js";
 import type { Replica } from "../replica/replica.js";
 import { allows } from "../state/features.js";
 import type { SentAlert } from "../state/triggers/model.js";

@@ -5,11 +5,8 @@ import type { ActionConfig } from "../../../common/config/schema/triggers/action
 import type { TriggerConfig } from "../../../common/config/schema/triggers/trigger.js";
 import { ClusterduckError } from "../../../common/errors.js";
 import type { TriggerActionSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import {
-  describeAction,
-  describeAgentCommand,
-  isMessageAction,
-} from "../../../common/triggers/describe-action.js";
+import { describeAction, describeAgentCommand } from "../../../common/triggers/describe-action.js";
+import { isMessageAction } from "../../state/triggers/run-config.js";
 import { previewCommand } from "../../state/machine.js";
 import type { RunRecord, StateView } from "../../state/model.js";
 import { hostsOf } from "../../state/triggers/host-runs.js";

@@ -4,11 +4,8 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { ClusterConfig } from "../../../common/config/schema/cluster.js";
 import type { TriggerConfig } from "../../../common/config/schema/triggers/trigger.js";
 import type { RunSchema, TriggerSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import {
-  describeAction,
-  describeAgentCommand,
-  isMessageAction,
-} from "../../../common/triggers/describe-action.js";
+import { describeAction, describeAgentCommand } from "../../../common/triggers/describe-action.js";
+import { isMessageAction } from "../../state/triggers/run-config.js";
 import type { RunRecord, StateView } from "../../state/model.js";
 import { currentRuns } from "../../state/triggers/host-runs.js";
 import { reportedRun, runHostName } from "../../state/triggers/run-records.js";

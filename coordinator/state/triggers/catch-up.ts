@@ -1,11 +1,10 @@
 /** Catch-up runs: new runs for the present state, after a run that may have left its target with an older one. */
-import { isMessageAction } from "../../../common/triggers/describe-action.js";
 import type { ApplyContext } from "../context.js";
 import type { RunRecord } from "../model.js";
 import { stableJson } from "../state.js";
 import type { CatchUpPlan, TriggerEventData } from "./model.js";
 import { earliestStartMs, newEvent, newRun, runIds } from "./new-run.js";
-import { actionsOf, triggerOf } from "./run-config.js";
+import { actionsOf, triggerOf, isMessageAction } from "./run-config.js";
 import { slotOf } from "./run-records.js";
 import { alertSubject, eventSubject, isRepeatable } from "./subject.js";
 

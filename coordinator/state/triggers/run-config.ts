@@ -22,3 +22,8 @@ export function actionsOf(
   const actions = trigger?.actions ?? [];
   return action === undefined ? actions : actions.slice(action, action + 1);
 }
+
+/** Whether the action only sends a message. Such an action is cheap, and safe to run with a test event. */
+export function isMessageAction({ type }: ActionConfig): boolean {
+  return type === "webhook" || type === "notify";
+}
