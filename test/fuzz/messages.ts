@@ -47,9 +47,10 @@ export function anyMessage(
 
 function fieldValue(field: DescField, chance: Chance, vocabulary: Vocabulary, depth: number): unknown {
   const known = vocabulary[field.localName];
-  // The same field name can be a number in one message and a string in another.
-  const isNumber = field.fieldKind === "scalar" && field.scalar !== ScalarType.STRING;
-  const fits = field.fieldKind !== "enum" && !(isNumber && typeof known?.[0] === "string");
+  // The same field name can be a string in one message, and a number or a message in another.
+  const isNotText =
+    field.fieldKind === "message" || (field.fieldKind === "scalar" && field.scalar !== ScalarType.STRING);
+  const fits = field.fieldKind !== "enum" && !(isNotText && typeof known?.[0] === "string");
   if (known !== undefined && fits && !chance.oneIn(6)) return chance.pick(known);
   const items = <Item>(make: () => Item): Item[] =>
     Array.from({ length: chance.oneIn(20) ? chance.size(LIST_LENGTH_MAX) : chance.below(4) }, make);
