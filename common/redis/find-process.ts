@@ -169,7 +169,8 @@ async function mayOwnSocket(
     if (sockets.includes(target)) return true;
     if (target !== "") isHidden = false;
   }
-  return isHidden;
+  // A process that has exited during the search shows no descriptors either.
+  return isHidden && readMainThread(pid)?.isExiting === false;
 }
 
 /**
