@@ -20,6 +20,7 @@ export function planRemovals(wanted: readonly OwnedServer[], before: readonly Ow
   const unmatched = new Map(before.map((server) => [serverKey(server), server]));
   const commands: string[] = [];
   const toDisconnect: OwnedServer[] = [];
+  const stillServed = new Set<string>();
   const disable = (server: OwnedServer): void => {
     commands.push(...disableCommands(server));
     if (server.hasPinnedClients === true) toDisconnect.push(server);
@@ -31,9 +32,12 @@ export function planRemovals(wanted: readonly OwnedServer[], before: readonly Ow
     if (previous === undefined || previous.isDisabled) continue;
     if (server.isDisabled) disable(server);
     else if (server.weight === 0 && previous.weight !== 0) commands.push(`set server ${key} weight 0`);
+    else if (server.weight !== 0) stillServed.add(server.backend);
   }
   const removed = [...unmatched.values()];
-  for (const server of removed) if (!server.isDisabled && server.hasPinnedClients === true) disable(server);
+  for (const server of removed)
+    if (!server.isDisabled && (server.hasPinnedClients === true || stillServed.has(server.backend)))
+      disable(server);
   return { commands, removed, toDisconnect };
 }
 
