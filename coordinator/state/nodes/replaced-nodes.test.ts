@@ -69,3 +69,14 @@ for (const [source, list] of Object.entries(SOURCES)) {
     assert.equal(shown(list(serving(22), "x")), " of x");
   });
 }
+
+test("a removed container goes immediately", () => {
+  const declare = (addr) => ({
+    type: "declareNodes",
+    agentId: "a1",
+    nodes: [{ cluster: "web", addr, attributes: { container: "web" } }],
+  });
+  const script = new ScriptedState(config("")).apply(declare("a:1")).decide(keys("a"), "healthy");
+
+  assert.equal(shown(script.apply(declare("x:1"))), " of x");
+});

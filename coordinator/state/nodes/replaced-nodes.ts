@@ -13,14 +13,9 @@ const START_MS = 60_000;
 /** Removes a node that its source has stopped listing. `removeReplacedNodes` decides on one that has traffic. */
 export function retireNode(context: ApplyContext, node: NodeRecord): void {
   const cluster = clusterConfig(context.state, node.cluster);
-  // Writes to a removed primary would be lost, and its replicas belong to the same dataset.
-  if (
-    cluster === undefined ||
-    !isActive(node) ||
-    node.role !== null ||
-    !allows(context.state, "rankedRotation")
-  )
-    context.removeNode(node);
+  // Writes to a removed primary would be lost, and another program may get a removed container's address.
+  const mayStay = isActive(node) && node.role === null && !("container" in node.attributes);
+  if (cluster === undefined || !mayStay || !allows(context.state, "rankedRotation")) context.removeNode(node);
   else context.replaceNode({ ...node, leavesAtMs: node.leavesAtMs ?? context.atMs + waitMs(cluster) });
 }
 
@@ -30,7 +25,8 @@ export function removeReplacedNodes(context: ApplyContext, name: string): void {
   const cluster = clusterConfig(state, name);
   const retired = clusterNodes(state, name).filter(({ leavesAtMs }) => leavesAtMs !== undefined);
   if (cluster === undefined || retired.length === 0) return;
-  const areNeeded = awaitsNewNodes(state, cluster, atMs);
+  // Without checks, proxies use a new node immediately.
+  const areNeeded = cluster.checks.length > 0 && awaitsNewNodes(state, cluster, atMs);
   for (const node of retired) if (!areNeeded || (node.leavesAtMs ?? 0) <= atMs) context.removeNode(node);
 }
 
