@@ -97,8 +97,15 @@ for (const level of FIXTURE_LEVELS) {
     assert.equal(await restore.ended, 0, restore.text());
 
     // A restore deliberately drops join tokens.
-    const { "tokens list": _tokens, ...answers } = raft.answers;
+    const query = "triggers runs --limit 1000";
+    const { "tokens list": _tokens, [query]: recorded, ...answers } = raft.answers;
     await assertOpens(t, host, { ...raft, answers });
+
+    // From level 23 on, both triggers on `nodes` run once with the restored lists.
+    const expected = [...(level >= 23 ? [{ event: "nodes" }, { event: "nodes" }] : []), ...recorded];
+    const runs = async () => JSON.parse(await succeed(host, ...query.split(" "), "-o", "json"));
+    await until(async () => (await runs()).length >= expected.length, "the triggers have caught up");
+    assertSameAnswer(query, await runs(), expected);
   });
 
   if (etcd === undefined) continue;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 
 import { POLICY, aCluster, aNode, aRecord, aState } from "../../../test/support/decision-fixtures.js";
+import { fc, runs } from "../../../test/support/properties.js";
 import { ScriptedState } from "../../../test/support/scripted-state.js";
 import { activeAddrs, nodeCounts } from "../state.js";
 import { rotationChanges } from "./rotation.js";
@@ -47,7 +47,7 @@ function forAnyCluster(title, check) {
       const used = all.filter(({ rotation }) => rotation.place === "in");
       check({ all, used, unused: all.filter((node) => !used.includes(node)), state });
     });
-    fc.assert(property, { numRuns: Number(process.env.RUNS ?? 1_000) });
+    fc.assert(property, runs(2_000));
   });
 }
 
@@ -158,7 +158,7 @@ test("a wrong check, isolated observers or a general overload leave as many node
       assert.ok(now >= before, `${now} nodes instead of ${before}`);
     },
   );
-  fc.assert(property, { numRuns: Number(process.env.RUNS ?? 40) });
+  fc.assert(property, runs(100));
 });
 
 test("a healthy node with weight 0 is no reason to leave a flapping one out", () => {
