@@ -101,8 +101,8 @@ for (const level of FIXTURE_LEVELS) {
     const { "tokens list": _tokens, [query]: recorded, ...answers } = raft.answers;
     await assertOpens(t, host, { ...raft, answers });
 
-    // From level 23 on, both triggers on `nodes` run once with the restored lists.
-    const expected = [...(level >= 23 ? [{ event: "nodes" }, { event: "nodes" }] : []), ...recorded];
+    // Both triggers on `nodes` run once with the restored lists.
+    const expected = [{ event: "nodes" }, { event: "nodes" }, ...recorded];
     const runs = async () => JSON.parse(await succeed(host, ...query.split(" "), "-o", "json"));
     await until(async () => (await runs()).length >= expected.length, "the triggers have caught up");
     assertSameAnswer(query, await runs(), expected);

@@ -21,7 +21,7 @@ function anExecutor(monotonicMs: () => number, observer: object, journal: object
     observer: { noteAttempt: ignore, noteAttached: ignore, ...observer },
     journal: { step: ignore, end: ignore, flush: ignore, ...journal },
     leases: { transfer: ignore, announcePromotion: ignore, endTransfer: ignore },
-    replica: { state: { term: 1, featureLevel: { level: FEATURE_LEVEL } } },
+    replica: { state: { term: 1, failovers: new Map(), featureLevel: { level: FEATURE_LEVEL } } },
     losses: { report: ignore },
     logger: silentLogger,
     checkNow: ignore,
