@@ -159,8 +159,10 @@ async function assertShows(host: Host, shown: Shown): Promise<void> {
   const servers = (): readonly string[] =>
     existsSync(rendered) ? serverLines(readFileSync(rendered, "utf8")) : [];
 
+  // The default slow start ends as soon as the feature level has risen to 23.
+  const expected = shown.servers.map((line) => line.replace(" slowstart 30000ms", ""));
   await until(
-    () => isDeepStrictEqual(servers(), shown.servers),
+    () => isDeepStrictEqual(servers(), expected),
     () => `HAProxy has the same servers, not ${servers().join("\n")}`,
   );
   for (const [query, answer] of Object.entries(shown.answers))
