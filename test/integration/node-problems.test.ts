@@ -214,11 +214,12 @@ longTest("the hints for an empty cluster and a weight of 0 lead to a clean statu
   const [web, api] = [await startWebServer(), await startWebServer()];
   atEnd(t, () => Promise.all([web.stop(), api.stop()]));
   const checks = "health_checks: [{type: http, every: 100ms, timeout: 5s}]";
+  const port = await freePort();
   const yaml = (weight: number): string => `
 clusters:
   web: {type: http, nodes: [{addr: "${web.addr}", weight: ${weight}}], ${checks}}
   api: {type: http, ${checks}}
-balancers: {edge: {type: haproxy, mode: file, path: FOLDER/haproxy.cfg, reload: none, clusters: [web, api]}}`;
+balancers: {edge: {type: haproxy, mode: file, path: FOLDER/haproxy.cfg, reload: none, clusters: [web, api], frontends: {web: {bind: "127.0.0.1:${port}"}}}}`;
   const tier = await startProblemTier(t, yaml(0));
 
   await followHint(tier, /^cluster api: The cluster has no nodes/, { fill: { ADDRESS: api.addr } });
@@ -228,6 +229,7 @@ balancers: {edge: {type: haproxy, mode: file, path: FOLDER/haproxy.cfg, reload: 
       return tier.apply(yaml(1));
     },
   });
+  await succeed(tier, "wait", "balancers", "--timeout", "1m");
   await problemClears(tier);
 });
 
