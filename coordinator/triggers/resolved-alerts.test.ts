@@ -60,12 +60,12 @@ for (const [name, { on, set }] of Object.entries(CAUSES)) {
       nodes: [nodeOf(A), nodeOf(B)],
       triggers: [{ ...triggerOf("pager", on), actions: [pagerOf("k")], ...more }],
     });
-  const calm = (): TriggerTier => {
+  const healthyTier = (): TriggerTier => {
     const tier = new TriggerTier(web());
     assertAllResolved(tier);
     return tier;
   };
-  const paged = (tier = calm()): TriggerTier => {
+  const paged = (tier = healthyTier()): TriggerTier => {
     set(tier, false);
     tier.work(2 * MINUTE);
     assert.equal(tier.pages.size, 1);
@@ -106,7 +106,7 @@ for (const [name, { on, set }] of Object.entries(CAUSES)) {
   });
 
   test(`the alert for ${name} that a backup lacks is resolved when its cause ends, and not before`, async () => {
-    const tier = calm();
+    const tier = healthyTier();
     const backup = captureSnapshot(tier.machine.view);
     const alerts = [...paged(tier).machine.view.sentAlerts.values()];
 
@@ -134,7 +134,7 @@ for (const [name, { on, set }] of Object.entries(CAUSES)) {
   });
 
   test(`the alert for ${name} is resolved again if a lost leader sends it late`, () => {
-    const tier = calm();
+    const tier = healthyTier();
     set(tier, false);
     tier.wait(MINUTE);
     const frozen = tier.start();
