@@ -16,7 +16,13 @@ import type { JsonObject } from "../../common/config/json.js";
 import type { Address } from "../../common/model/address.js";
 import { atEnd, temporaryFolder } from "../support/at-end.js";
 import { createAuthority } from "../support/certificates.js";
-import { runAndAbort, withoutLatency, makeCheck as checkMade, runOnce } from "../support/check-context.js";
+import {
+  abortRun,
+  runAndAbort,
+  withoutLatency,
+  makeCheck as checkMade,
+  runOnce,
+} from "../support/check-context.js";
 import { longTest } from "../support/effort.js";
 import { startFakeServer } from "../support/fake-server.js";
 import { freePort } from "../support/free-port.js";
@@ -286,9 +292,13 @@ for (const [what, start, detail] of [
 }
 
 test("an unanswered TLS handshake times out when the signal aborts", async (context) => {
-  const { address, sockets } = await serveRaw(context, () => undefined);
+  let hasHello = false;
+  const { address, sockets } = await serveRaw(context, () => (hasHello = true));
+  const controller = new AbortController();
+  const running = makeCheck(context, address, { tls: true }).run(controller.signal);
+  await until(() => hasHello, "the handshake has begun");
 
-  const observation = await runAndAbort(makeCheck(context, address, { tls: true }), 100);
+  const observation = await abortRun(controller, running);
 
   assert.deepEqual(withoutLatency(observation), {
     outcome: "failed",

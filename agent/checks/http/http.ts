@@ -44,6 +44,7 @@ export function createHttpCheck(context: CheckContext, clock: Clock = systemCloc
 const sharedExpectation = memoizeByObject<HttpOptions, HttpExpectation>(compileExpectation);
 
 type RunDetails = {
+  readonly startMs: number;
   readonly fresh: FreshProbeResult;
   readonly role: ReportedRole | null;
   readonly latencyMs: number;
@@ -198,7 +199,7 @@ class HttpCheck implements HealthCheck {
     // Earlier failed probes do not count against a run that made a new connection itself.
     const isNewConnection = connection.connectCount !== connectsBefore;
     const fresh = isNewConnection ? NO_PROBE_FAILURE : evaluateFreshProbe(this.#freshProbe);
-    const observation = this.#observe(result, connection, { fresh, role, latencyMs: elapsedMs() });
+    const observation = this.#observe(result, connection, { fresh, role, startMs, latencyMs: elapsedMs() });
     // A working new connection clears those failures.
     if (isNewConnection && this.#freshProbe.lastFailure !== null && observation.outcome !== "failed") {
       this.#freshProbe = finishFreshProbe(this.#freshProbe, observation);
@@ -253,11 +254,10 @@ class HttpCheck implements HealthCheck {
   #observe(
     result: ExchangeResult,
     connection: HttpConnection,
-    { fresh, role, latencyMs }: RunDetails,
+    { fresh, role, startMs, latencyMs }: RunDetails,
   ): Observation {
     if (result.kind === "aborted") {
-      const isInHandshake =
-        result.phase === "connecting" && this.#clock.monotonicMs() - this.#lastHandshakeMs <= latencyMs;
+      const isInHandshake = result.phase === "connecting" && this.#lastHandshakeMs >= startMs;
       const detail = isInHandshake ? TLS_TIMED_OUT : DETAIL_OF_PHASE[result.phase](result.bytesRead);
       return { outcome: "failed", reason: "timedOut", detail, latencyMs };
     }
