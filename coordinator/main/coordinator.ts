@@ -10,7 +10,8 @@ import { COMMIT, VERSION } from "../../common/version.js";
 import { LostAgentWatch } from "../decide/conditions/lost-agent-watch.js";
 import { NodeCertificateWatch } from "../decide/conditions/certificate-watch.js";
 import { ProxyFailureWatch } from "../deliver/proxy-failure-watch.js";
-import { ensureInitialised, raiseFeatureLevel } from "../replica/log-replica.js";
+import { raiseFeatureLevel } from "../replica/feature-level.js";
+import { ensureInitialised } from "../replica/log-replica.js";
 import type { Declarations } from "../fleet/declarations.js";
 import type { Replica } from "../replica/replica.js";
 import type { ReplicatedLog } from "../log/replicated-log.js";
@@ -100,7 +101,7 @@ async function start(options: CoordinatorOptions, closers: Closers): Promise<Run
     // Without a stored configuration to fall back on, the coordinator would start and serve nothing.
     if (replica.state.config.revision === 0) assertNoNewConflicts(file.config.replicated);
     await ensureInitialised(replica);
-    await raiseFeatureLevel(replica, VERSION, logger);
+    await raiseFeatureLevel({ ...opened, version: VERSION, logger });
     if (options.isLastGoodCopy !== true) await configSync.applyAtStart(file, options.isAgreed);
   }
   const identity = new OwnIdentity({

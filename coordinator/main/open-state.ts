@@ -1,3 +1,7 @@
+import { dirname, join } from "node:path";
+
+import type { FileConfig } from "../../common/config/model.js";
+import { parseConfigAsync } from "../../common/config/parse-async.js";
 import { assertCanListen } from "../../common/grpc/server.js";
 import type { Clock } from "../../common/async/clock.js";
 import { raceDeadline } from "../../common/async/deadline.js";
@@ -42,6 +46,8 @@ export type OpenedState = {
   readonly gaps: Pick<GapRecorder, "unconfirmedSinceMs">;
   /** The clock for decisions. See `leaderClock`. */
   readonly clock: Clock;
+  /** Parses a stored or submitted configuration with this coordinator's environment. */
+  readonly parseConfig: (yaml: string) => Promise<FileConfig>;
 };
 
 /** How long a standalone coordinator's start waits for the commit of the time during which it was stopped. */
@@ -115,6 +121,8 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
     memberReadiness,
     gaps,
     clock: decisionClock,
+    parseConfig: (yaml) =>
+      parseConfigAsync(yaml, join(dirname(options.source?.path ?? ""), "configuration"), options.env),
   };
 }
 

@@ -1,9 +1,6 @@
-import { dirname, join } from "node:path";
-
 import type { FileTrouble } from "../../common/config/files/file-trouble.js";
 import { KnownSecrets } from "../api/access/known-secrets.js";
 import { CONFIG_LIMITS } from "../../common/config/defaults.js";
-import { parseConfigAsync } from "../../common/config/parse-async.js";
 import { createGrpcServer } from "../../common/grpc/server.js";
 import type { CertificateSummary } from "../../common/grpc/sockets/tls-listener.js";
 import type { BoundService } from "../../common/grpc/service.js";
@@ -282,8 +279,7 @@ function controlContext(
     },
     renderedHistory: delivery.history,
     // Relative paths are resolved against the folder of this coordinator's own file.
-    parseConfig: (yaml) =>
-      parseConfigAsync(yaml, join(dirname(options.source?.path ?? ""), "configuration"), options.env),
+    parseConfig: opened.parseConfig,
     extensions: options.file.config.agent.extensions,
     tls,
     fileTroubles,

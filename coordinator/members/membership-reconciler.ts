@@ -6,7 +6,8 @@ import { messageOf } from "../../common/errors.js";
 import { RepeatFilter } from "../../common/logging/failure-log-throttle.js";
 import type { Logger } from "../../common/logging/logger.js";
 import { RAFT_DEFAULTS } from "../log/raft/config.js";
-import { raiseFeatureLevel } from "../replica/log-replica.js";
+import { raiseFeatureLevel } from "../replica/feature-level.js";
+import type { RaiseOptions } from "../replica/feature-level.js";
 import type { Replica } from "../replica/replica.js";
 import type { MemberStatus, ReplicatedLog } from "../log/replicated-log.js";
 import { assertAccepted } from "../state/context.js";
@@ -17,7 +18,7 @@ import type { MemberHealth } from "./health/tier-health.js";
 import { ensureTierSecret } from "./credentials/tier-secret.js";
 import type { TierWatch } from "./health/tier-watch.js";
 
-type MembershipReconcilerOptions = {
+type MembershipReconcilerOptions = Pick<RaiseOptions, "parseConfig"> & {
   readonly self: () => RunningMember;
   /** The installation's ID. The first leader of a new tier commits it to the state. */
   readonly clusterId: string;
@@ -135,7 +136,7 @@ export class MembershipReconciler {
     const { members, commitIndex } = log.status();
     // A member that is not recorded yet may run any version.
     if (members.every(({ id }) => replica.state.members.has(id)))
-      await raiseFeatureLevel(replica, self().version, logger);
+      await raiseFeatureLevel({ ...this.#options, version: self().version });
     for (const member of members) {
       if (member.role !== "learner" || !this.#isReadyToVote(member, commitIndex)) continue;
       await log.changeMembership({ kind: "promote", id: member.id });

@@ -8,7 +8,7 @@ import { nextTurn } from "../../common/async/next-turn.js";
 import { encodeCommand } from "../state/codec.js";
 import type { Command } from "../state/commands.js";
 import type { CommandResult } from "../state/model.js";
-import { allows, commonLevel } from "../state/features.js";
+import { allows } from "../state/features.js";
 import { StateMachine } from "../state/machine.js";
 import { NO_PAYLOAD } from "../log/raft/entry.js";
 import type { LogEntry, LogPosition, ReplicatedLog } from "../log/replicated-log.js";
@@ -61,23 +61,6 @@ export async function ensureInitialised(replica: Replica): Promise<string> {
     await replica.propose({ type: "initialise", clusterId: ulid() }, "leader");
   }
   return replica.state.clusterId;
-}
-
-/** Raises the feature level to the highest one that all members support. Call it on the leader. */
-export async function raiseFeatureLevel(replica: Replica, version: string, logger: Logger): Promise<void> {
-  const { members, featureLevel } = replica.state;
-  const level = commonLevel(members);
-  if (level <= featureLevel.level) return;
-  await replica.propose({ type: "raiseFeatureLevel", level, version }, "leader");
-  const [before, after] = [featureLevel.level, replica.state.featureLevel.level];
-  if (after <= before) return;
-  logger.info("tier.feature_level", {
-    message: `Feature level raised from ${before} to ${after}. Coordinators that support only an older level cannot rejoin`,
-    feature_level: after,
-    before,
-    // Logged as `level_`, because `level` is the severity. Kept for existing log consumers.
-    level: after,
-  });
 }
 
 /** A caller that waits for `index` to be applied. */

@@ -1,5 +1,7 @@
 import { nodeKey } from "../../common/model/node.js";
 import { backfillConfigOrigin } from "./config/config-history.js";
+import { markExplicitDefaults } from "./config/explicit-defaults.js";
+import type { ExplicitDefaults } from "./config/explicit-defaults.js";
 import { ACCEPTED, refused } from "./context.js";
 import type { ApplyContext } from "./context.js";
 import { SINCE, allows, levelOf, currentMembers } from "./features.js";
@@ -12,12 +14,13 @@ type RaiseFeatureLevelCommand = {
   readonly level: number;
   /** The version of the coordinator that proposes the command. */
   readonly version: string;
+  readonly explicit?: ExplicitDefaults;
 };
 
 /** Raises the feature level, never lowers it. Checks the members again, because the proposer's view may be stale. */
 export function applyFeatureLevel(
   context: ApplyContext,
-  { level, version }: RaiseFeatureLevelCommand,
+  { level, version, explicit }: RaiseFeatureLevelCommand,
 ): CommandResult {
   const { state } = context;
   if (level <= state.featureLevel.level) return ACCEPTED;
@@ -25,6 +28,14 @@ export function applyFeatureLevel(
   if (outdated.length > 0) {
     const names = quoteList(outdated.map(({ id }) => id).sort());
     return refused("CONFLICT", `Cannot raise the feature level to ${level}: upgrade ${names} first`);
+  }
+  if (explicit !== undefined) {
+    if (explicit.revision !== state.config.revision)
+      return refused(
+        "CONFLICT",
+        `Cannot raise the feature level to ${level}: the configuration has just changed`,
+      );
+    markExplicitDefaults(context, explicit);
   }
   if (!allows(state, "rotation") && level >= SINCE.rotation) initRotations(context);
   if (!allows(state, "bootstrap") && level >= SINCE.bootstrap) markJoinedNodes(context);
