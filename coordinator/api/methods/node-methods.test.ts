@@ -66,7 +66,9 @@ test("enable ends an ejection, and undrain does not", async () => {
   await methods.setNodeIntent(intent("undrain"), CALL);
   await methods.setNodeIntent(intent("enable"), CALL);
 
-  assert.deepEqual(replica.proposed, [{ type: "setOverlay", node: NODE, overlay: null, endsEjection: true }]);
+  assert.deepEqual(replica.proposed, [
+    { type: "setOverlay", node: NODE, overlay: null, endsPenalties: true },
+  ]);
 });
 
 test("undrain does not clear a different override that was set concurrently", async () => {

@@ -102,20 +102,18 @@ export function nodeMethods(context: ControlContext): NodeMethods {
         execute: async () => {
           const record = requireNode(replica.state, node);
           const overlay = overlayFor(request, record, context.clock.wallMs());
-          const endsDamping =
+          const endsPenalties =
             request.intent === "enable" &&
-            record.rotation.rule === "damping" &&
-            allows(replica.state, "rankedRotation");
-          const endsEjection = request.intent === "enable" && record.requestFailures?.phase === "ejected";
-          if (isSameOverlay(overlay, record.overlay) && !endsDamping && !endsEjection) {
+            (record.requestFailures?.phase === "ejected" ||
+              (record.rotation.rule === "damping" && allows(replica.state, "rankedRotation")));
+          if (isSameOverlay(overlay, record.overlay) && !endsPenalties) {
             return { ...respond({ index: replica.state.index, node: record }), isUnchanged: true };
           }
           const command = {
             type: "setOverlay",
             node,
             overlay,
-            ...(endsDamping && { endsDamping }),
-            ...(endsEjection && { endsEjection }),
+            ...(endsPenalties && { endsPenalties }),
           } as const;
           return respond(await proposeNodeChange(context, requester, command));
         },

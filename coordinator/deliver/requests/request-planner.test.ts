@@ -435,7 +435,7 @@ test("after an operator ends an ejection, only new errors cause another", () => 
   assert.deepEqual(web.out(), [2]);
 
   const node = { cluster: "web", addr: addrOf(2) };
-  web.script.apply({ type: "setOverlay", node, overlay: null, endsEjection: true });
+  web.script.apply({ type: "setOverlay", node, overlay: null, endsPenalties: true });
   web.play(2);
   assert.deepEqual(web.out(), []);
 

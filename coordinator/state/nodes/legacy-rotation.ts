@@ -2,6 +2,8 @@
 import { groupBy } from "../../../common/group-by.js";
 import type { Placement } from "../../../common/model/node.js";
 import { compareText } from "../../../common/text/compare-text.js";
+import { soleClaimant } from "../failover/primary.js";
+import { allows } from "../features.js";
 import type { NodeRecord, StateView } from "../model.js";
 import { heldStateOf } from "../state.js";
 import { isSuppressed } from "./damping.js";
@@ -9,22 +11,25 @@ import { allowedRemovals } from "./ranking.js";
 import type { RankingInputs } from "./ranking.js";
 
 type LegacyInputs = RankingInputs & {
-  readonly state: Pick<StateView, "nodes">;
+  readonly state: Pick<StateView, "nodes" | "config" | "failovers" | "featureLevel">;
+  readonly cluster: string;
   /** The nodes that the removal budget protects. */
   readonly counted: readonly NodeRecord[];
-  /** The primary that is exempt from flap damping. */
-  readonly undamped: string | undefined;
+  /** The committed primary. Undefined with `failover: manual` or `off`. */
+  readonly primary: NodeRecord | null | undefined;
 };
 
 /** Like `chooseRotation`, for nodes whose state is known. */
 export function legacyRotation(
   nodes: readonly NodeRecord[],
-  { state, counted, undamped, policy, isInPanic, atMs }: LegacyInputs,
+  { state, cluster, counted, primary, policy, isInPanic, atMs }: LegacyInputs,
 ): ReadonlyMap<NodeRecord, Placement> {
+  const undamped =
+    primary !== undefined && allows(state, "undampedPrimary") ? primary : soleClaimant(state, cluster);
   const budget = new RemovalBudget(state, counted, policy.removalBudget, atMs);
   const place = (node: NodeRecord): Placement => {
     if (node.state === "healthy")
-      return node.addr !== undamped && policy.isDampingEnabled && !isInPanic && isSuppressed(node, atMs)
+      return node.addr !== undamped?.addr && policy.isDampingEnabled && !isInPanic && isSuppressed(node, atMs)
         ? { place: "out", rule: "damping" }
         : { place: "in", rule: "state" };
     if (isInPanic) return { place: "in", rule: "panic" };

@@ -206,10 +206,8 @@ type SetOverlayCommand = {
   readonly overlay: Overlay | null;
   /** Reject the command unless the node's overlay expires at this time. Used to remove expired overlays. */
   readonly ifUntilMs?: number;
-  /** Also clear the penalty of flap damping. */
-  readonly endsDamping?: true;
-  /** Also put an ejected node on trial. */
-  readonly endsEjection?: true;
+  /** Also clear the penalty of flap damping, and put an ejected node on trial. */
+  readonly endsPenalties?: true;
 };
 
 export function setOverlay(context: ApplyContext, command: SetOverlayCommand): CommandResult {
@@ -223,12 +221,12 @@ export function setOverlay(context: ApplyContext, command: SetOverlayCommand): C
     const message = `Cannot set ${overlay.kind} on node "${node.addr}": the end time is in the past`;
     return refused("INVALID_ARGUMENT", message);
   }
-  const record = command.endsDamping
+  const record = command.endsPenalties
     ? { ...existing, damping: { penalty: 0, atMs: context.atMs } }
     : existing;
   if (record !== existing) context.replaceNode(record);
   setNodeOverlay(context, record, overlay, overlay?.reason ?? "");
-  if (command.endsEjection) endEjection(context, record);
+  if (command.endsPenalties) endEjection(context, record);
   return ACCEPTED;
 }
 

@@ -100,7 +100,7 @@ test("a node that flaps alone stays out until it is stable, is needed, or an ope
     type: "setOverlay",
     node: { cluster: "web", addr: "a:1" },
     overlay: null,
-    endsDamping: true,
+    endsPenalties: true,
   };
 
   assert.equal(inRotation(flapped()), "bc");

@@ -1,5 +1,6 @@
 /** The one rule for rotation: rank a cluster's nodes, and use the best. Pure. */
 import type { PolicyConfig } from "../../../common/config/schema/cluster.js";
+import { groupBy } from "../../../common/group-by.js";
 import type { Placement } from "../../../common/model/node.js";
 import { compareText } from "../../../common/text/compare-text.js";
 import type { NodeRecord } from "../model.js";
@@ -29,6 +30,7 @@ export function chooseRotation(
   // Degraded nodes cause no panic, but they too must not leave the load to a small rest.
   const fewest = Math.floor(size * (1 - Math.max(policy.panicThreshold, policy.removalBudget)));
   const ranked = nodes.map((node) => ({ node, rank: rankOf(node, inputs) })).sort(bestFirst);
+  const byRank = groupBy(ranked, ({ rank }) => rank);
   const best = ranked[0]?.rank;
   // Damping helps only against a node that is less stable than the others, not after a deploy or a shared fault.
   const steady = ranked.filter(
@@ -37,8 +39,7 @@ export function chooseRotation(
 
   let used = 0;
   let better = 0;
-  for (const rank of RANKS) {
-    const peers = ranked.filter((each) => each.rank === rank).map(({ node }) => node);
+  for (const [rank, peers] of byRank) {
     const isDoubtful = rank === "unstable" || rank === "slow" || rank === "erring";
     let wanted = 0;
     if (rank === "healthy" || (isInPanic && (isDoubtful || rank === best))) wanted = peers.length;

@@ -9,7 +9,7 @@ import type { Overlay, Placement, Rotation } from "../../../common/model/node.js
 import { acceptsTraffic } from "./accepts-traffic.js";
 import { allows } from "../features.js";
 import type { NodeRecord, StateView } from "../model.js";
-import { currentPrimary, primaryRecord, soleClaimant } from "../failover/primary.js";
+import { currentPrimary, primaryRecord } from "../failover/primary.js";
 import { mayServeReads } from "./readers.js";
 import { legacyRotation } from "./legacy-rotation.js";
 import { chooseRotation } from "./ranking.js";
@@ -50,15 +50,7 @@ export function rotationChanges(state: RotationState, name: string, atMs: number
   const ranking = { policy: cluster.policy, size: counted.length, isInPanic: state.panics.has(name), atMs };
   const chosen = allows(state, "rankedRotation")
     ? chooseRotation(open, ranking)
-    : legacyRotation(open, {
-        ...ranking,
-        state,
-        counted,
-        undamped: (primary !== undefined && allows(state, "undampedPrimary")
-          ? primary
-          : soleClaimant(state, name)
-        )?.addr,
-      });
+    : legacyRotation(open, { ...ranking, state, counted, cluster: name, primary });
   const changed: NodeRecord[] = [];
   for (const [at, node] of nodes.entries()) {
     const wanted = fixed[at] ?? chosen.get(node) ?? node.rotation;

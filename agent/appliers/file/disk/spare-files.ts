@@ -25,8 +25,8 @@ import {
 const PADDING_COMMENT = "\n#\tpadded by clusterduck, because the disk was full\n";
 /** A proxy may reject a very long line, and a last line without a line feed. */
 const PADDING_LINE = `${" ".repeat(79)}\n`;
-/** Excludes the indentation of a line that the user has appended. Older versions wrote no line feeds. */
-const PADDING = new RegExp(`${PADDING_COMMENT}(?:[ \n]*(?:\n|$))?`);
+/** Excludes the indentation of a line that the user has appended. */
+const PADDING = new RegExp(`${PADDING_COMMENT}(?:[ \n]*\n)?`);
 const SPARE_BYTES_MIN = 16_384;
 
 /** Implements `ManagedFiles` for one file whose syntax has `#` comments. */
