@@ -3,7 +3,7 @@ import { open, readFile, readdir, readlink, realpath, rename, stat, unlink } fro
 import { basename, dirname, join, resolve } from "node:path";
 
 import { ClusterduckError, messageOf, hasCode } from "../../../../common/errors.js";
-import { readOrEmpty } from "../../../../common/system/read-or-empty.js";
+import { readProcFile } from "../../../../common/system/read-or-empty.js";
 import { syncDirectory } from "../../../../common/system/sync-directory.js";
 import { copyExtendedAttributes, copyOwner } from "./file-attributes.js";
 import { decodeFile, encodeFile } from "./file-bytes.js";
@@ -39,7 +39,7 @@ export async function readOrNull(path: string): Promise<string | null> {
 /**
  * Writes the new content next to the file and syncs it. It gets the mode, owner, ACL and extended attributes of the
  * existing file. A symbolic link stays, and its target is replaced.
- * @param options.isPrivate For clusterduck's own state files, which skip the cost of copying attributes.
+ * @param options.isPrivate For clusterduck's own state files, which skip the cost of copying attributes and finding mounts.
  * @param options.attributesOf The file to take them from instead.
  * @throws ClusterduckError DISK_FAILED with the file untouched.
  */
@@ -99,7 +99,7 @@ async function stage(
     warnings,
     commit: async () => {
       try {
-        await moveOver(temporaryPath, target);
+        await (isPrivate ? rename : moveOver)(temporaryPath, target);
         await syncDirectory(directory);
       } catch (thrown) {
         await discard();
@@ -169,7 +169,7 @@ function hintFor(path: string, thrown: unknown): string {
 async function isBindMounted(path: string): Promise<boolean> {
   const file = await stat(path).catch(() => null);
   for (const pid of file === null ? [] : await pidPerMountNamespace()) {
-    for (const line of (await readOrEmpty(`/proc/${pid}/mountinfo`)).split("\n")) {
+    for (const line of readProcFile(`${pid}/mountinfo`).split("\n")) {
       const [, , , source = "", mountPoint = ""] = line.split(" ").map(unescapeOctal);
       if (basename(source) !== basename(path) && mountPoint !== path) continue;
       const mounted = await stat(`/proc/${pid}/root${mountPoint}`).catch(() => null);
