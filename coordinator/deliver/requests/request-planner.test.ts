@@ -442,3 +442,14 @@ test("after an operator ends an ejection, only new errors cause another", () => 
   web.play(8, only([2], "error"));
   assert.deepEqual(web.out(), [2]);
 });
+
+test("with a wrong check, a restarted server is not taken out for the failures of its old process", () => {
+  const web = serveWithWrongCheck();
+  web.play(1, only([2], "error"));
+  web.script.decide(keyOf(2), "down", { isConclusive: true });
+  web.script.decide(keyOf(2), "down", { symptom: "erring" });
+
+  web.play(2, only([2], "skipped"));
+
+  assert.deepEqual(web.out(), []);
+});

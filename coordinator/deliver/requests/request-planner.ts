@@ -222,9 +222,10 @@ export class RequestPlanner {
     return this.#history.of(node).filter(({ atMs }) => atMs > fromMs);
   }
 
+  /** A node that has returned to rotation may be a new process, which the old one's failures must not take out. */
   #samplesSinceRetry(node: NodeRecord): readonly RequestSample[] {
-    const { retriedAtMs } = this.#pastOf(node);
-    return this.#history.of(node).filter(({ atMs }) => atMs > retriedAtMs);
+    const fromMs = Math.max(this.#pastOf(node).retriedAtMs, isActive(node) ? node.rotation.sinceMs : 0);
+    return this.#history.of(node).filter(({ atMs }) => atMs > fromMs);
   }
 
   /** A new leader may lack the history, which must not pass for a minute without errors. */
