@@ -22,6 +22,7 @@ import { checkedTlsOf } from "./node-tls.js";
 import type { CheckedTls } from "./node-tls.js";
 import { proxyCheckOf } from "./proxy-check.js";
 import type { ProxyCheck } from "./proxy-check.js";
+import { withTakeBack } from "./take-back.js";
 
 /** The only part of the state that renderers read, so nothing else can change a generation. */
 export type BalancerView = {
@@ -65,6 +66,8 @@ export type ClusterSlice = {
   readonly skipsFailing?: true;
   /** The active check for `skipsFailing`. Absent if none is harmless. */
   readonly proxyCheck?: ProxyCheck;
+  /** Nodes get `mayReturn` when they fail. */
+  readonly takesBack?: true;
   /** Only for templates, from feature level `templateTags` on. */
   readonly tags?: readonly string[];
   /** Sorted by address. */
@@ -77,6 +80,8 @@ export type NodeSlice = {
   readonly ip?: string;
   readonly attributes: NodeAttributes;
   readonly place: Rotation["place"];
+  /** Out of rotation, but the proxy may use it while it passes `proxyCheck`. */
+  readonly mayReturn?: true;
   /** As service discovery reports them. Set if the cluster slice has `tags`. */
   readonly published?: { readonly role: NodeRole | null; readonly tags: readonly string[] };
 };
@@ -130,10 +135,10 @@ export function balancerView(state: StateView, balancer: BalancerConfig): Balanc
     const skipping = skippingOf(state, balancer, config, nodes);
     clusterSlices.push(
       ...slicesPerFrontend({ ...slice, ...(checkedTls && { checkedTls }) }, balancer, config, state).map(
-        (each) => ({
-          ...each,
-          ...(routesToPrimary(each, balancer, config) ? patienceMs > 0 && { patienceMs } : skipping),
-        }),
+        (each) =>
+          routesToPrimary(each, balancer, config)
+            ? { ...each, ...(patienceMs > 0 && { patienceMs }) }
+            : withTakeBack({ ...each, ...skipping }, config, balancer, state),
       ),
     );
   }

@@ -44,6 +44,8 @@ export type CheckRequest = {
   readonly proxyProtocol: ProxyProtocol | "none" | "traffic";
 };
 
+/** The pause before a proxy repeats a failed check to confirm the failure. */
+export const CONFIRM_MS = 250;
 /** Every proxy adds its checks to those of the observers. */
 const INTERVAL_MIN_MS = 1_000;
 const SAFE_METHODS = ["GET", "HEAD", "OPTIONS"];

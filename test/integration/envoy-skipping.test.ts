@@ -61,6 +61,28 @@ longTest(
   },
 );
 
+longTest(
+  "a node out of rotation stands in for a failing one, but only while it passes Envoy's check",
+  async (t) => {
+    const nodes = [await startNode(t, "a"), await startNode(t, "b"), await startNode(t, "c")];
+    const [a, b, c] = nodes.map(({ addr }) => nodeSlice(addr));
+    const edge = await startEdge(t, [a, b, c], checked());
+    await edge.uses("a b c");
+    await edge.update([{ ...a, place: "out", mayReturn: true }, b, c]);
+
+    for (const [failing, expected] of [
+      ["", "b c"],
+      ["b", "a c"],
+      ["a b", "c"],
+      ["b c", "a"],
+    ]) {
+      for (const [at, node] of nodes.entries())
+        node.onCheck = (response) => response.writeHead(failing.includes("abc"[at]) ? 503 : 200).end();
+      await edge.uses(expected);
+    }
+  },
+);
+
 longTest("one working node among 150 gets all traffic", async (t) => {
   const good = await startNode(t, "good");
   const port = await freePort();

@@ -13,7 +13,7 @@ import { parseStats } from "../../agent/appliers/haproxy/stats.js";
 import { atEnd } from "../support/at-end.js";
 import { longTest } from "../support/effort.js";
 import { distinctResponses, startHaproxyFixture } from "../support/haproxy-fixture.js";
-import { renderConfig } from "../support/rendered-config.js";
+import { renderDecided } from "../support/rendered-config.js";
 import { until } from "../support/until.js";
 
 const FAST = "defaults: [default-server inter 50ms]";
@@ -52,6 +52,57 @@ longTest("a skipped server stays skipped through a reload, and a disabled one ge
   assert.deepEqual(await used(), addrsOf([c]));
   await apply({ check });
   assert.deepEqual(await used(), addrsOf(servers), "a return waits for no check");
+});
+
+longTest(
+  "without an update, HAProxy takes back a server that recovers, but none that is disabled",
+  async (t) => {
+    const { servers, apply, skips, used } = await setUp(t);
+    const [a, b, c] = servers;
+    await apply({ balancer: FAST, down: [a], attributes: ["", "", "disabled: true"] });
+    await until(async () => (await used()).has(a.addr), "the recovered server gets requests");
+
+    for (const [failing, expected] of [
+      [[], [a, b]],
+      [[a], [b]],
+      [[b], [a]],
+      [[a, b], [b]],
+    ] as const) {
+      await skips(failing);
+      assert.deepEqual(await used(), addrsOf(expected));
+    }
+    assert.equal((await used()).has(c.addr), false);
+  },
+);
+
+longTest("the coordinators' decisions wait for no check of HAProxy", async (t) => {
+  const { servers, apply, used } = await setUp(t);
+  const [a, b, c] = servers;
+  const balancer = `${FAST}, options: [timeout check 10m]`;
+  await apply({ balancer, down: [c] });
+  await until(async () => (await used()).has(c.addr), "HAProxy goes by its own checks");
+  a.status = null;
+  a.checks.clear();
+  await until(() => a.checks.size > 0, "a check that never ends");
+
+  assert.equal((await apply({ balancer, down: [a, c] })).method, "runtime");
+  assert.deepEqual(await used(), addrsOf([b, c]));
+  await apply({ balancer, down: [c] });
+  assert.deepEqual(await used(), addrsOf(servers));
+
+  await apply({ balancer, down: [a], attributes: ["disabled: true"] });
+  await apply({ balancer, down: [a] });
+  assert.deepEqual(await used(), addrsOf([b, c]), "the end of an override is no recovery");
+});
+
+longTest("a new HAProxy sends nothing to a failed server before it has checked it", async (t) => {
+  const { servers, apply, used } = await setUp(t);
+  const [a, b, c] = servers;
+  a.status = null;
+
+  await apply({ check: "{ type: http, url: /health, every: 10m, timeout: 10m }", down: [a] });
+
+  assert.deepEqual(await used(), addrsOf([b, c]));
 });
 
 longTest("routes, stickiness and drain counts hold while a server is skipped", async (t) => {
@@ -178,12 +229,14 @@ async function setUp(t: TestContext) {
     frontend = "",
     check = "{ type: http, url: /health }",
     attributes = [] as string[],
+    down = [] as Server[],
     error = /^$/,
   }) => {
     const nodes = servers.map(({ addr }, at) => `{ addr: "${addr}", ${attributes[at] ?? ""} }`);
-    const { files, generation } = renderConfig(
+    const { files, generation } = renderDecided(
       `type: http, nodes: [${nodes.join()}], health_checks: [${check}]`,
       `slow_start: 0, frontends: { web: { bind: "127.0.0.1:${front.port}", ${frontend} } }, ${balancer}`,
+      [...addrsOf(down)],
     );
     const next = front(webs.map(({ addr }) => ({ addr, attributes: {}, place: "in" })));
     const outcome = await applier.apply({ ...next, files, generation }, t.signal);

@@ -67,7 +67,7 @@ longTest(
 );
 
 longTest(
-  "a server out of rotation is never added, and the last one in rotation is never skipped",
+  "a server that may not return is never added, and the last one in rotation is never skipped",
   async (t) => {
     const { apply, modes, settlesOn } = await serving(t);
     modes[0] = "unready";
@@ -78,6 +78,31 @@ longTest(
     await settlesOn("0");
   },
 );
+
+for (const algorithm of ["roundrobin", "uri"])
+  longTest(
+    `a recovered server is taken back without an update, and without the applier as a last resort: ${algorithm}`,
+    async (t) => {
+      const { applier, apply, modes, stop, responses, settlesOn } = await serving(t, { algorithm });
+      modes[0] = "unavailable";
+      const outcome = await apply([{ place: "out", mayReturn: true }]);
+      assert.deepEqual([outcome.error, outcome.warnings], ["", []]);
+      await settlesOn("1 2");
+
+      modes[0] = "healthy";
+      await settlesOn("0 1 2");
+      assert.equal((await applier.observe()).observedGeneration, outcome.wantedGeneration);
+      modes[0] = "unavailable";
+      await settlesOn("1 2");
+      assert.equal((await applier.observe()).observedGeneration, outcome.wantedGeneration);
+
+      applier.close?.();
+      modes[0] = "healthy";
+      stop(1);
+      stop(2);
+      assert.equal(await responses(), "0");
+    },
+  );
 
 longTest("a new primary does not wait for a local skip that reload_every delays", async (t) => {
   const { applier, make, bundle, modes, settlesOn, path } = await serving(t);

@@ -81,6 +81,8 @@ export type OwnedServer = {
   readonly isDisabled: boolean;
   /** Clients stay connected to this server until it is marked down. If absent, each request is balanced separately. */
   readonly hasPinnedClients?: true;
+  /** In a checked copy: out of rotation, but enabled, so that it serves once it passes the proxy's check. */
+  readonly mayReturn?: true;
   /** The server's agent check queries duck-agent, which never reports "drain". */
   readonly queriesDuckAgent?: true;
 };

@@ -9,7 +9,7 @@ import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 
 import { HAPROXY_SECTIONS } from "../../../common/config/proxies/lines/haproxy-directives.js";
-import { originalBackendOf } from "../../../common/model/checked-backend.js";
+import { isCheckedBackend, originalBackendOf } from "../../../common/model/checked-backend.js";
 import { GENERATION_VARIABLE } from "../../../common/model/generation.js";
 import { haproxyWords } from "../../../common/text/haproxy-quote.js";
 import type { ParsedProxyConfig, Endpoint, OwnedServer } from "../file/driver.js";
@@ -22,7 +22,7 @@ import { isHeaderLine, readMarker } from "../file/disk/marker-block.js";
 export function parseHaproxyConfig(text: string, owned: "all" | "markers"): ParsedProxyConfig {
   const hash = createHash("sha256");
   const servers: OwnedServer[] = [];
-  const pinned = new Set<string>();
+  const originals = new Map<string, OwnedServer>();
   let section = "";
   let isInBlock = false;
   for (const raw of text.split("\n")) {
@@ -36,10 +36,10 @@ export function parseHaproxyConfig(text: string, owned: "all" | "markers"): Pars
     const isManaged = owned === "all" || isInBlock;
     if (word === "server" && isManaged) {
       const [server, structuralPart] = parseServerLine(line, section);
-      // A checked copy follows its backend, and its clients are as pinned.
-      const original = `${originalBackendOf(section)}/${server.name}`;
-      servers.push(pinned.has(original) ? { ...server, hasPinnedClients: true } : server);
-      if (server.hasPinnedClients) pinned.add(original);
+      const key = `${originalBackendOf(section)}/${server.name}`;
+      // A checked copy follows its backend.
+      servers.push(isCheckedBackend(section) ? asCopyOf(originals.get(key), server) : server);
+      originals.set(key, server);
       hash.update(structuralPart);
     } else if (!isManaged || !(isHeaderLine(line) || isGenerationLine(line))) {
       hash.update(raw);
@@ -47,6 +47,14 @@ export function parseHaproxyConfig(text: string, owned: "all" | "markers"): Pars
     hash.update("\n");
   }
   return { servers, structure: hash.digest("hex") };
+}
+
+function asCopyOf(original: OwnedServer | undefined, server: OwnedServer): OwnedServer {
+  return {
+    ...server,
+    ...(original?.hasPinnedClients && { hasPinnedClients: true }),
+    ...(original?.isDisabled === true && !server.isDisabled && { mayReturn: true }),
+  };
 }
 
 function firstWord(line: string): string {

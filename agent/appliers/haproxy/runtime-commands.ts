@@ -1,7 +1,7 @@
 /* Plans the runtime API commands that bring HAProxy's servers to the wanted state. Pure. */
 import ipaddr from "ipaddr.js";
 
-import { isCheckedBackend } from "../../../common/model/checked-backend.js";
+import { checkedBackendOf, isCheckedBackend } from "../../../common/model/checked-backend.js";
 import type { OwnedServer } from "../file/driver.js";
 import { serverKey } from "./runtime-state.js";
 import type { RunningProxy } from "./runtime-state.js";
@@ -30,9 +30,11 @@ export function planRemovals(wanted: readonly OwnedServer[], before: readonly Ow
     const previous = unmatched.get(key);
     unmatched.delete(key);
     if (previous === undefined || previous.isDisabled) continue;
+    // First, because disabling the original server moves the traffic to the copy.
+    if (server.mayReturn && !previous.mayReturn) commands.unshift(`set server ${key} health down`);
     if (server.isDisabled) disable(server);
     else if (server.weight === 0 && previous.weight !== 0) commands.push(`set server ${key} weight 0`);
-    else if (server.weight !== 0) stillServed.add(server.backend);
+    else if (server.weight !== 0 && !server.mayReturn) stillServed.add(server.backend);
   }
   const removed = [...unmatched.values()];
   for (const server of removed)
@@ -51,7 +53,9 @@ export function disableRemoved(
   running: RunningProxy,
 ): readonly string[] {
   const successors =
-    removed.length === 0 ? [] : wanted.filter(({ isDisabled, weight }) => !isDisabled && weight !== 0);
+    removed.length === 0
+      ? []
+      : wanted.filter((each) => !each.isDisabled && !each.mayReturn && each.weight !== 0);
   const awaitingReload = new Set(successors.map(({ backend }) => backend));
   for (const server of successors)
     if (running.servers.has(serverKey(server))) awaitingReload.delete(server.backend);
@@ -106,7 +110,7 @@ export function planRuntime(wanted: readonly OwnedServer[], running: RunningProx
     // Undoing the "drain" of another program's agent check would send the server traffic until the next response.
     const mayDrainItself = actual.hasAgent && server.queriesDuckAgent !== true;
     const isReturning = actual.isDisabled || (actual.isDraining && !mayDrainItself);
-    if (isReturning) additions.push(`set server ${key} state ready`);
+    if (isReturning) additions.push(...enableCommands(server, running));
     // Clear a stale "down" from the agent check. If it still applies, the agent reports it again.
     if ((isReturning && actual.hasAgent) || running.staleAgentDown.has(key))
       additions.push(`set server ${key} agent up`);
@@ -122,6 +126,17 @@ function splitIpAndPort(address: string): { readonly ip: string; readonly port: 
 
 function normalizeIp(text: string): string | null {
   return ipaddr.isValid(text) ? ipaddr.parse(text).toString() : null;
+}
+
+/** The coordinators' decision replaces the result of HAProxy's last check, until its next one. */
+function enableCommands(server: OwnedServer, running: RunningProxy): readonly string[] {
+  const key = serverKey(server);
+  const copy = running.servers.get(serverKey({ ...server, backend: checkedBackendOf(server.backend) }));
+  return [
+    `set server ${key} state ready`,
+    ...(server.mayReturn ? [`set server ${key} health down`] : []),
+    ...(copy?.isDown && !copy.isDisabled ? [`set server ${serverKey(copy)} health up`] : []),
+  ];
 }
 
 function disableCommands(server: OwnedServer): readonly string[] {

@@ -26,7 +26,9 @@ export function createUnreachableCheck(
 ): () => Promise<readonly string[]> {
   let down = new Set<string>();
   const markedDown = throttleByCost(clock, async () => {
-    const lines = parseStats(await channel.run([`show stat -1 ${SERVERS} -1`])).filter(isMarkedDown);
+    const all = parseStats(await channel.run([`show stat -1 ${SERVERS} -1`]));
+    const disabled = new Set(all.filter(({ status }) => status === "MAINT").map(nameOf));
+    const lines = all.filter((line) => isMarkedDown(line) && !disabled.has(originalOf(nameOf(line))));
     // A reload restarts `lastchg`.
     const lasting = lines.filter(
       (line) => Number(line["lastchg"]) >= DISAGREEMENT_SEC || down.has(nameOf(line)),
@@ -69,7 +71,7 @@ export function createUnreachableCheck(
     lastFailures = failures;
     failedAtMs = unreachable;
     const servers = [...unreachable.keys(), ...(await markedDown())];
-    return [...new Set(servers.map((server) => server.replace(/^[^/]*/, originalBackendOf)))].sort();
+    return [...new Set(servers.map(originalOf))].sort();
   };
 }
 
@@ -79,6 +81,10 @@ const DISAGREEMENT_SEC = 10;
 /** Whether HAProxy's own health check keeps a server down that clusterduck has in rotation. */
 function isMarkedDown({ status = "" }: Readonly<Record<string, string>>): boolean {
   return /^DOWN(?! \(agent)/.test(status);
+}
+
+function originalOf(server: string): string {
+  return server.replace(/^[^/]*/, originalBackendOf);
 }
 
 function nameOf(line: Readonly<Record<string, string>>): string {

@@ -5,6 +5,7 @@ import type { JsonObject } from "../../../common/config/json.js";
 import type { BalancerConfig } from "../../../common/config/schema/balancers/balancer.js";
 import type { Address } from "../../../common/model/address.js";
 import { attributeOf } from "../../../common/config/problems/attribute-warnings.js";
+import { parseAlgorithm } from "../../../common/config/proxies/algorithm.js";
 import { PROXY_RULES } from "../../../common/config/proxies/proxy-rules.js";
 import { resolvedAddressOf } from "../../../common/model/address.js";
 import { booleanOf, integerOf, warnInvalid, type Warn } from "../attribute-values.js";
@@ -39,6 +40,7 @@ type NodePart = {
   /** An `LbEndpoint`. */
   readonly endpoint: JsonObject;
   readonly isBackup: boolean;
+  readonly mayReturn: boolean;
   readonly hasName: boolean;
   readonly tag: string;
   readonly socket: JsonObject | null;
@@ -81,7 +83,8 @@ export function renderEndpoints(
     sockets.size > 1
       ? { ...endpoint, metadata: { filter_metadata: { "envoy.transport_socket_match": { tag } } } }
       : endpoint;
-  const listed = context.skipping === null ? parts : usableOf(parts, balancer);
+  const listed =
+    context.skipping === null ? parts : [...usableOf(parts, balancer), ...standInsOf(parts, balancer)];
   const [regular, backups] = [false, true].map((isBackup) =>
     listed.filter((part) => part.isBackup === isBackup).map(withSocketTag),
   ) as [JsonObject[], JsonObject[]];
@@ -101,7 +104,7 @@ export function renderEndpoints(
       })),
       // By default Envoy spills over to backups as soon as some regular nodes are down, and may panic.
       ...(groups.length > 1 || context.skipping !== null
-        ? { policy: { overprovisioning_factor: OVERPROVISIONING_FACTOR } }
+        ? { policy: { overprovisioning_factor: overprovisioningOf(listed) } }
         : {}),
     },
     hasNames: listed.some(({ hasName }) => hasName),
@@ -120,6 +123,24 @@ function usableOf(parts: readonly NodePart[], { isCheckedByProxy }: BalancerConf
   if (isCheckedByProxy) return usable;
   const regular = usable.filter(({ isBackup }) => !isBackup);
   return regular.length > 0 ? regular : usable.slice(0, 1);
+}
+
+/**
+ * The failed nodes that take the share of a skipped one, once they pass Envoy's check. As equals, they would keep their
+ * traffic until that check has failed too. Envoy's hash rings ignore degraded endpoints.
+ */
+function standInsOf(parts: readonly NodePart[], { algorithm }: BalancerConfig): readonly NodePart[] {
+  if (parseAlgorithm(algorithm)?.kind === "hash") return [];
+  return parts
+    .filter(({ mayReturn }) => mayReturn)
+    .map((part) => ({ ...part, endpoint: { ...part.endpoint, health_status: "DEGRADED" } }));
+}
+
+/** With stand-ins, the nodes in rotation together make up exactly 100%. */
+function overprovisioningOf(listed: readonly NodePart[]): number {
+  const inRotation = listed.filter(({ mayReturn }) => !mayReturn).length;
+  if (inRotation === 0 || inRotation === listed.length) return OVERPROVISIONING_FACTOR;
+  return Math.ceil((100 * listed.length) / inRotation);
 }
 
 type NodeContext = UpstreamTlsContext & {
@@ -151,6 +172,7 @@ function partOf(context: NodeContext, node: NodeSlice, address: Address, warn: W
     certificates,
     endpoint: endpointOf(node, target, check, warn),
     isBackup: booleanOf(attributes["backup"] ?? false) === true,
+    mayReturn: node.mayReturn === true && skipping?.check?.request != null,
     tag: socketTagOf(socket),
     maxConnections: integerOf(attributeOf(attributes, "maxconn") ?? 0) ?? 0,
     unsupported: UNSUPPORTED_ATTRIBUTES.filter((name) => (attributeOf(attributes, name) ?? false) !== false),

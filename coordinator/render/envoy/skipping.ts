@@ -1,6 +1,6 @@
 /**
  * Lets Envoy skip the nodes that fail for it. If all fail, its panic mode uses every listed endpoint, whatever its
- * `health_status`. So a cluster that skips lists only the nodes that may get traffic.
+ * `health_status`. So a cluster that skips lists only the nodes that may get traffic, now or when they recover.
  */
 import type { JsonObject } from "../../../common/config/json.js";
 import type { Protocol } from "../../../common/config/proxies/protocol.js";
@@ -10,7 +10,7 @@ import type { Address } from "../../../common/model/address.js";
 import type { NodeAttributes } from "../../../common/model/node.js";
 import { booleanOf } from "../attribute-values.js";
 import type { ClusterSlice } from "../balancer-view.js";
-import { checkPortOf } from "../proxy-check.js";
+import { CONFIRM_MS, checkPortOf } from "../proxy-check.js";
 import type { CheckRequest, ProxyCheck } from "../proxy-check.js";
 import { toProtoDuration } from "./balance.js";
 import { PLAIN_SOCKET, unverifiedSocket } from "./tls.js";
@@ -60,8 +60,6 @@ function checkSocketOf(
 /** Selects `EnvoySkipping.socket` among a cluster's transport sockets. */
 export const CHECK_SOCKET_TAG = "check";
 
-/** The pause before a failed check is repeated to confirm the failure. */
-const CONFIRM_MS = 250;
 /** The interval for a skipped node, so that it returns promptly even if checks are rare. */
 const RECOVERY_MS = 1_000;
 

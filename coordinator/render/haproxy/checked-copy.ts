@@ -1,6 +1,6 @@
 /**
  * Lets HAProxy skip servers that fail for it. HAProxy has no panic threshold, so a wrong check would empty a backend. Its
- * checks therefore run in a copy of the backend, which gets the traffic only while some servers fail them and others pass.
+ * checks therefore run in a copy of the backend, which gets the traffic only while some servers pass them and others do not.
  */
 import {
   sectionDirectives,
@@ -16,6 +16,7 @@ import { haproxyQuote, haproxyRawWords } from "../../../common/text/haproxy-quot
 import { booleanOf } from "../attribute-values.js";
 import { frontendOf } from "../balancer-view.js";
 import type { BalancerView, ClusterSlice, NodeSlice } from "../balancer-view.js";
+import { CONFIRM_MS } from "../proxy-check.js";
 import type { CheckRequest, ProxyCheck } from "../proxy-check.js";
 
 export type CheckedCopy = {
@@ -26,12 +27,16 @@ export type CheckedCopy = {
   readonly probe: CheckRequest | "connect" | "custom";
   /** The copy gets the traffic while one of these holds. */
   readonly conditions: readonly string[];
+  /** The nodes with `mayReturn` are enabled in the copy. */
+  readonly takesBack: boolean;
 };
 
 /** In a larger cluster one server matters little, but each proxy would run thousands of checks per second. */
 const NODES_MAX = 1_000;
 /** How many servers of the original backend are in rotation. */
 const IN_ROTATION = "txn.duck_servers";
+/** When the worker started, in Unix seconds. */
+const STARTED = "proc.duck_started";
 
 /** Null if the backend gets no copy. */
 export function checkedCopyOf(
@@ -63,15 +68,27 @@ export function checkedCopyOf(
   // With the user's `check`, the original backend runs the same probe, unless ours is a request.
   const isRedundant = (balancer.isCheckedByProxy || ownCheck === "check") && typeof probe === "string";
   if (ownCheck === "no-check" || isRedundant || nodes.every(isExempt)) return null;
+  const takesBack = cluster.takesBack === true && settings.length === 0 && checksEveryServer(nodes, own);
   return {
     name,
     probe,
+    takesBack,
     lines: [
       ...(typeof probe === "string" ? [] : requestLines(probe, nodes, own)),
       ...timingLines(proxyCheck, own),
     ],
-    conditions: conditionsOf(cluster, own),
+    conditions: [
+      ...conditionsOf(cluster, own),
+      ...(takesBack ? [takeBackCondition(cluster, proxyCheck)] : []),
+    ],
   };
+}
+
+/** The lines of the `global` section that the copies need. */
+export function globalCopyLines(view: BalancerView): readonly string[] {
+  return view.clusters.some((each) => checkedCopyOf(view, each)?.takesBack)
+    ? [`set-var ${STARTED} date`]
+    : [];
 }
 
 /** The frontend rules that send a backend's traffic to its copy. @param route The condition of a route, if any. */
@@ -122,13 +139,33 @@ function conditionsOf({ name, nodes }: ClusterSlice, own: readonly Directive[]):
   ];
 }
 
+/** False if the user adds servers, or sends a check elsewhere. */
+function checksEveryServer(nodes: readonly NodeSlice[], own: readonly Directive[]): boolean {
+  const isSet = (name: string): boolean =>
+    serverDefaultOf(own, name) !== undefined || nodes.some(({ attributes }) => name in attributes);
+  return !(
+    ["port", "addr"].some(isSet) ||
+    nodes.some(isExempt) ||
+    own.some(([word]) => word?.startsWith("server"))
+  );
+}
+
+/**
+ * The counts are equal when one server has recovered and another fails, so the copy serves while any is out of rotation.
+ * A new worker takes every server for healthy, so its first checks must have ended: after their delay, connect and response.
+ */
+function takeBackCondition({ name, nodes }: ClusterSlice, { intervalMs, timeoutMs }: ProxyCheck): string {
+  const checkedAfterSec = Math.ceil((2 * intervalMs + timeoutMs) / 1_000);
+  return `{ nbsrv(${name}) lt ${nodes.length} } { nbsrv(${checkedBackendOf(name)}) gt 0 } { date,sub(${STARTED}) gt ${checkedAfterSec} }`;
+}
+
 function timingLines(
   { intervalMs, timeoutMs, fall }: ProxyCheck,
   own: readonly Directive[],
 ): readonly string[] {
   const isUnset = (parameter: string): boolean => serverDefaultOf(own, parameter) === undefined;
   const parameters = Object.entries({
-    ...(isUnset("inter") && { inter: `${intervalMs}ms`, fastinter: `${Math.ceil(intervalMs / 2)}ms` }),
+    ...(isUnset("inter") && { inter: `${intervalMs}ms`, fastinter: `${CONFIRM_MS}ms` }),
     fall,
     rise: 1,
   }).filter(([parameter]) => isUnset(parameter));

@@ -107,7 +107,7 @@ function assemble(view: BalancerView, blocks: readonly Block[]): readonly [Rende
       return toConfigFile([
         `# HAProxy configuration of clusterduck's balancer "${balancer.name}".`,
         DO_NOT_EDIT,
-        ...globalSection(balancer),
+        ...globalSection(view),
         ...defaultsSection(balancer),
         ...blocks.flatMap((block) => frontend(view, block)),
         ...routed.flatMap((each, index) => routedSections(each, index, routedNamesOf(view, each.name), view)),
@@ -158,11 +158,14 @@ function checkedBackend(view: BalancerView, block: Block, routeRules: readonly s
   const copy = checkedCopyOf(view, cluster);
   if (copy === null) return [];
   const { balancer } = view;
+  const nodes = cluster.nodes.map((node) =>
+    copy.takesBack && node.mayReturn ? { ...node, place: "in" as const } : node,
+  );
   // The original backend has reported the same notes.
-  const lines = serverLines(view, cluster, { routable: new Set(), warnings: [] }, copy.probe);
+  const lines = serverLines(view, { ...cluster, nodes }, { routable: new Set(), warnings: [] }, copy.probe);
   const backendOptions = [...optionsOfCopy(balancer.backendOptions, cluster.name), ...copy.lines];
   return [
-    `# Gets the traffic of "${cluster.name}" while some of its servers, but not all, fail HAProxy's own check.`,
+    `# Gets the traffic of "${cluster.name}" while only some of its servers pass HAProxy's own check.`,
     ...backend(
       { ...view, balancer: { ...balancer, backendOptions } },
       { ...block, cluster: { ...cluster, name: copy.name }, lines },

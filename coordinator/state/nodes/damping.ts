@@ -49,6 +49,11 @@ export function isSuppressed({ damping, rotation }: NodeRecord, nowMs: number): 
   return damping.penalty >= SUPPRESS_AT && !hasExpired && decayedPenalty(damping, nowMs) > REUSE_AT;
 }
 
+/** Whether the node's last failure was one of many. */
+export function wasFlapping({ damping }: NodeRecord): boolean {
+  return damping.penalty >= SUPPRESS_AT;
+}
+
 /** True for about 25 s after a single failure, and longer after several. */
 export function hasFailedRecently({ damping }: NodeRecord, nowMs: number): boolean {
   return damping.penalty > REUSE_AT && decayedPenalty(damping, nowMs) > REUSE_AT;

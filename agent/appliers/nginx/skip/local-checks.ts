@@ -5,7 +5,7 @@ import type { ObservationReport } from "../../../../common/model/observation.js"
 import { createHealthCheck } from "../../../checks/registry.js";
 import type { Schedule, ScheduledNode } from "../../../checks/schedule.js";
 import { createSchedule } from "../../../checks/schedule/scheduler.js";
-import { chooseSkipped, type LocalResult } from "./skip-rule.js";
+import { chooseSkipped, shouldTakeBack, type LocalResult } from "./skip-rule.js";
 import { checkedUpstreamsOf, withSkipMarks, type CheckedServer } from "./upstream-text.js";
 
 type Tracked = {
@@ -47,7 +47,9 @@ export class LocalChecks {
   get isOutdated(): boolean {
     return this.#upstreams.some((servers) => {
       const chosen = this.#choose(servers);
-      return servers.some(({ key, isMarked, isInRotation }) => isInRotation && isMarked !== chosen.has(key));
+      return servers.some(
+        (each) => (each.isInRotation || each.mayReturn) && each.isMarked !== chosen.has(each.key),
+      );
     });
   }
 
@@ -109,13 +111,20 @@ export class LocalChecks {
   }
 
   #choose(servers: readonly CheckedServer[]): ReadonlySet<string> {
-    const candidates = servers
-      .filter(({ isInRotation }) => isInRotation)
-      .map(({ key, isBackup }) => {
+    const takenBack = servers.filter(({ key, mayReturn }) => {
+      const known = this.#tracked.get(key);
+      return mayReturn && known?.server.mayReturn === true && shouldTakeBack(known, known.server.isMarked);
+    });
+    const candidates = [...servers.filter(({ isInRotation }) => isInRotation), ...takenBack].map(
+      ({ key, isBackup }) => {
         const { server, result = null, skips = 0 } = this.#tracked.get(key) ?? {};
-        return { key, isBackup, result, skips, isSkipped: server?.isMarked === true };
-      });
-    return chooseSkipped(candidates, this.#clock.monotonicMs());
+        return { key, isBackup, result, skips, isSkipped: server?.isMarked === true && server.isInRotation };
+      },
+    );
+    return new Set([
+      ...chooseSkipped(candidates, this.#clock.monotonicMs()),
+      ...takenBack.map(({ key }) => key),
+    ]);
   }
 
   #track(server: CheckedServer): Tracked {
@@ -126,7 +135,14 @@ export class LocalChecks {
     const { isMarked, isInRotation } = known.server;
     if (server.isMarked === isMarked && server.isInRotation === isInRotation) return { ...known, server };
     const recent = isMarked || nowMs - known.changedMs < STABLE_MS ? known.skips : 0;
-    return { server, result: known.result, skips: recent + Number(server.isMarked), changedMs: nowMs };
+    // The coordinators' decision is newer than the last pass.
+    const isRefuted = isInRotation && !server.isInRotation && known.result?.kind === "passing";
+    return {
+      server,
+      result: isRefuted ? null : known.result,
+      skips: recent + Number(server.isMarked),
+      changedMs: nowMs,
+    };
   }
 
   #record({ node, observation: { outcome }, consecutive, takenAtMs }: ObservationReport): void {
@@ -137,7 +153,7 @@ export class LocalChecks {
     const kind = outcome === "failed" ? failure : "passing";
     const sinceMs = before === null || consecutive === 1 ? takenAtMs : before.sinceMs;
     tracked.result = { kind, sinceMs, lastMs: takenAtMs };
-    if (kind !== before?.kind) this.#onNews();
+    if (kind !== before?.kind || (server.mayReturn && !server.isMarked && kind === "passing")) this.#onNews();
   }
 }
 

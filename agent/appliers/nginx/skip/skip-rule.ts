@@ -1,4 +1,4 @@
-/** Decides which servers of one upstream this host skips. Pure; all times are monotonic. */
+/** Decides which servers of one upstream this host skips or takes back. Pure; all times are monotonic. */
 
 /** A run of checks with the same result. `suspect` has failed fewer than `fall` times. */
 export type LocalResult = {
@@ -50,6 +50,18 @@ function differs(failing: LocalResult, passing: LocalResult, nowMs: number): boo
 }
 
 function isHeld({ result, isSkipped, skips }: SkipCandidate, nowMs: number): boolean {
-  if (!isSkipped || result === null || skips <= FREE_RETURNS) return false;
-  return nowMs - result.sinceMs < Math.min(HOLD_MAX_MS, HOLD_FIRST_MS * 2 ** (skips - FREE_RETURNS - 1));
+  return isSkipped && result !== null && nowMs - result.sinceMs < holdMs(skips);
+}
+
+/** Whether to use a server that the coordinators have taken out, and have not returned in time. */
+export function shouldTakeBack(
+  { result, skips }: Pick<SkipCandidate, "result" | "skips">,
+  isTakenBack: boolean,
+): boolean {
+  if (isTakenBack) return result?.kind !== "failing";
+  return result?.kind === "passing" && result.lastMs - result.sinceMs >= Math.max(PATIENCE_MS, holdMs(skips));
+}
+
+function holdMs(skips: number): number {
+  return skips <= FREE_RETURNS ? 0 : Math.min(HOLD_MAX_MS, HOLD_FIRST_MS * 2 ** (skips - FREE_RETURNS - 1));
 }

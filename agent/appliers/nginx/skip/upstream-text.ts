@@ -1,4 +1,4 @@
-/** Reads the checked servers of a generated nginx file, and marks those that this host skips. Pure. */
+/** Reads the checked servers of a generated nginx file, and marks those that this host skips or takes back. Pure. */
 import * as z from "zod";
 
 import type { CheckConfig } from "../../../../common/config/checks/index.js";
@@ -7,6 +7,7 @@ import {
   CHECK_COMMENT,
   CHECK_PORT_COMMENT,
   LAST_RESORT_COMMENT,
+  MAY_RETURN_COMMENT,
 } from "../../../../common/config/proxies/lines/nginx-check-comments.js";
 import { tryOr } from "../../../../common/errors.js";
 import { nodeKey, type NodeRef } from "../../../../common/model/node.js";
@@ -19,6 +20,9 @@ export type CheckedServer = {
   readonly check: CheckConfig;
   readonly isInRotation: boolean;
   readonly isBackup: boolean;
+  /** Out of rotation, but this host may take it back. */
+  readonly mayReturn: boolean;
+  /** Skipped if it is in rotation, and otherwise taken back. */
   readonly isMarked: boolean;
 };
 
@@ -58,11 +62,13 @@ export function checkedUpstreamsOf(text: string): readonly (readonly CheckedServ
 function serversOf(lines: readonly string[]): ReadonlyMap<number, CheckedServer> {
   const servers = new Map<number, CheckedServer>();
   const ports = new Map<string, string>();
+  const returning = new Set<string>();
   let shared: z.infer<typeof checkSchema> | null = null;
   for (const [at, marked] of lines.entries()) {
     const line = originalOf(marked).trim();
     if (line.startsWith(CHECK_COMMENT))
       shared = parseStateFile(checkSchema, line.slice(CHECK_COMMENT.length));
+    if (line.startsWith(MAY_RETURN_COMMENT)) returning.add(line.slice(MAY_RETURN_COMMENT.length));
     if (line.startsWith(CHECK_PORT_COMMENT)) {
       const [addr = "", port = ""] = line.slice(CHECK_PORT_COMMENT.length).split(" ");
       ports.set(addr, port);
@@ -76,6 +82,7 @@ function serversOf(lines: readonly string[]): ReadonlyMap<number, CheckedServer>
       check: checkOf(shared, addr, ports.get(addr)),
       isInRotation: !parameters.includes(" down"),
       isBackup: parameters.includes(" backup"),
+      mayReturn: parameters.includes(" down") && returning.has(addr),
       isMarked: marked.includes(CHANGED),
     });
   }
@@ -92,8 +99,8 @@ function checkOf(shared: z.infer<typeof checkSchema>, addr: string, port: string
 }
 
 /**
- * Marks the servers that `choose` returns for each upstream, and no others. A marked server remains a backup, because the
- * mark outlives an agent that stops: nginx must still find the server if it recovers and the others fail.
+ * Marks the servers that `choose` returns for each upstream, and no others. A server that is skipped or may return
+ * remains a backup, because the file outlives an agent that stops: nginx must find it if it recovers and the others fail.
  */
 export function withSkipMarks(
   text: string,
@@ -103,15 +110,19 @@ export function withSkipMarks(
     const lines = block.split("\n");
     const servers = serversOf(lines);
     const chosen = choose([...servers.values()]);
-    if (chosen.size === 0) return block;
-    const isSkipped = (at: number): boolean => chosen.has(servers.get(at)?.key ?? "");
-    const addresses = new Set(lines.map((_, at) => (isSkipped(at) ? servers.get(at)?.node.addr : null)));
+    if (chosen.size === 0 && !block.includes(MAY_RETURN_COMMENT)) return block;
+    const isChosen = (at: number): boolean => chosen.has(servers.get(at)?.key ?? "");
+    const addresses = new Set(lines.map((_, at) => (isChosen(at) ? servers.get(at)?.node.addr : null)));
     const hasBackup = lines.some((line) => /^[ \t]*server\s[^;]*\sbackup\b(?! down)/.test(line));
     const added: string[] = [];
     const [opening, ...rest] = lines.map((line, at) => {
       const [, indentation, addr, parameters = ""] = SERVER.exec(line) ?? [];
       const server = `${indentation}server ${addr}`;
-      if (isSkipped(at)) {
+      if (servers.get(at)?.mayReturn) {
+        const enabled = server + parameters.replace(" down", "");
+        if (isChosen(at)) return `${enabled};${CHANGED}${line.trimStart()}`;
+        if (!hasBackup || block.includes(LAST_RESORT_COMMENT)) added.push(`${enabled} backup;${ADDED}`);
+      } else if (isChosen(at)) {
         if (!hasBackup) added.push(`${server}${parameters} backup;${ADDED}`);
         return `${server}${parameters} down;${CHANGED}${line.trimStart()}`;
       }
@@ -126,7 +137,7 @@ export function withSkipMarks(
 }
 
 export function withoutSkipMarks(text: string): string {
-  if (!text.includes(CHANGED)) return text;
+  if (!text.includes(CHANGED) && !text.includes(ADDED)) return text;
   return text
     .split("\n")
     .filter((line) => !line.endsWith(ADDED))
