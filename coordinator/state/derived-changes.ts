@@ -7,6 +7,7 @@ import { soleClaimant } from "./failover/primary.js";
 import { allows } from "./features.js";
 import { setNodeOverlay } from "./nodes/nodes.js";
 import { rotationChanges, protectedNodes } from "./nodes/rotation.js";
+import { failsRequests } from "./nodes/request-failures.js";
 import { activeAddrs, clusterConfig, clusterNodes, heldStateOf, sparesMissing } from "./state.js";
 import { createRuns } from "./triggers/create-runs.js";
 import type { Firing } from "./triggers/create-runs.js";
@@ -58,14 +59,16 @@ function activateSparePrimary(context: ApplyContext, cluster: string): void {
 function activateSpares(context: ApplyContext, cluster: string): void {
   const config = clusterConfig(context.state, cluster);
   const minActive = config?.minActiveNodes ?? 0;
-  if (minActive === 0) return;
+  if (config === undefined || minActive === 0) return;
   const nodes = clusterNodes(context.state, cluster);
-  const healthy = nodes.filter((node) => node.overlay === null && heldStateOf(node) === "healthy").length;
+  const healthy = nodes.filter(
+    (node) => node.overlay === null && heldStateOf(node) === "healthy" && !failsRequests(node, config.policy),
+  ).length;
   const unchecked = nodes.filter(
     (node) => node.overlay === null && node.cutIndex === 0 && node.state === "unknown",
   );
   const deficit = minActive - healthy - unchecked.length;
-  const order = allows(context.state, "pools") ? (config?.nodes ?? []).map(({ addr }) => addr) : [];
+  const order = allows(context.state, "pools") ? config.nodes.map(({ addr }) => addr) : [];
   // Spares that are not in the configuration come last.
   const rank = (addr: string): number => (order.includes(addr) ? order.indexOf(addr) : order.length);
   const spares = nodes

@@ -453,3 +453,23 @@ test("with a wrong check, a restarted server is not taken out for the failures o
 
   assert.deepEqual(web.out(), []);
 });
+
+test("a spare replaces an ejected node, but not one that is only reported", () => {
+  for (const [ejects, out] of [
+    [true, [2]],
+    [false, [4]],
+  ]) {
+    const web = serve({ size: 4 });
+    const cluster = {
+      type: "http",
+      min_active_nodes: 3,
+      policy: { eject_outliers: ejects },
+      nodes: [1, 2, 3, 4].map(addrOf),
+    };
+    web.script.configure(JSON.stringify({ web: cluster })).override(keyOf(4), "spare");
+
+    web.play(12, only([2], "error"));
+
+    assert.deepEqual(web.out(), out);
+  }
+});
