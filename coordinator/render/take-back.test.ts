@@ -55,7 +55,7 @@ for (const [reason, setup] of Object.entries({
 test("HAProxy takes no node back by a check that the user has changed", () => {
   const cluster = 'type: http, nodes: ["a:80", "b:80"], health_checks: [{ type: http }]';
   const isEnabled = (line) =>
-    /server a:80 a:80 (?!disabled)/.test(
+    /server a:80 .*may return/.test(
       renderDecided(cluster, `${FRONTEND}, options: [${line}]`, ["a:80"]).files[0].text,
     );
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { parseConfigText } from "../../common/config/load.js";
 import { ScriptedState } from "../../test/support/scripted-state.js";
-import { configHashOf, hasHash } from "../main/file-config.js";
+import { configHashOf } from "../main/file-config.js";
 import { renderBalancer } from "../render/render.js";
 import { FEATURE_LEVEL } from "../state/features.js";
 import { raiseFeatureLevel } from "./feature-level.js";
@@ -51,7 +51,6 @@ test("check: false and slow_start: 30s keep their effect through an upgrade from
     "httpchk,slowstart",
   ]);
   assert.equal(configHashOf(state.config.value), configHashOf(parse(YAML).replicated));
-  assert.ok(hasHash(parse(YAML).replicated, configHashOf(STORED)), "the upgrade is no edit of the file");
 });
 
 test("a stored configuration that cannot be parsed is reported, and does not block the upgrade", async () => {

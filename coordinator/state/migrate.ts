@@ -32,13 +32,6 @@ const ADDED_CONFIG_FIELDS: readonly AddedFields[] = [
   },
 ];
 
-/** Optional fields that older programs omit for the same file. See config/explicit-defaults.ts. */
-const EXPLICIT_DEFAULTS: AddedFields = {
-  level: 23,
-  path: ["balancers", "*"],
-  defaults: { isProxyCheckOff: true, isSlowStartSet: true } satisfies Partial<BalancerConfig>,
-};
-
 /** Maps a migrated value to the value that was stored. */
 const storedForms = new WeakMap<object, object>();
 
@@ -103,13 +96,10 @@ export function balancerAtLevel(balancer: BalancerConfig, level: number): Balanc
  */
 export function olderForms(config: ReplicatedConfig): readonly ReplicatedConfig[] {
   let form = config;
-  return [...ADDED_CONFIG_FIELDS, EXPLICIT_DEFAULTS]
-    .toSorted((a, b) => a.level - b.level)
-    .toReversed()
-    .map(({ path, defaults }) => {
-      form = updateAt(form, path, (part) => withoutDefaults(part, defaults));
-      return form;
-    });
+  return ADDED_CONFIG_FIELDS.toReversed().map(({ path, defaults }) => {
+    form = updateAt(form, path, (part) => withoutDefaults(part, defaults));
+    return form;
+  });
 }
 
 function withDefaults(part: Part, defaults: Part): Part {

@@ -105,6 +105,29 @@ longTest("a new HAProxy sends nothing to a failed server before it has checked i
   assert.deepEqual(await used(), addrsOf([b, c]));
 });
 
+longTest(
+  "after a reload by the operator, the applier lets a failed server return without an update",
+  async (t) => {
+    const { applier, masterSocket, servers, apply, stats, used } = await setUp(t);
+    const [a, b, c] = servers;
+    await apply({ balancer: FAST, down: [a] });
+
+    await queryHaproxy(masterSocket, "reload").catch(() => "");
+    await until(
+      async () => (await stats().catch(() => "")).match(/,MAINT,/g)?.length === 2,
+      "the new worker",
+    );
+    await until(
+      async () => !(await used().catch(() => addrsOf([a]))).has(a.addr),
+      "the old worker has stopped",
+    );
+    assert.deepEqual(await used(), addrsOf([b, c]));
+
+    assert.equal((await applier.observe()).error, "");
+    await until(async () => (await used()).has(a.addr), "the recovered server gets requests");
+  },
+);
+
 longTest("routes, stickiness and drain counts hold while a server is skipped", async (t) => {
   const { servers, apply, skips, port, stats } = await setUp(t);
   const [a, b] = servers;
@@ -252,5 +275,14 @@ async function setUp(t: TestContext) {
       return down.map(({ svname }) => svname).join() === [...addrsOf(failing)].sort().join();
     }, "HAProxy's checks have run");
   };
-  return { servers, apply, skips, stats, port: front.port, used: () => distinctResponses(front.port, 12) };
+  return {
+    applier,
+    masterSocket,
+    servers,
+    apply,
+    skips,
+    stats,
+    port: front.port,
+    used: () => distinctResponses(front.port, 12),
+  };
 }

@@ -104,6 +104,18 @@ for (const algorithm of ["roundrobin", "uri"])
     },
   );
 
+longTest("a server that is drained while nginx rejects the file is no last resort", async (t) => {
+  const { apply, modes, stop, settlesOn } = await serving(t);
+  modes[0] = "unready";
+  await apply([{ place: "out", mayReturn: true }]);
+
+  await apply([{ place: "draining" }], { defaultsOptions: ["nonsense;"] });
+  stop(1);
+  stop(2);
+
+  await settlesOn("502");
+});
+
 longTest("a new primary does not wait for a local skip that reload_every delays", async (t) => {
   const { applier, make, bundle, modes, settlesOn, path } = await serving(t);
   applier.close?.();

@@ -9,8 +9,9 @@ import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 
 import { HAPROXY_SECTIONS } from "../../../common/config/proxies/lines/haproxy-directives.js";
-import { isCheckedBackend, originalBackendOf } from "../../../common/model/checked-backend.js";
+import { originalBackendOf } from "../../../common/model/checked-backend.js";
 import { GENERATION_VARIABLE } from "../../../common/model/generation.js";
+import { MAY_RETURN_COMMENT } from "../../../common/model/may-return.js";
 import { haproxyWords } from "../../../common/text/haproxy-quote.js";
 import type { ParsedProxyConfig, Endpoint, OwnedServer } from "../file/driver.js";
 import { isHeaderLine, readMarker } from "../file/disk/marker-block.js";
@@ -22,7 +23,7 @@ import { isHeaderLine, readMarker } from "../file/disk/marker-block.js";
 export function parseHaproxyConfig(text: string, owned: "all" | "markers"): ParsedProxyConfig {
   const hash = createHash("sha256");
   const servers: OwnedServer[] = [];
-  const originals = new Map<string, OwnedServer>();
+  const pinned = new Set<string>();
   let section = "";
   let isInBlock = false;
   for (const raw of text.split("\n")) {
@@ -36,10 +37,10 @@ export function parseHaproxyConfig(text: string, owned: "all" | "markers"): Pars
     const isManaged = owned === "all" || isInBlock;
     if (word === "server" && isManaged) {
       const [server, structuralPart] = parseServerLine(line, section);
-      const key = `${originalBackendOf(section)}/${server.name}`;
-      // A checked copy follows its backend.
-      servers.push(isCheckedBackend(section) ? asCopyOf(originals.get(key), server) : server);
-      originals.set(key, server);
+      // A checked copy follows its backend, and its clients are as pinned.
+      const original = `${originalBackendOf(section)}/${server.name}`;
+      servers.push(pinned.has(original) ? { ...server, hasPinnedClients: true } : server);
+      if (server.hasPinnedClients) pinned.add(original);
       hash.update(structuralPart);
     } else if (!isManaged || !(isHeaderLine(line) || isGenerationLine(line))) {
       hash.update(raw);
@@ -47,14 +48,6 @@ export function parseHaproxyConfig(text: string, owned: "all" | "markers"): Pars
     hash.update("\n");
   }
   return { servers, structure: hash.digest("hex") };
-}
-
-function asCopyOf(original: OwnedServer | undefined, server: OwnedServer): OwnedServer {
-  return {
-    ...server,
-    ...(original?.hasPinnedClients && { hasPinnedClients: true }),
-    ...(original?.isDisabled === true && !server.isDisabled && { mayReturn: true }),
-  };
 }
 
 function firstWord(line: string): string {
@@ -99,6 +92,7 @@ function parseServerLine(line: string, backend: string): readonly [OwnedServer, 
     address: words[2] ?? "",
     weight,
     isDisabled,
+    ...(line.endsWith(MAY_RETURN_COMMENT) ? { isDisabled: false, mayReturn: true as const } : {}),
     ...(structuralPart.includes("on-marked-down") ? { hasPinnedClients: true as const } : {}),
     ...(structuralPart.includes("agent-send") ? { queriesDuckAgent: true as const } : {}),
   };

@@ -34,11 +34,10 @@ export function createProxyLink(target: ProxyTargetConfig): ProxyLink {
     removed: readonly OwnedServer[],
   ): Promise<PlannedState> => {
     const backends = new Set([...wanted, ...removed].map(({ backend }) => backend));
-    const { result: running, note } = await withFallback(channel, fallback, (each) =>
-      queryWorker(each, backends),
-    );
-    const stillSkipped = wanted.length === 0 ? [] : skipped.observe(running);
-    if (stillSkipped.length > 0) await send(stillSkipped);
+    const read = () => withFallback(channel, fallback, (each) => queryWorker(each, backends));
+    const first = await read();
+    const forNewWorker = wanted.length === 0 ? [] : skipped.observe(first.result, wanted);
+    const { result: running, note } = forNewWorker.length === 0 ? first : await send(forNewWorker).then(read);
     await linkIntoChroot(running.worker, wanted);
     return { running, note, ...planRuntime(wanted, running) };
   };

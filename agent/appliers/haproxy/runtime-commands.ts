@@ -129,12 +129,13 @@ function normalizeIp(text: string): string | null {
 }
 
 /** The coordinators' decision replaces the result of HAProxy's last check, until its next one. */
-function enableCommands(server: OwnedServer, running: RunningProxy): readonly string[] {
+export function enableCommands(server: OwnedServer, running: RunningProxy): readonly string[] {
   const key = serverKey(server);
   const copy = running.servers.get(serverKey({ ...server, backend: checkedBackendOf(server.backend) }));
   return [
+    // A server leaves maintenance as healthy, so it must drain until it is marked down.
+    ...(server.mayReturn ? [`set server ${key} state drain`, `set server ${key} health down`] : []),
     `set server ${key} state ready`,
-    ...(server.mayReturn ? [`set server ${key} health down`] : []),
     ...(copy?.isDown && !copy.isDisabled ? [`set server ${serverKey(copy)} health up`] : []),
   ];
 }

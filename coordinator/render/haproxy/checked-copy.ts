@@ -27,7 +27,7 @@ export type CheckedCopy = {
   readonly probe: CheckRequest | "connect" | "custom";
   /** The copy gets the traffic while one of these holds. */
   readonly conditions: readonly string[];
-  /** The nodes with `mayReturn` are enabled in the copy. */
+  /** The applier may enable the nodes with `mayReturn` in the copy. */
   readonly takesBack: boolean;
 };
 
@@ -35,8 +35,6 @@ export type CheckedCopy = {
 const NODES_MAX = 1_000;
 /** How many servers of the original backend are in rotation. */
 const IN_ROTATION = "txn.duck_servers";
-/** When the worker started, in Unix seconds. */
-const STARTED = "proc.duck_started";
 
 /** Null if the backend gets no copy. */
 export function checkedCopyOf(
@@ -77,18 +75,8 @@ export function checkedCopyOf(
       ...(typeof probe === "string" ? [] : requestLines(probe, nodes, own)),
       ...timingLines(proxyCheck, own),
     ],
-    conditions: [
-      ...conditionsOf(cluster, own),
-      ...(takesBack ? [takeBackCondition(cluster, proxyCheck)] : []),
-    ],
+    conditions: takesBack ? takeBackConditions(cluster) : conditionsOf(cluster, own),
   };
-}
-
-/** The lines of the `global` section that the copies need. */
-export function globalCopyLines(view: BalancerView): readonly string[] {
-  return view.clusters.some((each) => checkedCopyOf(view, each)?.takesBack)
-    ? [`set-var ${STARTED} date`]
-    : [];
 }
 
 /** The frontend rules that send a backend's traffic to its copy. @param route The condition of a route, if any. */
@@ -150,13 +138,10 @@ function checksEveryServer(nodes: readonly NodeSlice[], own: readonly Directive[
   );
 }
 
-/**
- * The counts are equal when one server has recovered and another fails, so the copy serves while any is out of rotation.
- * A new worker takes every server for healthy, so its first checks must have ended: after their delay, connect and response.
- */
-function takeBackCondition({ name, nodes }: ClusterSlice, { intervalMs, timeoutMs }: ProxyCheck): string {
-  const checkedAfterSec = Math.ceil((2 * intervalMs + timeoutMs) / 1_000);
-  return `{ nbsrv(${name}) lt ${nodes.length} } { nbsrv(${checkedBackendOf(name)}) gt 0 } { date,sub(${STARTED}) gt ${checkedAfterSec} }`;
+/** The counts are equal when one server has recovered and another fails, so this copy serves while any is out of rotation. */
+function takeBackConditions({ name, nodes }: ClusterSlice): readonly string[] {
+  const copy = checkedBackendOf(name);
+  return [copy, name].map((backend) => `{ nbsrv(${backend}) lt ${nodes.length} } { nbsrv(${copy}) gt 0 }`);
 }
 
 function timingLines(

@@ -6,6 +6,7 @@ import { protocolOf } from "../../../common/config/proxies/protocol.js";
 import type { Protocol } from "../../../common/config/proxies/protocol.js";
 import { routedFrontendsOf } from "../../../common/config/proxies/route-table.js";
 import { generationOf, withMarker } from "../../../common/model/generation.js";
+import { MAY_RETURN_COMMENT } from "../../../common/model/may-return.js";
 import { frontendOf, userLinesOf, type BalancerView, type ClusterSlice } from "../balancer-view.js";
 import { renderNodes } from "../render-nodes.js";
 import type { RenderNotes } from "../render-nodes.js";
@@ -61,7 +62,7 @@ function serverLines(
   view: BalancerView,
   cluster: ClusterSlice,
   notes: RenderNotes,
-  probe?: CheckedCopy["probe"],
+  { probe, takesBack }: Partial<CheckedCopy> = {},
 ): readonly string[] {
   const { balancer, hasLegacySettings = false, hasLegacyAttributes } = view;
   const { name, checkedTls, patienceMs } = cluster;
@@ -75,6 +76,7 @@ function serverLines(
     patienceMs,
     inherited,
     probe,
+    takesBack,
   };
   const context = { cluster: name, balancer, ...variant };
   return renderNodes(
@@ -82,7 +84,9 @@ function serverLines(
     {
       balancer,
       variant: JSON.stringify(variant),
-      make: (node, address, warn) => haproxyServerLine(node, address, context, warn),
+      make: (node, address, warn) =>
+        haproxyServerLine(node, address, context, warn) +
+        (takesBack && node.mayReturn ? MAY_RETURN_COMMENT : ""),
     },
     notes,
   );
@@ -107,7 +111,7 @@ function assemble(view: BalancerView, blocks: readonly Block[]): readonly [Rende
       return toConfigFile([
         `# HAProxy configuration of clusterduck's balancer "${balancer.name}".`,
         DO_NOT_EDIT,
-        ...globalSection(view),
+        ...globalSection(balancer),
         ...defaultsSection(balancer),
         ...blocks.flatMap((block) => frontend(view, block)),
         ...routed.flatMap((each, index) => routedSections(each, index, routedNamesOf(view, each.name), view)),
@@ -158,11 +162,8 @@ function checkedBackend(view: BalancerView, block: Block, routeRules: readonly s
   const copy = checkedCopyOf(view, cluster);
   if (copy === null) return [];
   const { balancer } = view;
-  const nodes = cluster.nodes.map((node) =>
-    copy.takesBack && node.mayReturn ? { ...node, place: "in" as const } : node,
-  );
   // The original backend has reported the same notes.
-  const lines = serverLines(view, { ...cluster, nodes }, { routable: new Set(), warnings: [] }, copy.probe);
+  const lines = serverLines(view, cluster, { routable: new Set(), warnings: [] }, copy);
   const backendOptions = [...optionsOfCopy(balancer.backendOptions, cluster.name), ...copy.lines];
   return [
     `# Gets the traffic of "${cluster.name}" while only some of its servers pass HAProxy's own check.`,

@@ -6,7 +6,7 @@ import { isTlsBind } from "../../../common/config/proxies/route-table.js";
 import { haproxyQuote } from "../../../common/text/haproxy-quote.js";
 import { GENERATION_VARIABLE } from "../../../common/model/generation.js";
 import type { ClusterSlice, BalancerView } from "../balancer-view.js";
-import { copyRules, globalCopyLines } from "./checked-copy.js";
+import { copyRules } from "./checked-copy.js";
 import { inheritedOf, unlessInherited } from "./inheritance.js";
 
 /** The sections of an HAProxy file that do not depend on nodes, as lines without newlines. */
@@ -17,9 +17,8 @@ import { inheritedOf, unlessInherited } from "./inheritance.js";
  */
 const HARD_STOP_AFTER = "30m";
 
-export function globalSection(view: BalancerView): readonly string[] {
-  const { balancer } = view;
-  const lines = ["global", MARKER_PLACEHOLDER, ...indented(globalCopyLines(view))];
+export function globalSection(balancer: BalancerConfig): readonly string[] {
+  const lines = ["global", MARKER_PLACEHOLDER];
   const hasGlobalLine = (pattern: RegExp): boolean =>
     balancer.globalOptions.some((line) => pattern.test(line));
   if (!hasGlobalLine(/^\s*hard-stop-after\s/)) lines.push(`  hard-stop-after ${HARD_STOP_AFTER}`);

@@ -4,7 +4,6 @@ import {
   CHECK_COMMENT,
   CHECK_PORT_COMMENT,
   LAST_RESORT_COMMENT,
-  MAY_RETURN_COMMENT,
 } from "../../../common/config/proxies/lines/nginx-check-comments.js";
 import type { Protocol } from "../../../common/config/proxies/protocol.js";
 import type { BalancerConfig } from "../../../common/config/schema/balancers/balancer.js";
@@ -70,18 +69,13 @@ export function checkComments(
   };
   const comment = CHECK_COMMENT + JSON.stringify(check);
   if (comment.length > LINE_BYTES_MAX) return [];
-  const perServer = nodes.flatMap((node) => {
+  const ports = nodes.flatMap((node) => {
     const port = isChecked(node) ? request && checkPortOf(request, node.attributes) : "none";
+    if (port === (request?.port ?? null)) return [];
     const addressOf = (): string => formatAddress(resolvedAddressOf(node, parseAddress(node.addr)));
-    return tryOr(
-      () => [
-        ...(port === (request?.port ?? null) ? [] : [`${CHECK_PORT_COMMENT}${addressOf()} ${port}`]),
-        ...(node.mayReturn ? [MAY_RETURN_COMMENT + addressOf()] : []),
-      ],
-      [],
-    );
+    return tryOr(() => [`${CHECK_PORT_COMMENT}${addressOf()} ${port}`], []);
   });
-  return [comment, ...perServer];
+  return [comment, ...ports];
 }
 
 function isChecked({ attributes }: NodeSlice): boolean {

@@ -5,6 +5,7 @@ import type { BalancerConfig } from "../../../common/config/schema/balancers/bal
 import { protocolOf } from "../../../common/config/proxies/protocol.js";
 import type { Protocol } from "../../../common/config/proxies/protocol.js";
 import { resolvedAddressOf } from "../../../common/model/address.js";
+import { MAY_RETURN_COMMENT } from "../../../common/model/may-return.js";
 import { booleanOf, integerOf } from "../attribute-values.js";
 import { userLinesOf, type BalancerView, type ClusterSlice, type NodeSlice } from "../balancer-view.js";
 import { renderNodes } from "../render-nodes.js";
@@ -57,7 +58,9 @@ export function upstreamOf(view: BalancerView, cluster: ClusterSlice, notes: Ren
         const target = resolvedAddressOf(node, address);
         if (target.kind === "unix" || !target.host.includes("%")) {
           const line = nginxServerLine(withWeightDivided(node, divisor), target, backups, warn);
-          return hasLegacySettings ? line : withShortComment(line);
+          return hasLegacySettings
+            ? line
+            : withShortComment(line) + (node.mayReturn ? MAY_RETURN_COMMENT : "");
         }
         warn("nginx does not support IPv6 zones, so the node is omitted; use an address without %");
         return null;

@@ -7,9 +7,9 @@ import {
   CHECK_COMMENT,
   CHECK_PORT_COMMENT,
   LAST_RESORT_COMMENT,
-  MAY_RETURN_COMMENT,
 } from "../../../../common/config/proxies/lines/nginx-check-comments.js";
 import { tryOr } from "../../../../common/errors.js";
+import { MAY_RETURN_COMMENT } from "../../../../common/model/may-return.js";
 import { nodeKey, type NodeRef } from "../../../../common/model/node.js";
 import { parseStateFile } from "../../file/applier-state.js";
 import { replaceServerLines } from "../../replace-server-lines.js";
@@ -62,13 +62,11 @@ export function checkedUpstreamsOf(text: string): readonly (readonly CheckedServ
 function serversOf(lines: readonly string[]): ReadonlyMap<number, CheckedServer> {
   const servers = new Map<number, CheckedServer>();
   const ports = new Map<string, string>();
-  const returning = new Set<string>();
   let shared: z.infer<typeof checkSchema> | null = null;
   for (const [at, marked] of lines.entries()) {
     const line = originalOf(marked).trim();
     if (line.startsWith(CHECK_COMMENT))
       shared = parseStateFile(checkSchema, line.slice(CHECK_COMMENT.length));
-    if (line.startsWith(MAY_RETURN_COMMENT)) returning.add(line.slice(MAY_RETURN_COMMENT.length));
     if (line.startsWith(CHECK_PORT_COMMENT)) {
       const [addr = "", port = ""] = line.slice(CHECK_PORT_COMMENT.length).split(" ");
       ports.set(addr, port);
@@ -82,7 +80,7 @@ function serversOf(lines: readonly string[]): ReadonlyMap<number, CheckedServer>
       check: checkOf(shared, addr, ports.get(addr)),
       isInRotation: !parameters.includes(" down"),
       isBackup: parameters.includes(" backup"),
-      mayReturn: parameters.includes(" down") && returning.has(addr),
+      mayReturn: line.endsWith(MAY_RETURN_COMMENT),
       isMarked: marked.includes(CHANGED),
     });
   }
@@ -133,11 +131,11 @@ export function withSkipMarks(
     // nginx rejects `backup` only after `hash` or `random`. Both fall back to round robin, which uses backups.
     return [opening, ...added, ...rest].join("\n");
   });
-  return marked.includes(CHANGED) ? marked.replace(USUAL_TRIES, `  ${MORE_TRIES}${CHANGED}$1`) : marked;
+  return hasMarks(marked) ? marked.replace(USUAL_TRIES, `  ${MORE_TRIES}${CHANGED}$1`) : marked;
 }
 
 export function withoutSkipMarks(text: string): string {
-  if (!text.includes(CHANGED) && !text.includes(ADDED)) return text;
+  if (!hasMarks(text)) return text;
   return text
     .split("\n")
     .filter((line) => !line.endsWith(ADDED))
@@ -152,6 +150,10 @@ export function replaceUpstreamServers(lastGood: string, wanted: string): string
     const lines = block.split("\n").filter((line) => !isLastResort(line));
     return lines.map((line) => line.replace(/ max_fails=\d+/, " max_fails=0")).join("\n");
   });
+}
+
+function hasMarks(text: string): boolean {
+  return text.includes(CHANGED) || text.includes(ADDED);
 }
 
 function originalOf(line: string): string {

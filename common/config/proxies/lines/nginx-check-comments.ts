@@ -10,5 +10,3 @@ export const CHECK_COMMENT = "#\tcheck from this host: ";
 export const CHECK_PORT_COMMENT = "#\tcheck port of ";
 /** Ends the line that repeats a server as a backup. */
 export const LAST_RESORT_COMMENT = " #\tlast resort";
-/** Followed by the address of a `down` server that may be used once it passes the check. */
-export const MAY_RETURN_COMMENT = "#\tmay return: ";

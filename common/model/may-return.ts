@@ -1,0 +1,6 @@
+/**
+ * Ends the disabled `server` line of a node that may serve again once it passes the proxy's check. The applier acts on it,
+ * so the server stays out in a proxy that has just started, and with an older agent.
+ * Parsed back from files on disk, so it must not change. A node's comment cannot contain its tab.
+ */
+export const MAY_RETURN_COMMENT = " #\tmay return";
