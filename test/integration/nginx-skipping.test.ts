@@ -28,8 +28,10 @@ longTest(
     applier.close?.();
 
     modes[0] = "dropping";
-    await responses();
-    assert.equal(await responses(), "1 2");
+    await until(
+      async () => (await responses()) === "1 2",
+      "a series of requests between two trials of the server",
+    );
 
     modes[0] = "healthy";
     for (let sent = 0; sent < 10; sent++) await send("GET", "/drop");
@@ -55,7 +57,7 @@ longTest(
     modes[0] = "healthy";
     modes[1] = "hung";
     await until(
-      async () => (await readFile(path, "utf8")).includes(`${addrs[1]} max_fails=3 down`),
+      async () => (await readFile(path, "utf8")).includes(`${addrs[1]} max_fails=3 fail_timeout=2s down`),
       "a mark",
     );
     await settlesOn("0 2");

@@ -37,7 +37,7 @@ test("the user's method, servers and limits turn passive checks off", () => {
 test("a stream falls back to the user's backup alone", () => {
   assert.deepEqual(render({ protocol: "tcp" }, { backup: true }).match(/server [^{]*?;/g), [
     "server 10.0.0.1:80 max_fails=0 backup;",
-    "server [::2]:80 max_fails=3;",
+    "server [::2]:80 max_fails=3 fail_timeout=2s;",
     "server unix:/run/web.sock max_fails=0 down;",
   ]);
 });

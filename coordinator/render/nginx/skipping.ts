@@ -14,8 +14,11 @@ import { frontendOf, type ClusterSlice, type NodeSlice } from "../balancer-view.
 import { checkPortOf, type CheckRequest } from "../proxy-check.js";
 import { LINE_BYTES_MAX } from "./server-line.js";
 
-/** With nginx's default of 1, one request that the servers drop takes up to four of them out for 10 s. */
-const MAX_FAILS = 3;
+/**
+ * With nginx's defaults, one request that the servers drop takes up to four of them out, and a server that restarts within a
+ * second leaves its load to the others for ten.
+ */
+const PASSIVE_CHECK = "max_fails=3 fail_timeout=2s";
 /** Any other line of the user may add servers, or choose a method that forbids `backup`. */
 const NEUTRAL_DIRECTIVE = /^(zone|least_conn|keepalive\w*|resolver\w*)$/;
 /** A second line for the server would defeat these. */
@@ -38,7 +41,7 @@ export function withPassiveChecks(
     directivesOf(backendOptions).every(([name]) => name === undefined || NEUTRAL_DIRECTIVE.test(name)) &&
     nodes.every((node) => isChecked(node) && OWN_LIMITS.every((name) => node.attributes[name] === undefined));
   if (!isLeftToUs) return servers;
-  const checked = servers.map((line) => line.replace(ENABLED, `$1max_fails=${MAX_FAILS};`));
+  const checked = servers.map((line) => line.replace(ENABLED, `$1${PASSIVE_CHECK};`));
   // nginx has one tier of backups, so the user's backup is the last resort. Bad requests must not send all clients
   // there. In a stream only failed connection attempts count, which a client cannot cause.
   if (servers.some((line) => ENABLED_BACKUP.test(line))) return protocol === "tcp" ? checked : servers;

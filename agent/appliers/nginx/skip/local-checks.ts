@@ -111,16 +111,20 @@ export class LocalChecks {
   }
 
   #choose(servers: readonly CheckedServer[]): ReadonlySet<string> {
+    const inRotation = servers.filter(({ isInRotation }) => isInRotation);
+    const areMostOut = servers.filter(({ mayReturn }) => mayReturn).length > inRotation.length;
     const takenBack = servers.filter(({ key, mayReturn }) => {
       const known = this.#tracked.get(key);
-      return mayReturn && known?.server.mayReturn === true && shouldTakeBack(known, known.server.isMarked);
+      return (
+        mayReturn &&
+        known?.server.mayReturn === true &&
+        shouldTakeBack(known, { isTakenBack: known.server.isMarked, areMostOut })
+      );
     });
-    const candidates = [...servers.filter(({ isInRotation }) => isInRotation), ...takenBack].map(
-      ({ key, isBackup }) => {
-        const { server, result = null, skips = 0 } = this.#tracked.get(key) ?? {};
-        return { key, isBackup, result, skips, isSkipped: server?.isMarked === true && server.isInRotation };
-      },
-    );
+    const candidates = [...inRotation, ...takenBack].map(({ key, isBackup }) => {
+      const { server, result = null, skips = 0 } = this.#tracked.get(key) ?? {};
+      return { key, isBackup, result, skips, isSkipped: server?.isMarked === true && server.isInRotation };
+    });
     return new Set([
       ...chooseSkipped(candidates, this.#clock.monotonicMs()),
       ...takenBack.map(({ key }) => key),

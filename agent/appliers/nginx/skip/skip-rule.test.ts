@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { chooseSkipped, type LocalResult } from "./skip-rule.js";
+import { chooseSkipped, shouldTakeBack, type LocalResult } from "./skip-rule.js";
 
 test("a failing server is skipped sooner than by three checks of HAProxy, and returns with its first pass", () => {
   const changes = play([failsBetween(10, 20), never, never]);
@@ -87,3 +87,16 @@ function play(faults: readonly Fault[], everySec = 1) {
   }
   return changes;
 }
+
+test("a recovered server waits for the coordinators, and longer if it flaps, unless most servers are out", () => {
+  const isUsed = (lastMs, skips, areMostOut) =>
+    shouldTakeBack(
+      { result: { kind: "passing", sinceMs: 0, lastMs }, skips },
+      { isTakenBack: false, areMostOut },
+    );
+
+  assert.deepEqual(
+    [isUsed(0, 0, false), isUsed(3_000, 0, false), isUsed(3_000, 5, false), isUsed(0, 5, true)],
+    [false, true, false, true],
+  );
+});

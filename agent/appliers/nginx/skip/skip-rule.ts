@@ -53,13 +53,16 @@ function isHeld({ result, isSkipped, skips }: SkipCandidate, nowMs: number): boo
   return isSkipped && result !== null && nowMs - result.sinceMs < holdMs(skips);
 }
 
-/** Whether to use a server that the coordinators have taken out, and have not returned in time. */
+/** Whether to use a server that the coordinators have taken out, and have not returned in time. Capacity matters more than reloads. */
 export function shouldTakeBack(
   { result, skips }: Pick<SkipCandidate, "result" | "skips">,
-  isTakenBack: boolean,
+  { isTakenBack, areMostOut }: { readonly isTakenBack: boolean; readonly areMostOut: boolean },
 ): boolean {
   if (isTakenBack) return result?.kind !== "failing";
-  return result?.kind === "passing" && result.lastMs - result.sinceMs >= Math.max(PATIENCE_MS, holdMs(skips));
+  return (
+    result?.kind === "passing" &&
+    result.lastMs - result.sinceMs >= (areMostOut ? 0 : Math.max(PATIENCE_MS, holdMs(skips)))
+  );
 }
 
 function holdMs(skips: number): number {
