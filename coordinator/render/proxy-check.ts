@@ -44,8 +44,11 @@ export type CheckRequest = {
   readonly proxyProtocol: ProxyProtocol | "none" | "traffic";
 };
 
-/** The pause before a proxy repeats a failed check to confirm the failure. */
-export const CONFIRM_MS = 250;
+/**
+ * The pause before a proxy repeats a failed check. Errors add up faster than timeouts, so with a shorter one, a brief
+ * failure of all checks leaves the traffic to a server that hangs.
+ */
+export const CONFIRM_MS = 500;
 /** Every proxy adds its checks to those of the observers. */
 const INTERVAL_MIN_MS = 1_000;
 const SAFE_METHODS = ["GET", "HEAD", "OPTIONS"];

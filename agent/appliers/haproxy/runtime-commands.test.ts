@@ -191,3 +191,14 @@ test("a removed HTTP server keeps its traffic until HAProxy has loaded a success
   assert.equal(isDisabled("", []), true);
   assert.equal(isDisabled("on-marked-down shutdown-sessions", successor), true);
 });
+
+test("a return to rotation overrides HAProxy's last check, unless that could not reach the server", () => {
+  const isMarkedUp = (checkStatus: number) => {
+    const copy = `4 web:checked 1 a 10.0.0.1 0 0 1 1 9 ${checkStatus} 2 0 6 0 0 0 - 80 - 0 0 - - 0`;
+    const { commands } = planRuntime(wanted("server a 10.0.0.1:80"), running(row("a", 1, 1, 1), copy));
+    return commands.includes("set server web:checked/a health up");
+  };
+  const [timedOut, refused, badStatus] = [7, 8, 17];
+
+  assert.deepEqual([timedOut, refused, badStatus].map(isMarkedUp), [false, true, true]);
+});

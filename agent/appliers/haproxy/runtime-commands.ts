@@ -128,7 +128,7 @@ function normalizeIp(text: string): string | null {
   return ipaddr.isValid(text) ? ipaddr.parse(text).toString() : null;
 }
 
-/** The coordinators' decision replaces the result of HAProxy's last check, until its next one. */
+/** The coordinators' decision replaces the result of HAProxy's last check, but does not show that this host can reach the server. */
 export function enableCommands(server: OwnedServer, running: RunningProxy): readonly string[] {
   const key = serverKey(server);
   const copy = running.servers.get(serverKey({ ...server, backend: checkedBackendOf(server.backend) }));
@@ -136,7 +136,9 @@ export function enableCommands(server: OwnedServer, running: RunningProxy): read
     // A server leaves maintenance as healthy, so it must drain until it is marked down.
     ...(server.mayReturn ? [`set server ${key} state drain`, `set server ${key} health down`] : []),
     `set server ${key} state ready`,
-    ...(copy?.isDown && !copy.isDisabled ? [`set server ${serverKey(copy)} health up`] : []),
+    ...(copy?.isDown && !copy.isDisabled && !copy.isUnreachable
+      ? [`set server ${serverKey(copy)} health up`]
+      : []),
   ];
 }
 

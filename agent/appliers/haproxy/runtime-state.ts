@@ -18,6 +18,8 @@ export type RunningServer = {
   readonly hasAgent: boolean;
   /** HAProxy runs its own health check on the server. */
   readonly isChecked?: true;
+  /** That check last timed out while connecting. */
+  readonly isUnreachable?: true;
   /** Marked down by a health check or agent check. Also true during maintenance. */
   readonly isDown: boolean;
   readonly weight: number;
@@ -93,10 +95,12 @@ export function parseStaleAgentDown(text: string): readonly string[] {
 const FORCED_MAINTENANCE = 0x01;
 const FORCED_DRAIN = 0x08;
 const CHECK_ENABLED = 0x04;
+/** `L4TOUT`. Source: check-t.h. */
+const CONNECT_TIMED_OUT = "7";
 
 const COLUMNS = [
   ...["be_name", "srv_name", "srv_addr", "srv_port", "srv_admin_state", "srv_op_state"],
-  ...["srv_agent_state", "srv_uweight", "srv_iweight", "srv_check_state"],
+  ...["srv_agent_state", "srv_uweight", "srv_iweight", "srv_check_state", "srv_check_status"],
 ];
 
 /** Parses the table of `show servers state`, finding the columns by their header names. */
@@ -121,6 +125,7 @@ export function parseServersState(text: string): ReadonlyMap<string, RunningServ
       weight,
       initialWeight,
       check,
+      checkStatus,
     ] = indexes.map((index) => cells[index]);
     const server = {
       backend,
@@ -132,6 +137,7 @@ export function parseServersState(text: string): ReadonlyMap<string, RunningServ
       isDown: operationalState === "0",
       hasAgent: (Number(agent) & CHECK_ENABLED) !== 0,
       ...((Number(check) & CHECK_ENABLED) !== 0 && { isChecked: true as const }),
+      ...(checkStatus === CONNECT_TIMED_OUT && { isUnreachable: true as const }),
       weight: Number(weight),
       initialWeight: Number(initialWeight),
     };
