@@ -65,7 +65,7 @@ export function addNodeCommands(nodes: DuckctlCommand): void {
 type Intent = readonly [name: string, description: string, done: string];
 
 const INTENTS: readonly Intent[] = [
-  ["enable", "clear any override (disable, drain, maintenance, spare) and end flap damping", "enabled"],
+  ["enable", "clear any override (disable, drain, maintenance, spare), damping or ejection", "enabled"],
   ["disable", "take a node out of rotation until it is enabled", "disabled"],
   ["drain", "stop new traffic to a node and let its open connections finish", "draining"],
   ["undrain", "stop draining a node", "undrained"],

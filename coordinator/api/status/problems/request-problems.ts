@@ -33,10 +33,14 @@ function outlierProblems(context: ControlContext): Problem[] {
     const [{ node, failures }] = group;
     const { cluster, addr } = node;
     const evidence = requestEvidenceText(failures);
+    const remedy =
+      failures.phase === "ejected"
+        ? `After a repair, end the ejection: duckctl nodes enable ${cluster} ${addr}. `
+        : "";
     const problem = {
       severity: failures.phase === "trial" ? "warning" : "error",
       consequence: outlierHandlingText(node, failures, context),
-      hint: `Search the server's log for the errors. For details: duckctl explain ${cluster} ${addr}`,
+      hint: `Search the server's log for the errors. ${remedy}For details: duckctl explain ${cluster} ${addr}`,
       ...sinceField(failures.sinceMs),
     } as const;
     if (group.length === 1)
