@@ -22,7 +22,7 @@ import { checkedTlsOf } from "./node-tls.js";
 import type { CheckedTls } from "./node-tls.js";
 import { proxyCheckOf } from "./proxy-check.js";
 import type { ProxyCheck } from "./proxy-check.js";
-import { withTakeBack } from "./take-back.js";
+import { returningNodesOf } from "./take-back.js";
 
 /** The only part of the state that renderers read, so nothing else can change a generation. */
 export type BalancerView = {
@@ -133,12 +133,13 @@ export function balancerView(state: StateView, balancer: BalancerConfig): Balanc
     const checkedTls = checkedTlsOf(config.checks);
     const patienceMs = primaryPatienceMs(state, cluster);
     const skipping = skippingOf(state, balancer, config, nodes);
+    const returning = returningNodesOf(state, balancer, config, skipping.proxyCheck);
     clusterSlices.push(
       ...slicesPerFrontend({ ...slice, ...(checkedTls && { checkedTls }) }, balancer, config, state).map(
         (each) =>
           routesToPrimary(each, balancer, config)
             ? { ...each, ...(patienceMs > 0 && { patienceMs }) }
-            : withTakeBack({ ...each, ...skipping }, config, balancer, state),
+            : withTakeBack({ ...each, ...skipping }, returning),
       ),
     );
   }
@@ -185,6 +186,14 @@ function skippingOf(
   if (!skipsServers(state, balancer) || couldSplitClients) return {};
   const proxyCheck = proxyCheckOf(cluster, type, state.config.secretValues ?? []);
   return { skipsFailing: true, ...(proxyCheck && { proxyCheck }) };
+}
+
+function withTakeBack(slice: ClusterSlice, returning: ReadonlySet<string> | null): ClusterSlice {
+  if (returning === null) return slice;
+  const nodes = slice.nodes.map((node): NodeSlice =>
+    node.place === "out" && returning.has(node.addr) ? { ...node, mayReturn: true } : node,
+  );
+  return { ...slice, takesBack: true, nodes };
 }
 
 function withTagsAndRoles(

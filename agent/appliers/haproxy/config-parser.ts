@@ -11,7 +11,7 @@ import { resolve } from "node:path";
 import { HAPROXY_SECTIONS } from "../../../common/config/proxies/lines/haproxy-directives.js";
 import { originalBackendOf } from "../../../common/model/checked-backend.js";
 import { GENERATION_VARIABLE } from "../../../common/model/generation.js";
-import { MAY_RETURN_COMMENT } from "../../../common/model/may-return.js";
+import { MAY_RETURN_COMMENT } from "../../../common/config/proxies/lines/may-return.js";
 import { haproxyWords } from "../../../common/text/haproxy-quote.js";
 import type { ParsedProxyConfig, Endpoint, OwnedServer } from "../file/driver.js";
 import { isHeaderLine, readMarker } from "../file/disk/marker-block.js";

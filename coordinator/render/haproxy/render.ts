@@ -6,7 +6,7 @@ import { protocolOf } from "../../../common/config/proxies/protocol.js";
 import type { Protocol } from "../../../common/config/proxies/protocol.js";
 import { routedFrontendsOf } from "../../../common/config/proxies/route-table.js";
 import { generationOf, withMarker } from "../../../common/model/generation.js";
-import { MAY_RETURN_COMMENT } from "../../../common/model/may-return.js";
+import { MAY_RETURN_COMMENT } from "../../../common/config/proxies/lines/may-return.js";
 import { frontendOf, userLinesOf, type BalancerView, type ClusterSlice } from "../balancer-view.js";
 import { renderNodes } from "../render-nodes.js";
 import type { RenderNotes } from "../render-nodes.js";

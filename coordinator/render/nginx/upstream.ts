@@ -5,7 +5,7 @@ import type { BalancerConfig } from "../../../common/config/schema/balancers/bal
 import { protocolOf } from "../../../common/config/proxies/protocol.js";
 import type { Protocol } from "../../../common/config/proxies/protocol.js";
 import { resolvedAddressOf } from "../../../common/model/address.js";
-import { MAY_RETURN_COMMENT } from "../../../common/model/may-return.js";
+import { MAY_RETURN_COMMENT } from "../../../common/config/proxies/lines/may-return.js";
 import { booleanOf, integerOf } from "../attribute-values.js";
 import { userLinesOf, type BalancerView, type ClusterSlice, type NodeSlice } from "../balancer-view.js";
 import { renderNodes } from "../render-nodes.js";

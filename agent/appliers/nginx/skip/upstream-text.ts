@@ -9,7 +9,7 @@ import {
   LAST_RESORT_COMMENT,
 } from "../../../../common/config/proxies/lines/nginx-check-comments.js";
 import { tryOr } from "../../../../common/errors.js";
-import { MAY_RETURN_COMMENT } from "../../../../common/model/may-return.js";
+import { MAY_RETURN_COMMENT } from "../../../../common/config/proxies/lines/may-return.js";
 import { nodeKey, type NodeRef } from "../../../../common/model/node.js";
 import { parseStateFile } from "../../file/applier-state.js";
 import { replaceServerLines } from "../../replace-server-lines.js";
