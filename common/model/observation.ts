@@ -66,6 +66,11 @@ export function isSilence(observation: Observation): boolean {
   return observation.reason === "timedOut" || observation.reason === "unreachable";
 }
 
+export function isConnectFailure(observation: Observation): boolean {
+  if (observation.outcome !== "failed") return false;
+  return ["refused", "unreachable"].includes(observation.reason) || observation.detail === CONNECT_TIMED_OUT;
+}
+
 /** Whether an HTTP or gRPC server sent a response that fails the check, which proves that it runs. */
 export function isErrorResponse(observation: Observation): boolean {
   return (

@@ -1,5 +1,5 @@
 import type { NodeSymptom } from "../../common/model/node.js";
-import { CONNECT_TIMED_OUT } from "../../common/model/observation.js";
+import { isConnectFailure } from "../../common/model/observation.js";
 import type { CheckReason } from "../../common/model/observation.js";
 import { isCounted } from "./evidence.js";
 import type { Evidence } from "./evidence.js";
@@ -37,8 +37,5 @@ function couldNotConnect({
   },
 }: Evidence): boolean {
   if (observation.outcome !== "failed") return false;
-  const { reason, detail } = observation;
-  return (
-    reason === "refused" || reason === "unreachable" || (detail === CONNECT_TIMED_OUT && role !== "local")
-  );
+  return isConnectFailure(observation) && (observation.reason !== "timedOut" || role !== "local");
 }

@@ -5,6 +5,7 @@ import { readFile } from "node:fs/promises";
 import { createServer, request } from "node:http";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import { createNginxApplier } from "../../agent/appliers/nginx/applier.js";
 import { systemClock } from "../../common/async/clock.js";
@@ -28,12 +29,16 @@ longTest(
     applier.close?.();
 
     modes[0] = "dropping";
-    await until(
-      async () => (await responses()) === "1 2",
-      "a series of requests between two trials of the server",
-    );
+    const startMs = performance.now();
+    let failed = 0;
+    for (let sent = 0; sent < 300; sent++) if ((await send("POST", "/")) === "502") failed++;
+    // nginx learns only from failed requests, and has to try the server again now and then.
+    assert.ok(failed <= 5 + (performance.now() - startMs) / 1_000, `${failed} of 300 requests failed`);
 
     modes[0] = "healthy";
+    await sleep(5_000);
+    assert.equal(await responses(), "0 1 2", "a restarted server soon takes its share again");
+
     for (let sent = 0; sent < 10; sent++) await send("GET", "/drop");
     assert.match(await responses(), /^\d( \d)*$/);
   },
@@ -105,6 +110,21 @@ for (const algorithm of ["roundrobin", "uri"])
       assert.equal(await responses(), "0");
     },
   );
+
+longTest(
+  "a server that takes no connection is skipped while a wrong check fails on all others",
+  async (t) => {
+    const { modes, stop, settlesOn } = await serving(t, {
+      algorithm: "uri",
+      defaultsOptions: ["proxy_next_upstream off;"],
+    });
+
+    modes.fill("unready");
+    stop(0);
+
+    await settlesOn("1 2");
+  },
+);
 
 longTest("a server that is drained while nginx rejects the file is no last resort", async (t) => {
   const { apply, modes, stop, settlesOn } = await serving(t);

@@ -1,16 +1,16 @@
 import type { Clock } from "../../../../common/async/clock.js";
 import { systemRandom } from "../../../../common/async/random.js";
 import { nodeKey } from "../../../../common/model/node.js";
-import type { ObservationReport } from "../../../../common/model/observation.js";
+import { isConnectFailure, type ObservationReport } from "../../../../common/model/observation.js";
 import { createHealthCheck } from "../../../checks/registry.js";
 import type { Schedule, ScheduledNode } from "../../../checks/schedule.js";
 import { createSchedule } from "../../../checks/schedule/scheduler.js";
-import { chooseSkipped, shouldTakeBack, type LocalResult } from "./skip-rule.js";
+import { chooseServers, type LocalResult, type LocalResults } from "./skip-rule.js";
 import { checkedUpstreamsOf, withSkipMarks, type CheckedServer } from "./upstream-text.js";
 
 type Tracked = {
   server: CheckedServer;
-  result: LocalResult | null;
+  results: LocalResults | null;
   skips: number;
   /** When the server was last marked or unmarked, or entered or left rotation. */
   changedMs: number;
@@ -56,7 +56,7 @@ export class LocalChecks {
   /** Whether time alone may make the file outdated soon. */
   get hasUnmarkedFailure(): boolean {
     return [...this.#tracked.values()].some(
-      ({ server, result }) => server.isInRotation && !server.isMarked && result?.kind === "failing",
+      ({ server, results }) => server.isInRotation && !server.isMarked && results?.check.kind === "failing",
     );
   }
 
@@ -90,7 +90,7 @@ export class LocalChecks {
   recheckReturning(text: string): void {
     for (const { key, isInRotation } of checkedUpstreamsOf(text).flat()) {
       const known = this.#tracked.get(key);
-      if (isInRotation && known?.server.isInRotation === false && known.result?.kind === "failing")
+      if (isInRotation && known?.server.isInRotation === false && known.results?.check.kind === "failing")
         this.#schedule?.probe(toScheduled(known.server), 1);
     }
   }
@@ -105,59 +105,59 @@ export class LocalChecks {
     return [...this.#tracked.values()]
       .filter(({ server, changedMs }) => server.isInRotation && changedMs <= beforeMs)
       .filter(
-        ({ server, result }) => server.isMarked || (result?.kind === "failing" && result.sinceMs <= beforeMs),
+        ({ server, results }) =>
+          server.isMarked || (results?.check.kind === "failing" && results.check.sinceMs <= beforeMs),
       )
       .map(({ server }) => server.key);
   }
 
+  /** The servers to mark. They may be those of a file that is not installed yet. */
   #choose(servers: readonly CheckedServer[]): ReadonlySet<string> {
-    const inRotation = servers.filter(({ isInRotation }) => isInRotation);
-    const areMostOut = servers.filter(({ mayReturn }) => mayReturn).length > inRotation.length;
-    const takenBack = servers.filter(({ key, mayReturn }) => {
-      const known = this.#tracked.get(key);
-      return (
-        mayReturn &&
-        known?.server.mayReturn === true &&
-        shouldTakeBack(known, { isTakenBack: known.server.isMarked, areMostOut })
-      );
-    });
-    const candidates = [...inRotation, ...takenBack].map(({ key, isBackup }) => {
-      const { server, result = null, skips = 0 } = this.#tracked.get(key) ?? {};
-      return { key, isBackup, result, skips, isSkipped: server?.isMarked === true && server.isInRotation };
-    });
-    return new Set([
-      ...chooseSkipped(candidates, this.#clock.monotonicMs()),
-      ...takenBack.map(({ key }) => key),
-    ]);
+    const candidates = servers
+      .filter(({ isInRotation, mayReturn }) => isInRotation || mayReturn)
+      .map((server) => {
+        const installed = this.#tracked.get(server.key)?.server;
+        const isMarked = installed?.isMarked === true && installed.isInRotation === server.isInRotation;
+        const { results, skips } = this.#track({ ...server, isMarked });
+        return { ...server, results, skips, isUsed: server.isInRotation !== isMarked };
+      });
+    const used = new Set(chooseServers(candidates, this.#clock.monotonicMs()));
+    return new Set(candidates.filter((each) => used.has(each) !== each.isInRotation).map(({ key }) => key));
   }
 
   #track(server: CheckedServer): Tracked {
     const nowMs = this.#clock.monotonicMs();
     const known = this.#tracked.get(server.key);
     // A mark from before a restart is reported without a gap.
-    if (known === undefined) return { server, result: null, skips: 0, changedMs: -Infinity };
+    if (known === undefined) return { server, results: null, skips: 0, changedMs: -Infinity };
     const { isMarked, isInRotation } = known.server;
     if (server.isMarked === isMarked && server.isInRotation === isInRotation) return { ...known, server };
     const recent = isMarked || nowMs - known.changedMs < STABLE_MS ? known.skips : 0;
     // The coordinators' decision is newer than the last pass.
-    const isRefuted = isInRotation && !server.isInRotation && known.result?.kind === "passing";
+    const isRefuted = isInRotation && !server.isInRotation && known.results?.check.kind === "passing";
     return {
       server,
-      result: isRefuted ? null : known.result,
+      results: isRefuted ? null : known.results,
       skips: recent + Number(server.isMarked),
       changedMs: nowMs,
     };
   }
 
-  #record({ node, observation: { outcome }, consecutive, takenAtMs }: ObservationReport): void {
+  #record({ node, observation, consecutive, takenAtMs }: ObservationReport): void {
     const tracked = this.#tracked.get(nodeKey(node));
-    if (tracked === undefined || outcome === "inconclusive") return;
-    const { server, result: before } = tracked;
+    if (tracked === undefined || observation.outcome === "inconclusive") return;
+    const { server, results: before } = tracked;
     const failure = consecutive < server.check.fall ? "suspect" : "failing";
-    const kind = outcome === "failed" ? failure : "passing";
-    const sinceMs = before === null || consecutive === 1 ? takenAtMs : before.sinceMs;
-    tracked.result = { kind, sinceMs, lastMs: takenAtMs };
-    if (kind !== before?.kind || (server.mayReturn && !server.isMarked && kind === "passing")) this.#onNews();
+    const extend = (run: LocalResult | undefined, hasPassed: boolean): LocalResult => ({
+      kind: hasPassed ? "passing" : failure,
+      sinceMs: run !== undefined && (run.kind === "passing") === hasPassed ? run.sinceMs : takenAtMs,
+      lastMs: takenAtMs,
+    });
+    const connect = extend(before?.connect, !isConnectFailure(observation));
+    const check = extend(before?.check, observation.outcome !== "failed");
+    tracked.results = { connect, check };
+    const isHeld = server.mayReturn && !server.isMarked && check.kind === "passing";
+    if (check.kind !== before?.check.kind || connect.kind !== before.connect.kind || isHeld) this.#onNews();
   }
 }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { chooseSkipped, shouldTakeBack, type LocalResult } from "./skip-rule.js";
+import { chooseServers, type LocalResults } from "./skip-rule.js";
 
 test("a failing server is skipped sooner than by three checks of HAProxy, and returns with its first pass", () => {
   const changes = play([failsBetween(10, 20), never, never]);
@@ -45,7 +45,44 @@ test("a server that has flapped returns as soon as its capacity is needed", () =
   assert.equal(changes.find(({ second }) => second > 60)?.skipped, "1");
 });
 
-type Fault = (second: number) => boolean;
+test("an unreachable server stays skipped while the checks of all others fail or flap", () => {
+  for (const others of [
+    failsBetween(10, Infinity),
+    failsBetween(20, Infinity),
+    (second) => second >= 10 && second % 3 < 2,
+  ]) {
+    const changes = play([(second) => second >= 10 && second < 100 && "unreachable", others, others]);
+
+    assert.equal(changes[0].skipped, "0");
+    assert.ok(changes[0].second < 13 && changes[1].second >= 100, JSON.stringify(changes));
+  }
+});
+
+test("servers that are cut off together cause no reload", () => {
+  const cut: Fault = (second) => second >= 25 && second < 65 && "unreachable";
+  for (const everySec of [1, 10]) assert.deepEqual(play([cut, cut, cut], everySec), []);
+});
+
+test("a server out of rotation is used from its first pass until it fails again", () => {
+  assert.deepEqual(play([(second) => second < 10 || second >= 20, never, never], 1, [0]), [
+    { second: 0, skipped: "0" },
+    { second: 10, skipped: "" },
+    { second: 20, skipped: "0" },
+  ]);
+});
+
+test("a flapping server out of rotation causes few reloads, until its capacity is needed", () => {
+  const changes = play([(second) => second % 4 < 2, failsBetween(100, Infinity), never, never], 1, [0]);
+
+  assert.ok(changes.filter(({ second }) => second < 100).length <= 8);
+  assert.ok(changes.some(({ second, skipped }) => second < 105 && skipped === "1"));
+});
+
+test("a server out of rotation that fails its check is not used when the others are unreachable", () => {
+  assert.deepEqual(play([() => true, () => "unreachable"], 1, [0]), [{ second: 0, skipped: "0" }]);
+});
+
+type Fault = (second: number) => boolean | "unreachable";
 
 function never(): boolean {
   return false;
@@ -56,13 +93,14 @@ function failsBetween(from: number, to: number): Fault {
 }
 
 /** Checks the servers in turn for 200 s, and returns each change of the skipped ones. */
-function play(faults: readonly Fault[], everySec = 1) {
+function play(faults: readonly Fault[], everySec = 1, outOfRotation: number[] = []) {
   const servers = faults.map((fails, at) => ({
     fails,
     key: String(at),
     isBackup: false,
-    result: null as LocalResult | null,
-    isSkipped: false,
+    results: null as LocalResults | null,
+    isInRotation: !outOfRotation.includes(at),
+    isUsed: !outOfRotation.includes(at),
     skips: 0,
   }));
   const changes: { second: number; skipped: string }[] = [];
@@ -70,33 +108,23 @@ function play(faults: readonly Fault[], everySec = 1) {
     const second = nowMs / 1_000;
     for (const [at, server] of servers.entries()) {
       if (nowMs % (everySec * 1_000) !== at * everySec * 300) continue;
-      const kind = server.fails(second) ? "failing" : "passing";
-      server.result = {
-        kind,
-        sinceMs: server.result?.kind === kind ? server.result.sinceMs : nowMs,
-        lastMs: nowMs,
+      const extend = (step: keyof LocalResults, fails: boolean) => {
+        const [kind, run] = [fails ? "failing" : "passing", server.results?.[step]] as const;
+        return { kind, sinceMs: run?.kind === kind ? run.sinceMs : nowMs, lastMs: nowMs };
+      };
+      const fault = server.fails(second);
+      server.results = {
+        connect: extend("connect", fault === "unreachable"),
+        check: extend("check", fault !== false),
       };
     }
-    const chosen = chooseSkipped(servers, nowMs);
+    const chosen = chooseServers(servers, nowMs);
     for (const server of servers) {
-      if (chosen.has(server.key) && !server.isSkipped) server.skips++;
-      server.isSkipped = chosen.has(server.key);
+      if (server.isUsed && !chosen.includes(server)) server.skips++;
+      server.isUsed = chosen.includes(server);
     }
-    const skipped = [...chosen].sort().join();
+    const skipped = servers.flatMap(({ key, isUsed }) => (isUsed ? [] : key)).join();
     if (skipped !== (changes.at(-1)?.skipped ?? "")) changes.push({ second, skipped });
   }
   return changes;
 }
-
-test("a recovered server waits for the coordinators, and longer if it flaps, unless most servers are out", () => {
-  const isUsed = (lastMs, skips, areMostOut) =>
-    shouldTakeBack(
-      { result: { kind: "passing", sinceMs: 0, lastMs }, skips },
-      { isTakenBack: false, areMostOut },
-    );
-
-  assert.deepEqual(
-    [isUsed(0, 0, false), isUsed(3_000, 0, false), isUsed(3_000, 5, false), isUsed(0, 5, true)],
-    [false, true, false, true],
-  );
-});

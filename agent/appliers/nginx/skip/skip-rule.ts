@@ -1,4 +1,4 @@
-/** Decides which servers of one upstream this host skips or takes back. Pure; all times are monotonic. */
+/** Decides which servers of one upstream this host uses. Pure; all times are monotonic. */
 
 /** A run of checks with the same result. `suspect` has failed fewer than `fall` times. */
 export type LocalResult = {
@@ -7,13 +7,16 @@ export type LocalResult = {
   readonly lastMs: number;
 };
 
-export type SkipCandidate = {
-  readonly key: string;
+/** Whether the checks got a connection, and whether they passed. */
+export type LocalResults = Readonly<Record<"connect" | "check", LocalResult>>;
+
+export type Candidate = {
+  readonly isInRotation: boolean;
   readonly isBackup: boolean;
+  readonly isUsed: boolean;
   /** Null before the first check. */
-  readonly result: LocalResult | null;
-  readonly isSkipped: boolean;
-  /** How often the server was skipped recently, including now. */
+  readonly results: LocalResults | null;
+  /** How often this host has skipped the server or taken it back recently, including now. */
   readonly skips: number;
 };
 
@@ -24,23 +27,44 @@ const FREE_RETURNS = 2;
 const HOLD_FIRST_MS = 10_000;
 const HOLD_MAX_MS = 120_000;
 
-/** @param servers Those in rotation. At least one of them is not in the result. */
-export function chooseSkipped(servers: readonly SkipCandidate[], nowMs: number): ReadonlySet<string> {
-  const passing = servers.flatMap(({ result }) => (result?.kind === "passing" ? [result] : []));
-  const isOut = ({ result, isSkipped, isBackup }: SkipCandidate): boolean => {
-    if (isBackup || result?.kind === "passing") return false;
-    return isSkipped || (result?.kind === "failing" && passing.some((peer) => differs(result, peer, nowMs)));
-  };
-  const hasFailed = ({ result }: SkipCandidate): boolean =>
-    result?.kind === "failing" && nowMs - result.sinceMs >= PATIENCE_MS;
-  const usable = servers.filter((server) => !isOut(server) && !hasFailed(server));
-  if (usable.length === 0) return new Set();
-  const regular = usable.filter(({ isBackup }) => !isBackup);
-  const held = regular.filter((server) => isHeld(server, nowMs));
+/**
+ * @param servers Those that are in rotation or may return.
+ * @returns At least one, unless the rotation is empty.
+ */
+export function chooseServers<Server extends Candidate>(
+  servers: readonly Server[],
+  nowMs: number,
+): readonly Server[] {
+  // Even while a wrong check fails everywhere, it shows which servers this host cannot reach.
+  const best = withoutFailing(withoutFailing(servers, "connect", nowMs), "check", nowMs);
+  if (best.length === 0) return servers.filter(({ isInRotation }) => isInRotation);
+  const steady = best.filter((server) => !isHeld(server, nowMs));
+  const size = servers.filter(({ isBackup }) => !isBackup).length;
+  const working = steady.filter((each) => !each.isBackup && !hasFailed(each.results?.check, nowMs)).length;
   // Capacity matters more than old workers.
-  const canSpareHeld =
-    2 * (regular.length - held.length) >= servers.filter(({ isBackup }) => !isBackup).length;
-  return new Set([...servers.filter(isOut), ...(canSpareHeld ? held : [])].map(({ key }) => key));
+  return working > 0 && size - working <= Math.max(1, size / 3) ? steady : best;
+}
+
+/** If all fail, the coordinators' choice stands. */
+function withoutFailing<Server extends Candidate>(
+  servers: readonly Server[],
+  step: keyof LocalResults,
+  nowMs: number,
+): readonly Server[] {
+  const passing = servers.flatMap(({ results }) => (results?.[step].kind === "passing" ? results[step] : []));
+  const kept = servers.filter(({ results, isUsed, isBackup, isInRotation }) => {
+    const result = results?.[step];
+    if (isBackup || result?.kind === "passing") return true;
+    if (result?.kind !== "failing") return isUsed;
+    return isUsed && isInRotation && !passing.some((peer) => differs(result, peer, nowMs));
+  });
+  return kept.every(({ results }) => hasFailed(results?.[step], nowMs))
+    ? servers.filter(({ isInRotation }) => isInRotation)
+    : kept;
+}
+
+function hasFailed(result: LocalResult | undefined, nowMs: number): boolean {
+  return result?.kind === "failing" && nowMs - result.sinceMs >= PATIENCE_MS;
 }
 
 /** Whether one failed while the other passed. Servers that fail or recover together are not checked at the same moment. */
@@ -49,22 +73,9 @@ function differs(failing: LocalResult, passing: LocalResult, nowMs: number): boo
   return Math.min(failing.lastMs, passing.lastMs) >= sinceMs && nowMs - sinceMs >= PATIENCE_MS;
 }
 
-function isHeld({ result, isSkipped, skips }: SkipCandidate, nowMs: number): boolean {
-  return isSkipped && result !== null && nowMs - result.sinceMs < holdMs(skips);
-}
-
-/** Whether to use a server that the coordinators have taken out, and have not returned in time. Capacity matters more than reloads. */
-export function shouldTakeBack(
-  { result, skips }: Pick<SkipCandidate, "result" | "skips">,
-  { isTakenBack, areMostOut }: { readonly isTakenBack: boolean; readonly areMostOut: boolean },
-): boolean {
-  if (isTakenBack) return result?.kind !== "failing";
+function isHeld({ results, isUsed, skips }: Candidate, nowMs: number): boolean {
+  if (isUsed || results === null || skips <= FREE_RETURNS) return false;
   return (
-    result?.kind === "passing" &&
-    result.lastMs - result.sinceMs >= (areMostOut ? 0 : Math.max(PATIENCE_MS, holdMs(skips)))
+    nowMs - results.check.sinceMs < Math.min(HOLD_MAX_MS, HOLD_FIRST_MS * 2 ** (skips - FREE_RETURNS - 1))
   );
-}
-
-function holdMs(skips: number): number {
-  return skips <= FREE_RETURNS ? 0 : Math.min(HOLD_MAX_MS, HOLD_FIRST_MS * 2 ** (skips - FREE_RETURNS - 1));
 }
