@@ -13,3 +13,8 @@ export function isCheckedBackend(backend: string): boolean {
 export function originalBackendOf(backend: string): string {
   return isCheckedBackend(backend) ? backend.slice(0, -SUFFIX.length) : backend;
 }
+
+/** The same for `BACKEND/SERVER`. */
+export function originalServerOf(server: string): string {
+  return server.replace(/^[^/]*/, originalBackendOf);
+}

@@ -1,7 +1,7 @@
 /** Relates the servers that proxies report as failing to the nodes of the state. */
 import { groupBy } from "../../common/group-by.js";
 import { formatAddress, parseAddress, resolvedAddressOf } from "../../common/model/address.js";
-import { originalBackendOf } from "../../common/model/checked-backend.js";
+import { originalServerOf } from "../../common/model/checked-backend.js";
 import type { NodeRef } from "../../common/model/node.js";
 import { balancerView, frontendOf } from "../render/balancer-view.js";
 import type { BalancerView, ClusterSlice, NodeSlice } from "../render/balancer-view.js";
@@ -38,7 +38,7 @@ export function failingServersOf(
   const find = serverFinder(view);
   return proxies.flatMap(({ target, health }) => {
     // Older agents report the checked copy of a backend under its own name.
-    const names = new Set(health?.unanswered.map((each) => each.replace(/^[^/]*/, originalBackendOf)));
+    const names = new Set(health?.unanswered.map(originalServerOf));
     const reported = [...names].map((each) => ({ name: each, server: find(each) }));
     const failing = new Set(reported.map(({ server }) => server?.node.addr));
     const skipping = view.clusters.filter(

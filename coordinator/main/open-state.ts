@@ -121,6 +121,7 @@ export async function openState(options: CoordinatorOptions, closers: Closers): 
     memberReadiness,
     gaps,
     clock: decisionClock,
+    // Relative paths are resolved against the folder of this coordinator's own file.
     parseConfig: (yaml) =>
       parseConfigAsync(yaml, join(dirname(options.source?.path ?? ""), "configuration"), options.env),
   };

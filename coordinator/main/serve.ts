@@ -278,7 +278,6 @@ function controlContext(
       balancers: () => withProxiesOfPeers(syncStatuses(), { id, boot }, localProxies(), clock.monotonicMs()),
     },
     renderedHistory: delivery.history,
-    // Relative paths are resolved against the folder of this coordinator's own file.
     parseConfig: opened.parseConfig,
     extensions: options.file.config.agent.extensions,
     tls,

@@ -1,7 +1,9 @@
 /* Parses node attributes, which are untyped: a user may write `5`, `"5"` or `yes`. */
+import { booleanOf } from "../../common/config/attribute-flags.js";
+import type { NodeAttributes } from "../../common/model/node.js";
 import { hasControlCharacter } from "./text.js";
 
-export { booleanOf } from "../../common/config/attribute-flags.js";
+export { booleanOf };
 
 /** Reports a problem that does not prevent rendering. */
 export type Warn = (problem: string) => void;
@@ -10,6 +12,10 @@ export function integerOf(value: string | number | boolean): number | null {
   if (typeof value === "number") return Number.isInteger(value) ? value : null;
   if (typeof value === "string" && /^-?\d{1,10}$/.test(value)) return Number(value);
   return null;
+}
+
+export function acceptsTraffic({ weight = 1, down = false, drain = false }: NodeAttributes): boolean {
+  return integerOf(weight) !== 0 && booleanOf(down) !== true && booleanOf(drain) !== true;
 }
 
 /** The `comment` attribute, or null if it is unset or unsafe to write into a file. */

@@ -28,8 +28,11 @@ type CachedPart = {
   readonly warnings: readonly string[];
 };
 
-/** Keyed by identity: a node's slice stays the same object while the node is unchanged. */
-const caches = new WeakMap<BalancerConfig, WeakMap<NodeSlice, CachedPart>>();
+/**
+ * Keyed by identity: a node's slice stays the same object while the node is unchanged. It keeps two variants, for an
+ * HAProxy backend and its checked copy.
+ */
+const caches = new WeakMap<BalancerConfig, WeakMap<NodeSlice, readonly CachedPart[]>>();
 
 /** Renders one part (a server line or endpoint) per node. Cached, because a decision changes few of many nodes. */
 export function renderNodes<Part>(
@@ -42,8 +45,12 @@ export function renderNodes<Part>(
   if (cache === undefined) caches.set(balancer, (cache = new WeakMap()));
   const parts: Part[] = [];
   for (const node of cluster.nodes) {
-    let entry = cache.get(node);
-    if (entry?.variant !== variant) cache.set(node, (entry = makePart(cluster.name, node, options)));
+    const cached = cache.get(node) ?? [];
+    let entry = cached.find((each) => each.variant === variant);
+    if (entry === undefined) {
+      entry = makePart(cluster.name, node, options);
+      cache.set(node, [entry, ...cached.slice(0, 1)]);
+    }
     for (const warning of entry.warnings) notes.warnings.push(warning);
     if (entry.part === null) continue;
     parts.push(entry.part as Part);

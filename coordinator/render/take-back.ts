@@ -9,7 +9,7 @@ import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import { wasFlapping } from "../state/nodes/damping.js";
 import { clusterNodes, heldStateOf, isActive } from "../state/state.js";
-import { booleanOf, integerOf } from "./attribute-values.js";
+import { acceptsTraffic, booleanOf } from "./attribute-values.js";
 import type { ProxyCheck } from "./proxy-check.js";
 
 /** A proxy returns a server after one pass, which would defeat a `rise` that the user has raised. */
@@ -51,8 +51,7 @@ function onlyFailsChecks(node: NodeRecord, { name, policy }: ClusterConfig, stat
     (node.rotation.rule === "state" || node.rotation.rule === "certain") &&
     node.isStopped !== true &&
     node.requestFailures?.phase !== "ejected" &&
-    integerOf(node.attributes["weight"] ?? 1) !== 0 &&
-    ["down", "drain"].every((flag) => booleanOf(node.attributes[flag] ?? false) !== true) &&
+    acceptsTraffic(node.attributes) &&
     !(policy.isDampingEnabled && wasFlapping(node) && !state.panics.has(name))
   );
 }

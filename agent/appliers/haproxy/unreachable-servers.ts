@@ -1,6 +1,6 @@
 import type { RuntimeChannel } from "./cli.js";
 import type { Clock } from "../../../common/async/clock.js";
-import { originalBackendOf } from "../../../common/model/checked-backend.js";
+import { originalServerOf } from "../../../common/model/checked-backend.js";
 import { groupBy } from "../../../common/group-by.js";
 import { throttleByCost } from "../file/health/health.js";
 import { parseStats } from "./stats.js";
@@ -28,7 +28,7 @@ export function createUnreachableCheck(
   const markedDown = throttleByCost(clock, async () => {
     const all = parseStats(await channel.run([`show stat -1 ${SERVERS} -1`]));
     const disabled = new Set(all.filter(({ status }) => status === "MAINT").map(nameOf));
-    const lines = all.filter((line) => isMarkedDown(line) && !disabled.has(originalOf(nameOf(line))));
+    const lines = all.filter((line) => isMarkedDown(line) && !disabled.has(originalServerOf(nameOf(line))));
     // A reload restarts `lastchg`.
     const lasting = lines.filter(
       (line) => Number(line["lastchg"]) >= DISAGREEMENT_SEC || down.has(nameOf(line)),
@@ -71,7 +71,7 @@ export function createUnreachableCheck(
     lastFailures = failures;
     failedAtMs = unreachable;
     const servers = [...unreachable.keys(), ...(await markedDown())];
-    return [...new Set(servers.map(originalOf))].sort();
+    return [...new Set(servers.map(originalServerOf))].sort();
   };
 }
 
@@ -81,10 +81,6 @@ const DISAGREEMENT_SEC = 10;
 /** Whether HAProxy's own health check keeps a server down that clusterduck has in rotation. */
 function isMarkedDown({ status = "" }: Readonly<Record<string, string>>): boolean {
   return /^DOWN(?! \(agent)/.test(status);
-}
-
-function originalOf(server: string): string {
-  return server.replace(/^[^/]*/, originalBackendOf);
 }
 
 function nameOf(line: Readonly<Record<string, string>>): string {

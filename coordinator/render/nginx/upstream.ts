@@ -6,7 +6,7 @@ import { protocolOf } from "../../../common/config/proxies/protocol.js";
 import type { Protocol } from "../../../common/config/proxies/protocol.js";
 import { resolvedAddressOf } from "../../../common/model/address.js";
 import { MAY_RETURN_COMMENT } from "../../../common/config/proxies/lines/may-return.js";
-import { booleanOf, integerOf } from "../attribute-values.js";
+import { acceptsTraffic, integerOf } from "../attribute-values.js";
 import { userLinesOf, type BalancerView, type ClusterSlice, type NodeSlice } from "../balancer-view.js";
 import { renderNodes } from "../render-nodes.js";
 import type { RenderNotes } from "../render-nodes.js";
@@ -44,7 +44,10 @@ export function upstreamOf(view: BalancerView, cluster: ClusterSlice, notes: Ren
   const allowsBackups = !/^(hash|random)/.test(method ?? "") && !cluster.nodes.every(isBackup);
   const active =
     cluster.nodes.find(
-      (node) => isBackup(node) && node.place === "in" && (view.hasLegacyAttributes ?? acceptsTraffic(node)),
+      (node) =>
+        isBackup(node) &&
+        node.place === "in" &&
+        (view.hasLegacyAttributes ?? acceptsTraffic(node.attributes)),
     )?.addr ?? null;
   const backups = { isAllowed: allowsBackups, active };
   const isHashRing = [method ?? "", ...balancer.backendOptions].some((line) => /\sconsistent\s*;/.test(line));
@@ -77,13 +80,6 @@ export function upstreamOf(view: BalancerView, cluster: ClusterSlice, notes: Ren
     patienceMs: cluster.patienceMs,
     servers: servers.length === 0 ? [PLACEHOLDER_SERVER] : servers,
   };
-}
-
-function acceptsTraffic(node: NodeSlice): boolean {
-  return (
-    weightOf(node) > 0 &&
-    ["down", "drain"].every((name) => booleanOf(node.attributes[name] ?? false) !== true)
-  );
 }
 
 /** A consistent hash has 160 points per unit of weight. At this total, they take 80 MiB. */

@@ -43,10 +43,11 @@ const REUSE_AT = 750;
 const HALF_LIVES_MAX = 4;
 
 /** Whether the node left rotation for a failure, and has failed too often to return yet. */
-export function isSuppressed({ damping, rotation }: NodeRecord, nowMs: number): boolean {
+export function isSuppressed(node: NodeRecord, nowMs: number): boolean {
+  const { damping, rotation } = node;
   if (rotation.place !== "out" || !["state", "certain", "damping"].includes(rotation.rule)) return false;
   const hasExpired = nowMs - damping.atMs >= HALF_LIVES_MAX * DAMPING_HALF_LIFE_MS;
-  return damping.penalty >= SUPPRESS_AT && !hasExpired && decayedPenalty(damping, nowMs) > REUSE_AT;
+  return wasFlapping(node) && !hasExpired && decayedPenalty(damping, nowMs) > REUSE_AT;
 }
 
 /** Whether the node's last failure was one of many. */
