@@ -1,4 +1,5 @@
 /** The one way to count a cluster's nodes, shared by the status headline, incidents and the web UI. */
+import { counted } from "../text/plural.js";
 
 export type NodeCounts = {
   /** The number of nodes, without those that are set aside. */
@@ -7,6 +8,8 @@ export type NodeCounts = {
   readonly healthy: number;
   /** Spares, and nodes that an operator has disabled, drained or put into maintenance. */
   readonly setAside: number;
+  /** How many of `healthy` are out of rotation because their requests fail. */
+  readonly ejected?: number;
 };
 
 type CountedNode = { readonly state: string; readonly isSetAside: boolean };
@@ -21,7 +24,15 @@ export function countNodes(all: readonly CountedNode[]): NodeCounts {
 }
 
 /** `2 of 3 nodes are healthy`, or with a cluster `All 3 nodes of web are healthy, 1 more is set aside`. */
-export function describeCounts({ nodes, healthy, setAside }: NodeCounts, cluster = ""): string {
+export function describeCounts(counts: NodeCounts, cluster = ""): string {
+  const { nodes, healthy, setAside, ejected = 0 } = counts;
+  const text = describeStates(counts, cluster);
+  if (ejected === 0) return text;
+  const subject = healthy === nodes + setAside ? `${ejected}` : counted(ejected, "healthy node");
+  return `${text}, but ${subject} ${ejected === 1 ? "is" : "are"} ejected for failing requests`;
+}
+
+function describeStates({ nodes, healthy, setAside }: NodeCounts, cluster: string): string {
   const of = cluster === "" ? "" : ` of ${cluster}`;
   if (nodes === 0) return setAside === 0 ? `There are no nodes${of}` : `All nodes${of} are set aside`;
   const aside = setAside === 0 ? "" : `, ${setAside} more ${setAside === 1 ? "is" : "are"} set aside`;
@@ -34,6 +45,12 @@ export function describeCounts({ nodes, healthy, setAside }: NodeCounts, cluster
 }
 
 /** Like `countNodes`, for nodes as the API lists them. */
-export function countListedNodes(all: readonly Record<"state" | "overlay", string>[]): NodeCounts {
-  return countNodes(all.map(({ state, overlay }) => ({ state, isSetAside: overlay !== "" })));
+export function countListedNodes(
+  all: readonly Record<"state" | "overlay" | "rotationRule", string>[],
+): NodeCounts {
+  return {
+    ...countNodes(all.map(({ state, overlay }) => ({ state, isSetAside: overlay !== "" }))),
+    ejected: all.filter(({ state, rotationRule }) => state === "healthy" && rotationRule === "requests")
+      .length,
+  };
 }

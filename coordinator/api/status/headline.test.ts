@@ -49,6 +49,21 @@ const LAGGING = {
 const situations: readonly (readonly [string, Partial<HeadlineInput>, string])[] = [
   ["a healthy installation", {}, "All 15 nodes are healthy. Nothing has changed for 4 h 36 min."],
   ["a change a moment ago", { changedAtMs: NOW_MS - 1_000 }, "All 15 nodes are healthy."],
+  [
+    "an ejected node",
+    { clusters: [WEB, { ...SESSIONS, ejected: 1 }], missing: [failed("c3")] },
+    "All 3 nodes of sessions are healthy, but 1 is ejected for failing requests.",
+  ],
+  [
+    "ejected nodes and a down node",
+    {
+      clusters: [
+        { ...WEB, healthy: 11, lost: 1, ejected: 4 },
+        { ...SESSIONS, ejected: 1 },
+      ],
+    },
+    "11 of 12 nodes of web are healthy, but 4 healthy nodes are ejected for failing requests. Also affected: sessions.",
+  ],
   ["an empty configuration", { clusters: [] }, "No clusters are configured."],
   [
     "a start",

@@ -165,7 +165,9 @@ function outageText(clusters: readonly ClusterHealth[], { nowMs }: HeadlineInput
 
 /** The affected clusters that the headline has not named. */
 function alsoAffected(clusters: readonly ClusterHealth[], named: readonly ClusterHealth[]): string {
-  const others = clusters.filter((each) => (each.lost > 0 || each.lacksPrimary) && !named.includes(each));
+  const others = clusters.filter(
+    (each) => (lostOrEjected(each) > 0 || each.lacksPrimary) && !named.includes(each),
+  );
   return others.length === 0 ? "" : ` Also affected: ${andList(others.map(({ name }) => name))}.`;
 }
 
@@ -190,12 +192,16 @@ function laggingProxyText({ lateProxies, nowMs }: HeadlineInput): string | null 
 }
 
 function partialLossText(known: readonly ClusterHealth[], input: HeadlineInput): string | null {
-  const share = ({ lost, nodes }: ClusterHealth): number => lost / nodes;
+  const share = (cluster: ClusterHealth): number => lostOrEjected(cluster) / cluster.nodes;
   const [worst, ...more] = known
-    .filter(({ lost }) => lost > 0)
+    .filter((cluster) => lostOrEjected(cluster) > 0)
     .sort((left, right) => share(right) - share(left));
   if (worst === undefined) return null;
   return `${describeCounts(worst, worst.name)}.${lostNodesText(worst, input)}${alsoAffected(more, [])}`;
+}
+
+function lostOrEjected({ lost, ejected = 0 }: ClusterHealth): number {
+  return lost + ejected;
 }
 
 /** Names the lost nodes, when they failed, and the effects. */
