@@ -30,6 +30,36 @@ const [A, B, P, R] = ["web/a:1", "web/b:1", "cache/p:1", "cache/r:1"];
 const PRIMARY = { role: "primary", standby: "" } as const;
 const REPLICA = { role: "replica", standby: "a replica" } as const;
 
+test("an ejection is downtime of the node and degrades its cluster, unless the node stays in rotation", () => {
+  const script = new ScriptedState(`{${WEB.replace("nodes:", "policy: {eject_outliers: true}, nodes:")}}`);
+  const note = (atMs: number, phase: "reported" | "ejected" | "trial"): void => {
+    const { addr, epoch, cutIndex } = script.state.nodes.get(A) ?? assert.fail();
+    const failures = {
+      phase,
+      requests: 9,
+      failed: 9,
+      peers: { requests: 9, failed: 0 },
+      windowMs: SECOND,
+      ejections: 1,
+    };
+    script
+      .at(atMs)
+      .apply({ type: "noteRequests", cluster: "web", findings: [{ addr, epoch, cutIndex, failures }] });
+  };
+  script.decide([A, B], "healthy");
+
+  note(MINUTE, "reported");
+  note(2 * MINUTE, "ejected");
+  note(3 * MINUTE, "trial");
+  note(4 * MINUTE, "ejected");
+  script.at(5 * MINUTE).override(B, "maintenance");
+
+  const node = reportOf(script.state, A, [0, 10 * MINUTE]);
+  const cluster = reportOf(script.state, "web", [0, 10 * MINUTE]);
+  assert.deepEqual([node.percent, node.outages], [80, 2]);
+  assert.deepEqual([cluster.percent, cluster.time.degraded], [100, 2 * MINUTE]);
+});
+
 test("a month of outages, failovers, maintenance and gaps gives the expected figures, also after a replay and a snapshot", () => {
   const log: LogEntry[] = [];
   const script = new ScriptedState(

@@ -15,9 +15,11 @@ export function isAvailable(status: AvailabilityStatus | "paused" | "fenced"): b
 }
 
 /** Every override is planned work, except `spare`: a spare must be ready at any time. */
-export function nodeAvailability({ state, overlay }: NodeRecord): AvailabilityStatus {
+export function nodeAvailability(node: NodeRecord): AvailabilityStatus {
+  const { state, overlay, requestFailures } = node;
   if (overlay !== null && overlay.kind !== "spare") return "maintenance";
-  return state === "unknown" ? "noData" : state;
+  if (state === "unknown") return "noData";
+  return requestFailures?.phase === "ejected" && !isActive(node) ? "down" : state;
 }
 
 export function clusterAvailability(state: ClusterState, cluster: string): AvailabilityStatus {
