@@ -78,6 +78,17 @@ longTest(
     assert.match(out, /passes its checks, but/);
     assert.match(out, /Ejected from rotation/);
     assert.match(out, /sticky or hashed/);
+    const ejected = /^.*All 2 nodes.* are healthy, but 1 is ejected for failing requests/;
+    assert.match(out, ejected);
+    assert.match(await succeed(tier, "explain", "haproxy"), ejected);
+
+    await succeed(tier, "nodes", "enable", "haproxy", bad.addr);
+
+    assert.match(
+      await succeed(tier, "explain", "haproxy", bad.addr),
+      /Request failure history\n[^]*Z: ejection ended.*\n.*Z: ejected for 30 s: \d+ of \d+ requests failed/,
+    );
+    assert.doesNotMatch(await succeed(tier, "explain", "haproxy", good.addr), /Request failure history/);
   },
 );
 

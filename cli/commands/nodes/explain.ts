@@ -8,7 +8,7 @@ import type { NodeRef } from "../../../common/model/node.js";
 import { nodeKey } from "../../../common/model/node.js";
 import { formatRole, remainingTrafficText, replicaTrafficText } from "../../../common/display/role-text.js";
 import { ExplainResponseSchema } from "../../../proto/gen/clusterduck/v1/control_pb.js";
-import type { ExplainResponse, Failover, Node } from "../../../proto/gen/clusterduck/v1/control_pb.js";
+import type { Event, ExplainResponse, Failover, Node } from "../../../proto/gen/clusterduck/v1/control_pb.js";
 import type { Ballot, BallotEvidence, Cut } from "../../../proto/gen/clusterduck/v1/model_pb.js";
 import { failoverHeading } from "../../output/describe-failover.js";
 import type { CliIo } from "../../io.js";
@@ -95,7 +95,7 @@ export function formatExplanation(response: ExplainResponse, io: CliIo): string 
   if (node === undefined) return "";
   const state = paintState(stateName(node.state), io);
   const section = (title: string, lines: readonly string[]) => ["", paint(title, "bold", io), ...lines];
-  const { current, cuts, hold, failovers } = response;
+  const { current, cuts, hold, failovers, requestEvents } = response;
   const decisions = cuts.flatMap((decision, at) => decisionLines(decision, at === 0, io));
   const rules = response.rules.map((rule) => `  ${rule}`);
   return [
@@ -109,10 +109,15 @@ export function formatExplanation(response: ExplainResponse, io: CliIo): string 
     ...(current === undefined ? [] : [`  verdict of ${ballotText(current, io)}`]),
     ...section("Decisions", cuts.length === 0 ? ["  none yet"] : decisions),
     ...section("Actions after the last decision", consequenceLines(response, io)),
+    ...(requestEvents.length === 0 ? [] : section("Request failure history", requestEvents.map(eventLine))),
     ...(failovers.length === 0 ? [] : section("Failover history", failovers.map(failoverLine))),
     ...section("Rules", rules),
     "",
   ].join("\n");
+}
+
+function eventLine({ at, message }: Event): string {
+  return `  ${at === undefined ? "" : timestampDate(at).toISOString()}: ${message}`;
 }
 
 function failoverLine(failover: Failover): string {

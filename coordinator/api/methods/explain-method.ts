@@ -36,6 +36,7 @@ export function explainMethod(context: ControlContext): ControlHandlers["explain
       ...(ballot === null ? {} : { current: ballotToWire(ballot) }),
       hold: holdReasonText(node, context),
       cuts: decisionsOf(node, state).map(decisionView),
+      requestEvents: requestEventsOf(node, state).map((event) => eventView(event, state)),
       checks: checkViews(node, context),
       runs: [...state.runs.values()]
         .filter(
@@ -85,6 +86,16 @@ function decisionsOf(node: NodeRecord, state: StateView): StateView["cuts"] {
     }))
     .filter((decision) => decision.transitions.length > 0)
     .slice(-MAX_DECISIONS_PER_NODE)
+    .reverse();
+}
+
+function requestEventsOf({ cluster, addr, epoch }: NodeRecord, state: StateView): StateView["events"] {
+  return state.events
+    .filter(
+      (event) =>
+        event.type === "requests" && event.cluster === cluster && event.addr === addr && event.index > epoch,
+    )
+    .slice(-EVENTS_SHOWN)
     .reverse();
 }
 

@@ -3757,6 +3757,13 @@ export declare type ExplainResponse = Message<"clusterduck.v1.ExplainResponse"> 
    * @generated from field: repeated clusterduck.v1.Failover failovers = 10;
    */
   failovers: Failover[];
+
+  /**
+   * The node's recent `requests` events, such as ejections, newest first. They change no state, so `cuts` omits them.
+   *
+   * @generated from field: repeated clusterduck.v1.Event request_events = 11;
+   */
+  requestEvents: Event[];
 };
 
 /**
