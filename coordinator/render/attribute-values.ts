@@ -14,7 +14,7 @@ export function integerOf(value: string | number | boolean): number | null {
   return null;
 }
 
-export function acceptsTraffic({ weight = 1, down = false, drain = false }: NodeAttributes): boolean {
+export function allowsTraffic({ weight = 1, down = false, drain = false }: NodeAttributes): boolean {
   return integerOf(weight) !== 0 && booleanOf(down) !== true && booleanOf(drain) !== true;
 }
 

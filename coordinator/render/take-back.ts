@@ -9,7 +9,7 @@ import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import type { NodeRecord, StateView } from "../state/model.js";
 import { wasFlapping } from "../state/nodes/damping.js";
 import { clusterNodes, heldStateOf, isActive } from "../state/state.js";
-import { acceptsTraffic, booleanOf } from "./attribute-values.js";
+import { allowsTraffic, booleanOf } from "./attribute-values.js";
 import type { ProxyCheck } from "./proxy-check.js";
 
 /** A proxy returns a server after one pass, which would defeat a `rise` that the user has raised. */
@@ -51,7 +51,7 @@ function onlyFailsChecks(node: NodeRecord, { name, policy }: ClusterConfig, stat
     (node.rotation.rule === "state" || node.rotation.rule === "certain") &&
     node.isStopped !== true &&
     node.requestFailures?.phase !== "ejected" &&
-    acceptsTraffic(node.attributes) &&
+    allowsTraffic(node.attributes) &&
     !(policy.isDampingEnabled && wasFlapping(node) && !state.panics.has(name))
   );
 }

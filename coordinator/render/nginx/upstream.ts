@@ -6,7 +6,7 @@ import { protocolOf } from "../../../common/config/proxies/protocol.js";
 import type { Protocol } from "../../../common/config/proxies/protocol.js";
 import { resolvedAddressOf } from "../../../common/model/address.js";
 import { MAY_RETURN_COMMENT } from "../../../common/config/proxies/lines/may-return.js";
-import { acceptsTraffic, integerOf } from "../attribute-values.js";
+import { allowsTraffic, integerOf } from "../attribute-values.js";
 import { userLinesOf, type BalancerView, type ClusterSlice, type NodeSlice } from "../balancer-view.js";
 import { renderNodes } from "../render-nodes.js";
 import type { RenderNotes } from "../render-nodes.js";
@@ -45,9 +45,7 @@ export function upstreamOf(view: BalancerView, cluster: ClusterSlice, notes: Ren
   const active =
     cluster.nodes.find(
       (node) =>
-        isBackup(node) &&
-        node.place === "in" &&
-        (view.hasLegacyAttributes ?? acceptsTraffic(node.attributes)),
+        isBackup(node) && node.place === "in" && (view.hasLegacyAttributes ?? allowsTraffic(node.attributes)),
     )?.addr ?? null;
   const backups = { isAllowed: allowsBackups, active };
   const isHashRing = [method ?? "", ...balancer.backendOptions].some((line) => /\sconsistent\s*;/.test(line));

@@ -10,7 +10,7 @@ export type LocalResult = {
 /** Whether the checks got a connection, and whether they passed. */
 export type LocalResults = Readonly<Record<"connect" | "check", LocalResult>>;
 
-export type Candidate = {
+export type SkipCandidate = {
   readonly isInRotation: boolean;
   readonly isBackup: boolean;
   readonly isUsed: boolean;
@@ -31,7 +31,7 @@ const HOLD_MAX_MS = 120_000;
  * @param servers Those that are in rotation or may return.
  * @returns At least one, unless the rotation is empty.
  */
-export function chooseServers<Server extends Candidate>(
+export function chooseServers<Server extends SkipCandidate>(
   servers: readonly Server[],
   nowMs: number,
 ): readonly Server[] {
@@ -46,7 +46,7 @@ export function chooseServers<Server extends Candidate>(
 }
 
 /** If all fail, the coordinators' choice stands. */
-function withoutFailing<Server extends Candidate>(
+function withoutFailing<Server extends SkipCandidate>(
   servers: readonly Server[],
   step: keyof LocalResults,
   nowMs: number,
@@ -73,7 +73,7 @@ function differs(failing: LocalResult, passing: LocalResult, nowMs: number): boo
   return Math.min(failing.lastMs, passing.lastMs) >= sinceMs && nowMs - sinceMs >= PATIENCE_MS;
 }
 
-function isHeld({ results, isUsed, skips }: Candidate, nowMs: number): boolean {
+function isHeld({ results, isUsed, skips }: SkipCandidate, nowMs: number): boolean {
   if (isUsed || results === null || skips <= FREE_RETURNS) return false;
   return (
     nowMs - results.check.sinceMs < Math.min(HOLD_MAX_MS, HOLD_FIRST_MS * 2 ** (skips - FREE_RETURNS - 1))
