@@ -111,21 +111,6 @@ for (const algorithm of ["roundrobin", "uri"])
     },
   );
 
-longTest(
-  "a server that takes no connection is skipped while a wrong check fails on all others",
-  async (t) => {
-    const { modes, stop, settlesOn } = await serving(t, {
-      algorithm: "uri",
-      defaultsOptions: ["proxy_next_upstream off;"],
-    });
-
-    modes.fill("unready");
-    stop(0);
-
-    await settlesOn("1 2");
-  },
-);
-
 longTest("a server that is drained while nginx rejects the file is no last resort", async (t) => {
   const { apply, modes, stop, settlesOn } = await serving(t);
   modes[0] = "unready";

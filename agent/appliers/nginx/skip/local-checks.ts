@@ -1,11 +1,11 @@
 import type { Clock } from "../../../../common/async/clock.js";
 import { systemRandom } from "../../../../common/async/random.js";
 import { nodeKey } from "../../../../common/model/node.js";
-import { isConnectFailure, type ObservationReport } from "../../../../common/model/observation.js";
+import type { ObservationReport } from "../../../../common/model/observation.js";
 import { createHealthCheck } from "../../../checks/registry.js";
 import type { Schedule, ScheduledNode } from "../../../checks/schedule.js";
 import { createSchedule } from "../../../checks/schedule/scheduler.js";
-import { chooseServers, type LocalResult, type LocalResults } from "./skip-rule.js";
+import { chooseServers, withObservation, type LocalResults } from "./skip-rule.js";
 import { checkedUpstreamsOf, withSkipMarks, type CheckedServer } from "./upstream-text.js";
 
 type Tracked = {
@@ -147,17 +147,10 @@ export class LocalChecks {
     const tracked = this.#tracked.get(nodeKey(node));
     if (tracked === undefined || observation.outcome === "inconclusive") return;
     const { server, results: before } = tracked;
-    const failure = consecutive < server.check.fall ? "suspect" : "failing";
-    const extend = (run: LocalResult | undefined, hasPassed: boolean): LocalResult => ({
-      kind: hasPassed ? "passing" : failure,
-      sinceMs: run !== undefined && (run.kind === "passing") === hasPassed ? run.sinceMs : takenAtMs,
-      lastMs: takenAtMs,
-    });
-    const connect = extend(before?.connect, !isConnectFailure(observation));
-    const check = extend(before?.check, observation.outcome !== "failed");
-    tracked.results = { connect, check };
-    const isHeld = server.mayReturn && !server.isMarked && check.kind === "passing";
-    if (check.kind !== before?.check.kind || connect.kind !== before.connect.kind || isHeld) this.#onNews();
+    tracked.results = withObservation(before, observation, consecutive >= server.check.fall, takenAtMs);
+    const { check, reach } = tracked.results;
+    const awaitsReturn = server.mayReturn && !server.isMarked && check.kind === "passing";
+    if (check.kind !== before?.check.kind || reach.kind !== before.reach.kind || awaitsReturn) this.#onNews();
   }
 }
 

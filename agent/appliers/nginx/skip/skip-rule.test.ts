@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { chooseServers, type LocalResults } from "./skip-rule.js";
+import { chooseServers, withObservation, type LocalResults } from "./skip-rule.js";
 
 test("a failing server is skipped sooner than by three checks of HAProxy, and returns with its first pass", () => {
   const changes = play([failsBetween(10, 20), never, never]);
@@ -58,7 +58,7 @@ test("an unreachable server stays skipped while the checks of all others fail or
   }
 });
 
-test("servers that are cut off together cause no reload", () => {
+test("servers that become unreachable together cause no reload", () => {
   const cut: Fault = (second) => second >= 25 && second < 65 && "unreachable";
   for (const everySec of [1, 10]) assert.deepEqual(play([cut, cut, cut], everySec), []);
 });
@@ -82,7 +82,28 @@ test("a server out of rotation that fails its check is not used when the others 
   assert.deepEqual(play([() => true, () => "unreachable"], 1, [0]), [{ second: 0, skipped: "0" }]);
 });
 
-type Fault = (second: number) => boolean | "unreachable";
+test("reloads for a flapping server end, also beside a dead one or under a wrong check", () => {
+  const flapping: Fault = (second) => second % 6 < 3;
+  const cases: Fault[][] = [
+    [flapping, () => "refused", never, never],
+    [flapping, flapping, never, never],
+    [(second) => (flapping(second) ? "unreachable" : true), () => true, () => true],
+    [(second) => (flapping(second) ? "refused" : true), () => true, () => true],
+  ];
+
+  for (const faults of cases)
+    assert.deepEqual(
+      play(faults).filter(({ second }) => second > 150),
+      [],
+    );
+});
+
+test("a server that hangs or fails does not get the traffic of overloaded or restarting ones", () => {
+  assert.deepEqual(play([() => "timedOut", () => "unreachable", () => "unreachable"]), []);
+  assert.deepEqual(play([() => true, () => "refused", () => "refused"]), []);
+});
+
+type Fault = (second: number) => boolean | "unreachable" | "refused" | "timedOut";
 
 function never(): boolean {
   return false;
@@ -108,15 +129,11 @@ function play(faults: readonly Fault[], everySec = 1, outOfRotation: number[] = 
     const second = nowMs / 1_000;
     for (const [at, server] of servers.entries()) {
       if (nowMs % (everySec * 1_000) !== at * everySec * 300) continue;
-      const extend = (step: keyof LocalResults, fails: boolean) => {
-        const [kind, run] = [fails ? "failing" : "passing", server.results?.[step]] as const;
-        return { kind, sinceMs: run?.kind === kind ? run.sinceMs : nowMs, lastMs: nowMs };
-      };
       const fault = server.fails(second);
-      server.results = {
-        connect: extend("connect", fault === "unreachable"),
-        check: extend("check", fault !== false),
-      };
+      const result = fault
+        ? { outcome: "failed", reason: fault === true ? "badStatus" : fault }
+        : { outcome: "passed" };
+      server.results = withObservation(server.results, result, true, nowMs);
     }
     const chosen = chooseServers(servers, nowMs);
     for (const server of servers) {

@@ -1,14 +1,43 @@
 /** Decides which servers of one upstream this host uses. Pure; all times are monotonic. */
+import {
+  isConnectFailure,
+  isErrorResponse,
+  isSilence,
+  type Observation,
+} from "../../../../common/model/observation.js";
 
-/** A run of checks with the same result. `suspect` has failed fewer than `fall` times. */
-export type LocalResult = {
+/** A run of checks with the same result. `suspect` has not passed, but proves nothing yet. */
+type LocalResult = {
   readonly kind: "passing" | "suspect" | "failing";
   readonly sinceMs: number;
   readonly lastMs: number;
 };
 
-/** Whether the checks got a connection, and whether they passed. */
-export type LocalResults = Readonly<Record<"connect" | "check", LocalResult>>;
+export type LocalResults = {
+  readonly check: LocalResult;
+  /** Passes with any response, and fails if a connection attempt gets no reply. nginx retries a refused one immediately. */
+  readonly reach: LocalResult;
+};
+
+/** @param hasFallen The check has failed `fall` times in a row. */
+export function withObservation(
+  before: LocalResults | null,
+  observation: Observation,
+  hasFallen: boolean,
+  atMs: number,
+): LocalResults {
+  const extend = (run: LocalResult | undefined, passes: boolean, fails: boolean): LocalResult => ({
+    kind: passes ? "passing" : fails ? "failing" : "suspect",
+    sinceMs: run !== undefined && (run.kind === "passing") === passes ? run.sinceMs : atMs,
+    lastMs: atMs,
+  });
+  const hasPassed = observation.outcome !== "failed";
+  const isUnanswered = isSilence(observation) && isConnectFailure(observation);
+  return {
+    check: extend(before?.check, hasPassed, hasFallen),
+    reach: extend(before?.reach, hasPassed || isErrorResponse(observation), hasFallen && isUnanswered),
+  };
+}
 
 export type SkipCandidate = {
   readonly isInRotation: boolean;
@@ -23,7 +52,7 @@ export type SkipCandidate = {
 /** A reload closes connections, so a short stall causes none, and neither does a failure that the coordinators handle. */
 const PATIENCE_MS = 1_500;
 /** Each reload may leave old workers behind. After this many skips, a server must pass for a while before it returns. */
-const FREE_RETURNS = 2;
+const FREE_RETURNS = { spare: 2, needed: 10 } as const;
 const HOLD_FIRST_MS = 10_000;
 const HOLD_MAX_MS = 120_000;
 
@@ -35,32 +64,48 @@ export function chooseServers<Server extends SkipCandidate>(
   servers: readonly Server[],
   nowMs: number,
 ): readonly Server[] {
-  // Even while a wrong check fails everywhere, it shows which servers this host cannot reach.
-  const best = withoutFailing(withoutFailing(servers, "connect", nowMs), "check", nowMs);
+  const responding = passingOf(
+    servers.filter(({ isUsed, isBackup }) => isUsed && !isBackup),
+    "reach",
+  );
+  const passing = passingOf(servers, "check");
+  const reachable = servers.filter((server) => !isUnreachable(server, responding, nowMs));
+  const kept = reachable.filter((server) => !isOut(server, passing, nowMs));
+  const working = kept.filter(({ results }) => !hasFailed(results?.check, nowMs));
+  const best = working.length > 0 ? kept : reachable.filter(({ isInRotation }) => isInRotation);
   if (best.length === 0) return servers.filter(({ isInRotation }) => isInRotation);
-  const steady = best.filter((server) => !isHeld(server, nowMs));
+
   const size = servers.filter(({ isBackup }) => !isBackup).length;
-  const working = steady.filter((each) => !each.isBackup && !hasFailed(each.results?.check, nowMs)).length;
-  // Capacity matters more than old workers.
-  return working > 0 && size - working <= Math.max(1, size / 3) ? steady : best;
+  const capacity = (free: number): number =>
+    (working.length > 0 ? working : best).filter((each) => !each.isBackup && !isHeld(each, free, nowMs))
+      .length;
+  const free =
+    FREE_RETURNS[size - capacity(FREE_RETURNS.spare) <= Math.max(1, size / 3) ? "spare" : "needed"];
+  return capacity(free) > 0 ? best.filter((server) => !isHeld(server, free, nowMs)) : best;
 }
 
-/** If all fail, the coordinators' choice stands. */
-function withoutFailing<Server extends SkipCandidate>(
-  servers: readonly Server[],
-  step: keyof LocalResults,
+function passingOf(servers: readonly SkipCandidate[], name: keyof LocalResults): readonly LocalResult[] {
+  return servers.flatMap(({ results }) => (results?.[name].kind === "passing" ? results[name] : []));
+}
+
+/** Even a wrong check, which fails everywhere, shows this. */
+function isUnreachable(
+  { results, isUsed, isBackup }: SkipCandidate,
+  peers: readonly LocalResult[],
   nowMs: number,
-): readonly Server[] {
-  const passing = servers.flatMap(({ results }) => (results?.[step].kind === "passing" ? results[step] : []));
-  const kept = servers.filter(({ results, isUsed, isBackup, isInRotation }) => {
-    const result = results?.[step];
-    if (isBackup || result?.kind === "passing") return true;
-    if (result?.kind !== "failing") return isUsed;
-    return isUsed && isInRotation && !passing.some((peer) => differs(result, peer, nowMs));
-  });
-  return kept.every(({ results }) => hasFailed(results?.[step], nowMs))
-    ? servers.filter(({ isInRotation }) => isInRotation)
-    : kept;
+): boolean {
+  if (isBackup || results?.reach.kind !== "failing") return false;
+  return peers.some((peer) => !isUsed || differs(results.reach, peer, nowMs));
+}
+
+function isOut(
+  { results, isUsed, isBackup, isInRotation }: SkipCandidate,
+  peers: readonly LocalResult[],
+  nowMs: number,
+): boolean {
+  if (isBackup || results?.check.kind === "passing") return false;
+  if (!isUsed || results?.check.kind !== "failing") return !isUsed;
+  return !isInRotation || peers.some((peer) => differs(results.check, peer, nowMs));
 }
 
 function hasFailed(result: LocalResult | undefined, nowMs: number): boolean {
@@ -73,9 +118,8 @@ function differs(failing: LocalResult, passing: LocalResult, nowMs: number): boo
   return Math.min(failing.lastMs, passing.lastMs) >= sinceMs && nowMs - sinceMs >= PATIENCE_MS;
 }
 
-function isHeld({ results, isUsed, skips }: SkipCandidate, nowMs: number): boolean {
-  if (isUsed || results === null || skips <= FREE_RETURNS) return false;
-  return (
-    nowMs - results.check.sinceMs < Math.min(HOLD_MAX_MS, HOLD_FIRST_MS * 2 ** (skips - FREE_RETURNS - 1))
-  );
+function isHeld({ results, isUsed, skips }: SkipCandidate, freeReturns: number, nowMs: number): boolean {
+  if (isUsed || results === null || skips <= freeReturns) return false;
+  const { sinceMs } = results.check.kind === "passing" ? results.check : results.reach;
+  return nowMs - sinceMs < Math.min(HOLD_MAX_MS, HOLD_FIRST_MS * 2 ** (skips - freeReturns - 1));
 }
