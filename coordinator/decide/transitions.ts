@@ -8,7 +8,7 @@ import { allows } from "../state/features.js";
 import type { NodeRecord } from "../state/model.js";
 import { clusterConfig, clusterNodes } from "../state/state.js";
 import type { NodeStateChange } from "./decision-queue.js";
-import { chooseNodeIp, isCounted, isUnanswered, nearestFirst, roleOf } from "./evidence.js";
+import { chooseNodeIp, currentEvidence, isCounted, isUnanswered, nearestFirst, roleOf } from "./evidence.js";
 import type { Evidence } from "./evidence.js";
 import type { EvaluatedNode } from "./node-evaluator.js";
 import { agentReportedIp } from "./roles/process-identity.js";
@@ -42,7 +42,7 @@ export function desiredChange(
   // What the service reports about itself is incomplete until every check has passed on this coordinator.
   const isComplete = to === "healthy" && verdict.state === "healthy" && allows(state, "rotation");
   const reported = isComplete ? roleOf(evidence) : record;
-  const objection = objectionToRole(state, record, { role: reported.role, runId: reportedRunId });
+  const objection = objectionToRole(state, record, { role: reported.role, runId: reportedRunId }, evidence);
   const { role, standby } = objection === null ? reported : { role: null, standby: objection };
   const updatesIp = (to === "healthy" || to === "degraded") && allows(state, "resolvedIps");
   const cluster = clusterConfig(state, record.cluster);
@@ -72,11 +72,17 @@ function objectionToRole(
   state: DeciderContext["state"],
   record: NodeRecord,
   { role, runId }: { readonly role: NodeRole | null; readonly runId: string | undefined },
+  evidence: readonly Evidence[],
 ): string | null {
   if (role === null || record.role !== null || !isForeignNode(state, record)) return null;
   if (role === "primary") return "it reports the primary role but is not the cluster's primary";
+  // A probe can supply the role before the node's agent has reported.
+  const seen =
+    runId ??
+    nearestFirst(currentEvidence(evidence)).find(({ history }) => history.process !== undefined)?.history
+      .process?.runId;
   const member = clusterNodes(state, record.cluster).find(
-    (other) => runId !== undefined && other.runId === runId && !isForeignNode(state, other),
+    (other) => seen !== undefined && other.runId === seen && !isForeignNode(state, other),
   );
   return member === undefined ? null : `it is the same Redis server as ${member.addr}`;
 }

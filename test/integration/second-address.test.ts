@@ -13,10 +13,18 @@ import { startManagedRedis } from "../support/managed-redis.js";
 import { runProgram } from "../support/program.js";
 import { until } from "../support/until.js";
 
-longTest("the agent of a proxy's port never fences the server behind it", async (t) => {
+longTest("the agent of a proxy's port never fences the server behind it", (t) =>
+  switchOverBehindProxy(t, false),
+);
+
+longTest("a proxy's port is recognized before its agent has reported", (t) => switchOverBehindProxy(t, true));
+
+async function switchOverBehindProxy(t, isAgentLate: boolean) {
   const redis = await startManagedRedis(t);
   let target = redis.primary;
+  let isOpen = !isAgentLate;
   const proxy = await startFakeServer((client) => {
+    if (!isOpen) return void client.destroy();
     const upstream = connect(Number(target.addr.split(":")[1]), "127.0.0.1").on("error", () => undefined);
     client.on("close", () => upstream.destroy()).pipe(upstream);
     upstream.on("close", () => client.destroy()).pipe(client);
@@ -31,6 +39,12 @@ longTest("the agent of a proxy's port never fences the server behind it", async 
   await declare(`{cluster: cache, addr: "${proxy.addr}"}`);
   const agent = runProgram("duck-agent", ["-c", file]);
   atEnd(t, () => agent.kill());
+  if (isAgentLate) {
+    await agent.event(({ event, nodes }) => event === "agent.assigned" && nodes === 1);
+    agent.signal("SIGSTOP");
+    isOpen = true;
+    await redis.sees(["nodes", "list"], new RegExp(`${proxy.addr} +healthy`));
+  }
   const duplicate = new RegExp(`ignores ${proxy.addr}, because it is the same Redis server as`);
   await problemAppears(redis, duplicate);
   await redis.sees(["nodes", "list"], new RegExp(`${proxy.addr} .*the same server as ${redis.primary.addr}`));
@@ -41,6 +55,8 @@ longTest("the agent of a proxy's port never fences the server behind it", async 
     // A proxy that follows late shows a replica at its address for a while.
     await until(old.isInSync, "the former primary is a replica");
     await delay(2_000);
+    agent.signal("SIGCONT");
+    if (isAgentLate) await delay(2_000);
     assert.match((await redis.duckctl("status")).out, duplicate);
     target = next;
     for (const socket of proxy.sockets) socket.destroy();
@@ -54,7 +70,7 @@ longTest("the agent of a proxy's port never fences the server behind it", async 
   agent.signal("SIGHUP");
   await problemClears(redis, /same Redis server/);
   assert.equal(await redis.primary.keys(), 100);
-});
+}
 
 longTest("a replica's second address takes its place when the first one is removed", async (t) => {
   const redis = await startManagedRedis(t);
