@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { untilAborted } from "../../common/async/any-signal.js";
 import { systemClock } from "../../common/async/clock.js";
 import { signalGroups, stopGroups, waitForExit } from "../../common/process/process-group.js";
-import { isRunning, listProcesses, type ProcessInfo } from "../../common/process/processes.js";
+import { isRunning, listProcesses, readProcess, type ProcessInfo } from "../../common/process/processes.js";
 import { runCommand, type CommandOutcome, type CommandRequest } from "../../common/process/run-command.js";
 
 export type ExclusiveRequest = Omit<CommandRequest, "onStarted" | "killsBackground"> & {
@@ -35,8 +35,7 @@ const executions = new Map<string, Execution>();
 
 // The timer for SIGKILL would not outlive this process.
 process.once("exit", () => {
-  for (const { pid, stopping } of executions.values())
-    signalGroups([pid, ...stopping.map(({ group }) => group)], "SIGKILL");
+  for (const { pid, stopping } of executions.values()) signalGroups([pid, ...groupsOf(stopping)], "SIGKILL");
 });
 
 /**
@@ -64,6 +63,8 @@ function start(key: string, commandLine: string, request: ExclusiveRequest): Pro
   let stopped: Promise<void> | null = null;
   const onAbort = (): void => {
     if (pid === 0) return;
+    // A child that starts while the process table is read would be missed. `runCommand` resumes the group.
+    signalGroups([pid], "SIGSTOP");
     execution.stopping = processesOf(pid);
     stopped = stop(execution, killAfterMs);
   };
@@ -83,11 +84,19 @@ function start(key: string, commandLine: string, request: ExclusiveRequest): Pro
 
 /** `runCommand` stops the command's own group. Programs such as `timeout` and `setsid` move to another one. */
 async function stop({ pid, stopping }: Execution, killAfterMs: number): Promise<void> {
-  const clock = systemClock;
-  const groups = [...new Set(stopping.map(({ group }) => group))].filter((group) => group !== pid);
-  if (groups.length > 0) await stopGroups(groups, { clock, deadlineMs: clock.monotonicMs() + killAfterMs });
-  await waitForExit(stopping, { clock, deadlineMs: clock.monotonicMs() + killAfterMs });
-  while (stopping.some(isRunning)) await sleep(SURVIVOR_POLL_MS, undefined, { ref: false });
+  const wait = { clock: systemClock, deadlineMs: systemClock.monotonicMs() + killAfterMs };
+  const groups = groupsOf(stopping).filter((group) => group !== pid);
+  if (groups.length > 0) await stopGroups(groups, wait);
+  await waitForExit(stopping, wait);
+  for (let pauseMs = 1; stopping.some(isRunning); pauseMs = Math.min(SURVIVOR_POLL_MS, 2 * pauseMs)) {
+    signalGroups(groupsOf(stopping), "SIGKILL");
+    await sleep(pauseMs, undefined, { ref: false });
+  }
+}
+
+/** A process can change its group at any time, so the groups are read again for each signal. */
+function groupsOf(processes: readonly ProcessInfo[]): readonly number[] {
+  return [...new Set(processes.filter(isRunning).flatMap(({ pid }) => readProcess(pid)?.group ?? []))];
 }
 
 /** The processes in a command's session, and their descendants. */

@@ -229,6 +229,7 @@ for (const [kind, body] of Object.entries({
   "exits with 0 on SIGTERM": "trap 'exit 0' TERM; sleep 600 & wait",
   "has a child in another process group": "timeout 600 sleep 600; true",
   "has a child in another session": `setsid sh -c "trap '' TERM; sleep 600" & wait`,
+  "has a child that changes its session while it is stopped": `sh -c "trap 'exec setsid sleep 600' TERM; sleep 600 & wait" & wait`,
 }))
   longTest(`a hanging script that ${kind} never overlaps itself, and never passes`, async (t) => {
     const { schedule, results, configWith, nodeWith, log } = await scheduleScript(t, body);
