@@ -12,7 +12,7 @@ export type NodeCounts = {
   readonly ejected?: number;
 };
 
-type CountedNode = { readonly state: string; readonly isSetAside: boolean };
+type CountedNode = { readonly state: string; readonly isSetAside: boolean; readonly rule: string };
 
 export function countNodes(all: readonly CountedNode[]): NodeCounts {
   const nodes = all.filter(({ isSetAside }) => !isSetAside);
@@ -20,6 +20,7 @@ export function countNodes(all: readonly CountedNode[]): NodeCounts {
     nodes: nodes.length,
     healthy: nodes.filter(({ state }) => state === "healthy").length,
     setAside: all.length - nodes.length,
+    ejected: nodes.filter(({ state, rule }) => state === "healthy" && rule === "requests").length,
   };
 }
 
@@ -48,9 +49,7 @@ function describeStates({ nodes, healthy, setAside }: NodeCounts, cluster: strin
 export function countListedNodes(
   all: readonly Record<"state" | "overlay" | "rotationRule", string>[],
 ): NodeCounts {
-  return {
-    ...countNodes(all.map(({ state, overlay }) => ({ state, isSetAside: overlay !== "" }))),
-    ejected: all.filter(({ state, rotationRule }) => state === "healthy" && rotationRule === "requests")
-      .length,
-  };
+  return countNodes(
+    all.map(({ state, overlay, rotationRule: rule }) => ({ state, rule, isSetAside: overlay !== "" })),
+  );
 }

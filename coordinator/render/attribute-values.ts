@@ -1,5 +1,5 @@
 /* Parses node attributes, which are untyped: a user may write `5`, `"5"` or `yes`. */
-import { booleanOf } from "../../common/config/attribute-flags.js";
+import { booleanOf, hasFlag } from "../../common/config/attribute-flags.js";
 import type { NodeAttributes } from "../../common/model/node.js";
 import { hasControlCharacter } from "./text.js";
 
@@ -14,8 +14,12 @@ export function integerOf(value: string | number | boolean): number | null {
   return null;
 }
 
-export function allowsTraffic({ weight = 1, down = false, drain = false }: NodeAttributes): boolean {
-  return integerOf(weight) !== 0 && booleanOf(down) !== true && booleanOf(drain) !== true;
+export function allowsTraffic(attributes: NodeAttributes): boolean {
+  return (
+    integerOf(attributes["weight"] ?? 1) !== 0 &&
+    !hasFlag(attributes, "down") &&
+    !hasFlag(attributes, "drain")
+  );
 }
 
 /** The `comment` attribute, or null if it is unset or unsafe to write into a file. */

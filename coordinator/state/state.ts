@@ -94,7 +94,9 @@ export function isActive({ rotation }: Pick<NodeRecord, "rotation">): boolean {
 }
 
 export function nodeCounts(nodes: readonly NodeRecord[]): NodeCounts {
-  return countNodes(nodes.map(({ state, overlay }) => ({ state, isSetAside: overlay !== null })));
+  return countNodes(
+    nodes.map(({ state, overlay, rotation: { rule } }) => ({ state, rule, isSetAside: overlay !== null })),
+  );
 }
 
 /** The addresses of a cluster's nodes, sorted. */

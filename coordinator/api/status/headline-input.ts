@@ -91,8 +91,6 @@ export function clusterHealthOf(
     name,
     ...nodeCounts(all),
     assessed: nodes.filter((node) => isAssessed(node) || nowMs - node.sinceMs > STARTUP_GRACE_MS).length,
-    ejected: nodes.filter(({ state, rotation }) => state === "healthy" && rotation.rule === "requests")
-      .length,
     lost: nodes.filter(isLost).length,
     lacksPrimary: nodes.some(({ role }) => role !== null) && !hasPrimary,
   };

@@ -91,11 +91,10 @@ test("reloads for a flapping server end, also beside a dead one or under a wrong
     [(second) => (flapping(second) ? "refused" : true), () => true, () => true],
   ];
 
-  for (const faults of cases)
-    assert.deepEqual(
-      play(faults).filter(({ second }) => second > 150),
-      [],
-    );
+  for (const faults of cases) {
+    const seconds = play(faults).map(({ second }) => second);
+    assert.ok(seconds.length < 50 && seconds.every((second) => second <= 150), seconds.join());
+  }
 });
 
 test("a server that hangs or fails does not get the traffic of overloaded or restarting ones", () => {

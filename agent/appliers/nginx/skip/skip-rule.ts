@@ -76,12 +76,17 @@ export function chooseServers<Server extends SkipCandidate>(
   if (best.length === 0) return servers.filter(({ isInRotation }) => isInRotation);
 
   const size = servers.filter(({ isBackup }) => !isBackup).length;
+  const free = freeReturnsOf(working.length > 0 ? working : best, size, nowMs);
+  return best.filter((server) => !isHeld(server, free, nowMs));
+}
+
+/** How often a flapping server may return without a hold. The less capacity the holds leave, the more often. */
+function freeReturnsOf(usable: readonly SkipCandidate[], size: number, nowMs: number): number {
   const capacity = (free: number): number =>
-    (working.length > 0 ? working : best).filter((each) => !each.isBackup && !isHeld(each, free, nowMs))
-      .length;
-  const free =
-    FREE_RETURNS[size - capacity(FREE_RETURNS.spare) <= Math.max(1, size / 3) ? "spare" : "needed"];
-  return capacity(free) > 0 ? best.filter((server) => !isHeld(server, free, nowMs)) : best;
+    usable.filter((each) => !each.isBackup && !isHeld(each, free, nowMs)).length;
+  const hasEnough = size - capacity(FREE_RETURNS.spare) <= Math.max(1, size / 3);
+  const free = FREE_RETURNS[hasEnough ? "spare" : "needed"];
+  return capacity(free) > 0 ? free : Infinity;
 }
 
 function passingOf(servers: readonly SkipCandidate[], name: keyof LocalResults): readonly LocalResult[] {
