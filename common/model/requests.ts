@@ -43,8 +43,8 @@ export type EjectionObstacle = "primary" | "pinned" | "otherProxy" | "futile" | 
 /** The finding that a node fails real requests. It is stored, so its fields must not be renamed. */
 export type RequestFailures = RequestEvidence & {
   /**
-   * `down`: the node fails its checks too. In the other phases it is an outlier, which passes them: only `reported`,
-   * `ejected` from rotation, or back on `trial`.
+   * `down`: the node fails its checks too, and has no `requests` if the proxies skip it. In the other phases it is an
+   * outlier, which passes them: only `reported`, `ejected` from rotation, or back on `trial`.
    */
   readonly phase: "down" | "reported" | "ejected" | "trial";
   /** When the phase began. Unix milliseconds. */

@@ -86,7 +86,7 @@ longTest(
 
     assert.match(
       await succeed(tier, "explain", "haproxy", bad.addr),
-      /Request failure history\n[^]*Z: ejection ended.*\n.*Z: ejected for 30 s: \d+ of \d+ requests failed/,
+      /Request failure history\n[^]*Z: ejection ended.*\n.*Z: ejected for up to 30 s: \d+ of \d+ requests failed/,
     );
     assert.doesNotMatch(await succeed(tier, "explain", "haproxy", good.addr), /Request failure history/);
   },

@@ -54,7 +54,7 @@ export function outlierHandlingText(
   if (phase === "ejected")
     return isActive(node)
       ? "Still in rotation, because no other node works"
-      : `Ejected from rotation until ${formatUtcTime(ejectionEndMs(failures), clock.wallMs())}`;
+      : `Ejected from rotation until ${formatUtcTime(ejectionEndMs(failures), clock.wallMs())} at the latest`;
   if (clusterConfig(replica.state, node.cluster)?.policy.ejectsOutliers !== true)
     return "Not ejected from rotation: policy.eject_outliers is off";
   return `Not ejected from rotation${obstacle === undefined ? " yet" : `: ${OBSTACLES[obstacle]}`}`;

@@ -21,6 +21,8 @@ const CLUSTER_REQUESTS_MIN = 20;
 const LASTING_MS = 4_000;
 /** A node that gets requests and answers none for this long hangs. It exceeds the proxies' default connect timeout. */
 const HANGING_MS = 7_000;
+/** Nodes that take over the traffic of others show an overload within this time. */
+const SUBSTITUTION_MS = 12_000;
 /** Well below `NOTABLE_ERROR_RATE`, so that a steady error rate is not reported and resolved in turn. */
 const HARMLESS_ERROR_RATE = 0.05;
 /** A recovery needs so many requests that this many would have failed at the reported rate. */
@@ -95,6 +97,17 @@ export class PeerComparison {
     if (errorRate(better) < errorRate(total) / 2 || total.failed < NODE_REQUESTS_MIN) return false;
     const added = total.failed - total.requests * errorRate(ejected.peers);
     return added / windowMs >= (MOVED_SHARE_MIN * ejected.failed) / ejected.windowMs;
+  }
+
+  /** The evidence that these nodes carry the traffic of one that has had no request since `idleSinceMs`. Null if there is none. */
+  substitution(idleSinceMs: number): RequestEvidence | null {
+    const requestsMin = Math.max(CLUSTER_REQUESTS_MIN, NODE_REQUESTS_MIN * this.#samples.size);
+    const window = this.#windows.find(
+      ({ windowMs, total }) => windowMs >= SUBSTITUTION_MS && total.requests >= requestsMin,
+    );
+    if (window === undefined || this.#nowMs - idleSinceMs < window.windowMs) return null;
+    const { total: peers, windowMs } = window;
+    return errorRate(peers) < NOTABLE_ERROR_RATE ? { ...NONE, peers, windowMs } : null;
   }
 
   /** The counts of lasting errors that are spread over the nodes. Null if there are none. */

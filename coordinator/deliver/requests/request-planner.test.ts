@@ -263,8 +263,8 @@ test("bad requests that round robin happens to send to one node do not keep it o
   assert.deepEqual([web.out(), web.script.state.index], [[], index]);
 });
 
-test("a second outlier does not end the ejection of the first", () => {
-  const web = serve({ perSecond: 10 });
+test("within the budget, a second outlier does not end the ejection of the first", () => {
+  const web = serve({ size: 6, perSecond: 10 });
 
   web.play(10, only([1], "error"));
   web.play(12, only([1, 2], "error"));
@@ -419,14 +419,18 @@ for (const down of [[2], [1, 2]]) {
   });
 }
 
-test("a node that fails every request stays ejected beyond the budget", () => {
+test("beyond the budget, a node that fails every request gets only rare and short trials", () => {
   const web = serve();
   web.play(12, only([1], "error"));
 
   web.script.decide(keyOf(2), "down");
-  web.play(5, only([1], "error"));
+  let secondsIn = 0;
+  for (let second = 0; second < 300; second++) {
+    web.play(1, only([1], "error"));
+    secondsIn += Number(!web.out().includes(1));
+  }
 
-  assert.deepEqual(web.phases(), ["ejected"]);
+  assert.ok(secondsIn <= 15, `${secondsIn} s`);
 });
 
 test("after an operator ends an ejection, only new errors cause another", () => {
@@ -473,3 +477,65 @@ test("a spare replaces an ejected node, but not one that is only reported", () =
     assert.deepEqual(web.out(), out);
   }
 });
+
+for (const [name, options, bad, symptom, seconds] of [
+  ["most return errors", {}, [1, 2], "erring", 20],
+  ["most return errors, with little traffic", { perSecond: 0.5 }, [1, 2], "erring", 70],
+  ["two of five hang", { size: 5 }, [1, 2], undefined, 40],
+  ["four of five hang", { size: 5 }, [1, 2, 3, 4], undefined, 40],
+] as const) {
+  test(`down nodes leave the rotation if the proxies skipped them before any failure was counted: ${name}`, () => {
+    const web = serve({ ...options, ejects: false });
+    web.changeLeader();
+    web.script.decide(bad.map(keyOf), "down", { symptom });
+
+    web.play(seconds, only(bad, "skipped"));
+
+    assert.deepEqual(web.out(), bad);
+    assert.match(web.events()[0]?.message ?? "", /no requests in .*, while the other nodes served \d+$/);
+    const { index } = web.script.state;
+    web.play(300);
+    assert.equal(web.script.state.index, index);
+  });
+}
+
+test("panic mode keeps down nodes that serve, or that the others have not been shown to replace", () => {
+  const cases: Record<string, [number, Behaviour]> = {
+    "a short skip": [8, only([1, 2], "skipped")],
+    "one proxy uses them": [90, (node, proxy) => (node === 3 || proxy === 0 ? "ok" : "skipped")],
+    "no traffic": [90, () => "skipped"],
+    "the other node sheds load": [90, (node) => (node === 3 ? 0.5 : "skipped")],
+  };
+  for (const [name, [seconds, behaviour]] of Object.entries(cases)) {
+    const web = serve({ proxies: 2 });
+    web.script.decide([1, 2].map(keyOf), "down", { symptom: "erring" });
+
+    web.play(seconds, behaviour);
+
+    assert.deepEqual(web.out(), [], name);
+  }
+});
+
+test("skipped nodes return when a wrong check reaches the last node", () => {
+  const web = serve();
+  web.script.decide([1, 2].map(keyOf), "down", { symptom: "erring" });
+  web.play(30, only([1, 2], "skipped"));
+  assert.deepEqual(web.out(), [1, 2]);
+
+  web.script.decide(keyOf(3), "down", { symptom: "erring" });
+  web.play(1);
+
+  assert.deepEqual(web.out(), []);
+});
+
+for (const broken of [[], [1], [2]]) {
+  test(`a cluster that has ejected half of its nodes soon regains one that has recovered: ${broken.join() || "none"} still broken`, () => {
+    const web = serve({ size: 4 });
+    web.play(7, only([1, 2], "error"));
+    assert.deepEqual(web.out(), [1, 2]);
+
+    web.play(15, only(broken, "error"));
+
+    assert.ok(web.out().length <= 1 && broken.every((node) => web.out().includes(node)), web.out().join());
+  });
+}

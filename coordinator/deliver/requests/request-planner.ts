@@ -20,6 +20,8 @@ import type { RequestHistory, RequestSample } from "./request-history.js";
 
 /** A node with this error rate adds so little capacity that the removal budget does not protect it. */
 const USELESS_ERROR_RATE = 0.75;
+/** Beyond the removal budget the other nodes may be overloaded, so an ejection lasts only this share of its time. */
+const NEEDED_EJECTION_SHARE = 1 / 3;
 /** A node that fails again within this time of its recovery continues with its former counts. */
 const RELAPSE_MS = 600_000;
 /** One may be a coincidence, such as a database outage during an ejection. */
@@ -83,8 +85,10 @@ export class RequestPlanner {
 
   #isSuspect(node: NodeRecord): boolean {
     if (node.requestFailures !== undefined) return true;
-    const last = this.#history.size === 0 ? undefined : this.#history.of(node).at(-1);
-    return last !== undefined && (last.failed > 0 || last.succeeded === 0 || isDown(node));
+    if (this.#history.size === 0) return false;
+    const last = this.#history.of(node).at(-1);
+    if (last === undefined) return isDown(node) && isActive(node);
+    return last.failed > 0 || last.succeeded === 0 || isDown(node);
   }
 
   #planCluster(
@@ -158,6 +162,10 @@ export class RequestPlanner {
       if (sumOfSamples(samples).succeeded > 0) this.#remember(node, { retries: 0 });
       return { ...evidence, phase: "down", ejections: 0 };
     }
+    // The proxies may have skipped the node before any failure was counted. DNS and triggers then follow them.
+    const idleSinceMs = Math.max(node.sinceMs, samples.at(-1)?.atMs ?? 0, this.#startedAtMs);
+    const substitution = hasPassingNode && isActive(node) ? round.peers.substitution(idleSinceMs) : null;
+    if (substitution !== null) return { ...substitution, phase: "down", ejections: 0 };
     return stored === undefined || (stored.phase === "ejected" && staysEjected(stored, round))
       ? undefined
       : null;
@@ -252,7 +260,9 @@ export class RequestPlanner {
 }
 
 function staysEjected(ejected: RequestFailures, { removalsLeft, nowMs }: Round): boolean {
-  return nowMs < ejectionEndMs(ejected) && (removalsLeft >= 0 || errorRate(ejected) >= USELESS_ERROR_RATE);
+  const elapsed = (nowMs - ejected.sinceMs) / (ejectionEndMs(ejected) - ejected.sinceMs);
+  if (removalsLeft >= 0) return elapsed < 1;
+  return elapsed < NEEDED_EJECTION_SHARE && errorRate(ejected) >= USELESS_ERROR_RATE;
 }
 
 function obstacleOf(node: NodeRecord, evidence: RequestEvidence, round: Round): EjectionObstacle | undefined {

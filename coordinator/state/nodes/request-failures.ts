@@ -33,7 +33,7 @@ export function outlierCauseOf(node: NodeRecord): Pick<UnhealthyNode, "cause" | 
   return evidence && { cause: requestEvidenceText(evidence), isOutlier: true };
 }
 
-/** When an ejected node is tried again, in Unix milliseconds. */
+/** When an ejected node is tried again at the latest, in Unix milliseconds. */
 export function ejectionEndMs({ sinceMs, ejections }: RequestFailures): number {
   return sinceMs + Math.min(EJECTION_MAX_MS, EJECTION_FIRST_MS * 2 ** (ejections - 1));
 }
@@ -90,11 +90,11 @@ function describeFinding(failures: RequestFailures | null): string {
   const evidence = requestEvidenceText(failures);
   switch (failures.phase) {
     case "down":
-      return `fails requests as well as its checks: ${evidence}`;
+      return `fails its checks, and ${evidence}`;
     case "reported":
       return `passes its checks, but ${evidence}`;
     case "ejected":
-      return `ejected for ${formatSpan(ejectionEndMs(failures) - failures.sinceMs)}: ${evidence}`;
+      return `ejected for up to ${formatSpan(ejectionEndMs(failures) - failures.sinceMs)}: ${evidence}`;
     case "trial":
       return "ejection ended; the node is tried again";
   }
