@@ -15,7 +15,7 @@ export function failedRequestsText({
 export function requestEvidenceText(evidence: RequestEvidence): string {
   const { failed, requests } = evidence.peers;
   if (evidence.requests === 0)
-    return `the proxies sent it no requests in ${formatSpan(evidence.windowMs)}, while the other nodes served ${requests - failed}`;
+    return `the proxies reported no requests to it in ${formatSpan(evidence.windowMs)}, while the other nodes served ${requests - failed}`;
   const comparison = requests === 0 ? "" : `, compared with ${failed} of ${requests} on the other nodes`;
   return failedRequestsText(evidence) + comparison;
 }

@@ -39,11 +39,15 @@ type Window = {
   readonly tallies: ReadonlyMap<NodeRecord, RequestTally>;
   /** Without a primary, whose requests differ from those of the replicas. */
   readonly total: RequestTally;
+  /** The requests of `total`, and those that are waiting or got no connection. */
+  readonly attempts: number;
   /** The nodes that do no worse than the average. They show what is normal even if most nodes fail. */
   readonly better: RequestTally;
 };
 
 export class PeerComparison {
+  /** The nodes fail many of their latest requests, or let them wait. */
+  readonly areStrained: boolean;
   readonly #samples: ReadonlyMap<NodeRecord, readonly RequestSample[]>;
   readonly #windows: readonly Window[];
   readonly #nowMs: number;
@@ -52,6 +56,10 @@ export class PeerComparison {
     this.#samples = new Map([...samples].map(([node, own]) => [node, withHangsFailed(node, own, nowMs)]));
     this.#windows = WINDOWS_MS.map((windowMs) => windowOf(this.#samples, windowMs, nowMs));
     this.#nowMs = nowMs;
+    const latest = this.#windows.find(({ attempts }) => attempts >= CLUSTER_REQUESTS_MIN);
+    this.areStrained =
+      latest !== undefined &&
+      latest.total.requests - latest.total.failed < latest.attempts * (1 - NOTABLE_ERROR_RATE);
   }
 
   /** The evidence that the node keeps failing requests, unlike its peers. Null if there is none. */
@@ -106,8 +114,7 @@ export class PeerComparison {
       ({ windowMs, total }) => windowMs >= SUBSTITUTION_MS && total.requests >= requestsMin,
     );
     if (window === undefined || this.#nowMs - idleSinceMs < window.windowMs) return null;
-    const { total: peers, windowMs } = window;
-    return errorRate(peers) < NOTABLE_ERROR_RATE ? { ...NONE, peers, windowMs } : null;
+    return { ...NONE, peers: window.total, windowMs: window.windowMs };
   }
 
   /** The counts of lasting errors that are spread over the nodes. Null if there are none. */
@@ -158,17 +165,21 @@ function windowOf(
 ): Window {
   const tallies = new Map<NodeRecord, RequestTally>();
   const peers: RequestTally[] = [];
+  let attempts = 0;
   for (const [node, own] of samples) {
-    const { succeeded, failed } = sumOfSamples(own, nowMs - windowMs);
+    const { sent, succeeded, failed, unreached } = sumOfSamples(own, nowMs - windowMs);
     const tally = { requests: succeeded + failed, failed };
     tallies.set(node, tally);
-    if (node.role !== "primary") peers.push(tally);
+    if (node.role === "primary") continue;
+    peers.push(tally);
+    attempts += Math.max(sent, tally.requests + unreached);
   }
   const total = sumOfTallies(peers);
   return {
     windowMs,
     tallies,
     total,
+    attempts,
     better: sumOfTallies(peers.filter((each) => errorRate(each) <= errorRate(total))),
   };
 }

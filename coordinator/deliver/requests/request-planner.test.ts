@@ -492,7 +492,10 @@ for (const [name, options, bad, symptom, seconds] of [
     web.play(seconds, only(bad, "skipped"));
 
     assert.deepEqual(web.out(), bad);
-    assert.match(web.events()[0]?.message ?? "", /no requests in .*, while the other nodes served \d+$/);
+    assert.match(
+      web.events()[0]?.message ?? "",
+      /no requests to it in .*, while the other nodes served \d+$/,
+    );
     const { index } = web.script.state;
     web.play(300);
     assert.equal(web.script.state.index, index);
@@ -539,3 +542,62 @@ for (const broken of [[], [1], [2]]) {
     assert.ok(web.out().length <= 1 && broken.every((node) => web.out().includes(node)), web.out().join());
   });
 }
+
+/** Node 3 has carried the traffic of two down nodes, which the proxies skip. */
+function serveWithSkips() {
+  const web = serve({ perSecond: 10 });
+  web.script.decide([1, 2].map(keyOf), "down");
+  web.play(20, only([1, 2], "skipped"));
+  assert.deepEqual(web.out(), [1, 2]);
+  return web;
+}
+
+test("skipped nodes return while the others fail or build up a backlog, but not when the traffic ends", () => {
+  let count = 0;
+  const cases: [Behaviour, number[]][] = [
+    [() => 0.6, []],
+    [() => "hang", []],
+    [() => (count++ % 3 === 0 ? "ok" : "hang"), []],
+    [() => "haproxyCannotConnect", []],
+    [() => "envoyCannotConnect", []],
+    [() => "skipped", [1, 2]],
+  ];
+  for (const [survivor, out] of cases) {
+    const web = serveWithSkips();
+
+    for (const seconds of [5, 120]) {
+      web.play(seconds, (node, proxy) => (node === 3 ? survivor(node, proxy) : "skipped"));
+      assert.deepEqual(web.out(), out, String(survivor));
+    }
+  }
+});
+
+test("a node that keeps collapsing under the traffic of skipped ones is left alone with it only rarely", () => {
+  const web = serveWithSkips();
+  let collapses = 0;
+
+  for (let second = 0; second < 600; second++) {
+    web.play(1, only([1, 2], "skipped"));
+    if (web.out().length === 0) continue;
+    collapses++;
+    web.script.decide(keyOf(3), "down");
+    web.play(1);
+    assert.deepEqual(web.out(), []);
+    web.script.decide(keyOf(3), "healthy");
+  }
+
+  assert.ok(collapses <= 5, `${collapses} times`);
+});
+
+test("a long ejection beyond the budget ends early only if the other nodes do not keep up", () => {
+  const web = serve({ perSecond: 10 });
+  web.script.decide(keyOf(2), "down", { isConclusive: true });
+  while (web.failuresOf(1)?.ejections !== 3) web.play(1, only([1], "error"));
+  web.play(60);
+  assert.deepEqual(web.out(), [1, 2]);
+
+  let count = 0;
+  web.play(5, (node) => (node === 3 && count++ % 2 === 0 ? "hang" : "ok"));
+
+  assert.deepEqual(web.out(), [2]);
+});

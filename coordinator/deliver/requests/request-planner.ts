@@ -20,7 +20,7 @@ import type { RequestHistory, RequestSample } from "./request-history.js";
 
 /** A node with this error rate adds so little capacity that the removal budget does not protect it. */
 const USELESS_ERROR_RATE = 0.75;
-/** Beyond the removal budget the other nodes may be overloaded, so an ejection lasts only this share of its time. */
+/** Beyond the removal budget an ejection lasts only this share of its time, if it is the first or the others do not cope. */
 const NEEDED_EJECTION_SHARE = 1 / 3;
 /** A node that fails again within this time of its recovery continues with its former counts. */
 const RELAPSE_MS = 600_000;
@@ -28,6 +28,8 @@ const RELAPSE_MS = 600_000;
 const FUTILE_EJECTIONS_MAX = 2;
 /** How long failed requests keep a down node out while no node passes its checks. */
 const RETRY_BACKOFF = { firstMs: 5_000, factor: 2, maxMs: 60_000 };
+/** How long a skipped node stays in rotation after the others could not cope without it. */
+const RECALL_BACKOFF = { firstMs: 15_000, factor: 4, maxMs: RELAPSE_MS };
 
 /** The node's new evidence. Null drops it, and undefined leaves it. */
 type Change = RequestFinding["failures"] | undefined;
@@ -40,6 +42,8 @@ type Past = {
   /** How often in a row the evidence against the down node has expired, and when it last did. */
   readonly retries: number;
   readonly retriedAtMs: number;
+  /** How often the other nodes could not cope without this skipped one. */
+  readonly recalls: number;
   readonly atMs: number;
 };
 
@@ -53,6 +57,8 @@ type Round = {
   readonly hasPassingNode: boolean;
   /** No node passes its checks, and the nodes that remain in rotation fail their requests. */
   readonly isOutage: boolean;
+  /** A node is healthy, and those that pass their checks keep up with their requests. */
+  readonly isCoping: boolean;
   removalsLeft: number;
   /** Like `removalsLeft`, but counts only the nodes that are out for their requests. */
   requestRemovalsLeft: number;
@@ -134,11 +140,16 @@ export class RequestPlanner {
     const hasPassingNode = remaining.some((node) => ["healthy", "degraded"].includes(heldStateOf(node)));
     const isFailing = (node: NodeRecord): boolean =>
       latestFailures(this.#samplesSinceRetry(node), 0, nowMs) !== null;
+    const peers = new PeerComparison(
+      new Map(passing.map((node) => [node, this.#currentSamples(node)])),
+      nowMs,
+    );
     return {
       cluster,
       hasPassingNode,
       isOutage: !hasPassingNode && remaining.filter(isActive).every(isFailing),
-      peers: new PeerComparison(new Map(passing.map((node) => [node, this.#currentSamples(node)])), nowMs),
+      isCoping: !peers.areStrained && remaining.some((node) => heldStateOf(node) === "healthy"),
+      peers,
       worksSinceMs: inUse.reduce((earliest, node) => Math.min(earliest, worksSinceMs(node)), Infinity),
       removalsLeft: budget - removed,
       requestRemovalsLeft: budget - (inUse.length - remaining.length),
@@ -149,7 +160,10 @@ export class RequestPlanner {
   #planDownNode(node: NodeRecord, round: Round): Change {
     const { worksSinceMs, hasPassingNode, isOutage, nowMs } = round;
     const stored = node.requestFailures;
-    if (stored?.phase === "down") return this.#planReturn(node, stored, round);
+    if (stored?.phase === "down")
+      return stored.requests === 0
+        ? this.#planSkippedNode(node, round)
+        : this.#planReturn(node, stored, round);
     // Proxies skip a down node while another passes its checks, so its earlier requests are all the evidence there is.
     const samples = hasPassingNode ? this.#history.of(node) : this.#samplesSinceRetry(node);
     const evidence = latestFailures(samples, this.#pastOf(node).refutations, nowMs);
@@ -162,13 +176,22 @@ export class RequestPlanner {
       if (sumOfSamples(samples).succeeded > 0) this.#remember(node, { retries: 0 });
       return { ...evidence, phase: "down", ejections: 0 };
     }
-    // The proxies may have skipped the node before any failure was counted. DNS and triggers then follow them.
-    const idleSinceMs = Math.max(node.sinceMs, samples.at(-1)?.atMs ?? 0, this.#startedAtMs);
-    const substitution = hasPassingNode && isActive(node) ? round.peers.substitution(idleSinceMs) : null;
-    if (substitution !== null) return { ...substitution, phase: "down", ejections: 0 };
-    return stored === undefined || (stored.phase === "ejected" && staysEjected(stored, round))
-      ? undefined
-      : null;
+    if (stored === undefined) return isActive(node) ? this.#planSkippedNode(node, round) : undefined;
+    return stored.phase === "ejected" && staysEjected(stored, round) ? undefined : null;
+  }
+
+  /** The proxies may skip a down node before any failure is counted. DNS and triggers follow them while the others cope. */
+  #planSkippedNode(node: NodeRecord, { peers, isCoping, nowMs }: Round): Change {
+    const { recalls, atMs } = this.#pastOf(node);
+    const lastRequestMs = this.#history.of(node).at(-1)?.atMs ?? 0;
+    if (node.requestFailures !== undefined) {
+      if (isCoping) return undefined;
+      this.#remember(node, { recalls: recalls + 1, atMs: nowMs });
+      return null;
+    }
+    if (!isCoping || (recalls > 0 && nowMs - atMs < backoffMs(RECALL_BACKOFF, recalls))) return undefined;
+    const evidence = peers.substitution(Math.max(node.sinceMs, lastRequestMs, this.#startedAtMs));
+    return evidence === null ? undefined : { ...evidence, phase: "down", ejections: 0 };
   }
 
   /** Drops the evidence against a down node once a success refutes it, or the node is due to be tried again. */
@@ -249,6 +272,7 @@ export class RequestPlanner {
         refutations: 0,
         retries: 0,
         retriedAtMs: 0,
+        recalls: 0,
         atMs: 0,
       }
     );
@@ -259,10 +283,11 @@ export class RequestPlanner {
   }
 }
 
-function staysEjected(ejected: RequestFailures, { removalsLeft, nowMs }: Round): boolean {
+function staysEjected(ejected: RequestFailures, { removalsLeft, isCoping, nowMs }: Round): boolean {
   const elapsed = (nowMs - ejected.sinceMs) / (ejectionEndMs(ejected) - ejected.sinceMs);
   if (removalsLeft >= 0) return elapsed < 1;
-  return elapsed < NEEDED_EJECTION_SHARE && errorRate(ejected) >= USELESS_ERROR_RATE;
+  const share = ejected.ejections > 1 && isCoping ? 1 : NEEDED_EJECTION_SHARE;
+  return elapsed < share && errorRate(ejected) >= USELESS_ERROR_RATE;
 }
 
 function obstacleOf(node: NodeRecord, evidence: RequestEvidence, round: Round): EjectionObstacle | undefined {

@@ -86,7 +86,7 @@ export function endEjection(context: ApplyContext, node: NodeRecord): void {
 }
 
 function describeFinding(failures: RequestFailures | null): string {
-  if (failures === null) return "its failed requests no longer count against it";
+  if (failures === null) return "client requests no longer count against it";
   const evidence = requestEvidenceText(failures);
   switch (failures.phase) {
     case "down":
