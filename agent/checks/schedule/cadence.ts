@@ -76,3 +76,8 @@ function withJitter(gridMs: number, jitterMs: number, random: Random, wantedGrou
 export function changeInterval(cadence: Cadence, intervalMs: number, nowMs: number, random: Random): Cadence {
   return cadence.dueMs - nowMs <= intervalMs ? cadence : startCadence(intervalMs, nowMs, random);
 }
+
+/** Whether the next run is no further away than the interval and its jitter explain. */
+export function isWithinInterval({ dueMs }: Cadence, intervalMs: number, nowMs: number): boolean {
+  return dueMs - nowMs <= intervalMs * (1 + 2 * JITTER);
+}

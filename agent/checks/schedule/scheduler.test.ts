@@ -646,6 +646,40 @@ test("an overloaded observer runs passing checks less often until it recovers", 
   assert.equal(schedule.selfDoubt().level, 0);
 });
 
+const BUSY_HOST = { sample: () => ({ cpuPressure: 5, canaryMs: 400 }), close: () => {} };
+
+test("an overloaded observer sees a restarted server within one interval, however short the outage", async () => {
+  for (const downMs of [50, 300, 1_000, 2_500]) {
+    const { clock, service, schedule, results } = setUp({ hostLoadSource: BUSY_HOST });
+    const lastOutcome = () => results().at(-1)?.observation.outcome;
+    schedule.assign([nodeWith({})]);
+    await clock.advance(20_000);
+    const { mode } = service;
+    service.mode = "refused";
+    await clock.advanceUntil(() => lastOutcome() === "failed", 10_000);
+    await clock.advance(downMs);
+
+    service.mode = mode;
+
+    await clock.advance(1_300);
+    assert.equal(lastOutcome(), "passed", `down for ${downMs} ms`);
+    await clock.advance(1_300);
+    assert.ok((results().at(-1)?.consecutive ?? 0) >= 2, `down for ${downMs} ms`);
+  }
+});
+
+test("a schedule that ignores overload finds a hung server as quickly as on an idle host", async () => {
+  const { clock, service, results } = await setUpPassing(
+    {},
+    { hostLoadSource: BUSY_HOST, ignoresOverload: true },
+  );
+
+  service.mode = "silent";
+  await clock.advance(2_500);
+
+  assert.ok(results().filter(({ observation }) => observation.outcome === "failed").length >= 3);
+});
+
 test("one short stall of the observer does not delay the detection of a frozen service", async () => {
   const setup = await setUpPassing();
   const { clock, service, results } = setup;

@@ -40,6 +40,8 @@ export type ScheduleOptions = {
   readonly processWatcher?: ProcessWatcher | null;
   /** Null ignores CPU pressure and the canary. The default samples this host, unless the clock is virtual. */
   readonly hostLoadSource?: HostLoadSource | null;
+  /** Keeps intervals and timeouts as configured, for a receiver that compares the servers with each other. */
+  readonly ignoresOverload?: boolean;
   /** Defaults to OVERLOAD_DEFAULTS. */
   readonly overloadRules?: OverloadRules;
   /** Lets the event loop read pending input before a timeout counts. Only tests override it. */
@@ -117,7 +119,7 @@ class WheelSchedule implements Schedule {
       wheel: this.#wheel,
       groupMs: () => this.#groupMs,
       probeIntervalMinMs: () => (this.#probed.size * 1_000) / PROBE_RUNS_PER_SECOND,
-      stretch: () => 1 + this.#overload.level,
+      stretch: () => (options.ignoresOverload === true ? 1 : 1 + this.#overload.level),
       afterReads,
       emit: (key, report, isUrgent, nowMs) => {
         this.#massLoss.onReport(key, report);

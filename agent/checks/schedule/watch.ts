@@ -4,7 +4,14 @@ import type { ClusterType } from "../../../common/config/schema/cluster.js";
 import type { NodeRef } from "../../../common/model/node.js";
 import type { Observation, ObservationReport } from "../../../common/model/observation.js";
 import type { Random } from "../../../common/async/random.js";
-import { firstRunAtMs, nextCadence, changeInterval, startCadence, type Cadence } from "./cadence.js";
+import {
+  firstRunAtMs,
+  isWithinInterval,
+  nextCadence,
+  changeInterval,
+  startCadence,
+  type Cadence,
+} from "./cadence.js";
 import { CheckReporter, type ReporterHost, type ReporterOwner } from "./check-reporter.js";
 import { CheckRunner, type BoundCheckFactory, type RunListener, type RunnerHost } from "./check-runner.js";
 import { outcomeClass, REFUSAL_GAP_MS } from "./streak.js";
@@ -153,8 +160,7 @@ export class Watch implements RunListener, ReporterOwner {
     }
     this.#reporter.report(observation, nowMs);
     if (this.#isSuspicious()) this.#scheduleExtra(this.#recheckAtMs(observation, nowMs));
-    if (outcome === "failing" && this.#reporter.streak.count === this.config.fall)
-      this.#applyFailingInterval(nowMs);
+    if (outcome === "failing") this.#shortenInterval(nowMs);
     this.#startSkippedRun(nowMs);
   }
 
@@ -208,11 +214,11 @@ export class Watch implements RunListener, ReporterOwner {
     this.#regularDueMs = this.#host.wheel.dueMsOf(this.#regularTimer);
   }
 
-  /** Switches to `failingEveryMs` now: the next run may have been scheduled with the longer, normal interval. */
-  #applyFailingInterval(nowMs: number): void {
-    if (this.#cadence === null || this.config.failingEveryMs === undefined) return;
-    const next = changeInterval(this.#cadence, this.config.failingEveryMs, nowMs, this.#host.random);
-    if (next !== this.#cadence) this.#setCadence(next);
+  /** The next run was scheduled for a passing check, whose interval may be longer. */
+  #shortenInterval(nowMs: number): void {
+    const intervalMs = this.#regularIntervalMs();
+    if (this.#cadence === null || isWithinInterval(this.#cadence, intervalMs, nowMs)) return;
+    this.#setCadence(startCadence(intervalMs, nowMs, this.#host.random));
   }
 
   #startSkippedRun(nowMs: number): void {

@@ -80,6 +80,7 @@ export class LocalChecks {
       execChecks: {},
       processWatcher: null,
       hostLoadSource: null,
+      ignoresOverload: true,
       isReceiverBatching: true,
       onReports: (reports) => reports.forEach((report) => this.#record(report)),
     });
