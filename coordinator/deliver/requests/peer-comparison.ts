@@ -23,6 +23,8 @@ const LASTING_MS = 4_000;
 const HANGING_MS = 7_000;
 /** Nodes that take over the traffic of others show an overload within this time. */
 const SUBSTITUTION_MS = 12_000;
+/** Well above `NOTABLE_ERROR_RATE`, so that neither chance nor a short pause ends a substitution. */
+const STRAINED_RATE = 0.3;
 /** Well below `NOTABLE_ERROR_RATE`, so that a steady error rate is not reported and resolved in turn. */
 const HARMLESS_ERROR_RATE = 0.05;
 /** A recovery needs so many requests that this many would have failed at the reported rate. */
@@ -56,10 +58,9 @@ export class PeerComparison {
     this.#samples = new Map([...samples].map(([node, own]) => [node, withHangsFailed(node, own, nowMs)]));
     this.#windows = WINDOWS_MS.map((windowMs) => windowOf(this.#samples, windowMs, nowMs));
     this.#nowMs = nowMs;
-    const latest = this.#windows.find(({ attempts }) => attempts >= CLUSTER_REQUESTS_MIN);
-    this.areStrained =
-      latest !== undefined &&
-      latest.total.requests - latest.total.failed < latest.attempts * (1 - NOTABLE_ERROR_RATE);
+    this.areStrained = this.#windows.some(
+      (each) => unservedIn(each) >= Math.max(AVOIDED_FAILURES_MIN, each.attempts * STRAINED_RATE),
+    );
   }
 
   /** The evidence that the node keeps failing requests, unlike its peers. Null if there is none. */
@@ -114,6 +115,7 @@ export class PeerComparison {
       ({ windowMs, total }) => windowMs >= SUBSTITUTION_MS && total.requests >= requestsMin,
     );
     if (window === undefined || this.#nowMs - idleSinceMs < window.windowMs) return null;
+    if (unservedIn(window) >= window.attempts * NOTABLE_ERROR_RATE) return null;
     return { ...NONE, peers: window.total, windowMs: window.windowMs };
   }
 
@@ -182,6 +184,10 @@ function windowOf(
     attempts,
     better: sumOfTallies(peers.filter((each) => errorRate(each) <= errorRate(total))),
   };
+}
+
+function unservedIn({ attempts, total }: Window): number {
+  return attempts - (total.requests - total.failed);
 }
 
 function evidenceIn({ tallies, total, windowMs }: Window, node: NodeRecord): RequestEvidence {

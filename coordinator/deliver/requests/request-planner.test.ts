@@ -587,6 +587,12 @@ test("a node that keeps collapsing under the traffic of skipped ones is left alo
   }
 
   assert.ok(collapses <= 5, `${collapses} times`);
+
+  web.script.decide([1, 2].map(keyOf), "healthy");
+  web.play(10);
+  web.script.decide([1, 2].map(keyOf), "down");
+  web.play(20, only([1, 2], "skipped"));
+  assert.deepEqual(web.out(), [1, 2], "the next outage starts afresh");
 });
 
 test("a long ejection beyond the budget ends early only if the other nodes do not keep up", () => {
@@ -599,5 +605,20 @@ test("a long ejection beyond the budget ends early only if the other nodes do no
   let count = 0;
   web.play(5, (node) => (node === 3 && count++ % 2 === 0 ? "hang" : "ok"));
 
+  assert.deepEqual(web.out(), [2]);
+});
+
+test("some errors, a short pause or a degraded peer do not bring skipped nodes back, but their own response does", () => {
+  const web = serveWithSkips();
+  const before = web.events().length;
+
+  web.play(1, () => "hang");
+  web.play(60);
+  web.play(600, () => 0.05);
+  web.script.decide(keyOf(3), "degraded");
+  web.play(30);
+  assert.equal(web.events().length, before);
+
+  web.play(1, only([1], "lateAnswer"));
   assert.deepEqual(web.out(), [2]);
 });

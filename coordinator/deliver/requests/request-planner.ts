@@ -29,7 +29,7 @@ const FUTILE_EJECTIONS_MAX = 2;
 /** How long failed requests keep a down node out while no node passes its checks. */
 const RETRY_BACKOFF = { firstMs: 5_000, factor: 2, maxMs: 60_000 };
 /** How long a skipped node stays in rotation after the others could not cope without it. */
-const RECALL_BACKOFF = { firstMs: 15_000, factor: 4, maxMs: RELAPSE_MS };
+const RECALL_BACKOFF = { firstMs: 15_000, factor: 4, maxMs: RELAPSE_MS / 2 };
 
 /** The node's new evidence. Null drops it, and undefined leaves it. */
 type Change = RequestFinding["failures"] | undefined;
@@ -57,7 +57,7 @@ type Round = {
   readonly hasPassingNode: boolean;
   /** No node passes its checks, and the nodes that remain in rotation fail their requests. */
   readonly isOutage: boolean;
-  /** A node is healthy, and those that pass their checks keep up with their requests. */
+  /** Some nodes pass their checks, and they keep up with their requests. */
   readonly isCoping: boolean;
   removalsLeft: number;
   /** Like `removalsLeft`, but counts only the nodes that are out for their requests. */
@@ -148,7 +148,7 @@ export class RequestPlanner {
       cluster,
       hasPassingNode,
       isOutage: !hasPassingNode && remaining.filter(isActive).every(isFailing),
-      isCoping: !peers.areStrained && remaining.some((node) => heldStateOf(node) === "healthy"),
+      isCoping: !peers.areStrained && hasPassingNode,
       peers,
       worksSinceMs: inUse.reduce((earliest, node) => Math.min(earliest, worksSinceMs(node)), Infinity),
       removalsLeft: budget - removed,
@@ -185,7 +185,7 @@ export class RequestPlanner {
     const { recalls, atMs } = this.#pastOf(node);
     const lastRequestMs = this.#history.of(node).at(-1)?.atMs ?? 0;
     if (node.requestFailures !== undefined) {
-      if (isCoping) return undefined;
+      if (isCoping && lastRequestMs <= node.requestFailures.sinceMs) return undefined;
       this.#remember(node, { recalls: recalls + 1, atMs: nowMs });
       return null;
     }
@@ -218,9 +218,9 @@ export class RequestPlanner {
       nowMs,
     } = round;
     const stored = node.requestFailures;
-    // Refutations and retries concern one outage. The next one must be noticed as quickly as the first.
-    if (this.#pastOf(node).refutations + this.#pastOf(node).retries > 0)
-      this.#remember(node, { refutations: 0, retries: 0 });
+    // These counts concern one outage. The next one must be noticed as quickly as the first.
+    const { refutations, retries, recalls } = this.#pastOf(node);
+    if (refutations + retries + recalls > 0) this.#remember(node, { refutations: 0, retries: 0, recalls: 0 });
     if (stored !== undefined) this.#remember(node, { ejections: stored.ejections, atMs: nowMs });
     else if (this.#pastOf(node).futile > 0) this.#remember(node, { futile: 0 });
     if (stored?.phase === "ejected") {
