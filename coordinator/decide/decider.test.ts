@@ -30,6 +30,7 @@ const LATER_MS = 100_000;
 
 type Fixture = {
   readonly decider: Decider;
+  readonly state: ReturnType<typeof aState>;
   readonly see: (observer: string, observation: Observation, atMs: number, consecutive?: number) => void;
   /** Ticks whenever the decider asks, up to `atMs`, and returns the first decision. */
   readonly until: (atMs: number) => readonly Transition[] | null;
@@ -63,6 +64,7 @@ function fixture(setup: Setup = {}): Fixture {
   const now = (atMs: number): { nowMs: number; leaderNowMs: number } => ({ nowMs: atMs, leaderNowMs: atMs });
   return {
     decider,
+    state,
     see: (observer, observation, atMs, consecutive = 1) => {
       const refusals = observation === REFUSED ? consecutive : 0;
       decider.onReports(observer, [aReport(NODE, observation, atMs, { consecutive, refusals })], atMs);
@@ -199,6 +201,21 @@ test("a failure reported by the agent triggers one immediate coordinator probe",
     [NODE],
   );
   assert.deepEqual(second.probes, []);
+});
+
+test("a probe in progress gets a changed check immediately, and only once", () => {
+  const it = fixture({ agent: "a1" });
+  const probedAt = (nowMs: number) => {
+    it.see("a1", TIMED_OUT, nowMs);
+    return it.decider.tick({ nowMs, leaderNowMs: nowMs }).probes.map(({ node }) => node.checks[0]?.timeoutMs);
+  };
+  assert.equal(probedAt(100).length, 1);
+
+  const checks = aCluster().checks.map((check) => ({ ...check, timeoutMs: 7_000 }));
+  const { config } = aState([{ ...aCluster(), checks }], []);
+  Object.assign(it.state, { config: { ...config, revision: config.revision + 1 } });
+
+  assert.deepEqual([probedAt(200), probedAt(300)], [[7_000], []]);
 });
 
 test("a failure that becomes conclusive later is committed again as conclusive", () => {

@@ -82,7 +82,7 @@ export class Decider {
   readonly #store = new ReportStore();
   readonly #evaluator: NodeEvaluator;
   readonly #tracker: NodeTracker;
-  readonly #probes = new ProbePlanner(this.#store);
+  readonly #probes: ProbePlanner;
   readonly #queue = new DecisionQueue();
   readonly #dirty = new Set<NodeKey>();
   /** The time of each other coordinator's last heartbeat, which renews its votes. */
@@ -102,6 +102,7 @@ export class Decider {
   constructor(context: DeciderContext, nowMs: number) {
     this.#context = context;
     this.#evaluator = new NodeEvaluator(context, this.#store);
+    this.#probes = new ProbePlanner(context, this.#store);
     this.#tracker = new NodeTracker(context, this.#store, (key) => this.#queue.forget(key));
     this.#leaderSinceMs = nowMs;
     this.#store.onConnected(coordinatorObserverId(context.coordinatorId), context.coordinatorId, nowMs);

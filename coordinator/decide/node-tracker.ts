@@ -27,6 +27,8 @@ export type TrackedNode = {
   /** When this coordinator learned that a failover has made the node the primary. */
   promotedAtMs: number;
   probedUntilMs: number;
+  /** The configuration revision from which that probe has its checks. */
+  probedRevision: number;
   /** Set while the node is healthy and nothing is pending: the decider's count of changes at its last evaluation. */
   settledAt: number | null;
   /** When the sweep next selects the node. */
@@ -82,6 +84,7 @@ export class NodeTracker {
       missingSinceMs: null,
       promotedAtMs: -Infinity,
       probedUntilMs: -Infinity,
+      probedRevision: 0,
       settledAt: null,
       dueMs: nowMs,
     };

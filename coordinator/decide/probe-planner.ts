@@ -5,6 +5,7 @@ import type { ClusterConfig } from "../../common/config/schema/cluster.js";
 import type { ScheduledNode } from "../../common/model/assignment.js";
 import type { NodeKey } from "../../common/model/node.js";
 import type { NodeRecord } from "../state/model.js";
+import type { DeciderContext } from "./context.js";
 import type { ReportStore } from "./report-store.js";
 import { STABLE_SWEEP_MS } from "./node-tracker.js";
 import type { TrackedNode } from "./node-tracker.js";
@@ -22,25 +23,30 @@ const SILENT_PROBES_MAX = 64;
 const SILENT_COOLDOWN_MS = 30_000;
 
 export class ProbePlanner {
+  readonly #context: DeciderContext;
   readonly #reports: ReportStore;
   /** The nodes being probed for lack of reports (silent nodes), with the end time of each probe. */
   readonly #silentProbes = new Map<NodeKey, number>();
   /** When a silent node last found all slots occupied. */
   #fullAtMs = -Infinity;
 
-  constructor(reports: ReportStore) {
+  constructor(context: DeciderContext, reports: ReportStore) {
+    this.#context = context;
     this.#reports = reports;
   }
 
   /** Returns whether to start or renew a probe of the node now, and if so records it. */
   claim(key: NodeKey, tracked: TrackedNode, verdict: Verdict, nowMs: number): boolean {
-    if (tracked.probedUntilMs - nowMs > RENEW_MS) return false;
+    const { revision } = this.#context.state.config;
+    if (tracked.probedUntilMs - nowMs > RENEW_MS && tracked.probedRevision === revision) return false;
     // No probe can add to the proof of an exit.
     if (verdict.isConclusive && !verdict.isProbeWanted) return false;
     const isSuspected = verdict.isSuspect || nowMs - this.#reports.overdueAtMs(key) < RENEW_MS;
     const isGranted = isSuspected || (verdict.isProbeWanted && this.#takeSilentSlot(key, tracked, nowMs));
-    if (isGranted) tracked.probedUntilMs = nowMs + PROBE_MS;
-    return isGranted;
+    if (!isGranted) return false;
+    tracked.probedUntilMs = nowMs + PROBE_MS;
+    tracked.probedRevision = revision;
+    return true;
   }
 
   #takeSilentSlot(key: NodeKey, { probedUntilMs }: TrackedNode, nowMs: number): boolean {

@@ -536,6 +536,47 @@ test("repeated probes check a node that stays down only at its normal rate", asy
   }
 });
 
+test("a renewed probe runs the check as it is configured now", async () => {
+  const { clock, service, schedule, results } = setUp();
+  schedule.probe(nodeWith({ options: { url: "/old" } }), 5_000);
+  await clock.advance(4_000);
+
+  schedule.probe(nodeWith({ options: { url: "/new" } }), 5_000);
+  await clock.advance(5);
+
+  assert.deepEqual(
+    service.contexts.map(({ config }) => config.options["url"]),
+    ["/old", "/new"],
+  );
+  assert.equal(service.closed, 1);
+  assert.equal(results().at(-1)?.consecutive, 1);
+});
+
+test("a renewed probe of a down node follows a shorter interval", async () => {
+  const { clock, service, schedule, results } = setUp();
+  service.mode = "reset";
+  schedule.probe(nodeWith({ everyMs: 60_000 }), 30_000);
+  await clock.advance(29_000);
+  service.resume();
+
+  schedule.probe(nodeWith({ everyMs: 1_000 }), 30_000);
+  await clock.advance(2_000);
+
+  assert.equal(results().at(-1)?.observation.outcome, "passed");
+});
+
+test("a probe from a coordinator with an older configuration leaves an assigned check as it is", async () => {
+  const { clock, service, schedule } = await setUpPassing({ options: { url: "/new" } });
+
+  schedule.probe(nodeWith({ everyMs: 60_000, options: { url: "/old" } }), 1_000);
+  await clock.advance(5_000);
+  service.startedMs.length = 0;
+  await clock.advance(5_000);
+
+  assert.equal(service.contexts.length, 1);
+  assert.ok(service.startedMs.length >= 4);
+});
+
 test("a node that is assigned during a probe keeps its counters", async () => {
   const { clock, service, schedule, results } = setUp();
   schedule.probe(nodeWith({}), 1_000);

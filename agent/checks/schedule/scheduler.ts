@@ -161,7 +161,11 @@ class WheelSchedule implements Schedule {
     if (this.#isClosed) return;
     for (const check of node.checks) {
       const key = watchKey(node, check);
+      const known = this.#watches.get(key);
+      // A probe can be renewed indefinitely, so it must follow the configuration. An assignment takes precedence.
+      if (known?.isAssigned === false && !isSameCheck(known.target, node, check)) this.#remove(known);
       const watch = this.#watches.get(key) ?? this.#addWatch(key, node, check);
+      if (!watch.isAssigned) watch.config = check;
       this.#probed.add(watch);
       watch.probe(durationMs);
     }
